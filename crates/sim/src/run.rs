@@ -10,6 +10,7 @@ mod quiet;
 mod rewind;
 mod space;
 mod system;
+mod told;
 
 use std::collections::BTreeMap;
 use std::fmt;

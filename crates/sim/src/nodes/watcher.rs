@@ -156,9 +156,10 @@ impl WatcherNode {
         &self.schedule.watchers[self.index]
     }
 
-    /// How far its watches have come, all together.
-    pub(crate) fn position(&self) -> i64 {
-        self.watches.iter().filter_map(|watch| watch.next).map(|next| next.0).sum()
+    /// How far its watches have come on their way to a revision, all together.
+    pub(crate) fn position(&self, through: Revision) -> i64 {
+        let next = self.watches.iter().filter_map(|watch| watch.next);
+        next.map(|next| next.0.min(through.0.saturating_add(1))).sum()
     }
 
     /// Says which news up to a revision the watcher lacks, if any. `quiet`: nothing has happened since.

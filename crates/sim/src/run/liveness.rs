@@ -10,6 +10,7 @@ use quorate_raft::{LogIndex, NodeId as RaftId, Role};
 use serde_json::json;
 
 use super::system::Cluster;
+use super::told::Told;
 use super::{Stopped, quiet};
 use crate::engine::{Nanos, NodeId, World, WorldTime};
 use crate::nodes::settings::attributes;
@@ -127,15 +128,25 @@ fn wait_until_recovered(
 ) -> Result<Option<String>, Stopped> {
     let missing =
         wait_while_missing(world, deadline, |world| missing_in_cluster(world, absent, None))?;
-    let Some(applied) = leader(world).map(Member::applied) else { return Ok(missing) };
-    let is_only_behind = || missing_in_cluster(world, absent, Some(LogIndex::ZERO)).is_none();
-    if missing.is_none() || !is_only_behind() {
-        return Ok(missing);
+    if missing.is_none() {
+        return Ok(None);
     }
+    let unserved = missing_at_members(world, absent, Some(LogIndex::ZERO));
+    if let Some(missing) = unserved.or_else(|| missing_at_lockers(world)) {
+        return Ok(Some(missing));
+    }
+    let mut told = Told::new(world, Revision(world.system().counts().newest_after_heal));
+    while let Some(missing) = missing_at_watchers(world) {
+        if !told.is_news(world) {
+            return Ok(Some(missing));
+        }
+        world.run_until(world.now() + LOOK_EVERY)?;
+    }
+    let applied = leader(world).map(Member::applied);
     // Where clients write as fast as slow disks let them, a follower may be a few entries behind at every
     // look. It still has to reach what its leader had applied a moment before.
-    let deadline = deadline + BEHIND_AT_MOST;
-    wait_while_missing(world, deadline, |world| missing_in_cluster(world, absent, Some(applied)))
+    let deadline = world.now() + BEHIND_AT_MOST;
+    wait_while_missing(world, deadline, |world| missing_in_cluster(world, absent, applied))
 }
 
 /// Runs the world until nothing is missing, or the time is over. Then it says what is still missing.
@@ -161,13 +172,23 @@ fn missing_in_cluster(
     absent: &[NodeId],
     applied: Option<LogIndex>,
 ) -> Option<String> {
-    missing_at_members(world, absent, applied).or_else(|| {
-        let newest = Revision(world.system().counts().newest_after_heal);
-        world.view().running().find_map(|(_, node)| match node {
-            ClusterNode::Watcher(watcher) => watcher.lacks(newest, false),
-            ClusterNode::Locker(locker) => locker.lacks(),
-            _ => None,
-        })
+    missing_at_members(world, absent, applied)
+        .or_else(|| missing_at_lockers(world))
+        .or_else(|| missing_at_watchers(world))
+}
+
+fn missing_at_lockers(world: &World<Cluster>) -> Option<String> {
+    world.view().running().find_map(|(_, node)| match node {
+        ClusterNode::Locker(locker) => locker.lacks(),
+        _ => None,
+    })
+}
+
+fn missing_at_watchers(world: &World<Cluster>) -> Option<String> {
+    let newest = Revision(world.system().counts().newest_after_heal);
+    world.view().running().find_map(|(_, node)| match node {
+        ClusterNode::Watcher(watcher) => watcher.lacks(newest, false),
+        _ => None,
     })
 }
 

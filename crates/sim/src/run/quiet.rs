@@ -16,6 +16,7 @@ use quorate_raft::LogIndex;
 
 use super::liveness::{leader, missing_at_members};
 use super::system::Cluster;
+use super::told::Told;
 use super::{Stopped, space};
 use crate::engine::{Nanos, NodeId, ScheduledFault, Stop, World, WorldTime};
 use crate::nodes::{ClusterNode, MemberNode, harmful_rot, to_raft_id};
@@ -25,8 +26,6 @@ use crate::schedule::{Action, LeaseAction, Schedule};
 const LOOK_EVERY: Nanos = Nanos::from_millis(50);
 /// The time in which a member has looked for rot in one of its store's files, twice.
 const SCRUBBED_WITHIN: Nanos = Nanos::from_secs(1);
-/// The time within which a watcher that lacks something is told more.
-const TOLD_WITHIN: Nanos = Nanos::from_secs(1);
 /// How much less time than the other members know, in seconds, a lease may have left. Leaders tell them more
 /// often than once a second, in whole seconds.
 const TIME_LEFT_KNOWN_TO: u64 = 3;
@@ -109,14 +108,14 @@ fn wait_until_at_rest(
     let mut deadline =
         world.now() + within + leases + alarms + history + scrub_time(world, schedule);
     let mut still = Still { last: LogIndex::ZERO, since: world.now() };
-    let mut told = Told { position: 0, since: world.now() };
+    // As nobody writes, all news come to an end.
+    let mut told = Told::new(world, Revision(i64::MAX));
     while let Some(missing) = pending_work(world, absent, newest, within)
         .or_else(|| old_history(world, schedule))
         .or_else(|| still.is_broken(world))
         .or_else(|| space_kept_in_vain(world, schedule))
     {
         if world.now() >= deadline {
-            // A watcher that takes a few events in each round trip may lack hundreds.
             if !told.is_news(world) {
                 return Ok(Some(missing));
             }
@@ -302,26 +301,5 @@ impl Still {
         }
         let is_at_rest = world.now().since(self.since) >= REST;
         (!is_at_rest).then(|| format!("the log still grows: its last entry is {last}"))
-    }
-}
-
-/// How far the watchers have come, and the time since which they have been no further.
-struct Told {
-    position: i64,
-    since: WorldTime,
-}
-
-impl Told {
-    /// Whether watchers were told more a moment ago. As nobody writes, this comes to an end.
-    fn is_news(&mut self, world: &World<Cluster>) -> bool {
-        let positions = world.view().running().filter_map(|(_, state)| match state {
-            ClusterNode::Watcher(watcher) => Some(watcher.position()),
-            _ => None,
-        });
-        let position = positions.sum();
-        if position > self.position {
-            *self = Told { position, since: world.now() };
-        }
-        world.now().since(self.since) < TOLD_WITHIN
     }
 }

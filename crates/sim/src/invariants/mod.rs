@@ -98,7 +98,7 @@ use crate::consensus::{
     state_machine_safety,
 };
 use crate::engine::{Cause, Nanos, NodeId, Step, View};
-use crate::nodes::{ClusterNode, ClusterWorld, log_is_durable, refusals};
+use crate::nodes::{ClusterNode, ClusterWorld, log_is_durable, refusals, rot_to_repair};
 
 use crate::schedule::{LimitsPlan, Schedule};
 use books::{Books, Change, ballot};
@@ -461,7 +461,8 @@ impl Invariants {
         log_matching::check_fully(&logs)?;
         for (node, state) in view.running() {
             if let (ClusterNode::Member(member), Some(disk)) = (state, view.disk(node)) {
-                rot_repaired::check(&self.books, node.index(), disk)?;
+                let left = rot_to_repair(&member.member, disk).next();
+                rot_repaired::check(&self.books, node.index(), left)?;
                 starts_again::check_set_aside(&self.books, node.index(), disk)?;
                 let store = member.member.store();
                 attached_keys::check(node, store, store.reader(disk))?;

@@ -5,7 +5,7 @@
 //! a member that has started or scrubbed since and knows of no damage. The simulated disk remembers which
 //! bits it flipped.
 
-use quorate_vfs::MemDisk;
+use quorate_vfs::{DiskPath, MemDisk};
 
 use super::books::Books;
 use super::{Violation, ensure};
@@ -15,18 +15,22 @@ use crate::nodes::{directory, harmful_rot};
 pub(super) const NAME: &str = "RotRepaired";
 
 /// Checks at the end of a run that no rot is left in any file.
-pub(super) fn check(books: &Books, member: usize, disk: &MemDisk) -> Result<(), Violation> {
-    if books.pages[member].damage.is_some() { Ok(()) } else { find(member, disk, "") }
+pub(super) fn check(
+    books: &Books,
+    member: usize,
+    left: Option<(&DiskPath, u64)>,
+) -> Result<(), Violation> {
+    if books.pages[member].damage.is_some() { Ok(()) } else { refuse(member, left) }
 }
 
 /// Checks the log when a member takes its disk for sound again. Repairs of the store may still be on
 /// their way to the disk, but the member sets the log right when it reads it.
 pub(super) fn check_log(member: usize, disk: &MemDisk) -> Result<(), Violation> {
-    find(member, disk, directory(FileKind::Log).as_str())
+    let log = directory(FileKind::Log);
+    refuse(member, harmful_rot(disk).find(|(file, _)| file.is_in(&log)))
 }
 
-fn find(member: usize, disk: &MemDisk, below: &str) -> Result<(), Violation> {
-    let left = harmful_rot(disk).find(|(file, _)| file.as_str().starts_with(below));
+fn refuse(member: usize, left: Option<(&DiskPath, u64)>) -> Result<(), Violation> {
     ensure(left.is_none(), NAME, || {
         let (file, byte) = left.expect("one was found");
         format!("n{member} takes its disk for sound, and byte {byte} of {file} has rotted")

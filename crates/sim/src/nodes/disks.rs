@@ -6,6 +6,8 @@
 
 use std::ops::Range;
 
+use quorate_member::Member;
+use quorate_mvcc::SegmentId;
 use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk};
 use quorate_wal::inspect::{self, Segment, What};
@@ -43,6 +45,27 @@ fn may_rot_unnoticed(file: &DiskPath, byte: u64) -> bool {
 pub(crate) fn harmful_rot(disk: &MemDisk) -> impl Iterator<Item = (&DiskPath, u64)> {
     disk.rotten_bytes()
         .filter(|(file, byte)| !is_set_aside(file) && !may_rot_unnoticed(file, *byte))
+}
+
+/// The rotten bytes that a running member has to repair.
+pub(crate) fn rot_to_repair<'a>(
+    member: &Member,
+    disk: &'a MemDisk,
+) -> impl Iterator<Item = (&'a DiskPath, u64)> {
+    harmful_rot(disk).filter(|(file, byte)| !lies_behind_all_snapshots(member, file, *byte))
+}
+
+/// Whether a byte is in a file that only snapshots keep, and was appended after the last of them. Nobody reads
+/// it again: a start from such a snapshot cuts it off, and a transfer ends before it.
+fn lies_behind_all_snapshots(member: &Member, file: &DiskPath, byte: u64) -> bool {
+    let dir = directory(FileKind::Store);
+    let Some(id) = SegmentId::of_file(file.name()) else { return false };
+    let named = member.manifests().into_iter().flat_map(|manifest| &manifest.segments);
+    let lengths = named
+        .filter(|info| info.id == id)
+        .map(|info| if *file == id.keys_file(&dir) { info.keys.len } else { info.data.len });
+    lengths.max().is_some_and(|longest| byte >= longest)
+        && member.store().segments().iter().all(|segment| segment.id != id)
 }
 
 /// Whether a loss of power would lose nothing of the log and its snapshots. It may lose parts of the store,

@@ -32,7 +32,9 @@ use crate::engine::{Cause, LocalTime, Nanos, Step, System};
 
 pub use client::ClientCounts;
 pub(crate) use client::{ClientNode, FIRST_PROBE_KEY};
-pub(crate) use disks::{directory, doubtful, exposed, harmful_rot, is_set_aside, log_is_durable};
+pub(crate) use disks::{
+    directory, doubtful, exposed, harmful_rot, is_set_aside, log_is_durable, rot_to_repair,
+};
 pub(crate) use locker::{Company, LockerNode};
 #[cfg(test)]
 pub(crate) use member::Answer;

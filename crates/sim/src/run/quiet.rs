@@ -19,7 +19,7 @@ use super::system::Cluster;
 use super::told::Told;
 use super::{Stopped, space};
 use crate::engine::{Nanos, NodeId, ScheduledFault, Stop, World, WorldTime};
-use crate::nodes::{ClusterNode, MemberNode, harmful_rot, to_raft_id};
+use crate::nodes::{ClusterNode, MemberNode, rot_to_repair, to_raft_id};
 use crate::schedule::{Action, LeaseAction, Schedule};
 
 /// How often the run looks whether the cluster has come to rest.
@@ -281,7 +281,7 @@ fn space_kept_in_vain(world: &World<Cluster>, schedule: &Schedule) -> Option<Str
 /// Names a byte that has rotted on a member's disk and is not repaired.
 fn unrepaired_rot(world: &World<Cluster>, node: NodeId, member: &Member) -> Option<String> {
     let disk = world.view().disk(node)?;
-    let (file, byte) = harmful_rot(disk).next()?;
+    let (file, byte) = rot_to_repair(member, disk).next()?;
     let known = member.damage().next().map(ToString::to_string);
     let known = known.unwrap_or_else(|| format!("none in {} rounds", member.health().scrubs));
     Some(format!("byte {byte} of {file} has rotted at {node}, which knows of this damage: {known}"))

@@ -260,7 +260,8 @@ fn a_member_that_knows_of_no_damage_has_no_rotten_byte_on_its_disk() {
     disk.sync(&file).expect("the disk is sound");
     disk.sync_dir(&log).expect("the disk is sound");
     let mut books = books(&[&[1]]);
-    let check = |books: &Books, disk: &MemDisk| rot_repaired::check(books, 0, disk);
+    let check =
+        |books: &Books, disk: &MemDisk| rot_repaired::check(books, 0, disk.rotten_bytes().next());
     assert_eq!(check(&books, &disk), Ok(()));
     assert!(disk.flip_bit(&file, 81));
     assert_reports(check(&books, &disk), rot_repaired::NAME, "byte 10 of");

@@ -13,6 +13,7 @@ use super::config::WorldConfig;
 use super::counters::{Count, Counters};
 use super::disk::{DiskConfig, DiskEpoch, NodeDisk};
 use super::fault::{Fault, ScheduledFault};
+use super::intercept::Intercept;
 use super::network::{Fate, Link, NetworkConfig, Noise};
 use super::queue::EventQueue;
 use super::stream::{NameTable, NoiseSeed, Stream};
@@ -159,6 +160,8 @@ pub(crate) struct Core<M> {
     pub(crate) without_effect: Vec<u32>,
     /// Faults that wait for a moment.
     pub(super) waiting: Vec<Waiting>,
+    /// The active faults that intercept messages.
+    pub(super) intercepts: Vec<Intercept<M>>,
     pub(crate) counters: Counters,
     marks: NameTable<u64>,
     pub(crate) hash: TraceHash,
@@ -202,6 +205,7 @@ impl<M: Clone> Core<M> {
             faults: Vec::new(),
             without_effect: Vec::new(),
             waiting: Vec::new(),
+            intercepts: Vec::new(),
             counters: Counters::default(),
             marks: NameTable::new(),
             hash: TraceHash::EMPTY,
@@ -281,15 +285,19 @@ impl<M: Clone> Core<M> {
         } else {
             return false;
         };
+        self.note_drop(envelope, why);
+        true
+    }
+
+    pub(super) fn note_drop(&mut self, envelope: &Envelope<M>, why: Count) {
         self.counters.one(why);
-        let (now, number) = (self.now.as_nanos(), envelope.number);
+        let (now, Envelope { from, to, number, .. }) = (self.now.as_nanos(), envelope);
         self.record(|| {
             json!({
                 "time": now, "event": "dropped", "why": why.name(),
                 "from": from, "to": to, "number": number,
             })
         });
-        true
     }
 
     /// Whether a running process may handle an input at once: it does not stand still, and nothing
@@ -537,5 +545,6 @@ fn count_of(fault: &Fault) -> Count {
         Fault::MisdirectedWrite { .. } => Count::MisdirectedWrite,
         Fault::MisdirectedRead { .. } => Count::MisdirectedRead,
         Fault::SlowDisk { .. } => Count::SlowDisk,
+        Fault::Intercept { .. } => Count::Intercept,
     }
 }

@@ -60,6 +60,8 @@ counts! {
     MisdirectedWrite => "misdirected_write",
     /// Faults: a read really gave something else.
     MisdirectedRead => "misdirected_read",
+    /// Faults: a message of the chosen kind was really lost or held back.
+    Intercept => "intercept",
     /// Effects: a moment came that a fault had waited for.
     FaultTriggered => "fault_triggered",
     /// Effects: a fault did not happen, since no other member could have made up for the damage.

@@ -169,6 +169,20 @@ pub enum Fault {
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
+    /// Messages of one [kind](super::System::message_kind) do not arrive, while all others do. Chance
+    /// mostly loses heartbeats; this fault is as likely to strike a message that is sent once in a run.
+    Intercept {
+        /// The kind of the messages.
+        messages: String,
+        /// The receivers that do not get them.
+        to: Vec<NodeId>,
+        /// Whether the messages arrive when the fault is over. Otherwise they are lost.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        holds: bool,
+        /// For how long.
+        #[serde(rename = "for_ns")]
+        lasts: Nanos,
+    },
 }
 
 /// What files on a disk are for. The system says where they are.
@@ -283,6 +297,7 @@ impl Fault {
             Fault::MisdirectedWrite { .. } => "misdirected_write",
             Fault::MisdirectedRead { .. } => "misdirected_read",
             Fault::SlowDisk { .. } => "slow_disk",
+            Fault::Intercept { .. } => "intercept",
         }
     }
 
@@ -294,6 +309,7 @@ impl Fault {
             | Fault::Partition { lasts, .. }
             | Fault::OneWay { lasts, .. }
             | Fault::SlowLink { lasts, .. }
+            | Fault::Intercept { lasts, .. }
             | Fault::Noise { lasts, .. }
             | Fault::ClockDrift { lasts, .. }
             | Fault::DiskFull { lasts, .. }
@@ -388,6 +404,7 @@ impl Fault {
             Fault::Partition { groups, .. } => groups.iter_mut().flatten().collect(),
             Fault::OneWay { from, to, .. } => from.iter_mut().chain(to).collect(),
             Fault::SlowLink { from, to, .. } => vec![from, to],
+            Fault::Intercept { to, .. } => to.iter_mut().collect(),
             Fault::Noise { .. } => Vec::new(),
         }
     }
@@ -505,6 +522,10 @@ impl fmt::Display for Fault {
             }
             Fault::SlowLink { from, to, extra, .. } => {
                 write!(f, "slow the link {from} to {to} by {extra}")?;
+            }
+            Fault::Intercept { messages, to, holds, .. } => {
+                let verb = if *holds { "hold back" } else { "lose" };
+                write!(f, "{verb} each {messages} to {}", list(to))?;
             }
             Fault::Noise { noise, .. } => write!(f, "network noise ({noise})")?,
             Fault::ClockJump { node, by } => write!(f, "set the clock of {node} by {by}")?,

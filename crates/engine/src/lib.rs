@@ -14,6 +14,7 @@ mod disk;
 mod fault;
 pub mod files;
 pub mod fuzz;
+mod intercept;
 mod io;
 mod minimize;
 mod network;

@@ -118,6 +118,11 @@ pub trait System: Sized {
         None
     }
 
+    /// The kind of a message, by which [`Fault::Intercept`](super::Fault::Intercept) chooses its victims.
+    fn message_kind(&self, _message: &Self::Message) -> &'static str {
+        "message"
+    }
+
     /// A digest of all of the message that matters; it becomes part of the trace hash. For large
     /// messages, implement it with something quicker than this digest of their text.
     fn message_digest(&self, message: &Self::Message) -> u64 {

@@ -223,6 +223,13 @@ impl<S: System> World<S> {
                 if self.core.drops(&envelope) {
                     return Ok(());
                 }
+                if !self.core.intercepts.is_empty() {
+                    let kind = self.system.message_kind(&envelope.message);
+                    if let Some(place) = self.core.intercept_for(&envelope, kind) {
+                        self.core.intercept(place, envelope);
+                        return Ok(());
+                    }
+                }
                 // A ready process gets the message directly: messages are most of the events, and
                 // each move of one costs time.
                 match self.core.is_ready(envelope.to) {

@@ -47,6 +47,7 @@ impl<S: System> World<S> {
             );
             self.wake_now(*node);
         }
+        self.core.release_held();
         let time = self.core.now.as_nanos();
         self.core.record(|| serde_json::json!({ "time": time, "event": "healed", "nodes": nodes }));
     }
@@ -100,6 +101,7 @@ impl<S: System> World<S> {
                     self.core.count_effect(index);
                 }
             }
+            Fault::Intercept { .. } => self.core.begin_intercept(index),
             disk if disk.disk().is_some() && disk.duration().is_none() => {
                 self.begin_disk_fault(index, disk)?;
             }
@@ -126,6 +128,7 @@ impl<S: System> World<S> {
                 self.core.processes[node.index()].added_drift -= ppm.0;
                 self.core.apply_drift(*node);
             }
+            Fault::Intercept { .. } => self.core.end_intercept(index),
             Fault::ClockJump { .. } => unreachable!("a jump has no end"),
             lasting => self.add_or_remove(lasting, false),
         }
@@ -167,6 +170,7 @@ impl<S: System> World<S> {
             | Fault::WriteError { .. }
             | Fault::SyncError { .. }
             | Fault::BitRot { .. }
+            | Fault::Intercept { .. }
             | Fault::MisdirectedWrite { .. }
             | Fault::MisdirectedRead { .. } => unreachable!("{} is no sum", fault.kind()),
         }

@@ -10,10 +10,10 @@ use crate::engine::{
 };
 use crate::scenario::{
     BitRotSpec, ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec, Extent,
-    MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec, PartitionShape, PartitionSpec, PauseSpec,
-    SlowDiskSpec, SlowLinkSpec, Spec, TriggersSpec, Within,
+    InterceptSpec, MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec, PartitionShape,
+    PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec, Spec, TriggersSpec, Within,
 };
-use crate::schedule::ClusterPlan;
+use crate::schedule::{ClusterPlan, MessageKind};
 
 /// All faults, in the order in which they begin.
 pub(super) fn draw(
@@ -59,6 +59,7 @@ pub(super) fn draw(
         |kind| kind.count,
         misdirected_read,
     );
+    mix.draw_faults("intercept", &kinds.intercept, |kind| kind.count, intercept);
     mix.series(&mut draw.stream("series", 0, 0));
     let mut faults = mix.faults;
     // Later faults of a repeated loop would begin after the fault phase.
@@ -93,6 +94,7 @@ fn wait_for_moment(planned: &mut ScheduledFault, triggers: &TriggersSpec, stream
         | Fault::WriteError { .. }
         | Fault::SyncError { .. }
         | Fault::DiskFull { .. }
+        | Fault::Intercept { .. }
         | Fault::SlowDisk { .. } => true,
         Fault::SlowLink { .. }
         | Fault::Noise { .. }
@@ -443,6 +445,17 @@ fn slow_link(kind: &SlowLinkSpec, at: WorldTime, stream: &mut Stream, mix: &mut 
         *end = *stream.pick(&mix.clients);
     }
     mix.push(at, Fault::SlowLink { from, to, extra, lasts });
+}
+
+fn intercept(kind: &InterceptSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+    let messages = *kind.messages.draw(stream);
+    let (holds, lasts) = (stream.chance(kind.holds.0), kind.lasts.draw(stream));
+    // Only clients get replies.
+    let to = match messages {
+        MessageKind::Reply => vec![*stream.pick(&mix.clients)],
+        _ => mix.victims(*kind.victims.draw(stream), stream),
+    };
+    mix.push(at, Fault::Intercept { messages: messages.name().to_owned(), to, holds, lasts });
 }
 
 fn noise(kind: &NoiseSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {

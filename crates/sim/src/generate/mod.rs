@@ -77,6 +77,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
             quiet: draw.stream("quiet", 0, 0).chance(spec.phases.quiet.0),
             altered: None,
             at_rest: Vec::new(),
+            drills: spec.phases.drills,
         },
         floors: spec.floors.clone(),
         network: network(spec, draw),

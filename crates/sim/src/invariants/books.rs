@@ -42,7 +42,7 @@ pub(crate) struct InForce {
 pub(crate) struct Groups(Vec<InForce>);
 
 /// One member's page.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Page {
     pub(crate) node: NodeId,
     pub(crate) running: bool,
@@ -100,7 +100,7 @@ pub(crate) struct StoreState {
 }
 
 /// The changes that a batch will put on the disk.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Flight {
     token: u64,
     /// Position of the first entry that it replaces, and the entries from there on.
@@ -535,16 +535,16 @@ impl Books {
     pub(crate) fn recovered(
         &mut self,
         member: usize,
-        node: &MemberNode,
+        started: &Member,
         disk: &MemDisk,
     ) -> Result<Recovered, Violation> {
-        let view = node.member.view();
+        let view = started.view();
         let base = view.log.base();
         let prefix =
             snapshot_consistent::replaced_entries(&self.committed, self.pages[member].node, &view)?;
         let mut log = Vec::with_capacity(view.log.last_index().0 as usize);
         log.extend_from_slice(prefix);
-        extend(&mut log, &mut self.groups, member, node, view.log.last_index())?;
+        extend(&mut log, &mut self.groups, member, started, view.log.last_index())?;
         let hard = HardState { term: view.term, vote: view.vote, commit: view.commit };
         let abstains = view.abstains;
         let doubtful = if abstains { doubtful(disk) } else { LogIndex::ZERO };
@@ -665,12 +665,12 @@ impl Books {
             page.log.truncate(kept);
             page.log.extend_from_slice(&prefix[kept..]);
             page.changed_after(kept);
-            extend(&mut page.log, groups, member, node, view.log.last_index())?;
+            extend(&mut page.log, groups, member, &node.member, view.log.last_index())?;
             first_changed = Some(LogIndex(kept as u64 + 1));
         } else if let Some(first) = first_changed {
             let kept = first.previous().0 as usize;
             page.log.truncate(kept);
-            extend(&mut page.log, groups, member, node, view.log.last_index())?;
+            extend(&mut page.log, groups, member, &node.member, view.log.last_index())?;
             page.changed_after(kept);
         }
         Ok(first_changed)
@@ -697,11 +697,11 @@ fn extend(
     log: &mut Vec<Slot>,
     groups: &mut Groups,
     member: usize,
-    node: &MemberNode,
+    source: &Member,
     last: LogIndex,
 ) -> Result<(), Violation> {
     for index in (log.len() as u64 + 1..=last.0).map(LogIndex) {
-        let entry = node.member.entry(index).expect("the log has all entries to its end");
+        let entry = source.entry(index).expect("the log has all entries to its end");
         let mut group = log.last().map_or(GroupId::default(), |slot| slot.group);
         if entry.kind == EntryKind::Change {
             let next = groups.get(group).group.changed_by(&entry.payload);

@@ -6,7 +6,7 @@ use quorate_vfs::MemDisk;
 use super::books::Books;
 use super::group::{Group, Members};
 use super::{Violation, rot_repaired};
-use crate::engine::FileKind;
+use crate::engine::{FileKind, NodeId};
 use crate::nodes::{MemberNode, doubtful};
 
 /// The steps that are still needed before a member has made up for damage to its disk.
@@ -20,12 +20,15 @@ pub(crate) struct Damage {
     pub(crate) needs_scrub: bool,
     /// The number of rounds after which the scrubber has done so.
     scrubbed_after: Option<u64>,
+    /// The member knows of damage to its store, which it forgets when it dies.
+    is_known: bool,
 }
 
 impl Damage {
     /// The member has started, and its scrubber begins to count anew.
     pub(super) fn after_start(self) -> Damage {
-        Damage { needs_start: false, scrubbed_after: None, ..self }
+        let needs_scrub = self.needs_scrub || self.is_known;
+        Damage { needs_start: false, needs_scrub, scrubbed_after: None, ..self }
     }
 }
 
@@ -58,6 +61,11 @@ impl Books {
             self.groups_after(&page.durable, page.durable_hard.commit).all(decide)
                 && self.possible_groups(page).all(decide)
         })
+    }
+
+    /// Whether the members with sound disks are a quorum of a group, without the member `but`.
+    pub(crate) fn has_sound_quorum(&self, group: Group, but: Option<NodeId>) -> bool {
+        group.has_quorum(self.members(|page| page.damage.is_none() && Some(page.node) != but))
     }
 
     /// Whether the members that are left when some stay away are a quorum of every group that any member
@@ -94,11 +102,10 @@ impl Books {
             let rounds = node.member.health().scrubs;
             damage.needs_scrub = rounds < *damage.scrubbed_after.get_or_insert(rounds + 2);
         }
+        damage.is_known = node.member.damage().next().is_some();
         let met = !damage.needs_start && !damage.needs_scrub;
-        let whole = met
-            && node.member.is_caught_up()
-            && !node.member.view().abstains
-            && node.member.damage().next().is_none();
+        let whole =
+            met && node.member.is_caught_up() && !node.member.view().abstains && !damage.is_known;
         if whole && doubtful(disk) == LogIndex::ZERO {
             page.damage = None;
             page.lost.clear();

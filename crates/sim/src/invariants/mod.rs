@@ -40,6 +40,7 @@
 //! | — | FindsRot | `finds_rot` |
 //! | — | KeepsHistory | `keeps_history` |
 //! | — | PromotedInStep | `promoted_in_step` |
+//! | — | ReadsConfirmed | `reads_confirmed` |
 //! | — | Refusals | `nodes/refusals` |
 //! | — | RotRepaired | `rot_repaired` |
 //! | — | Specification | `specification` |
@@ -49,6 +50,7 @@
 //! | — | WithinLimits | `within_limits` |
 //!
 //! `docs/specification.md` says by these numbers which of them the models hold as well.
+//! `drills` shows them starts that the run itself does not have.
 
 mod acknowledged_is_durable;
 mod as_documented;
@@ -58,6 +60,7 @@ mod candidate_term_not_in_log;
 mod committed_is_durable;
 mod configuration_from_log;
 mod damage;
+mod drills;
 mod finds_rot;
 mod forgotten_votes;
 mod group;
@@ -72,6 +75,7 @@ mod one_pending_configuration;
 mod promoted_in_step;
 mod quorum_log;
 mod read_safety;
+mod reads_confirmed;
 mod restart;
 mod revision_monotonic;
 mod rot_repaired;
@@ -87,21 +91,23 @@ mod within_limits;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use quorate_member::Time;
 use quorate_mvcc::{RangeRequest, Reader, Revision};
-use quorate_raft::{LogIndex, Role, Term};
+use quorate_raft::{Configuration, LogIndex, Role, Term};
 
 use crate::consensus::{
     Judge, Violation, commit_current_term, committed_append_only, election_safety, ensure,
     leader_append_only, leader_completeness, log_matching, monotonic_log, monotonic_term_and_vote,
     state_machine_safety,
 };
-use crate::engine::{Cause, Nanos, NodeId, Step, View};
-use crate::nodes::{ClusterNode, ClusterWorld, log_is_durable, refusals, rot_to_repair};
+use crate::engine::{Cause, NodeId, NoiseSeed, Step, View};
+use crate::nodes::{ClusterNode, ClusterWorld, log_is_durable, refusals, rot_to_repair, settings};
 
-use crate::schedule::{LimitsPlan, Schedule};
-use books::{Books, Change, ballot};
+use crate::schedule::Schedule;
+use books::{Books, Change, Recovered, ballot};
 
 /// The names of all invariants, and the statement of each.
 const STATEMENTS: &[(&str, &str)] = &[
@@ -155,6 +161,10 @@ const STATEMENTS: &[(&str, &str)] = &[
         "the quorums that could elect any two members have a voter in common",
     ),
     (read_safety::NAME, "a linearizable read sees all that was acknowledged before it began"),
+    (
+        reads_confirmed::NAME,
+        "a leader gives a read index only when a quorum has confirmed its leadership since the question came",
+    ),
     (lease_exclusion::NAME, "while a lease is valid, nobody leads in a later term"),
     (
         snapshot_consistent::NAME,
@@ -247,17 +257,17 @@ pub(crate) struct Invariants {
     as_documented: as_documented::AsDocumented,
     specification: specification::Specification,
     within_limits: within_limits::WithinLimits,
+    reads_confirmed: reads_confirmed::ReadsConfirmed,
+    drills: drills::Drills,
+    schedule: Arc<Schedule>,
 }
 
 impl Invariants {
-    /// `history_kept`: how much history members keep at least, by the world's clock.
-    pub(crate) fn new(
-        members: usize,
-        has_watchers: bool,
-        token_ttl: u64,
-        limits: LimitsPlan,
-        history_kept: Nanos,
-    ) -> Invariants {
+    pub(crate) fn new(schedule: Arc<Schedule>) -> Invariants {
+        let members = schedule.cluster.member_nodes() as usize;
+        let has_watchers = !(schedule.watchers.is_empty() && schedule.lockers.is_empty());
+        let token_ttl = schedule.cluster.token_ttl().as_nanos();
+        let (limits, seed) = (schedule.cluster.limits.clone(), NoiseSeed(schedule.noise_seed.0));
         Invariants {
             books: Books::new(members),
             consensus: Judge::new(members),
@@ -268,12 +278,15 @@ impl Invariants {
             stores_agree: stores_agree::StoresAgree::default(),
             revision_monotonic: revision_monotonic::RevisionMonotonic::new(members),
             no_early_expiry: no_early_expiry::NoEarlyExpiry::default(),
-            keeps_history: keeps_history::KeepsHistory::new(history_kept),
+            keeps_history: keeps_history::KeepsHistory::new(schedule.history_kept()),
             steps_down: steps_down::StepsDown::new(members),
             watch_prefix: watch_prefix::WatchPrefix::new(has_watchers),
             as_documented: as_documented::AsDocumented::new(members, token_ttl),
             specification: specification::Specification::default(),
             within_limits: within_limits::WithinLimits::new(members, limits),
+            reads_confirmed: reads_confirmed::ReadsConfirmed::new(members),
+            drills: drills::Drills::new(members, schedule.phases.drills, seed),
+            schedule,
         }
     }
 
@@ -309,9 +322,16 @@ impl Invariants {
         self.books.can_do_without(set(absent), set(leaving))
     }
 
-    /// Whether other members can make up for what damage to a member's disk destroys.
-    pub(crate) fn may_damage(&self, member: NodeId) -> bool {
-        self.books.may_damage(member.index())
+    /// Whether other members can make up for what damage to a member's disk destroys, also in the group that
+    /// the operator has `asked` for.
+    pub(crate) fn may_damage(&self, member: NodeId, asked: Option<&Configuration>) -> bool {
+        let does_without = |next| self.books.has_sound_quorum(group::Group::of(next), Some(member));
+        self.books.may_damage(member.index()) && asked.is_none_or(does_without)
+    }
+
+    /// Whether a group could make up for the damage that there is.
+    pub(crate) fn may_change_to(&self, next: &Configuration) -> bool {
+        self.books.has_sound_quorum(group::Group::of(next), None)
     }
 
     /// A member refuses to start.
@@ -358,11 +378,11 @@ impl Invariants {
         match step.cause {
             Cause::Boot { .. } => {
                 starts_again::check_snapshots(&self.books, member, &node.activity.unreadable)?;
-                let recovered = self.books.recovered(member, node, disk)?;
-                acknowledged_is_durable::check_recovery(&self.books, member, &recovered)?;
-                let durable = ballot(self.books.pages[member].durable_hard);
-                let found = ballot(recovered.hard);
-                monotonic_term_and_vote::check_recovery(step.node, durable, found)?;
+                let recovered = self.books.recovered(member, &node.member, disk)?;
+                check_recovery(&self.books, member, &recovered)?;
+                if node.activity.repaired_log {
+                    starts_again::check_repairs(member, disk)?;
+                }
                 self.books.boot(member, recovered, log_is_durable(disk));
             }
             // The entries of a failed batch may be on the disk or not, like those that a crash cuts off.
@@ -393,11 +413,17 @@ impl Invariants {
         let groups = &self.books.groups;
         let group = groups.get(change.group).group;
         self.steps_down.check(step.cause, &change, group, node.patience())?;
+        self.reads_confirmed.check(&change, [groups.get(change.group_before).group, group])?;
         let group = groups.get(change.decided_by(groups)).group;
         self.books.record_committed(&change);
         // The specification comes last, so that a mistake is reported under the name of the invariant
         // that it breaks, if there is one.
-        self.specification.check(step, Some(node), group)
+        self.specification.check(step, Some(node), group)?;
+        if self.drills.is_due(&change, matches!(step.cause, Cause::Disk { .. })) {
+            let config = settings::config(&self.schedule, step.node, false, 1 << 32);
+            self.drills.hold(&mut self.books, step.node, &config, disk)?;
+        }
+        Ok(())
     }
 
     /// A member is gone, and with it the state that it had in memory alone.
@@ -442,7 +468,6 @@ impl Invariants {
     /// of the copies, by `chance`, also has to find rot.
     pub(crate) fn at_rest(
         &self,
-        schedule: &Schedule,
         view: &View<'_, impl ClusterWorld>,
         chance: u64,
     ) -> Result<(), Violation> {
@@ -451,7 +476,7 @@ impl Invariants {
         let searching = (chance % sound.len().max(1) as u64) as usize;
         sound.into_iter().enumerate().try_for_each(|(place, node)| {
             let chance = (place == searching).then_some(chance);
-            restart::check(schedule, node, view, &self.stores_agree, chance)
+            restart::check(&self.schedule, node, view, &self.stores_agree, chance)
         })
     }
 
@@ -470,6 +495,17 @@ impl Invariants {
         }
         stores_agree::check_fully(view)
     }
+}
+
+/// Compares what a member has recovered with what was on its disk.
+fn check_recovery(books: &Books, member: usize, recovered: &Recovered) -> Result<(), Violation> {
+    acknowledged_is_durable::check_recovery(books, member, recovered)?;
+    let page = &books.pages[member];
+    monotonic_term_and_vote::check_recovery(
+        page.node,
+        ballot(page.durable_hard),
+        ballot(recovered.hard),
+    )
 }
 
 /// Whether two members show different histories of their stores at the same revision.

@@ -2,9 +2,10 @@
 //! disk. It also starts from whatever damage leaves there, except in its log: only the log knows its
 //! vote. The member gets all other destroyed data from other members, since the faults damage nothing
 //! where there are none. It uses the files that are sound: it sets no file aside because a read went
-//! wrong.
+//! wrong. A start finishes its repairs: it leaves a log in which the next one finds nothing to repair.
 
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
+use quorate_wal::Wal;
 
 use super::books::Books;
 use super::{Violation, ensure};
@@ -29,6 +30,22 @@ pub(super) fn check_snapshots(
     ensure(unreadable.is_empty() || books.pages[member].had_damaged_snapshots, NAME, || {
         let file = &unreadable[0];
         format!("n{member} takes {file} for damaged, though nothing has damaged its snapshots")
+    })
+}
+
+/// The member has started. Whatever it has left unrepaired would lie among the records that it writes next.
+pub(super) fn check_repairs(member: usize, disk: &MemDisk) -> Result<(), Violation> {
+    let left = match Wal::read(disk, &directory(FileKind::Log)) {
+        Err(error) => error.to_string(),
+        Ok(log) => match (log.torn_tail(), log.damage().first()) {
+            (Some(torn), _) => format!("{} is torn at byte {}", torn.segment, torn.offset),
+            (None, Some(damage)) => damage.to_string(),
+            (None, None) => return Ok(()),
+        },
+    };
+    Err(Violation {
+        invariant: NAME,
+        message: format!("n{member} has started, and its log still needs repair: {left}"),
     })
 }
 

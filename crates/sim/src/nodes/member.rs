@@ -17,6 +17,7 @@ use quorate_vfs::{DiskError, DiskPath};
 use quorate_wal::WalError;
 use serde_json::{Value, json};
 
+use super::confirmation::Confirmation;
 use super::grounds::Grounds;
 use super::message::Message;
 use super::milestones::Milestones;
@@ -117,6 +118,8 @@ pub(crate) struct Activity {
     pub(crate) sent: Vec<(ServerId, trace::Message)>,
     /// The messages with entries among them.
     pub(crate) parcels: Vec<Parcel>,
+    /// The messages about reads that it received and sent, in order, each with its term and the other member.
+    pub(crate) confirmations: Vec<(Term, usize, Confirmation)>,
     /// The highest term of a message that it sent.
     pub(crate) sent_term: Term,
     /// Votes that it granted: the term, and the candidate.
@@ -147,6 +150,8 @@ pub(crate) struct Activity {
     pub(crate) halted: Option<HaltReason>,
     /// The snapshots that it has found damaged at its start.
     pub(crate) unreadable: Vec<DiskPath>,
+    /// Whether it has repaired its log at its start.
+    pub(crate) repaired_log: bool,
 }
 
 /// A message with entries.
@@ -198,6 +203,8 @@ impl Activity {
         self.received = None;
         self.sent.clear();
         self.parcels.clear();
+        self.confirmations.clear();
+        self.repaired_log = false;
         self.sent_term = Term(0);
         self.granted.clear();
         self.accepted.clear();
@@ -271,6 +278,7 @@ impl MemberNode {
             member,
             activity: Activity {
                 unreadable: report.damaged_snapshots.into_iter().map(|found| found.file).collect(),
+                repaired_log: report.torn_tail.is_some() || !report.log_damage.is_empty(),
                 ..Activity::default()
             },
             sessions: BTreeMap::new(),
@@ -327,6 +335,13 @@ impl MemberNode {
             Input::Message { message: Message::Peer(message), .. } => {
                 if let PeerMessage::Raft { message, .. } = &message {
                     self.activity.received = Some(trace_message::to_arrival(message));
+                    if let Some(received) = Confirmation::received(&message.body) {
+                        self.activity.confirmations.push((
+                            message.term,
+                            to_node(message.from).index(),
+                            received,
+                        ));
+                    }
                 }
                 MemberInput::Peer(message)
             }
@@ -530,6 +545,9 @@ impl MemberNode {
             PeerMessage::Raft { message, .. } => {
                 activity.sent.push((to_node(message.to).0, trace_message::to_trace(message)));
                 activity.sent_term = activity.sent_term.max(message.term);
+                if let Some(sent) = Confirmation::sent(&message.body) {
+                    activity.confirmations.push((message.term, to_node(message.to).index(), sent));
+                }
                 match &message.body {
                     Body::Append { entries, .. } if !entries.is_empty() => {
                         activity.parcels.push(Parcel {

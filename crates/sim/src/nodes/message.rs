@@ -2,12 +2,13 @@
 
 use std::hash::{Hash, Hasher};
 
-use quorate_member::{Error, PeerMessage, Request, Response, StoreMessage};
+use quorate_member::{Error, LeaseMessage, PeerMessage, Request, Response, StoreMessage};
 use quorate_raft::{AppendOutcome, Body};
 use serde_json::{Value, json};
 
 use super::streams::{Connection, Frame};
 use crate::engine::DigestHasher;
+use crate::schedule::MessageKind;
 
 /// A message between two nodes.
 #[derive(Clone, Debug)]
@@ -42,6 +43,46 @@ pub enum Message {
 }
 
 impl Message {
+    pub(crate) fn kind(&self) -> MessageKind {
+        match self {
+            Message::Peer(PeerMessage::Raft { message, .. }) => match message.body {
+                Body::PreVote { .. } => MessageKind::PreVote,
+                Body::PreVoteReply { .. } => MessageKind::PreVoteReply,
+                Body::RequestVote { .. } => MessageKind::RequestVote,
+                Body::Append { .. } => MessageKind::Append,
+                Body::Commit { .. } => MessageKind::Commit,
+                Body::Heartbeat { .. } => MessageKind::Heartbeat,
+                Body::HeartbeatReply { .. } => MessageKind::HeartbeatReply,
+                Body::ReadIndex { .. } => MessageKind::ReadIndex,
+                Body::ReadIndexReply { .. } => MessageKind::ReadIndexReply,
+                Body::RequestVoteReply { .. } => MessageKind::Vote,
+                Body::AppendReply(_) => MessageKind::AppendReply,
+                Body::Snapshot(_) => MessageKind::Snapshot,
+                Body::TimeoutNow => MessageKind::TimeoutNow,
+            },
+            Message::Peer(PeerMessage::Store { message, .. }) => match message {
+                StoreMessage::Fetch { .. } => MessageKind::Fetch,
+                StoreMessage::Chunk { .. } => MessageKind::Chunk,
+                StoreMessage::WantRecord { .. } => MessageKind::WantRecord,
+                StoreMessage::Record { .. } => MessageKind::Record,
+                StoreMessage::WantSnapshot { .. } => MessageKind::WantSnapshot,
+                StoreMessage::Offer { .. } => MessageKind::Offer,
+                StoreMessage::WantHash { .. } => MessageKind::WantHash,
+                StoreMessage::Hash { .. } => MessageKind::Hash,
+            },
+            Message::Peer(PeerMessage::Lease { message, .. }) => match message {
+                LeaseMessage::Ask { .. } => MessageKind::LeaseQuestion,
+                LeaseMessage::Tell { .. } => MessageKind::LeaseAnswer,
+            },
+            Message::Peer(PeerMessage::Propose { .. }) => MessageKind::Propose,
+            Message::Peer(PeerMessage::Ask { .. }) => MessageKind::Ask,
+            Message::Peer(PeerMessage::Refuse { .. }) => MessageKind::Refuse,
+            Message::Request { .. } => MessageKind::Request,
+            Message::Reply { .. } => MessageKind::Reply,
+            Message::Stream { .. } => MessageKind::Frame,
+        }
+    }
+
     pub(crate) fn digest(&self) -> u64 {
         let mut hasher = DigestHasher::new();
         match self {

@@ -9,6 +9,7 @@ mod administration;
 mod asking;
 mod authority;
 mod client;
+mod confirmation;
 mod disks;
 mod grounds;
 mod locker;
@@ -32,6 +33,7 @@ use crate::engine::{Cause, LocalTime, Nanos, Step, System};
 
 pub use client::ClientCounts;
 pub(crate) use client::{ClientNode, FIRST_PROBE_KEY};
+pub(crate) use confirmation::Confirmation;
 pub(crate) use disks::{
     directory, doubtful, exposed, harmful_rot, is_set_aside, log_is_durable, rot_to_repair,
 };

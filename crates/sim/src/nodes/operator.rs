@@ -72,6 +72,8 @@ pub(crate) struct Surroundings<'a> {
     pub(crate) committed: &'a Configuration,
     /// Whether a member may forget everything without harm to the cluster.
     pub(crate) may_replace: &'a dyn Fn(NodeId) -> bool,
+    /// Whether a group has a quorum without the members whose disks are damaged.
+    pub(crate) may_change_to: &'a dyn Fn(&Configuration) -> bool,
     /// Whether a member stays down, at least for now.
     pub(crate) stays_down: &'a dyn Fn(NodeId) -> bool,
     pub(crate) recorder: &'a mut Recorder,
@@ -111,6 +113,11 @@ impl OperatorNode {
     /// The present change; `None` once all is done.
     pub(crate) fn present(&self) -> Option<&PlannedChange> {
         self.schedule.operator.operations.get(self.position)
+    }
+
+    /// The configuration that the operator has asked for, and still waits for.
+    pub(crate) fn expected(&self) -> Option<&Configuration> {
+        self.expected.as_ref()
     }
 
     /// All changes that are left to do.
@@ -209,7 +216,7 @@ impl OperatorNode {
             OperatorAction::Administer(number) => {
                 Step::Ask(administration::request(*number, committed))
             }
-            _ => self.change(action, committed, now),
+            _ => self.change(action, around, now),
         }
     }
 
@@ -245,9 +252,10 @@ impl OperatorNode {
     fn change(
         &mut self,
         action: &OperatorAction,
-        committed: &Configuration,
+        around: &Surroundings<'_>,
         now: LocalTime,
     ) -> Step {
+        let committed = around.committed;
         let change = to_change(action);
         let request = as_administrator(action, &after_leaving(committed));
         if self.expected.is_none() {
@@ -266,6 +274,9 @@ impl OperatorNode {
                 Ok(next) => next,
                 Err(error) => return Step::Skip(error.to_string()),
             };
+            if !(around.may_change_to)(&next) {
+                return Step::Skip("the group would depend on a damaged disk".to_owned());
+            }
             let joining = next.members().into_iter().filter(|member| !present.contains(*member));
             let clean = joining.filter_map(|member| self.clean_from.get(&to_node(member))).max();
             if let Some(clean) = clean.filter(|clean| **clean > now) {

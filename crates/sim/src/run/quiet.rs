@@ -131,7 +131,7 @@ fn wait_until_at_rest(
         world.run_until(look_at)?;
     }
     if let Some(step) = world.last_step() {
-        let at_rest = world.system().invariants().at_rest(schedule, &world.view(), step.index);
+        let at_rest = world.system().invariants().at_rest(&world.view(), step.index);
         at_rest.map_err(|violation| Stop::Violation { step, violation })?;
     }
     Ok(None)

@@ -61,21 +61,13 @@ impl Cluster {
     pub(crate) fn new(schedule: Arc<Schedule>) -> Cluster {
         let members = schedule.cluster.member_nodes() as usize;
         let clients = schedule.clients.len() + members + schedule.lockers.len();
-        let watches = !(schedule.watchers.is_empty() && schedule.lockers.is_empty());
-        let token_ttl = schedule.cluster.token_ttl().as_nanos();
         let founders = (0..schedule.cluster.members).map(|index| to_raft_id(NodeId(index)));
         let mut source = Map::new();
         source.insert("scenario".into(), schedule.scenario.clone().into());
         source.insert("seed".into(), schedule.seed.to_string().into());
         Cluster {
             recorder: Recorder::new(Model::Etcd, source),
-            invariants: Invariants::new(
-                members,
-                watches,
-                token_ttl,
-                schedule.cluster.limits.clone(),
-                schedule.history_kept(),
-            ),
+            invariants: Invariants::new(Arc::clone(&schedule)),
             counts: ClientCounts { probers_done: vec![false; members], ..ClientCounts::default() },
             delivered: vec![Vec::new(); clients + 1 + schedule.watchers.len()],
             operator_asks: None,
@@ -289,6 +281,7 @@ impl System for Cluster {
                 let mut around = Surroundings {
                     committed: &self.committed.1,
                     may_replace: &may_replace,
+                    may_change_to: &|next| self.invariants.may_change_to(next),
                     stays_down: &stays_down,
                     recorder: &mut self.recorder,
                 };
@@ -341,9 +334,17 @@ impl System for Cluster {
         files: FileKind,
         view: &View<'_, Cluster>,
     ) -> Option<Vec<Exposed>> {
-        let allowed = self.is_member(node) && self.invariants.may_damage(node);
+        let asked = match self.operator().and_then(|operator| view.node(operator)) {
+            Some(ClusterNode::Operator(operator)) => operator.expected(),
+            _ => None,
+        };
+        let allowed = self.is_member(node) && self.invariants.may_damage(node, asked);
         let disk = view.disk(node).filter(|_| allowed)?;
         Some(exposed(disk, files))
+    }
+
+    fn message_kind(&self, message: &Message) -> &'static str {
+        message.kind().name()
     }
 
     fn message_digest(&self, message: &Message) -> u64 {

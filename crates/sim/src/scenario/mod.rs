@@ -6,6 +6,7 @@
 
 mod authority;
 mod check;
+mod faults;
 mod lockers;
 mod membership;
 mod quantity;
@@ -21,17 +22,17 @@ use crate::engine::TraceHash;
 use crate::files;
 use crate::schedule::is_name;
 
+pub(crate) use faults::{
+    BitRotSpec, ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec, Extent,
+    FaultsSpec, InterceptSpec, MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec, PartitionShape,
+    PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec,
+};
 pub(crate) use membership::{FalseAlarmsSpec, LimitsSpec, MembershipSpec, Project, TransfersSpec};
 pub(crate) use quantity::{Bytes, Choices, Ppm, Quantity, Within};
-pub(crate) use spec::HoldersSpec;
-pub(crate) use spec::{
-    ActionKind, BitRotSpec, ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec,
-    Extent, FaultsSpec, MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec, PartitionShape,
-    PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec, Spec, TriggersSpec,
-};
+pub(crate) use spec::{ActionKind, HoldersSpec, Spec, TriggersSpec};
 
 /// The scenarios that come with the program, each with its file's text.
-const SHIPPED: [(&str, &str); 14] = [
+const SHIPPED: [(&str, &str); 15] = [
     ("smoke", include_str!("../../scenarios/smoke.toml")),
     ("partition-leader", include_str!("../../scenarios/partition-leader.toml")),
     ("crash-loop", include_str!("../../scenarios/crash-loop.toml")),
@@ -45,6 +46,7 @@ const SHIPPED: [(&str, &str); 14] = [
     ("lease-reads", include_str!("../../scenarios/lease-reads.toml")),
     ("auth", include_str!("../../scenarios/auth.toml")),
     ("watches", include_str!("../../scenarios/watches.toml")),
+    ("dense", include_str!("../../scenarios/dense.toml")),
     ("swarm", include_str!("../../scenarios/swarm.toml")),
 ];
 

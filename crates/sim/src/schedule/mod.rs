@@ -11,6 +11,7 @@ mod change;
 mod cluster;
 mod lease;
 mod locker;
+mod message_kind;
 mod moment;
 mod operation;
 mod watcher;
@@ -31,6 +32,7 @@ pub(crate) use cluster::MOST_DRIFT_PPM;
 pub use cluster::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
 pub use lease::{Lease, LeaseAction};
 pub use locker::{Ending, LockerPlan, Turn, Wants};
+pub(crate) use message_kind::MessageKind;
 pub use moment::Moment;
 pub use operation::{Action, Keeps, Key, OperationError, PlannedOperation, Value};
 pub use watcher::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
@@ -137,6 +139,7 @@ impl Schedule {
             return Err(format!("locker {at} has no turns: give it one at least"));
         }
         self.check_triggers()?;
+        self.check_intercepts()?;
         self.check_strikes()?;
         self.check_operator()
     }
@@ -151,6 +154,22 @@ impl Schedule {
                 let names = names.join(", ");
                 return Err(format!(
                     "fault '{fault}': there is no moment '{moment}'; faults may wait for {names}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that faults intercept kinds of messages that there are.
+    fn check_intercepts(&self) -> Result<(), String> {
+        let names: Vec<&str> = MessageKind::ALL.iter().map(|kind| kind.name()).collect();
+        for planned in &self.faults {
+            if let Fault::Intercept { messages, .. } = &planned.fault
+                && !names.contains(&messages.as_str())
+            {
+                let names = names.join(", ");
+                return Err(format!(
+                    "fault '{planned}': there are no messages '{messages}'; name one of {names}"
                 ));
             }
         }
@@ -227,6 +246,9 @@ impl Schedule {
                 Fault::Noise { noise, .. } => {
                     replays |= noise.replay_ppm > 0;
                     longest = longest.saturating_add(noise.delay);
+                }
+                Fault::Intercept { holds: true, lasts, .. } => {
+                    longest = longest.saturating_add(*lasts)
                 }
                 Fault::SlowLink { from, to, extra, .. } => {
                     let link = slow_links.entry((*from, *to)).or_default();
@@ -330,6 +352,14 @@ pub struct Phases {
     /// faults names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub at_rest: Vec<Fault>,
+    /// How often the run may try on a copy of a member's disk how the member would recover, soon after something
+    /// rare has happened to its log.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub drills: u32,
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 /// How long clients see to alarms each time, if they do so only now and then. It is longer than clients

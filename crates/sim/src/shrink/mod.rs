@@ -417,6 +417,7 @@ fn shorten(fault: &mut Fault, by: u64) {
     | Fault::Partition { lasts: time, .. }
     | Fault::OneWay { lasts: time, .. }
     | Fault::SlowLink { lasts: time, .. }
+    | Fault::Intercept { lasts: time, .. }
     | Fault::Noise { lasts: time, .. }
     | Fault::ClockDrift { lasts: time, .. }
     | Fault::DiskFull { lasts: time, .. }

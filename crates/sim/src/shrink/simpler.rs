@@ -60,7 +60,9 @@ pub(super) fn without_last_member(schedule: &Schedule) -> Option<Schedule> {
 fn remove_node(fault: &mut Fault, gone: NodeId) -> bool {
     let named = fault.nodes();
     match fault {
-        Fault::PowerLoss { nodes, .. } => nodes.retain(|node| *node != gone),
+        Fault::PowerLoss { nodes, .. } | Fault::Intercept { to: nodes, .. } => {
+            nodes.retain(|node| *node != gone)
+        }
         Fault::Partition { groups, .. } => {
             groups.iter_mut().for_each(|group| group.retain(|node| *node != gone));
             groups.retain(|group| !group.is_empty());
@@ -78,7 +80,7 @@ fn remove_node(fault: &mut Fault, gone: NodeId) -> bool {
         }
     }
     match fault {
-        Fault::PowerLoss { nodes, .. } => !nodes.is_empty(),
+        Fault::PowerLoss { nodes, .. } | Fault::Intercept { to: nodes, .. } => !nodes.is_empty(),
         Fault::Partition { groups, .. } => groups.len() > 1,
         Fault::OneWay { from, to, .. } => !from.is_empty() && !to.is_empty(),
         _ => true,

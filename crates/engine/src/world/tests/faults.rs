@@ -132,6 +132,37 @@ fn a_timer_that_was_rearmed_during_a_pause_does_not_fire() {
 }
 
 #[test]
+fn an_intercept_loses_or_holds_one_kind_until_it_ends_or_is_healed() {
+    let world = |holds| {
+        let mut world = probe(config(3), |io, input| {
+            if input.is_none() && io.node() == n(0) {
+                [(1, 1), (1, 2), (2, 3)]
+                    .into_iter()
+                    .for_each(|(to, number)| io.send(n(to), number));
+            }
+        });
+        let fault =
+            Fault::Intercept { messages: "odd".into(), to: vec![n(1)], holds, lasts: ms(50) };
+        world.inject(scheduled(0, fault)).expect("it fits");
+        world
+    };
+    let arrived = |world: &mut World<Probe>, until| {
+        world.run_until(WorldTime::from_millis(until)).expect("nothing is wrong");
+        let mut arrived: Vec<u64> = world.system().contents().map(|(_, number)| number).collect();
+        arrived.sort_unstable();
+        arrived
+    };
+    let (mut losing, mut holding, mut healed) = (world(false), world(true), world(true));
+    assert_eq!(arrived(&mut losing, 100), [2, 3]);
+    assert_eq!(losing.counters().get(Count::Intercept), 1);
+    assert_eq!(arrived(&mut holding, 49), [2, 3]);
+    assert_eq!(arrived(&mut holding, 50), [1, 2, 3]);
+    assert_eq!(arrived(&mut healed, 10), [2, 3]);
+    healed.heal_all();
+    assert_eq!(arrived(&mut healed, 10), [1, 2, 3]);
+}
+
+#[test]
 fn slow_links_delay_one_direction_and_add_up() {
     let slow = |extra, for_ms| Fault::SlowLink {
         from: n(0),

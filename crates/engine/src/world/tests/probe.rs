@@ -62,6 +62,10 @@ impl System for Probe {
         self.exposed.clone()
     }
 
+    fn message_kind(&self, message: &u64) -> &'static str {
+        if message.is_multiple_of(2) { "even" } else { "odd" }
+    }
+
     fn message_digest(&self, message: &u64) -> u64 {
         *message
     }

@@ -1,0 +1,172 @@
+//! Drills: how a member would recover if the worst happened to its disk right now.
+//!
+//! Recovery goes wrong where a rare log meets a rare fault: entries were replaced a moment ago and then rot,
+//! or the repair of one damage is interrupted by the next. Runs hardly ever bring the two together. So soon
+//! after something rare has happened to a log, a copy of the disk loses power, rots and is started from,
+//! several times in a row. The invariants judge each start as they judge a real one. The run itself goes on as
+//! if nothing had happened.
+
+use quorate_member::{Config, Member, Time};
+use quorate_vfs::{DiskFailure, MemDisk};
+
+use super::books::{Books, Change};
+use super::{Violation, check_recovery, ensure, starts_again};
+use crate::consensus::{common_prefix, state_machine_safety};
+use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
+use crate::nodes::{exposed, is_set_aside};
+
+/// A drill comes with one of this many batches behind the rare event.
+const WITHIN_BATCHES: u64 = 6;
+/// How often a drill follows an event that many runs have dozens of.
+const AFTER_USUAL: u32 = 20_000;
+const STARTS: usize = 3;
+const ROTS: u32 = 700_000;
+const FILES: [FileKind; 4] = [FileKind::Log, FileKind::Log, FileKind::LogEnd, FileKind::Snapshot];
+/// How often a start is interrupted, and within how many of its operations on the disk.
+const INTERRUPTED: u32 = 300_000;
+const WITHIN_OPERATIONS: u64 = 10;
+
+/// The drills that are left to a run.
+#[derive(Debug)]
+pub(super) struct Drills {
+    left: u32,
+    /// For each member, the number of batches that its disk completes before its next drill.
+    due: Vec<Option<u64>>,
+    stream: Stream,
+}
+
+impl Drills {
+    pub(super) fn new(members: usize, count: u32, seed: NoiseSeed) -> Drills {
+        Drills { left: count, due: vec![None; members], stream: Stream::new(seed, "drills", 0, 0) }
+    }
+
+    /// Plans a drill after a rare change, and says whether one is due.
+    pub(super) fn is_due(&mut self, change: &Change<'_>, completes_batch: bool) -> bool {
+        if self.left == 0 || change.booted {
+            return false;
+        }
+        let due = &mut self.due[change.member];
+        if let Some(batches) = due.filter(|_| completes_batch) {
+            *due = batches.checked_sub(1);
+            return batches == 0;
+        }
+        let is_usual =
+            change.after.snapshot > change.before.snapshot || change.group != change.group_before;
+        if change.truncated() || change.restored() || is_usual && self.stream.chance(AFTER_USUAL) {
+            due.get_or_insert_with(|| self.stream.below(WITHIN_BATCHES));
+        }
+        false
+    }
+
+    /// Holds a drill on a copy of a sound disk. The books are as they were afterwards.
+    pub(super) fn hold(
+        &mut self,
+        books: &mut Books,
+        node: NodeId,
+        config: &Config,
+        disk: &MemDisk,
+    ) -> Result<(), Violation> {
+        let page = books.pages[node.index()].clone();
+        if page.damage.is_some() {
+            return Ok(());
+        }
+        self.left -= 1;
+        let mut disk = disk.clone();
+        disk.disarm();
+        disk.set_full(false);
+        let (member, stream) = (node.index(), &mut self.stream);
+        let mut drill = Drill { books, member, config, disk, stream, story: Vec::new() };
+        let held = drill.run().map_err(|Violation { invariant, message }| {
+            let story = drill.story.join(", ");
+            Violation {
+                invariant,
+                message: format!("{message} (in a drill on a copy of its disk: {story})"),
+            }
+        });
+        books.pages[member] = page;
+        held
+    }
+}
+
+struct Drill<'a> {
+    books: &'a mut Books,
+    member: usize,
+    config: &'a Config,
+    disk: MemDisk,
+    stream: &'a mut Stream,
+    /// What has happened to the disk so far.
+    story: Vec<String>,
+}
+
+impl Drill<'_> {
+    fn run(&mut self) -> Result<(), Violation> {
+        for _ in 0..STARTS {
+            self.lose_power();
+            if self.stream.chance(ROTS) && self.books.may_damage(self.member) {
+                self.rot();
+            }
+            if self.stream.chance(INTERRUPTED) {
+                self.interrupt_a_start();
+            }
+            self.story.push("it starts".to_owned());
+            match Member::start(self.config.clone(), &mut self.disk, Time(0)) {
+                Ok((member, _)) => self.judge(&member)?,
+                Err(error) => {
+                    return starts_again::check(self.books, self.member, &error.to_string());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn lose_power(&mut self) {
+        self.disk.power_loss(|_| self.stream.chance(500_000));
+        self.story.push("the power fails".to_owned());
+    }
+
+    /// Flips two bits, since checksums set a single one right. The newest bytes are the likeliest to rot: the
+    /// rare event has written them.
+    fn rot(&mut self) {
+        let files = *self.stream.pick(&FILES);
+        let mut parts = exposed(&self.disk, files);
+        parts.retain(|part| !is_set_aside(&part.file));
+        if parts.is_empty() {
+            return;
+        }
+        let Exposed { file, bytes } = &parts[self.near_the_end(parts.len() as u64) as usize];
+        let byte = bytes.start + self.near_the_end(bytes.end - bytes.start);
+        let bit = byte * 8 + self.stream.below(7);
+        self.disk.flip_bit(file, bit);
+        self.disk.flip_bit(file, bit + 1);
+        self.books.damage(self.member, files);
+        self.story.push(format!("byte {byte} of {file} rots"));
+    }
+
+    /// One of `count` places: among all, or in the last half, quarter, eighth or sixteenth.
+    fn near_the_end(&mut self, count: u64) -> u64 {
+        let within = (count >> self.stream.below(5)).max(1);
+        count - 1 - self.stream.below(within)
+    }
+
+    fn interrupt_a_start(&mut self) {
+        let (after, spared) = (self.stream.below(WITHIN_OPERATIONS) as u32, self.stream.next_u64());
+        self.disk.arm(DiskFailure::Operation { after, spared });
+        // The next start is judged, however far this one comes.
+        let _ = Member::start(self.config.clone(), &mut self.disk, Time(0));
+        self.disk.disarm();
+        self.story.push(format!("a start ends after {after} changes of the disk"));
+        self.lose_power();
+    }
+
+    fn judge(&mut self, started: &Member) -> Result<(), Violation> {
+        let member = self.member;
+        let recovered = self.books.recovered(member, started, &self.disk)?;
+        check_recovery(self.books, member, &recovered)?;
+        let commit = recovered.hard.commit;
+        let right = common_prefix(&recovered.log, &self.books.committed);
+        ensure(commit.0 <= right as u64, state_machine_safety::NAME, || {
+            format!("n{member} takes {commit} entries for committed, of which {right} are")
+        })?;
+        starts_again::check_repairs(member, &self.disk)
+    }
+}

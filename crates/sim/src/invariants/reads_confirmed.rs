@@ -1,0 +1,82 @@
+//! ReadsConfirmed: a leader gives a follower a read index only when a quorum has answered heartbeats that it
+//! sent after the question came (dissertation 6.4).
+//!
+//! A read that older answers confirm is stale only if another leader has committed something in that very
+//! moment, which few runs bring about. This check looks at the reason why a read is right, and so sees every
+//! read that merely happens to be.
+
+use std::collections::BTreeMap;
+
+use quorate_raft::{ReadId, Term};
+
+use super::books::Change;
+use super::group::{Group, Members};
+use super::{Violation, ensure, is_leader};
+use crate::nodes::Confirmation;
+
+pub(super) const NAME: &str = "ReadsConfirmed";
+
+/// The rounds of heartbeats of each member's last term as a leader.
+#[derive(Debug)]
+pub(super) struct ReadsConfirmed(Vec<Rounds>);
+
+#[derive(Clone, Debug, Default)]
+struct Rounds {
+    term: Term,
+    /// The last round that the leader has sent.
+    sent: u64,
+    /// The last round that each member has answered.
+    answered: BTreeMap<usize, u64>,
+    /// The questions, each with the last round that was sent before it came.
+    asked: BTreeMap<(usize, ReadId), u64>,
+}
+
+impl ReadsConfirmed {
+    pub(super) fn new(members: usize) -> ReadsConfirmed {
+        ReadsConfirmed(vec![Rounds::default(); members])
+    }
+
+    /// `groups` are those that the member went by before the step and after it.
+    pub(super) fn check(
+        &mut self,
+        change: &Change<'_>,
+        groups: [Group; 2],
+    ) -> Result<(), Violation> {
+        if !is_leader(change.after.role) {
+            return Ok(());
+        }
+        let (leader, term) = (change.member, change.after.term);
+        let rounds = &mut self.0[leader];
+        if rounds.term != term {
+            *rounds = Rounds { term, ..Rounds::default() };
+        }
+        for &(_, peer, message) in
+            change.activity.confirmations.iter().filter(|(of, ..)| *of == term)
+        {
+            match message {
+                Confirmation::Heartbeat(round) => rounds.sent = rounds.sent.max(round),
+                Confirmation::HeartbeatReply(round) => {
+                    let answered = rounds.answered.entry(peer).or_default();
+                    *answered = round.max(*answered);
+                }
+                // The network may repeat a question, which is as old as its first copy.
+                Confirmation::ReadIndex(id) => {
+                    rounds.asked.entry((peer, id)).or_insert(rounds.sent);
+                }
+                Confirmation::ReadIndexReply(id) => {
+                    let Some(before) = rounds.asked.get(&(peer, id)) else { continue };
+                    let later = rounds.answered.iter().filter(|(_, round)| *round > before);
+                    let confirmed =
+                        later.map(|(member, _)| *member).collect::<Members>().with(leader);
+                    ensure(groups.iter().any(|group| group.has_quorum(confirmed)), NAME, || {
+                        format!(
+                            "n{leader} gives n{peer} a read index, though only [{confirmed}] have confirmed \
+                             its leadership since the question came"
+                        )
+                    })?;
+                }
+            }
+        }
+        Ok(())
+    }
+}

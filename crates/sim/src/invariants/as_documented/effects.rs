@@ -58,9 +58,14 @@ impl State {
         let needs_space = request.put.is_some()
             || request.lease_grant.is_some()
             || request.txn.as_ref().is_some_and(has_put);
+        // As in etcd, an administrator's request counts although users or roles have changed meanwhile.
+        let admitted = match request.compaction {
+            Some(_) => self.auth.check_administrator(sender),
+            None => self.auth.check_user(sender),
+        };
         if self.alarms.is_any(AlarmType::Corrupt)
             || needs_space && self.alarms.is_any(AlarmType::Nospace)
-            || self.auth.check_user(sender).is_err()
+            || admitted.is_err()
         {
             return Growth::NONE;
         }

@@ -180,6 +180,7 @@ fn report(line: &Value) -> Option<Report> {
         scenario: text("scenario")?,
         seed: text("seed")?.parse().ok()?,
         violation: text("violation")?,
-        repro: text("repro")?,
+        // A run that hangs leaves no files.
+        repro: text("repro").unwrap_or_default(),
     })
 }

@@ -169,7 +169,9 @@ impl<'a> Live<'a> {
             Ok(written) => output.data(failure::in_words(written, &place, output.paint())),
             Err(_) => output.data(failure::unwritten_in_words(found, &place, output.paint())),
         });
-        if let Err(error) = written {
+        if let Err(error) = written
+            && !found.failure.is_hang()
+        {
             self.exit = Exit::Bad;
             self.report_write_error(&error);
         }

@@ -107,7 +107,8 @@ impl Artifacts {
 /// Shrinks a failure and writes it into the directory `SCENARIO-SEED` below `out`.
 ///
 /// # Errors
-/// The operating system's error when a file cannot be written.
+/// The operating system's error when a file cannot be written, and a time-out for a run that
+/// [hangs](Failure::is_hang).
 ///
 /// # Panics
 /// If the schedule of a run describes no world.
@@ -117,6 +118,13 @@ pub fn investigate(
     limits: ShrinkLimits,
     program: &Program,
 ) -> io::Result<FailureReport> {
+    if found.failure.is_hang() {
+        let Schedule { scenario, seed, .. } = &*found.schedule;
+        return Err(io::Error::new(
+            io::ErrorKind::TimedOut,
+            format!("seed {seed} of {scenario} hangs"),
+        ));
+    }
     let artifacts = Artifacts::below(out, &found.schedule);
     let full = rerun(&found.schedule, RunOptions::default());
     Repro::new(&found.schedule, &full, program).write(&artifacts.repro_full)?;

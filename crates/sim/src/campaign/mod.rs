@@ -5,6 +5,7 @@
 //! is known of a campaign: a campaign can be resumed from it, and several reports can be
 //! [merged](merge()). This module does not shrink failures or write them down.
 
+mod hang;
 mod merge;
 mod queue;
 mod record;
@@ -12,12 +13,11 @@ mod report;
 mod shard;
 mod signature;
 mod tally;
+mod workers;
 
-use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{self, SyncSender};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::Seed;
@@ -35,13 +35,10 @@ pub use report::{Ended, Failed, Finding, Found, Report, ScenarioReport, Shortcom
 pub use shard::{Shard, ShardError};
 pub(crate) use signature::signature;
 pub use tally::Tally;
+use workers::{Done, Workers};
 
 /// One run in this many is run twice, and both runs have to be the same.
 const TWICE_IN: u64 = 20;
-
-/// The number of runs that may wait to be counted while the campaign looks into a failure. Each takes a
-/// few kilobytes.
-const MOST_WAITING: usize = 10_000;
 
 /// How many seeds of a scenario to run.
 #[derive(Clone, Debug)]
@@ -98,7 +95,8 @@ impl CampaignOptions {
 /// entry of a failure.
 pub type Observer<'a> = &'a mut dyn FnMut(&mut Report, Option<Failed>);
 
-/// Runs a campaign until all is done, the time is over, there are enough failures or `stop` is set.
+/// Runs a campaign until all is done, the time is over, there are enough failures, `stop` is set, or a run
+/// [hangs](Failure::is_hang).
 ///
 /// # Panics
 /// If a scenario gives a schedule that describes no world, which [`Scenario::read`] rules out.
@@ -110,7 +108,6 @@ pub fn run(options: &CampaignOptions, stop: &AtomicBool, observer: Observer<'_>)
 ///
 /// # Panics
 /// Like [`run`], and if the report is of other scenarios.
-#[expect(clippy::disallowed_methods, reason = "only the campaign starts threads")]
 pub fn resume(
     mut report: Report,
     options: &CampaignOptions,
@@ -123,48 +120,36 @@ pub fn resume(
     let earlier = Duration::from_nanos(report.wall_ns);
     let took = || tally::nanos(earlier.saturating_add(wall.elapsed()));
     let is_full = |report: &Report| report.failures.len() >= options.max_failures.get();
-    let shared = Shared {
-        queue: Mutex::new(options.queue(&report)),
-        over: AtomicBool::new(is_full(&report)),
-        stop,
-        wall,
-        time_limit: options.time_limit,
-    };
     report.ended = Ended::Stopped;
-    std::thread::scope(|scope| {
-        let (sender, results) = mpsc::sync_channel(MOST_WAITING);
-        for _ in 0..options.jobs.get() {
-            let (shared, sender) = (&shared, sender.clone());
-            scope.spawn(move || run_tasks(shared, &sender));
-        }
-        drop(sender);
-        // Runs that wait for earlier ones.
-        let mut waiting = BTreeMap::new();
-        let mut next = 0;
-        for done in results {
-            waiting.insert(done.task.number, done);
-            while let Some(Done { task, tally, failure }) = waiting.remove(&next) {
-                next += 1;
-                let failed = report.count(&task, &tally, failure);
-                report.wall_ns = took();
-                report.note_pace();
-                // Runs after the last failure that counts are left out: their number depends on the
-                // threads.
-                let full = is_full(&report);
-                shared.over.fetch_or(full, Ordering::Relaxed);
-                observer(&mut report, failed);
-                if full {
-                    return;
-                }
+    let mut hangs = false;
+    if !is_full(&report) && !stop.load(Ordering::Relaxed) {
+        let mut workers = Workers::start(
+            || options.queue(&report),
+            options.jobs,
+            (wall, options.time_limit),
+            run_task,
+        );
+        // Runs after the last failure that counts are left out: their number depends on the threads.
+        while !is_full(&report)
+            && !hangs
+            && let Some(Done { task, tally, failure }) = workers.next(stop)
+        {
+            hangs = failure.as_ref().is_some_and(Failure::is_hang);
+            let failed = report.count(&task, &tally, failure);
+            report.wall_ns = took();
+            report.note_pace();
+            if is_full(&report) {
+                workers.begin_no_more();
             }
+            observer(&mut report, failed);
         }
-    });
+    }
     report.wall_ns = took();
     report.ended = if is_full(&report) {
         Ended::TooManyFailures
     } else if options.queue(&report).left() == Some(0) {
         Ended::Complete
-    } else if stop.load(Ordering::Relaxed) {
+    } else if hangs || stop.load(Ordering::Relaxed) {
         Ended::Stopped
     } else {
         Ended::TimeLimit
@@ -184,46 +169,6 @@ pub fn go_on(
     observer: Observer<'_>,
 ) -> Report {
     resume(report, options, stop, observer)
-}
-
-/// The state that the threads of a campaign share.
-struct Shared<'a> {
-    queue: Mutex<Queue>,
-    stop: &'a AtomicBool,
-    /// The threads have nothing more to do, for whatever reason.
-    over: AtomicBool,
-    wall: Stopwatch,
-    time_limit: Option<Duration>,
-}
-
-/// A run that is to be counted.
-struct Done {
-    task: Task,
-    tally: Tally,
-    failure: Option<Failure>,
-}
-
-fn run_tasks(shared: &Shared<'_>, results: &SyncSender<Done>) {
-    /// If one thread ends, also by a panic, the others follow it.
-    struct Last<'a>(&'a AtomicBool);
-    impl Drop for Last<'_> {
-        fn drop(&mut self) {
-            self.0.store(true, Ordering::Relaxed);
-        }
-    }
-    let _last = Last(&shared.over);
-    loop {
-        let stopped = shared.stop.load(Ordering::Relaxed) || shared.over.load(Ordering::Relaxed);
-        if stopped || shared.wall.is_over(shared.time_limit) {
-            return;
-        }
-        // No thread panics while it holds the lock.
-        let task = shared.queue.lock().unwrap_or_else(PoisonError::into_inner).next();
-        let Some(task) = task else { return };
-        if results.send(run_task(task)).is_err() {
-            return;
-        }
-    }
 }
 
 fn run_task(task: Task) -> Done {

@@ -37,6 +37,11 @@ pub struct Tally {
 }
 
 impl Tally {
+    /// A run that has not ended within this time.
+    pub(super) fn of_hang(took: Duration) -> Tally {
+        Tally { seeds: 1, cpu_ns: nanos(took), ..Tally::default() }
+    }
+
     /// The tally of one run.
     pub(super) fn of(outcome: &Outcome, compared: bool, failed: bool, cpu: Duration) -> Tally {
         let counts = |numbers: BTreeMap<&str, u64>| {

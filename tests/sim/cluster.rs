@@ -63,6 +63,7 @@ fn quiet() -> Schedule {
             retention: None,
         },
         phases: Phases {
+            drills: 0,
             absent: Vec::new(),
             stay_down: false,
             probes_leases: false,

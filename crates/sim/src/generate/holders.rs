@@ -22,6 +22,8 @@ const MOST_RENEWALS: u64 = 5;
 const LAST_KEYS: u64 = 3;
 /// The longest time that a holder waits before it attaches a key.
 const PAUSE: Nanos = Nanos::from_millis(60);
+/// The number of leases that a holder lets run out together.
+const TOGETHER: u64 = 8;
 
 /// How many clients hold leases in this run.
 pub(super) fn count(spec: &Spec, draw: Draw) -> u32 {
@@ -55,6 +57,7 @@ pub(super) fn draw(
     let nodes = schedule.cluster.member_nodes();
     let keys = spec.workload.keys.draw(&mut draw.stream("keys", 0, 0));
     let until = spec.phases.fault_time + spec.workload.tail;
+    let round_trip = (schedule.network.base + schedule.network.jitter + schedule.disk.sync) * 2;
     let holder = |client| {
         let mut plan = Plan {
             client,
@@ -64,8 +67,13 @@ pub(super) fn draw(
             thought: Nanos::ZERO,
             operations: Vec::new(),
         };
+        let mut habits = draw.stream("last-moment", u64::from(client), 0);
         while plan.thought <= until && plan.operations.len() < spec.workload.operations as usize {
-            plan.add_lease(spec_of_holders);
+            if habits.chance(spec_of_holders.last_moment.0) {
+                plan.add_leases_until_the_last_moment(spec_of_holders, round_trip);
+            } else {
+                plan.add_lease(spec_of_holders);
+            }
         }
         ClientPlan { user: None, operations: plan.operations }
     };
@@ -129,6 +137,29 @@ impl Plan<'_> {
         }
     }
 
+    /// Leases that are used when their time is just over, or not quite: the requests race with the expiry.
+    fn add_leases_until_the_last_moment(&mut self, spec: &HoldersSpec, round_trip: Nanos) {
+        let seconds = spec.ttl.draw(&mut self.stream);
+        let grant = |lease| Action::Lease(LeaseAction::Grant(lease, seconds));
+        let first = value(self.client, self.operations.len());
+        let leases = (first..).take(TOGETHER as usize).map(Lease);
+        leases.clone().for_each(|lease| self.add_operation(Nanos::ZERO, grant(lease)));
+        // The grants have taken some of the first lease's time.
+        let taken = self.stream.between(Nanos::ZERO, round_trip * TOGETHER * 2);
+        let mut think = Nanos::from_secs(u64::from(seconds)).saturating_sub(taken);
+        for lease in leases {
+            let think = std::mem::replace(&mut think, Nanos::ZERO);
+            match self.stream.below(4) {
+                0 => {
+                    self.add_after(think, Action::Lease(LeaseAction::Revoke(lease)));
+                    self.add_operation(Nanos::ZERO, grant(lease));
+                }
+                1 => self.add_after(think, grant(lease)),
+                _ => self.add_after(think, Action::Lease(LeaseAction::KeepAlive(lease))),
+            }
+        }
+    }
+
     /// Attaches a key after at most this time.
     fn attach_key(&mut self, lease: Lease, at_most: Nanos) {
         let key = Key(self.stream.below(u64::from(self.keys)) as u32);
@@ -139,6 +170,10 @@ impl Plan<'_> {
     /// Adds an operation after at most this time, mostly less.
     fn add_operation(&mut self, at_most: Nanos, action: Action) {
         let think = self.stream.between(part(at_most, 2), at_most);
+        self.add_after(think, action);
+    }
+
+    fn add_after(&mut self, think: Nanos, action: Action) {
         // Operations are written in whole microseconds.
         let think = Nanos::from_micros(think.as_nanos() / 1_000);
         self.thought += think;

@@ -12,7 +12,7 @@ use crate::nodes::{MemberNode, doubtful};
 /// The steps that are still needed before a member has made up for damage to its disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Damage {
-    /// Some of the damage is in the log: then a vote may be lost.
+    /// Some of the damage is in the log: then a vote may be lost, or who the other members are.
     pub(crate) in_log: bool,
     /// The member has to start again, since it reads log and snapshots only then.
     pub(crate) needs_start: bool,
@@ -37,14 +37,23 @@ impl Books {
     pub(crate) fn damage(&mut self, member: usize, files: FileKind) {
         self.pages[member].was_damaged = true;
         self.pages[member].had_damaged_snapshots |= files == FileKind::Snapshot;
+        // The end of a log may be all that tells a member of the others, if it was alone before.
+        let may_lose_others = files == FileKind::LogEnd && self.was_alone(member);
         let damage = self.pages[member].damage.get_or_insert_default();
-        damage.in_log |= files == FileKind::Log;
+        damage.in_log |= files == FileKind::Log || may_lose_others;
         match files {
             FileKind::Log | FileKind::LogEnd | FileKind::LogSeal | FileKind::Snapshot => {
                 damage.needs_start = true;
             }
             FileKind::Store => (damage.needs_scrub, damage.scrubbed_after) = (true, None),
         }
+    }
+
+    fn was_alone(&self, member: usize) -> bool {
+        let is_alone = |group: Group| {
+            (0..self.pages.len()).all(|other| group.contains(other) == (other == member))
+        };
+        self.groups_after(&self.pages[member].durable, LogIndex::ZERO).any(is_alone)
     }
 
     /// Whether the other members can make up for damage to a member's disk: none of them is damaged, and

@@ -39,6 +39,7 @@
 //! | — | ComesBack | `restart` |
 //! | — | FindsRot | `finds_rot` |
 //! | — | KeepsHistory | `keeps_history` |
+//! | — | KeepsQuorum | `keeps_quorum` |
 //! | — | PromotedInStep | `promoted_in_step` |
 //! | — | ReadsConfirmed | `reads_confirmed` |
 //! | — | Refusals | `nodes/refusals` |
@@ -65,6 +66,7 @@ mod finds_rot;
 mod forgotten_votes;
 mod group;
 mod keeps_history;
+mod keeps_quorum;
 mod lease_exclusion;
 mod message_term;
 mod monotonic_match;
@@ -165,6 +167,7 @@ const STATEMENTS: &[(&str, &str)] = &[
         reads_confirmed::NAME,
         "a leader gives a read index only when a quorum has confirmed its leadership since the question came",
     ),
+    (keeps_quorum::NAME, "a leader removes no live voter without which it has no quorum"),
     (lease_exclusion::NAME, "while a lease is valid, nobody leads in a later term"),
     (
         snapshot_consistent::NAME,
@@ -412,8 +415,13 @@ impl Invariants {
         }
         let groups = &self.books.groups;
         let group = groups.get(change.group).group;
+        let both = [groups.get(change.group_before).group, group];
+        if change.group != change.group_before {
+            let heard = self.steps_down.heard(member, node.patience());
+            keeps_quorum::check(&change, both, self.reads_confirmed.live(member), heard)?;
+        }
         self.steps_down.check(step.cause, &change, group, node.patience())?;
-        self.reads_confirmed.check(&change, [groups.get(change.group_before).group, group])?;
+        self.reads_confirmed.check(&change, both)?;
         let group = groups.get(change.decided_by(groups)).group;
         self.books.record_committed(&change);
         // The specification comes last, so that a mistake is reported under the name of the invariant

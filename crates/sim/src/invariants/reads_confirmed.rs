@@ -36,6 +36,16 @@ impl ReadsConfirmed {
         ReadsConfirmed(vec![Rounds::default(); members])
     }
 
+    /// The members that have answered a leader's latest heartbeats.
+    pub(super) fn live(&self, leader: usize) -> Members {
+        let Rounds { sent, answered, .. } = &self.0[leader];
+        answered
+            .iter()
+            .filter(|(_, round)| **round >= (*sent).max(1))
+            .map(|(member, _)| *member)
+            .collect()
+    }
+
     /// `groups` are those that the member went by before the step and after it.
     pub(super) fn check(
         &mut self,

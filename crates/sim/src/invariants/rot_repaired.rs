@@ -20,7 +20,11 @@ pub(super) fn check(
     member: usize,
     left: Option<(&DiskPath, u64)>,
 ) -> Result<(), Violation> {
-    if books.pages[member].damage.is_some() { Ok(()) } else { refuse(member, left) }
+    // A member gets rid of some damaged files by new snapshots. Each needs a new entry, and a member that was
+    // removed gets none.
+    let group = books.committed.last().map(|slot| books.groups.get(slot.group).group);
+    let is_removed = group.is_some_and(|group| !group.contains(member));
+    if books.pages[member].damage.is_some() || is_removed { Ok(()) } else { refuse(member, left) }
 }
 
 /// Checks the log when a member takes its disk for sound again. Repairs of the store may still be on

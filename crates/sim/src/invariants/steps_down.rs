@@ -31,6 +31,12 @@ impl StepsDown {
         StepsDown(vec![Heard { heartbeats: 0, last: vec![0; members] }; members])
     }
 
+    /// The members that a leader has heard within its last `patience` heartbeats.
+    pub(super) fn heard(&self, leader: usize, patience: u64) -> Members {
+        let Heard { heartbeats, last } = &self.0[leader];
+        (0..last.len()).filter(|member| last[*member] + patience >= *heartbeats).collect()
+    }
+
     /// `group` is the group that the member goes by. `patience` is the number of heartbeats for which it
     /// may lead without a quorum.
     pub(super) fn check(
@@ -59,8 +65,7 @@ impl StepsDown {
             Cause::Timer(HEARTBEAT_TIMER) => *heartbeats += 1,
             _ => return Ok(()),
         }
-        let is_heard = |member: &usize| last[*member] + patience >= *heartbeats;
-        let heard: Members = (0..last.len()).filter(is_heard).collect();
+        let heard = self.heard(change.member, patience);
         ensure(group.has_quorum(heard.with(change.member)), NAME, || {
             let member = change.member;
             format!("n{member} still leads {patience} heartbeats after it heard a quorum last")

@@ -1,17 +1,17 @@
 //! Whether the store bears out a refusal that is about what it holds.
 //!
-//! A member refuses a write that keeps the value of a missing key, or that names a missing lease. Such a refusal
-//! has no effect, so that clients cannot tell a wrong one from a right one. The member that applies the entry is
-//! asked instead: a refused write has changed nothing, so right after it the store is as the member found it.
+//! A member refuses a write that keeps the value of a missing key or names a missing lease, and a read of a
+//! compacted revision. Such a refusal has no effect, so that clients cannot tell a wrong one from a right one. The
+//! member that refuses is asked instead: nothing has changed, so right after it the store is as the member found it.
 
 use bytes::Bytes;
 use quorate_member::{Error, LeaseRequest, Request};
 use quorate_mvcc::{
-    Error as StoreError, LeaseId, PutRequest, RangeRequest, RequestOp, Store, TxnRequest,
+    Error as StoreError, LeaseId, PutRequest, RangeRequest, RequestOp, Revision, Store, TxnRequest,
 };
 use quorate_vfs::Disk;
 
-/// What a write relies on.
+/// What a request relies on.
 #[derive(Debug, Default)]
 pub(super) struct Grounds {
     /// The keys whose value or lease it keeps.
@@ -20,12 +20,15 @@ pub(super) struct Grounds {
     named: Vec<LeaseId>,
     /// The lease that it grants.
     granted: Option<LeaseId>,
+    /// The oldest revision that it reads.
+    oldest: Option<Revision>,
 }
 
 impl Grounds {
     pub(super) fn of(request: &Request) -> Grounds {
         let mut grounds = Grounds::default();
         match request {
+            Request::Range(range) => grounds.range(range),
             Request::Put(put) => grounds.put(put),
             Request::Txn(txn) => grounds.txn(txn),
             Request::Lease(LeaseRequest::Grant { id, .. }) => grounds.granted = *id,
@@ -33,6 +36,10 @@ impl Grounds {
             _ => {}
         }
         grounds
+    }
+
+    fn range(&mut self, range: &RangeRequest) {
+        self.oldest = self.oldest.into_iter().chain(range.revision).min();
     }
 
     fn put(&mut self, put: &PutRequest) {
@@ -47,7 +54,8 @@ impl Grounds {
             match operation {
                 RequestOp::Put(put) => self.put(put),
                 RequestOp::Txn(nested) => self.txn(nested),
-                RequestOp::Range(_) | RequestOp::DeleteRange(_) => {}
+                RequestOp::Range(range) => self.range(range),
+                RequestOp::DeleteRange(_) => {}
             }
         }
     }
@@ -69,6 +77,9 @@ impl Grounds {
                 !self.named.is_empty() && self.named.iter().all(|id| has_lease(*id))
             }
             Error::Store(StoreError::LeaseExists) => self.granted.is_some_and(|id| !has_lease(id)),
+            Error::Store(StoreError::Compacted) => self
+                .oldest
+                .is_some_and(|oldest| oldest >= store.compact_revision().max(Revision::INITIAL)),
             _ => false,
         }
     }
@@ -76,7 +87,7 @@ impl Grounds {
 
 #[cfg(test)]
 mod tests {
-    use quorate_mvcc::{LeaseGrantRequest, Ttl};
+    use quorate_mvcc::{CompactRequest, LeaseGrantRequest, Ttl};
 
     use super::*;
 
@@ -91,6 +102,7 @@ mod tests {
         let there = PutRequest { key: "a".into(), ..PutRequest::default() };
         store.put(&there).expect("it is sound");
         store.grant_lease(&LeaseGrantRequest { id: lease(1), ttl: Ttl(9) }).expect("it is new");
+        store.compact(&CompactRequest { revision: Revision(2) }).expect("it is there");
         let is_wrong = |request: Request, refusal: StoreError| {
             Grounds::of(&request).contradict(Error::Store(refusal), &store, &disk)
         };
@@ -109,5 +121,10 @@ mod tests {
             |number| Request::Lease(LeaseRequest::Grant { id: Some(lease(number)), ttl: Ttl(9) });
         assert!(is_wrong(grant(2), StoreError::LeaseExists));
         assert!(!is_wrong(grant(1), StoreError::LeaseExists));
+        let read = |at| {
+            Request::Range(RangeRequest { revision: Some(Revision(at)), ..RangeRequest::default() })
+        };
+        assert!(is_wrong(read(2), StoreError::Compacted));
+        assert!(!is_wrong(read(1), StoreError::Compacted));
     }
 }

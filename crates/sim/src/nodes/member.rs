@@ -452,7 +452,7 @@ impl MemberNode {
         }
         if session.grounds.contradict(refusal, self.member.store(), io.contents()) {
             self.wrong_answer = Some(format!(
-                "a member refused a write with {refusal:?}, which its store contradicts"
+                "a member refused a request with {refusal:?}, which its store contradicts"
             ));
         }
     }

@@ -366,15 +366,21 @@ impl OperatorNode {
             io.set_timer(NEXT, Nanos::ZERO);
             return;
         }
-        if error == Error::Unhealthy {
-            io.mark("refused-as-unhealthy");
-            let is_down = |voter: &&RaftId| (around.stays_down)(to_node(**voter));
-            if let Some(voter) = around.committed.voters.iter().find(is_down) {
-                // The operator would wait for this voter for ever.
-                self.skip(&format!("{} does not come back", to_node(*voter)), around, io);
-                io.set_timer(NEXT, Nanos::ZERO);
-                return;
+        let awaited: &[RaftId] = match error {
+            Error::Unhealthy => {
+                io.mark("refused-as-unhealthy");
+                &around.committed.voters
             }
+            Error::LearnerNotReady => &around.committed.learners,
+            _ => &[],
+        };
+        if let Some(down) =
+            awaited.iter().map(|id| to_node(*id)).find(|node| (around.stays_down)(*node))
+        {
+            // The operator would wait for this member for ever.
+            self.skip(&format!("{down} does not come back"), around, io);
+            io.set_timer(NEXT, Nanos::ZERO);
+            return;
         }
         let may_stay = matches!(error, Error::NotEnoughStarted | Error::TooManyLearners);
         if may_stay && self.attempts >= MAX_REFUSALS {

@@ -32,7 +32,7 @@ pub(crate) use quantity::{Bytes, Choices, Ppm, Quantity, Within};
 pub(crate) use spec::{ActionKind, HoldersSpec, Spec, TriggersSpec};
 
 /// The scenarios that come with the program, each with its file's text.
-const SHIPPED: [(&str, &str); 15] = [
+const SHIPPED: [(&str, &str); 18] = [
     ("smoke", include_str!("../../scenarios/smoke.toml")),
     ("partition-leader", include_str!("../../scenarios/partition-leader.toml")),
     ("crash-loop", include_str!("../../scenarios/crash-loop.toml")),
@@ -47,6 +47,9 @@ const SHIPPED: [(&str, &str); 15] = [
     ("auth", include_str!("../../scenarios/auth.toml")),
     ("watches", include_str!("../../scenarios/watches.toml")),
     ("dense", include_str!("../../scenarios/dense.toml")),
+    ("dense-copies", include_str!("../../scenarios/dense-copies.toml")),
+    ("dense-groups", include_str!("../../scenarios/dense-groups.toml")),
+    ("dense-repairs", include_str!("../../scenarios/dense-repairs.toml")),
     ("swarm", include_str!("../../scenarios/swarm.toml")),
 ];
 

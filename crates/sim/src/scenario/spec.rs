@@ -363,6 +363,9 @@ pub(crate) struct HoldersSpec {
     pub(crate) clients: Within<u32>,
     /// For how long a lease is granted, in seconds.
     pub(crate) ttl: Within<u32>,
+    /// How often a holder takes several leases, and uses each at about the moment at which it runs out.
+    #[serde(default, deserialize_with = "single")]
+    pub(crate) last_moment: Ppm,
 }
 
 /// `[network]`

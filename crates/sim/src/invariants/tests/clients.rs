@@ -1,5 +1,7 @@
 //! The answers that clients get, and the stores that the answers come from.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use quorate_mvcc::{PutRequest, Revision, Store};
 use quorate_raft::{LogIndex, Term};
@@ -9,7 +11,8 @@ use super::super::revision_monotonic::{self, RevisionMonotonic};
 use super::super::stores_agree::{self, StoresAgree};
 use super::super::{Invariants, read_safety};
 use super::*;
-use crate::schedule::LimitsPlan;
+use crate::scenario::Scenario;
+use crate::{Seed, generate};
 
 #[test]
 fn read_safety_reports_a_linearizable_read_that_misses_an_acknowledged_write() {
@@ -115,8 +118,10 @@ fn revision_monotonic_reports_an_applied_entry_that_is_not_durable() {
 
 #[test]
 fn the_books_record_the_commits_and_answers_of_a_step() {
-    let mut invariants =
-        Invariants::new(3, false, u64::MAX, LimitsPlan::default(), crate::engine::Nanos::ZERO);
+    let mut invariants = Invariants::new(Arc::new(generate(
+        &Scenario::find("smoke").expect("it is shipped"),
+        Seed(1),
+    )));
     invariants.books = books(&[&[1, 1], &[1, 1], &[]]);
     let mut made = Made::committing(&invariants.books, 0, 2);
     made.after.term = Term(1);

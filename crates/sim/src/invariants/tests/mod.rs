@@ -11,6 +11,7 @@ mod history;
 mod leases;
 mod limits;
 mod membership;
+mod quorums;
 mod snapshots;
 
 use std::cell::OnceCell;

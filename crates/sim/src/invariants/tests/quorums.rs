@@ -1,0 +1,47 @@
+//! What a leader may do by the answers that it has heard.
+
+use quorate_raft::{ReadId, Role, Term};
+
+use super::super::group::{Group, Members};
+use super::super::keeps_quorum;
+use super::super::reads_confirmed::{self, ReadsConfirmed};
+use super::{Made, assert_reports, books, voters};
+use crate::nodes::Confirmation::{Heartbeat, HeartbeatReply, ReadIndex, ReadIndexReply};
+
+fn leader() -> Made {
+    let mut made = Made::into_role(&books(&[&[2], &[2], &[2]]), 0, Role::Leader, 2);
+    made.before = made.after;
+    made
+}
+
+#[test]
+fn only_answers_to_later_heartbeats_of_this_term_confirm_a_read() {
+    let check = |term, round| {
+        let mut made = leader();
+        made.activity.confirmations = vec![
+            (Term(2), 2, Heartbeat(1)),
+            (Term(2), 1, ReadIndex(ReadId(7))),
+            (Term(2), 2, Heartbeat(2)),
+            (Term(2), 1, ReadIndex(ReadId(7))),
+            (Term(term), 2, HeartbeatReply(round)),
+            (Term(2), 1, ReadIndexReply(ReadId(7))),
+        ];
+        ReadsConfirmed::new(3).check(&made.change(), [Group::of(&made.configuration); 2])
+    };
+    assert_eq!(check(2, 2), Ok(()));
+    assert_reports(check(2, 1), reads_confirmed::NAME, "only [n0] have confirmed");
+    assert_reports(check(1, 2), reads_confirmed::NAME, "only [n0] have confirmed");
+}
+
+#[test]
+fn a_live_voter_is_removed_only_if_a_quorum_is_left() {
+    let check = |heard: &[usize]| {
+        let heard: Members = heard.iter().copied().collect();
+        let groups = [voters(&[0, 1, 2]), voters(&[0, 1])].map(|group| Group::of(&group));
+        keeps_quorum::check(&leader().change(), groups, heard, heard)
+    };
+    assert_eq!(check(&[1, 2]), Ok(()));
+    assert_eq!(check(&[1]), Ok(()));
+    assert_eq!(check(&[]), Ok(()), "the removed member is missing anyway");
+    assert_reports(check(&[2]), keeps_quorum::NAME, "takes the vote from [n2]");
+}

@@ -393,6 +393,11 @@ fn last_members(
 /// Whether the member is all of its group, as far as its [last members](last_members) and the intact entries
 /// behind them say.
 fn is_alone(config: &Config, last: Option<(u64, raftpb::ConfState)>, contents: &Contents) -> bool {
+    // A member that has joined a cluster knows its founders only from the first entry.
+    let has_first_entry = || contents.entries().any(|entry| entry.index == 1);
+    if last.is_none() && config.founders.is_none() && !has_first_entry() {
+        return false;
+    }
     let (newest, mut members): (u64, BTreeSet<NodeId>) = match last {
         Some((index, state)) => {
             (index, membership::from_conf_state(state).members().iter().copied().collect())

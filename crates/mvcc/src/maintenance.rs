@@ -14,7 +14,7 @@
 //! key would be back after a restart. So each tombstone names the revision that created the
 //! generation which it ended, and each merged segment names the compaction whose dead records it no
 //! longer has. A dead tombstone is dropped only if all segments since that creation are merged with
-//! it, or were cleaned since.
+//! it, or were cleaned since. Until then it counts as alive, or its segment would be merged in vain.
 //!
 //! A damaged record stops the merge, not the store.
 
@@ -30,7 +30,7 @@ use crate::revision::Revision;
 use crate::revision_log::damage::{Damage, Defect};
 use crate::revision_log::keys::{KeysEntry, KeysReader, KeysWriter};
 use crate::revision_log::record::{FrameHeader, HEADER_BYTES};
-use crate::revision_log::segment::Segment;
+use crate::revision_log::segment::{KeptTombstones, Segment};
 use crate::revision_log::{Location, Record, Slot};
 use crate::store::Store;
 
@@ -184,6 +184,7 @@ impl Store {
         if !std::mem::take(&mut self.maintenance.has_candidates) {
             return false;
         }
+        self.release_tombstones();
         self.end_dead_tail();
         let Some(place) = &self.log.place else { return false };
         let Some(sources) = self.worth_merging(place.options.segment_bytes) else {
@@ -424,13 +425,38 @@ impl Store {
                         assert!(is_led, "the record was found there just now");
                     }
                     None if from == Some(to) => {}
-                    // A tombstone that is needed is as good as alive.
-                    None if entry.record.is_tombstone => {}
+                    None if entry.record.is_tombstone => self.note_kept(target, &entry),
                     None => self.log.note_dead(to),
                 }
             }
         }
         Ok(Step::More)
+    }
+
+    fn note_kept(&mut self, target: Slot, tombstone: &KeysEntry) {
+        let (since, newest) = (tombstone.record.kv.create_revision, tombstone.record.revision.main);
+        let kept = &mut self.log.segment_mut(target).kept;
+        let kept = kept.get_or_insert(KeptTombstones { bytes: 0, since, newest });
+        kept.bytes += u64::from(tombstone.frame_len);
+        (kept.since, kept.newest) = (kept.since.min(since), kept.newest.max(newest));
+    }
+
+    /// Counts the tombstones that a segment has kept as dead, once the next merge would drop them all.
+    fn release_tombstones(&mut self) {
+        if self.maintenance.sweep.is_some() {
+            return;
+        }
+        for place in 0..self.log.order.len() {
+            let slot = self.log.order[place];
+            let Some(kept) = self.log.segment(slot).kept else { continue };
+            let older =
+                self.log.order[..place].iter().rev().map(|slot| &self.log.segment(*slot).info);
+            let mut hidden_in = older.take_while(|info| info.last.main >= kept.since);
+            if hidden_in.all(|info| info.cleaned >= kept.newest) {
+                let segment = self.log.segment_mut(slot);
+                (segment.dead_bytes, segment.kept) = (segment.dead_bytes + kept.bytes, None);
+            }
+        }
     }
 
     fn finish_merge(&mut self, merge: Merge) {

@@ -173,6 +173,8 @@ pub(crate) struct Segment {
     pub(crate) written: u32,
     /// How much of its data is of changes that no read can see any more.
     pub(crate) dead_bytes: u64,
+    /// The dead tombstones that a merge had to keep in it. They do not count among `dead_bytes`.
+    pub(crate) kept: Option<KeptTombstones>,
     /// A record that no read can see any more is damaged, and it cannot be asked for.
     pub(crate) must_rewrite: bool,
     /// Its files were created, or are about to be.
@@ -191,6 +193,7 @@ impl Segment {
             end: 0,
             written: 0,
             dead_bytes: 0,
+            kept: None,
             must_rewrite: false,
             has_files: false,
             data_file: OnceCell::new(),
@@ -230,4 +233,14 @@ impl Segment {
     pub(crate) fn live_bytes(&self) -> u64 {
         u64::from(self.end).saturating_sub(self.dead_bytes)
     }
+}
+
+/// Tombstones that no read can see, and that may hide writes on the disk.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeptTombstones {
+    pub(crate) bytes: u64,
+    /// The oldest write that one of them may hide.
+    pub(crate) since: Revision,
+    /// The revision of the newest one.
+    pub(crate) newest: Revision,
 }

@@ -76,13 +76,15 @@ fn clients_have_operations_until_the_tail_ends() {
             let is_idle = |client: &&ClientPlan| client.operations.is_empty();
             let busy =
                 schedule.clients.iter().filter(|client| !is_root(client) && !is_idle(client));
-            assert!(busy.clone().count() >= 2, "{} {seed}", scenario.name());
+            let fewest = scenario.spec().cluster.clients.least.min(2) as usize;
+            assert!(busy.clone().count() >= fewest, "{} {seed}", scenario.name());
             for client in busy {
                 let thought = client
                     .operations
                     .iter()
                     .fold(Nanos::ZERO, |sum, operation| sum + operation.think);
-                let end = schedule.phases.heal_at + Nanos::from_millis(1_500);
+                let end = schedule.phases.heal_at
+                    + scenario.spec().workload.tail.min(Nanos::from_millis(1_500));
                 assert!(thought > end, "{} {seed}: done at {thought}", scenario.name());
             }
         }

@@ -38,6 +38,7 @@
 //! | — | AttachedKeys | `attached_keys` |
 //! | — | ComesBack | `restart` |
 //! | — | FindsRot | `finds_rot` |
+//! | — | FreshIds | `fresh_ids` |
 //! | — | KeepsHistory | `keeps_history` |
 //! | — | KeepsQuorum | `keeps_quorum` |
 //! | — | PromotedInStep | `promoted_in_step` |
@@ -64,6 +65,7 @@ mod damage;
 mod drills;
 mod finds_rot;
 mod forgotten_votes;
+mod fresh_ids;
 mod group;
 mod keeps_history;
 mod keeps_quorum;
@@ -167,6 +169,7 @@ const STATEMENTS: &[(&str, &str)] = &[
         reads_confirmed::NAME,
         "a leader gives a read index only when a quorum has confirmed its leadership since the question came",
     ),
+    (fresh_ids::NAME, "a restarted member asks nothing under a number that it has used before"),
     (keeps_quorum::NAME, "a leader removes no live voter without which it has no quorum"),
     (lease_exclusion::NAME, "while a lease is valid, nobody leads in a later term"),
     (
@@ -261,6 +264,7 @@ pub(crate) struct Invariants {
     specification: specification::Specification,
     within_limits: within_limits::WithinLimits,
     reads_confirmed: reads_confirmed::ReadsConfirmed,
+    fresh_ids: fresh_ids::FreshIds,
     drills: drills::Drills,
     schedule: Arc<Schedule>,
 }
@@ -288,6 +292,7 @@ impl Invariants {
             specification: specification::Specification::default(),
             within_limits: within_limits::WithinLimits::new(members, limits),
             reads_confirmed: reads_confirmed::ReadsConfirmed::new(members),
+            fresh_ids: fresh_ids::FreshIds::default(),
             drills: drills::Drills::new(members, schedule.phases.drills, seed),
             schedule,
         }
@@ -468,6 +473,7 @@ impl Invariants {
         }
         self.stores_agree.check(change)?;
         read_safety::check(change)?;
+        self.fresh_ids.check(change)?;
         acknowledged_is_durable::check(change, books)?;
         self.revision_monotonic.check(change, books)
     }

@@ -25,7 +25,7 @@ use super::moments;
 use super::streams::Streams;
 use super::{settings, trace_message};
 use crate::engine::{Input, Io, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
-use crate::schedule::Schedule;
+use crate::schedule::{MessageKind, Schedule};
 
 /// How often a member looks after its store.
 const UPKEEP: Nanos = Nanos::from_millis(200);
@@ -120,6 +120,8 @@ pub(crate) struct Activity {
     pub(crate) parcels: Vec<Parcel>,
     /// The messages about reads that it received and sent, in order, each with its term and the other member.
     pub(crate) confirmations: Vec<(Term, usize, Confirmation)>,
+    /// The questions that it sent to other members, and their numbers.
+    pub(crate) questions: Vec<(MessageKind, u64)>,
     /// The highest term of a message that it sent.
     pub(crate) sent_term: Term,
     /// Votes that it granted: the term, and the candidate.
@@ -203,6 +205,7 @@ impl Activity {
         self.received = None;
         self.sent.clear();
         self.parcels.clear();
+        self.questions.clear();
         self.confirmations.clear();
         self.repaired_log = false;
         self.sent_term = Term(0);
@@ -466,7 +469,11 @@ impl MemberNode {
             match output {
                 Output::Send(message) => {
                     let to = self.note_message(&message);
-                    io.send(to, Message::Peer(message));
+                    let message = Message::Peer(message);
+                    if let Some(id) = message.question() {
+                        self.activity.questions.push((message.kind(), id));
+                    }
+                    io.send(to, message);
                 }
                 Output::Reply { token, result } => {
                     let session =

@@ -83,6 +83,26 @@ impl Message {
         }
     }
 
+    /// The number by which a member will recognise the answer, if this is a question to another member.
+    pub(super) fn question(&self) -> Option<u64> {
+        let Message::Peer(message) = self else { return None };
+        match message {
+            PeerMessage::Raft { message, .. } => match message.body {
+                Body::ReadIndex { id } => Some(id.0),
+                _ => None,
+            },
+            PeerMessage::Lease { question, message: LeaseMessage::Ask { .. }, .. } => {
+                Some(*question)
+            }
+            // An empty proposal asks for any entry, and gets no answer.
+            PeerMessage::Propose { ticket, payload, .. }
+            | PeerMessage::Ask { ticket, payload, .. } => {
+                (!payload.is_empty()).then_some(ticket.number)
+            }
+            _ => None,
+        }
+    }
+
     pub(crate) fn digest(&self) -> u64 {
         let mut hasher = DigestHasher::new();
         match self {

@@ -5,7 +5,7 @@ use serde::Deserialize;
 macro_rules! kinds {
     ($($variant:ident => $name:literal,)+) => {
         /// A kind of message between members, or between a client and a member.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
         pub(crate) enum MessageKind {
             $(#[serde(rename = $name)] $variant,)+
         }

@@ -7,11 +7,13 @@ use quorate_mvcc::{PutRequest, Revision, Store};
 use quorate_raft::{LogIndex, Term};
 use quorate_vfs::MemDisk;
 
+use super::super::fresh_ids::{self, FreshIds};
 use super::super::revision_monotonic::{self, RevisionMonotonic};
 use super::super::stores_agree::{self, StoresAgree};
 use super::super::{Invariants, read_safety};
 use super::*;
 use crate::scenario::Scenario;
+use crate::schedule::MessageKind;
 use crate::{Seed, generate};
 
 #[test]
@@ -129,4 +131,20 @@ fn the_books_record_the_commits_and_answers_of_a_step() {
     assert_eq!(invariants.check(&made.change()), Ok(()));
     invariants.books.record_committed(&made.change());
     assert_eq!((invariants.commits(), invariants.acknowledged()), (2, LogIndex(2)));
+}
+
+#[test]
+fn fresh_ids_reports_a_number_of_an_earlier_life_of_the_same_member() {
+    let (books, mut ids) = (books(&[&[1], &[1]]), FreshIds::default());
+    let mut ask = |member, booted, id| {
+        let mut made = Made { booted, ..Made::idle(&books, member) };
+        made.activity.questions.push((MessageKind::ReadIndex, id));
+        ids.check(&made.change())
+    };
+    for (member, booted, id) in
+        [(0, true, 5), (0, false, 6), (1, true, 5), (0, false, 6), (0, true, 4)]
+    {
+        assert_eq!(ask(member, booted, id), Ok(()));
+    }
+    assert_reports(ask(0, false, 5), fresh_ids::NAME, "with the number 5");
 }

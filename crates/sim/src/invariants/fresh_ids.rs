@@ -1,0 +1,46 @@
+//! FreshIds: a restarted member asks nothing under a number that one of its earlier lives has used.
+//!
+//! An answer to the earlier life may still be under way, and would pass for the answer to the new question.
+//! That takes a late copy of just that answer at just that moment; the numbers show the danger at each restart.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use super::books::Change;
+use super::{Violation, ensure};
+use crate::schedule::MessageKind;
+
+pub(super) const NAME: &str = "FreshIds";
+
+/// The numbers that each member has used for each kind of question. They count up within a life.
+#[derive(Debug, Default)]
+pub(super) struct FreshIds(BTreeMap<(usize, MessageKind), Used>);
+
+#[derive(Debug, Default)]
+struct Used {
+    earlier: Vec<RangeInclusive<u64>>,
+    now: Option<RangeInclusive<u64>>,
+}
+
+impl FreshIds {
+    pub(super) fn check(&mut self, change: &Change<'_>) -> Result<(), Violation> {
+        let member = change.member;
+        if change.booted {
+            for (_, used) in self.0.iter_mut().filter(|((of, _), _)| *of == member) {
+                used.earlier.extend(used.now.take());
+            }
+        }
+        for &(kind, id) in &change.activity.questions {
+            let Used { earlier, now } = self.0.entry((member, kind)).or_default();
+            ensure(!earlier.iter().any(|ids| ids.contains(&id)), NAME, || {
+                format!(
+                    "n{member} sends a {} with the number {id}, as it did before a restart",
+                    kind.name()
+                )
+            })?;
+            let (first, last) = now.take().map_or((id, id), RangeInclusive::into_inner);
+            *now = Some(first.min(id)..=last.max(id));
+        }
+        Ok(())
+    }
+}

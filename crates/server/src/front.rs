@@ -4,8 +4,8 @@
 //! by, and everything else goes through it.
 
 use std::convert::Infallible;
-use std::task::{Context, Poll};
 
+use hyper::body::Incoming;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 use tonic::codegen::{BoxFuture, Service};
@@ -14,12 +14,12 @@ use tonic::service::Routes;
 use crate::api::kv::KvService;
 use crate::api::watch::WatchService;
 use crate::http;
+use crate::login::Peer;
 use crate::metrics::Metrics;
 use crate::stubs::etcdserverpb::kv_server::{self, KvServer};
 use crate::stubs::etcdserverpb::watch_server::{self, WatchServer};
 
 /// All services for clients.
-#[derive(Clone)]
 pub(crate) struct Front {
     pub(crate) routes: Routes,
     /// The services for keys and watches, unless callers are identified on the way to them.
@@ -27,26 +27,24 @@ pub(crate) struct Front {
     pub(crate) metrics: Metrics,
 }
 
-impl Service<Request<Body>> for Front {
-    type Response = Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<Response<Body>, Infallible>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        if let Some((kv, watch)) = &mut self.frequent
+impl Front {
+    /// Answers a request that came on a connection with this peer.
+    pub(crate) fn answer(
+        &self,
+        mut request: Request<Incoming>,
+        peer: &Peer,
+    ) -> BoxFuture<Response<Body>, Infallible> {
+        if let Some((kv, watch)) = &self.frequent
             && let Some(method) = self.metrics.of_method(request.uri().path())
         {
             if method.is_of(kv_server::SERVICE_NAME) && !method.is_stream() {
-                return Box::pin(http::count_answer(method, kv.call(request)));
+                return Box::pin(http::count_answer(method, kv.clone().call(request)));
             }
             if method.is_of(watch_server::SERVICE_NAME) {
-                return Box::pin(http::count_stream(method, watch.call(request)));
+                return Box::pin(http::count_stream(method, watch.clone().call(request)));
             }
         }
-        Box::pin(self.routes.call(request))
+        request.extensions_mut().insert(peer.clone());
+        Box::pin(self.routes.clone().call(request))
     }
 }

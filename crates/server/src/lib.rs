@@ -36,6 +36,8 @@ mod clock;
 mod cluster_file;
 #[cfg(not(madsim))]
 mod codec;
+#[cfg(not(madsim))]
+mod connection;
 mod courier;
 #[cfg(not(madsim))]
 mod described;

@@ -18,6 +18,8 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::sync::watch;
 #[cfg(not(madsim))]
+use tokio::task::JoinSet;
+#[cfg(not(madsim))]
 use tokio_rustls::rustls::pki_types::ServerName;
 #[cfg(not(madsim))]
 use tokio_rustls::{TlsAcceptor, TlsConnector, server::TlsStream};
@@ -25,11 +27,12 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, server::TlsStream};
 use tokio_stream::wrappers::{ReceiverStream, UnboundedReceiverStream};
 #[cfg(not(madsim))]
 use tokio_stream::{Stream, StreamExt};
-use tonic::transport::Server;
 use tonic::transport::server::Router;
 #[cfg(not(madsim))]
-use tonic::transport::server::TcpIncoming;
+use tonic::transport::server::{Connected, TcpIncoming};
 
+#[cfg(not(madsim))]
+use crate::connection;
 #[cfg(not(madsim))]
 use crate::front::Front;
 #[cfg(not(madsim))]
@@ -41,29 +44,8 @@ use crate::metrics::{Counted, Traffic};
 use crate::options::Url;
 use crate::tls::Certificates;
 
-/// How many requests a client may cancel at once before the connection counts as an attack. etcd
-/// has no limit. A client that gives up a burst of requests reaches h2's own limit of 20, and would
-/// lose all its other requests with the connection.
-#[cfg(not(madsim))]
-const CANCELLED_AT_ONCE: usize = 10_000;
-/// An idle connection is checked after the first time, and closed if it does not answer within the
-/// second: etcd's times.
-#[cfg(not(madsim))]
-const QUIET: (Duration, Duration) = (Duration::from_secs(2 * 60 * 60), Duration::from_secs(20));
 #[cfg(not(madsim))]
 const TCP_KEEPALIVE: Duration = Duration::from_secs(30);
-
-/// The server for clients: HTTP/2 with gRPC and HTTP/1.1 on one port.
-pub(crate) fn for_clients() -> Server {
-    let server = Server::builder();
-    #[cfg(not(madsim))]
-    let server = server
-        .accept_http1(true)
-        .http2_max_pending_accept_reset_streams(Some(CANCELLED_AT_ONCE))
-        .http2_keepalive_interval(Some(QUIET.0))
-        .http2_keepalive_timeout(Some(QUIET.1));
-    server
-}
 
 /// A socket that listens at an address.
 #[derive(Debug)]
@@ -156,14 +138,23 @@ pub(crate) struct Share {
 #[cfg(not(madsim))]
 impl Share {
     /// Serves until `stop` is set, and then until the current requests are done.
-    pub(crate) async fn serve(
-        self,
-        front: Front,
-        stop: watch::Receiver<bool>,
-    ) -> Result<(), tonic::transport::Error> {
+    pub(crate) async fn serve(self, front: Arc<Front>, stop: watch::Receiver<bool>) {
         let incoming = UnboundedReceiverStream::new(self.connections).map(TcpStream::from_std);
-        let connections = connections(incoming, self.certificates, self.traffic);
-        for_clients().serve_with_incoming_shutdown(front, connections, stopped(stop)).await
+        let mut connections = connections(incoming, self.certificates, self.traffic);
+        let mut open = JoinSet::new();
+        loop {
+            let taken = tokio::select! {
+                () = stopped(stop.clone()) => break,
+                Some(_) = open.join_next() => continue,
+                taken = connections.next() => taken,
+            };
+            let Some(taken) = taken else { break };
+            if let Ok(socket) = taken {
+                let peer = socket.connect_info();
+                open.spawn(connection::serve(socket, peer, front.clone(), stopped(stop.clone())));
+            }
+        }
+        while open.join_next().await.is_some() {}
     }
 }
 

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use tonic::codec::CompressionEncoding;
 #[cfg(not(madsim))]
 use tonic::service::Routes;
+use tonic::transport::Server;
 #[cfg(not(madsim))]
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
@@ -49,9 +50,9 @@ use crate::stubs::v3electionpb::election_server::ElectionServer;
 #[cfg(not(madsim))]
 use crate::stubs::v3lockpb::lock_server::LockServer;
 use crate::threads;
+use crate::transport::Listener;
 #[cfg(not(madsim))]
 use crate::transport::Share;
-use crate::transport::{self, Listener};
 
 /// Everything that the services for clients need.
 #[derive(Clone)]
@@ -99,11 +100,12 @@ impl Services {
             let (services, stop) = (self.clone(), stop.clone());
             threads::spawn_with_sockets("clients", async move {
                 let front = Services { api: services.api.for_this_thread(), ..services }.front();
+                let front = Arc::new(front);
                 let serve =
                     |share: Share| threads::spawn_task(share.serve(front.clone(), stop.clone()));
-                let mut serving: Vec<Serving> = shares.into_iter().map(serve).collect();
+                let mut serving: Vec<_> = shares.into_iter().map(serve).collect();
                 for share in &mut serving {
-                    share.ended().await.expect("a server of connections does not panic")?;
+                    share.ended().await.expect("a server of connections does not panic");
                 }
                 Ok(())
             })
@@ -119,7 +121,7 @@ impl Services {
         stop: &watch::Receiver<bool>,
     ) -> io::Result<Vec<Serving>> {
         let serve = |listener: Listener| {
-            let router = transport::for_clients()
+            let router = Server::builder()
                 .add_service(KvServer::new(self.kv()))
                 .add_service(WatchServer::new(WatchService(self.api.clone())))
                 .add_service(LeaseServer::new(LeaseService(self.api.clone())))
@@ -190,7 +192,7 @@ impl Services {
         listeners.into_iter().map(move |listener| {
             let about = (self.api.clone(), self.metrics.clone());
             let routes = http::metrics_only(about, self.quota_bytes);
-            let router = transport::for_clients().add_routes(routes);
+            let router = Server::builder().accept_http1(true).add_routes(routes);
             threads::spawn_task(listener.serve(router, stop.clone()))
         })
     }

@@ -1,0 +1,99 @@
+//! Speaks HTTP/2 and HTTP/1.1 on one client's connection, with etcd's limits.
+//!
+//! tonic's own server would copy and wrap the services anew for each request, so hyper calls them directly.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hyper::body::Incoming;
+use hyper::service::service_fn;
+use hyper::{HeaderMap, Request};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto::Builder;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tonic::Status;
+
+use crate::front::Front;
+use crate::login::Peer;
+
+/// How many requests a client may cancel at once before the connection counts as an attack. etcd
+/// has no limit. A client that gives up a burst of requests reaches h2's own limit of 20, and would
+/// lose all its other requests with the connection.
+const CANCELLED_AT_ONCE: usize = 10_000;
+/// An idle connection is checked after the first time, and closed if it does not answer within the
+/// second: etcd's times.
+const QUIET: (Duration, Duration) = (Duration::from_secs(2 * 60 * 60), Duration::from_secs(20));
+
+/// Serves until the client is gone, or until `stopped` has come and the current requests are done.
+pub(crate) async fn serve(
+    socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    peer: Peer,
+    front: Arc<Front>,
+    stopped: impl Future<Output = ()>,
+) {
+    let service = service_fn(move |request: Request<Incoming>| {
+        let patience = patience(request.headers());
+        let answer = front.answer(request, &peer);
+        let Some(patience) = patience else { return answer };
+        Box::pin(async move {
+            let late = |_| Ok(Status::deadline_exceeded("context deadline exceeded").into_http());
+            tokio::time::timeout(patience, answer).await.unwrap_or_else(late)
+        })
+    });
+    let mut builder = Builder::new(TokioExecutor::new());
+    builder.http1().timer(TokioTimer::new());
+    builder
+        .http2()
+        .timer(TokioTimer::new())
+        .auto_date_header(false)
+        .max_concurrent_streams(None)
+        .max_local_error_reset_streams(None)
+        .max_pending_accept_reset_streams(CANCELLED_AT_ONCE)
+        .keep_alive_interval(QUIET.0)
+        .keep_alive_timeout(QUIET.1);
+    let mut connection = std::pin::pin!(builder.serve_connection(TokioIo::new(socket), service));
+    // An error concerns this client alone.
+    tokio::select! {
+        biased;
+        _ = &mut connection => return,
+        () = stopped => connection.as_mut().graceful_shutdown(),
+    }
+    let _ = connection.await;
+}
+
+/// How long the client waits for an answer, if it says so: up to eight digits and a unit.
+fn patience(headers: &HeaderMap) -> Option<Duration> {
+    let (unit, digits) = headers.get("grpc-timeout")?.as_bytes().split_last()?;
+    let count: u32 =
+        str::from_utf8(digits).ok().filter(|digits| digits.len() <= 8)?.parse().ok()?;
+    let unit = match unit {
+        b'H' => Duration::from_secs(3_600),
+        b'M' => Duration::from_secs(60),
+        b'S' => Duration::from_secs(1),
+        b'm' => Duration::from_millis(1),
+        b'u' => Duration::from_micros(1),
+        b'n' => Duration::from_nanos(1),
+        _ => return None,
+    };
+    Some(unit * count)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_is_read_as_grpc_writes_it_and_any_other_text_is_none() {
+        let read = |text: &str| {
+            let mut headers = HeaderMap::new();
+            headers.insert("grpc-timeout", text.parse().expect("it can stand in a header"));
+            patience(&headers)
+        };
+        assert_eq!(read("4999870u"), Some(Duration::from_micros(4_999_870)));
+        assert_eq!(read("2M"), Some(Duration::from_secs(120)));
+        assert_eq!(read("99999999H"), Some(Duration::from_secs(99_999_999 * 3_600)));
+        for text in ["", "S", "5", "5s", "-1S", "123456789n"] {
+            assert_eq!(read(text), None, "{text}");
+        }
+    }
+}

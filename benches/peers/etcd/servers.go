@@ -47,7 +47,7 @@ func serveEtcd(dir string) {
 	must("says where etcd serves", err)
 	fmt.Println(string(line))
 	told := make(chan os.Signal, 1)
-	signal.Notify(told, os.Interrupt, syscall.SIGTERM)
+	signal.Notify(told, os.Interrupt, syscall.SIGTERM, syscall.SIGTERM)
 	<-told
 	stop()
 }
@@ -72,7 +72,7 @@ func start(program string, arguments ...string) *process {
 	address, err := url.Parse(ready.ClientURLs[0])
 	must("reads where "+program+" serves", err)
 	return &process{command.Process.Pid, address.Host, func() {
-		_ = command.Process.Signal(os.Interrupt)
+		_ = command.Process.Signal(syscall.SIGTERM)
 		_ = command.Wait()
 	}}
 }

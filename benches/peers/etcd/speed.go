@@ -22,7 +22,7 @@ const (
 	connections = 100
 	rounds      = 5
 	// So many requests each round.
-	requests = 50_000
+	requests = keyCount / 2
 	writes   = 500
 	alone    = 2_000
 	keyCount = 100_000
@@ -64,7 +64,7 @@ func (p *peer) note(what string, value float64) {
 }
 
 // Lets all clients ask, and notes the processor's time of the server for each request, in microseconds.
-func (p *peer) load(what string, ask func(context.Context, pb.KVClient, uint32) error) {
+func (p *peer) load(what string, round int, ask func(context.Context, pb.KVClient, uint32) error) {
 	var next atomic.Uint32
 	var all sync.WaitGroup
 	before := p.processorTime()
@@ -74,7 +74,7 @@ func (p *peer) load(what string, ask func(context.Context, pb.KVClient, uint32) 
 		go func() {
 			defer all.Done()
 			for number := next.Add(1); number <= requests; number = next.Add(1) {
-				must(what+" at "+p.name, ask(context.Background(), kv, number))
+				must(what+" at "+p.name, ask(context.Background(), kv, uint32(round)*requests+number))
 			}
 		}()
 	}
@@ -117,6 +117,7 @@ func (p *peer) deliveries() {
 	var created, done sync.WaitGroup
 	created.Add(clients)
 	done.Add(clients)
+	begun, delays := time.Now(), make([]float64, clients*writes)
 	for client := range clients {
 		stream, err := pb.NewWatchClient(p.connections[client%connections]).Watch(ctx)
 		must("watches at "+p.name, err)
@@ -130,7 +131,11 @@ func (p *peer) deliveries() {
 				if response.Created {
 					created.Done()
 				}
-				seen += len(response.Events)
+				for _, event := range response.Events {
+					sent := time.Duration(binary.BigEndian.Uint64(event.Kv.Value))
+					delays[client*writes+seen] = (time.Since(begun) - sent).Seconds() * 1e3
+					seen++
+				}
 			}
 		}()
 	}
@@ -138,11 +143,13 @@ func (p *peer) deliveries() {
 	before := p.processorTime()
 	kv := pb.NewKVClient(p.connections[0])
 	for range writes {
-		_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("watched"), Value: value})
+		stamped := append(binary.BigEndian.AppendUint64(nil, uint64(time.Since(begun))), value[8:]...)
+		_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("watched"), Value: stamped})
 		must("puts at "+p.name, err)
 	}
 	done.Wait()
 	p.note("a delivery to one of 1,000 watchers", float64((p.processorTime()-before).Nanoseconds())/1e3/writes/clients)
+	p.note("from a put to one of them, latency", median(delays))
 }
 
 func median(values []float64) float64 {
@@ -174,17 +181,25 @@ func speed(quorate, nothing, dir string) {
 	}
 	for round := range rounds {
 		for _, p := range peers {
-			p.load("put, 1,000 clients", put)
-			p.load("get, 1,000 clients", get)
-			if p.name == "gRPC alone" {
-				continue
-			}
-			p.latency()
-			p.deliveries()
-			if round == 1 {
+			p.load("put, 1,000 clients", round, put)
+			if round == 1 && p.name != "gRPC alone" {
 				p.note("resident after 100,000 keys of 256 bytes", p.resident())
 			}
 		}
+	}
+	for round := range rounds {
+		for _, p := range peers {
+			p.load("get, 1,000 clients", round, get)
+		}
+	}
+	for range rounds {
+		for _, p := range peers[:2] {
+			p.latency()
+			p.deliveries()
+		}
+	}
+	for _, p := range peers[:2] {
+		p.note("resident at the end", p.resident())
 	}
 	fmt.Printf("%-44s", "median of 5 rounds")
 	for _, p := range peers {
@@ -200,7 +215,9 @@ func speed(quorate, nothing, dir string) {
 		{"get, 1,000 clients", "µs CPU"},
 		{"one client's put, latency", "µs"},
 		{"a delivery to one of 1,000 watchers", "µs CPU"},
+		{"from a put to one of them, latency", "ms"},
 		{"resident after 100,000 keys of 256 bytes", "MB"},
+		{"resident at the end", "MB"},
 	} {
 		fmt.Printf("%-44s", what.name)
 		var figures []float64

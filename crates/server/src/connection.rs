@@ -45,7 +45,6 @@ pub(crate) async fn serve(
     builder
         .http2()
         .timer(TokioTimer::new())
-        .auto_date_header(false)
         .max_concurrent_streams(None)
         .max_local_error_reset_streams(None)
         .max_pending_accept_reset_streams(CANCELLED_AT_ONCE)

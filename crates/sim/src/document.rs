@@ -127,6 +127,11 @@ fn explain(message: &str) -> (String, String) {
         return (what.to_owned(), remedy.to_owned());
     }
     if let Some((what, expected)) = message.split_once(", expected ") {
+        let expected = match expected {
+            "u32" => "a whole number from 0 to 4294967295",
+            "u64" => "a whole number that is not negative",
+            other => other,
+        };
         return (what.to_owned(), format!("give {expected}"));
     }
     let what = message.split('\n').collect::<Vec<_>>().join(", ");
@@ -171,7 +176,10 @@ mod tests {
                 "x.toml:5:1: unknown field 'whatever'; remove it, or use one that is known here: \
                  number, table",
             ),
-            ("number = 'one'", "x.toml:1:10: invalid type: string \"one\"; give u32"),
+            (
+                "number = 'one'",
+                "x.toml:1:10: invalid type: string \"one\"; give a whole number from 0 to 4294967295",
+            ),
             ("[table]\nnumber = 1", "x.toml:1:1: the field 'number' is missing; add it"),
         ] {
             assert_eq!(error(text), expected);

@@ -22,9 +22,9 @@ pub(super) struct Wait(Duration);
 
 impl Wait {
     /// Adds the time of a look. One that took much longer than it should counts no more than the others: the
-    /// whole process stood still.
-    pub(super) fn add(&mut self, took: Duration) {
-        self.0 += took.min(LOOK_EVERY);
+    /// whole process stood still. `sharing` threads share each processor, and get their part of its time.
+    pub(super) fn add(&mut self, took: Duration, sharing: u32) {
+        self.0 += took.min(LOOK_EVERY) / sharing;
     }
 
     pub(super) fn took(&self) -> Duration {
@@ -64,9 +64,10 @@ mod tests {
     #[test]
     fn a_run_hangs_after_the_time_for_its_budget_and_a_stopped_process_loses_none() {
         let mut wait = Wait::default();
-        wait.add(Duration::from_secs(3_600));
+        wait.add(Duration::from_secs(3_600), 1);
+        (0..2_000).for_each(|_| wait.add(LOOK_EVERY, 2));
         assert_eq!(wait.failure(1_000), None);
-        (0..1_200).for_each(|_| wait.add(LOOK_EVERY));
+        (0..200).for_each(|_| wait.add(LOOK_EVERY, 1));
         assert!(wait.failure(1_000_000).is_some_and(|failure| failure.is_hang()));
         assert_eq!(wait.failure(2_000_000), None);
         assert_eq!(wait.failure(u64::MAX), None);

@@ -30,6 +30,8 @@ pub(super) struct Done {
 pub(super) struct Workers {
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
+    /// How many of the threads share a processor.
+    sharing: u32,
     results: Receiver<Done>,
     /// The runs that were not handed out as results yet.
     expected: Queue,
@@ -62,7 +64,9 @@ impl Workers {
             std::thread::spawn(move || run_tasks(&shared, run, &sender))
         };
         let threads = (0..jobs.get()).map(spawn).collect();
-        Workers { shared, threads, results, expected: queue(), waiting: BTreeMap::new() }
+        let processors = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
+        let sharing = jobs.get().div_ceil(processors) as u32;
+        Workers { shared, threads, sharing, results, expected: queue(), waiting: BTreeMap::new() }
     }
 
     pub(super) fn begin_no_more(&self) {
@@ -96,7 +100,7 @@ impl Workers {
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => break,
             }
-            wait.add(look.elapsed());
+            wait.add(look.elapsed(), self.sharing);
         }
         for thread in self.threads.drain(..) {
             thread.join().unwrap_or_else(|panic| resume_unwind(panic));

@@ -14,6 +14,8 @@ use crate::nodes::{MemberNode, doubtful};
 pub(crate) struct Damage {
     /// Some of the damage is in the log: then a vote may be lost, or who the other members are.
     pub(crate) in_log: bool,
+    /// Some of it is in the log's last batch, which may be all that names the other members.
+    pub(crate) at_end: bool,
     /// The member has to start again, since it reads log and snapshots only then.
     pub(crate) needs_start: bool,
     /// The scrubber has to pass over the whole store, since a start does not read the store's values.
@@ -37,23 +39,15 @@ impl Books {
     pub(crate) fn damage(&mut self, member: usize, files: FileKind) {
         self.pages[member].was_damaged = true;
         self.pages[member].had_damaged_snapshots |= files == FileKind::Snapshot;
-        // The end of a log may be all that tells a member of the others, if it was alone before.
-        let may_lose_others = files == FileKind::LogEnd && self.was_alone(member);
         let damage = self.pages[member].damage.get_or_insert_default();
-        damage.in_log |= files == FileKind::Log || may_lose_others;
+        damage.in_log |= files == FileKind::Log;
+        damage.at_end |= files == FileKind::LogEnd;
         match files {
             FileKind::Log | FileKind::LogEnd | FileKind::LogSeal | FileKind::Snapshot => {
                 damage.needs_start = true;
             }
             FileKind::Store => (damage.needs_scrub, damage.scrubbed_after) = (true, None),
         }
-    }
-
-    fn was_alone(&self, member: usize) -> bool {
-        let is_alone = |group: Group| {
-            (0..self.pages.len()).all(|other| group.contains(other) == (other == member))
-        };
-        self.groups_after(&self.pages[member].durable, LogIndex::ZERO).any(is_alone)
     }
 
     /// Whether the other members can make up for damage to a member's disk: none of them is damaged, and

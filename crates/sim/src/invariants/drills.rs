@@ -112,7 +112,8 @@ impl Drill<'_> {
             match Member::start(self.config.clone(), &mut self.disk, Time(0)) {
                 Ok((member, _)) => self.judge(&member)?,
                 Err(error) => {
-                    return starts_again::check(self.books, self.member, &error.to_string());
+                    let reason = error.to_string();
+                    return starts_again::check(self.books, self.member, &reason, &self.disk);
                 }
             }
         }

@@ -101,6 +101,7 @@ use bytes::Bytes;
 use quorate_member::Time;
 use quorate_mvcc::{RangeRequest, Reader, Revision};
 use quorate_raft::{Configuration, LogIndex, Role, Term};
+use quorate_vfs::MemDisk;
 
 use crate::consensus::{
     Judge, Violation, commit_current_term, committed_append_only, election_safety, ensure,
@@ -343,8 +344,13 @@ impl Invariants {
     }
 
     /// A member refuses to start.
-    pub(crate) fn refused(&self, member: NodeId, reason: &str) -> Result<(), Violation> {
-        starts_again::check(&self.books, member.index(), reason)
+    pub(crate) fn refused(
+        &self,
+        member: NodeId,
+        reason: &str,
+        disk: &MemDisk,
+    ) -> Result<(), Violation> {
+        starts_again::check(&self.books, member.index(), reason, disk)
     }
 
     /// Looks at what a step of a member changed.

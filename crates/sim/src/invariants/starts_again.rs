@@ -4,20 +4,66 @@
 //! where there are none. It uses the files that are sound: it sets no file aside because a read went
 //! wrong. A start finishes its repairs: it leaves a log in which the next one finds nothing to repair.
 
+use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::Wal;
 
 use super::books::Books;
+use super::group::Group;
 use super::{Violation, ensure};
+use crate::consensus::slot_at;
 use crate::engine::FileKind;
 use crate::nodes::{directory, is_set_aside};
 
 pub(super) const NAME: &str = "StartsAgain";
 
 /// The member has refused to start for this reason.
-pub(super) fn check(books: &Books, member: usize, reason: &str) -> Result<(), Violation> {
-    ensure(books.pages[member].damage.is_some_and(|damage| damage.in_log), NAME, || {
+pub(super) fn check(
+    books: &Books,
+    member: usize,
+    reason: &str,
+    disk: &MemDisk,
+) -> Result<(), Violation> {
+    let damage = books.pages[member].damage.unwrap_or_default();
+    if damage.in_log {
+        return Ok(());
+    }
+    ensure(damage.at_end && was_alone(books, member), NAME, || {
         format!("n{member} does not start, though nothing has damaged its log: {reason}")
+    })?;
+    ensure(!names_another_member(books, member, disk), NAME, || {
+        format!(
+            "n{member} does not start, though its log names a member that can repair it: {reason}"
+        )
+    })
+}
+
+/// Whether the member was once all of its group. It takes itself for alone again if it loses the records that
+/// name the others.
+fn was_alone(books: &Books, member: usize) -> bool {
+    let is_alone = |group: Group| {
+        (0..books.pages.len()).all(|other| group.contains(other) == (other == member))
+    };
+    books.groups_after(&books.pages[member].durable, LogIndex::ZERO).any(is_alone)
+}
+
+/// Whether an intact record of the log names another member that has stayed since: a snapshot's record names
+/// the whole group, and an entry the members that it adds.
+fn names_another_member(books: &Books, member: usize, disk: &MemDisk) -> bool {
+    let Ok(intact) = Wal::read(disk, &directory(FileKind::Log)) else { return false };
+    let log = &books.pages[member].durable;
+    let group_at = |index| slot_at(log, index).map(|slot| books.groups.get(slot.group).group);
+    let entries = intact.entries().map(|entry| {
+        let index = LogIndex(entry.index);
+        (index, entry.term, group_at(index.previous()))
+    });
+    let snapshots =
+        intact.snapshots().iter().map(|noted| (LogIndex(noted.index), noted.term, None));
+    entries.chain(snapshots).any(|(index, term, before)| {
+        let is_named = |other: &usize| before.is_none_or(|before| !before.contains(*other));
+        let stays = |other| books.groups_after(log, index).all(|group| group.contains(other));
+        slot_at(log, index).is_some_and(|slot| slot.term.0 == term)
+            && (0..books.pages.len()).filter(|other| *other != member).filter(is_named).any(stays)
     })
 }
 

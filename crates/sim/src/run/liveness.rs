@@ -14,7 +14,7 @@ use super::told::Told;
 use super::{Stopped, quiet};
 use crate::engine::{Nanos, NodeId, World, WorldTime};
 use crate::nodes::settings::attributes;
-use crate::nodes::{ClusterNode, to_node};
+use crate::nodes::{ClusterNode, OperatorNode, to_node};
 use crate::schedule::Schedule;
 
 /// How often the run looks whether the cluster has recovered.
@@ -84,11 +84,7 @@ fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
 fn absent(world: &mut World<Cluster>, schedule: &Schedule) -> Vec<NodeId> {
     let view = world.view();
     let system = world.system();
-    let operator = system.operator().and_then(|operator| view.node(operator));
-    let planned = match operator {
-        Some(ClusterNode::Operator(operator)) => operator.planned(),
-        _ => &[],
-    };
+    let planned = system.operator_in(&view).map_or(&[][..], OperatorNode::planned);
     let is_needed =
         |node: NodeId| planned.iter().any(|planned| planned.action.members().contains(&node));
     let leaving: Vec<NodeId> =
@@ -212,10 +208,7 @@ pub(super) fn missing_at_members(
 ) -> Option<String> {
     let view = world.view();
     let system = world.system();
-    let operator = system.operator().and_then(|operator| view.node(operator));
-    if let Some(ClusterNode::Operator(operator)) = operator
-        && let Some(present) = operator.present()
-    {
+    if let Some(present) = system.operator_in(&view).and_then(OperatorNode::present) {
         return Some(format!("the operator is still at '{present}'"));
     }
     let Some(leader) = leader(world) else { return Some("there is no leader".to_owned()) };

@@ -140,8 +140,8 @@ fn wait_until_at_rest(
 /// Counts the probers of members that have left as done. Such a member hears nothing any more, not even that
 /// an alarm has ended. Its prober would ask the others about that for ever.
 fn count_removed_members_as_done(world: &mut World<Cluster>) {
-    let operator = world.system().operator().and_then(|operator| world.view().node(operator));
-    let is_done = !matches!(operator, Some(ClusterNode::Operator(one)) if one.present().is_some());
+    let operator = world.system().operator_in(&world.view());
+    let is_done = operator.is_none_or(|operator| operator.present().is_none());
     let members = leader(world).map(|leader| leader.view().configuration.members());
     let Some(members) = members.filter(|_| is_done) else { return };
     let probers = &mut world.system_mut().counts_mut().probers_done;

@@ -100,6 +100,14 @@ impl Cluster {
         (!idle).then_some(NodeId(operator as u32))
     }
 
+    /// The operator's state, if it has anything to do.
+    pub(crate) fn operator_in<'a>(&self, view: &View<'a, Cluster>) -> Option<&'a OperatorNode> {
+        match view.node(self.operator()?)? {
+            ClusterNode::Operator(operator) => Some(operator),
+            _ => None,
+        }
+    }
+
     /// The first watcher's node, behind all others.
     pub(crate) fn first_watcher(&self) -> usize {
         self.members() + self.clients() + usize::from(self.operator().is_some())
@@ -309,7 +317,8 @@ impl System for Cluster {
             self.refusals.remove(&step.node);
         }
         if let Some(reason) = self.refusals.get(&step.node) {
-            self.invariants.refused(step.node, reason)?;
+            let disk = view.disk(step.node).expect("a member has a disk");
+            self.invariants.refused(step.node, reason, disk)?;
         }
         if let Some(ClusterNode::Member(node)) = view.node(step.node) {
             self.note_committed(node);
@@ -334,10 +343,7 @@ impl System for Cluster {
         files: FileKind,
         view: &View<'_, Cluster>,
     ) -> Option<Vec<Exposed>> {
-        let asked = match self.operator().and_then(|operator| view.node(operator)) {
-            Some(ClusterNode::Operator(operator)) => operator.expected(),
-            _ => None,
-        };
+        let asked = self.operator_in(view).and_then(OperatorNode::expected);
         let allowed = self.is_member(node) && self.invariants.may_damage(node, asked);
         let disk = view.disk(node).filter(|_| allowed)?;
         Some(exposed(disk, files))

@@ -4,8 +4,10 @@
 
 use quorate_member::HaltReason;
 use quorate_mvcc::OpenError;
+use quorate_proto::raftpb::Entry;
 use quorate_raft::{HardState, LogIndex, Progress, Role, Term};
-use quorate_vfs::{Disk, DiskError, DiskPath, MemDisk};
+use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath, MemDisk};
+use quorate_wal::{Wal, WalOptions};
 
 use super::super::books::{Recovered, ballot};
 use super::super::monotonic_match::{self, MonotonicMatch};
@@ -156,13 +158,14 @@ fn monotonic_match_lets_a_match_go_back_only_for_entries_that_the_follower_has_l
 #[test]
 fn only_a_member_whose_log_is_damaged_may_refuse_to_start() {
     let mut books = books(&[&[1], &[1], &[1]]);
-    let check = |books: &Books| starts_again::check(books, 0, "the log is corrupt");
+    let check =
+        |books: &Books| starts_again::check(books, 0, "the log is corrupt", &MemDisk::new());
     let assert_may_not = |books: &Books| {
         let message = "n0 does not start, though nothing has damaged its log: the log is corrupt";
         assert_reports(check(books), starts_again::NAME, message);
     };
     assert_may_not(&books);
-    for files in [FileKind::Store, FileKind::Snapshot] {
+    for files in [FileKind::Store, FileKind::Snapshot, FileKind::LogEnd] {
         books.damage(0, files);
         assert_may_not(&books);
     }
@@ -170,6 +173,26 @@ fn only_a_member_whose_log_is_damaged_may_refuse_to_start() {
     assert_eq!(check(&books), Ok(()));
     books.replace(0);
     assert_may_not(&books);
+}
+
+#[test]
+fn a_member_that_was_alone_may_refuse_only_if_it_has_lost_the_entry_that_adds_another() {
+    let mut books = books(&[&[], &[]]);
+    change_group(&mut books, 0, 1, &voters(&[0]));
+    change_group(&mut books, 0, 1, &voters(&[0, 1]));
+    books.damage(0, FileKind::LogEnd);
+    let with_intact = |entries: u64| {
+        let mut disk = MemDisk::new();
+        let log = directory(FileKind::Log);
+        disk.create_dir(&log.parent_dir().expect("it has one")).expect("the disk is sound");
+        let created = Wal::create(&mut disk, &log, "n0".into(), WalOptions::default());
+        let mut wal = created.expect("the disk is sound");
+        wal.append(None, (1..=entries).map(|index| Entry { term: 1, index, ..Entry::default() }));
+        DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("the disk is sound");
+        starts_again::check(&books, 0, "it is alone", &disk)
+    };
+    assert_eq!(with_intact(1), Ok(()));
+    assert_reports(with_intact(2), starts_again::NAME, "its log names a member that can repair it");
 }
 
 #[test]

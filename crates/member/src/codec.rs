@@ -119,8 +119,9 @@ pub(crate) fn encode(header: Header, request: &Request) -> Bytes {
 
 /// The write in an entry's payload. Keys and values share the payload's memory.
 pub(crate) fn decode(payload: &Bytes) -> Result<(Header, Request), DecodeError> {
-    let mut message =
-        pb::InternalRaftRequest::decode(payload.clone()).map_err(DecodeError::Malformed)?;
+    // The message has room for every kind of request, so it is filled where it lies and not moved.
+    let mut message = pb::InternalRaftRequest::default();
+    message.merge(payload.clone()).map_err(DecodeError::Malformed)?;
     let header = message.header.take().ok_or(DecodeError::Unknown)?;
     let identity = (header.auth_revision > 0).then_some(Identity {
         user: header.username,

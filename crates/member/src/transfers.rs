@@ -30,6 +30,9 @@ impl Transfers {
     }
 
     fn take(&mut self, mut which: impl FnMut(NodeId, Time) -> bool) -> Vec<RequestToken> {
+        if self.waiting.is_empty() {
+            return Vec::new();
+        }
         let taken = self.waiting.extract_if(.., |(_, to, deadline)| which(*to, *deadline));
         taken.map(|(token, ..)| token).collect()
     }

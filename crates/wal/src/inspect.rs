@@ -138,7 +138,7 @@ pub fn segment(
         let bad = match scan.next()? {
             Item::Record { kind, data, .. } => {
                 let chain = scan.chain.unwrap_or_default();
-                show(Found { offset, what: decode(kind, data, chain) });
+                show(Found { offset, what: decode(kind, scan.data(data), chain) });
                 continue;
             }
             Item::Seal(seal) => {

@@ -44,8 +44,8 @@ pub(crate) enum Frame {
     Record {
         kind: RecordType,
         record: Record,
-        /// The whole frame.
-        frame: Bytes,
+        /// The place of the whole frame in the reader's [piece](Reader::piece).
+        frame: Range<usize>,
     },
     /// No frame begins here: the length is zero, or the file ends.
     End,
@@ -91,6 +91,11 @@ impl<'a> Reader<'a> {
         Ok(start..end)
     }
 
+    /// The part of the file that was read last.
+    pub(crate) fn piece(&self) -> &Bytes {
+        &self.piece
+    }
+
     /// The file's length.
     pub(crate) fn len(&self) -> u64 {
         self.len
@@ -130,7 +135,7 @@ impl<'a> Reader<'a> {
         }
         Ok(match RecordType::from_number(record.kind) {
             None => Frame::Bad(Corruption::UnknownType(record.kind)),
-            Some(kind) => Frame::Record { kind, record, frame: self.piece.slice(place) },
+            Some(kind) => Frame::Record { kind, record, frame: place },
         })
     }
 

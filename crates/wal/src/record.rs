@@ -217,15 +217,18 @@ fn varint_len(value: u64) -> usize {
 }
 
 /// Reads a varint as prost and gogo write it: never longer than needed.
+#[inline(always)]
 fn varint(bytes: &[u8], at: &mut usize) -> Option<u64> {
     let mut value = 0;
-    for (place, byte) in bytes.get(*at..)?.iter().enumerate() {
-        // The tenth byte has room for one bit, and a last byte of zero says nothing.
-        if place == 9 && *byte > 1 || place > 0 && *byte == 0 {
-            return None;
-        }
+    // A fixed number of rounds, so that the compiler unrolls them.
+    for place in 0..10 {
+        let byte = *bytes.get(*at + place)?;
         value |= u64::from(byte & 0x7f) << (7 * place);
-        if *byte < 0x80 {
+        if byte < 0x80 {
+            // The tenth byte has room for one bit, and a last byte of zero says nothing.
+            if place == 9 && byte > 1 || place > 0 && byte == 0 {
+                return None;
+            }
             *at += place + 1;
             return Some(value);
         }

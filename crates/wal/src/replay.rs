@@ -89,9 +89,12 @@ impl Replay {
 
     /// The records held end the log, or a segment of etcd's, which has no seals.
     pub(crate) fn count_held(&mut self) -> Result<(), Misfit> {
-        for Held { at, kind, data } in std::mem::take(&mut self.held) {
+        let mut held = std::mem::take(&mut self.held);
+        for Held { at, kind, data } in held.drain(..) {
             self.record(kind, data).map_err(|found| (at, found))?;
         }
+        // The next batch uses the same memory.
+        self.held = held;
         Ok(())
     }
 

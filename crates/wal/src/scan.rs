@@ -4,6 +4,8 @@
 //! [replay](crate::replay) decides which records count, and the [recovery table](crate::verdict)
 //! what it means that the frames end.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use crate::disk::{DiskError, DiskPath, ReadDisk};
@@ -41,8 +43,9 @@ pub(crate) struct Cursor {
 
 /// The next item of a segment.
 pub(crate) enum Item {
-    /// A record whose checksum is right. It counts once its batch's seal does.
-    Record { at: u64, kind: RecordType, data: Bytes },
+    /// A record whose checksum is right. It counts once its batch's seal does. [`Scan::data`] gives
+    /// its data, which a scrubber does not need.
+    Record { at: u64, kind: RecordType, data: Range<usize> },
     /// The seal of all records since the one before.
     Seal(Seal),
     /// There is no frame, or a wrong one. The scan stops here.
@@ -116,7 +119,7 @@ impl<'a> Scan<'a> {
 
     pub(crate) fn next(&mut self) -> Result<Item, DiskError> {
         let at = self.at;
-        let (kind, record, frame) = match self.reader.frame(at, self.chain)? {
+        let (kind, record, within) = match self.reader.frame(at, self.chain)? {
             Frame::Record { kind, record, frame } => (kind, record, frame),
             Frame::End => return Ok(Item::Stop(None)),
             Frame::Bad(found) => return self.mend_seal_or_stop(found),
@@ -125,6 +128,7 @@ impl<'a> Scan<'a> {
             let found = Corruption::Header { expected: *expected as u64, found: kind as u64 };
             return Ok(Item::Stop(Some(found)));
         }
+        let frame = &self.reader.piece()[within.clone()];
         let body = &frame[LENGTH_BYTES..];
         let frame_len = frame.len() as u64;
         if kind == RecordType::Checksum && record.data.is_some() {
@@ -139,9 +143,14 @@ impl<'a> Scan<'a> {
         self.header += 1;
         self.at += frame_len;
         self.chain = Some(record.crc);
-        self.batch.extend(&frame);
-        let data = record.data.map_or_else(Bytes::new, |data| frame.slice_ref(&body[data]));
-        Ok(Item::Record { at, kind, data })
+        self.batch.extend(frame);
+        let (begin, data) = (within.start + LENGTH_BYTES, record.data.unwrap_or_default());
+        Ok(Item::Record { at, kind, data: begin + data.start..begin + data.end })
+    }
+
+    /// The data of the record that was read last.
+    pub(crate) fn data(&self, data: Range<usize>) -> Bytes {
+        self.reader.piece().slice(data)
     }
 
     fn pass_seal(&mut self, framed: seal::Framed) -> Item {

@@ -108,7 +108,7 @@ impl LogScrubber {
                 return None;
             }
         };
-        let file = name.path(&wal.dir);
+        let file = if name == wal.segment { wal.file.clone() } else { name.path(&wal.dir) };
         let (offset, what) = match read(disk, &file, name, at, limit, budget) {
             Ok(Read::More(cursor)) => {
                 self.at = Some(At { cursor: Some(cursor), ..at });

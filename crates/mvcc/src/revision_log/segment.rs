@@ -47,8 +47,9 @@ impl SegmentId {
     pub fn of_file(name: &str) -> Option<SegmentId> {
         let suffixes = [DATA_SUFFIX, KEYS_SUFFIX, NEW_KEYS_SUFFIX];
         let stem = suffixes.into_iter().find_map(|suffix| name.strip_suffix(suffix))?;
-        let id = SegmentId(u64::from_str_radix(stem, 16).ok()?);
-        (id.to_string() == stem).then_some(id)
+        let is_digit = |digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f');
+        let is_plain = stem.len() == 16 && stem.bytes().all(is_digit);
+        u64::from_str_radix(stem, 16).ok().filter(|_| is_plain).map(SegmentId)
     }
 }
 

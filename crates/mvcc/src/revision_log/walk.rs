@@ -1,5 +1,7 @@
 //! Records in the order of their revisions.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use quorate_vfs::Disk;
 
@@ -180,18 +182,24 @@ impl Walk<'_> {
 
     fn read(&mut self, segment: &Segment, disk: &dyn Disk) -> Result<(FrameHeader, Bytes), Defect> {
         let header = self.take(segment, HEADER_BYTES, disk)?;
-        let header =
-            FrameHeader::decode(&header, segment.info.seed(), self.offset).ok_or(Defect::Header)?;
+        let header = FrameHeader::decode(&self.piece.1[header], segment.info.seed(), self.offset);
+        let header = header.ok_or(Defect::Header)?;
         let frame_len = usize::try_from(header.frame_len()).map_err(|_| Defect::Header)?;
-        let body = self.take(segment, frame_len, disk)?.slice(HEADER_BYTES..);
+        let frame = self.take(segment, frame_len, disk)?;
+        let body = self.piece.1.slice(frame.start + HEADER_BYTES..frame.end);
         if crc32c::crc32c(&body) != header.body_crc {
             return Err(Defect::Body);
         }
         Ok((header, body))
     }
 
-    /// So many bytes from the next record's beginning on.
-    fn take(&mut self, segment: &Segment, len: usize, disk: &dyn Disk) -> Result<Bytes, Defect> {
+    /// Reads so many bytes from the next record's beginning on, and says where in the piece they are.
+    fn take(
+        &mut self,
+        segment: &Segment,
+        len: usize,
+        disk: &dyn Disk,
+    ) -> Result<Range<usize>, Defect> {
         if u64::from(self.offset) + len as u64 > u64::from(segment.written) {
             return Err(Defect::Missing);
         }
@@ -207,8 +215,8 @@ impl Walk<'_> {
             if self.piece.1.len() < len {
                 return Err(Defect::Missing);
             }
-            return Ok(self.piece.1.slice(..len));
+            return Ok(0..len);
         }
-        Ok(self.piece.1.slice(within..within + len))
+        Ok(within..within + len)
     }
 }

@@ -147,7 +147,7 @@ impl Watches {
     /// The next response to send. Small responses (a watch was created or canceled, progress) are
     /// sent whether there is room or not; the driver bounds them by bounding the requests.
     pub fn poll(&mut self) -> Option<(StreamId, WatchResponse)> {
-        if self.responses.is_empty() {
+        if self.responses.is_empty() && !self.progress_requests.is_empty() {
             self.answer_progress_requests();
         }
         self.responses.pop_front()

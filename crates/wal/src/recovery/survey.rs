@@ -215,7 +215,7 @@ impl<'a> Survey<'a> {
     ) -> Result<Option<Corruption>, WalError> {
         loop {
             match scan.next()? {
-                Item::Record { at, kind, data, .. } => self.replay.hold(at, kind, data),
+                Item::Record { at, kind, data } => self.replay.hold(at, kind, scan.data(data)),
                 Item::Seal(seal) => {
                     let misfit = |(at, found): Misfit| corrupt(file, at, found);
                     self.replay.seal(&seal.statement).map_err(misfit)?;

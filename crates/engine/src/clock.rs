@@ -73,22 +73,8 @@ impl Clock {
         if self.drift.0 == 0 {
             return self.anchor_world.saturating_add(needed);
         }
-        let rate = (MILLION as i64 + i64::from(self.drift.0)) as u64;
-        let needed = needed.as_nanos();
-        let estimate = (needed / rate)
-            .saturating_mul(MILLION)
-            .saturating_add((needed % rate) * MILLION / rate);
-        // Rounding leaves the estimate at most a few nanoseconds off.
-        let mut world = Nanos::from_nanos(estimate);
-        while world > Nanos::ZERO
-            && self.elapsed(world.saturating_sub(Nanos::from_nanos(1))).as_nanos() >= needed
-        {
-            world = world.saturating_sub(Nanos::from_nanos(1));
-        }
-        while self.elapsed(world).as_nanos() < needed && world.as_nanos() < u64::MAX {
-            world = world.saturating_add(Nanos::from_nanos(1));
-        }
-        self.anchor_world.saturating_add(world)
+        let world = times(needed.as_nanos(), MILLION, self.rate() - 1, self.rate());
+        self.anchor_world.saturating_add(Nanos::from_nanos(world))
     }
 
     /// Moves the reading at `now` by `by`; a clock cannot go below zero.
@@ -117,12 +103,23 @@ impl Clock {
         if self.drift.0 == 0 {
             return world;
         }
-        // Split so that no product overflows, however long the world lives.
-        let (millions, rest) = (world.as_nanos() / MILLION, world.as_nanos() % MILLION);
-        let drift = i64::from(self.drift.0);
-        let gained = (millions as i64).saturating_mul(drift)
-            + (rest as i64 * drift).div_euclid(MILLION as i64);
-        Nanos::from_nanos(world.as_nanos().saturating_add_signed(gained))
+        Nanos::from_nanos(times(world.as_nanos(), self.rate(), 0, MILLION))
+    }
+
+    /// The nanoseconds that pass on this clock in a million of the world's.
+    fn rate(&self) -> u64 {
+        MILLION.saturating_add_signed(i64::from(self.drift.0))
+    }
+}
+
+/// `(time * factor + rounding) / divisor`, or the largest number. Only worlds that live for hours need the
+/// slow division of 128 bits.
+#[inline]
+fn times(time: u64, factor: u64, rounding: u64, divisor: u64) -> u64 {
+    let product = u128::from(time) * u128::from(factor) + u128::from(rounding);
+    match u64::try_from(product) {
+        Ok(product) => product / divisor,
+        Err(_) => u64::try_from(product / u128::from(divisor)).unwrap_or(u64::MAX),
     }
 }
 

@@ -57,7 +57,7 @@ pub(super) fn draw(
     let nodes = schedule.cluster.member_nodes();
     let keys = spec.workload.keys.draw(&mut draw.stream("keys", 0, 0));
     let until = spec.phases.fault_time + spec.workload.tail;
-    let round_trip = (schedule.network.base + schedule.network.jitter + schedule.disk.sync) * 2;
+    let round_trip = super::round_trip(schedule);
     let holder = |client| {
         let mut plan = Plan {
             client,

@@ -44,7 +44,7 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<LockerPl
 /// The time that a hasty locker waits for an answer: mostly long enough for one that comes at once.
 fn haste(schedule: &Schedule, stream: &mut Stream) -> Option<Nanos> {
     let is_hasty = stream.chance(HASTY);
-    let there_and_back = (schedule.network.base + schedule.network.jitter + schedule.disk.sync) * 2;
+    let there_and_back = super::round_trip(schedule);
     let most = schedule.cluster.client_timeout.min(there_and_back * 16);
     let haste = stream.between(there_and_back.min(most), most);
     is_hasty.then_some(haste)

@@ -38,7 +38,8 @@ impl Churn {
         let until = at.saturating_add(BLUR);
         let first = self.timeline.partition_point(|(since, _)| *since <= from).saturating_sub(1);
         let during = self.timeline[first..].iter().take_while(|(since, _)| *since <= until);
-        let mut nodes: Vec<NodeId> = during.flat_map(|(_, nodes)| nodes.iter().copied()).collect();
+        let mut nodes = Vec::new();
+        during.for_each(|(_, members)| nodes.extend_from_slice(members));
         nodes.sort_unstable();
         nodes.dedup();
         nodes

@@ -125,6 +125,11 @@ fn catching_up(schedule: &Schedule) -> Nanos {
     Nanos::from_secs(rounds.saturating_mul(round) / 1_000_000_000)
 }
 
+/// The usual time from a write to its answer.
+fn round_trip(schedule: &Schedule) -> Nanos {
+    (schedule.network.base + schedule.network.jitter + schedule.disk.sync) * 2
+}
+
 /// The source of all draws.
 #[derive(Clone, Copy, Debug)]
 struct Draw {

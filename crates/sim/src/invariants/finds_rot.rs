@@ -105,7 +105,8 @@ pub(super) fn check(
     chance: u64,
 ) -> Result<(), Violation> {
     alone.complete_operations(begun);
-    alone.search(steps);
+    // One round, and the beginning of the next.
+    alone.search(steps / 2);
     // The member's writes are as durable as the rest, so that a bit flips in the present files, not in
     // earlier ones.
     alone.disk.power_loss(|_| true);
@@ -123,9 +124,16 @@ pub(super) fn check(
     if !alone.disk.flip_bit(&file, byte * 8 + stream.below(8)) {
         return Ok(());
     }
-    alone.search(steps);
-    let is_gone = harmful_rot(alone.disk).next().is_none();
-    ensure(is_gone || alone.damage_found() != before, NAME, || {
+    let is_noticed = |alone: &Alone<'_>| {
+        harmful_rot(alone.disk).next().is_none() || alone.damage_found() != before
+    };
+    for _ in 0..steps {
+        if is_noticed(&alone) {
+            break;
+        }
+        alone.search(1);
+    }
+    ensure(is_noticed(&alone), NAME, || {
         format!(
             "{node} searched its disk twice, and did not find that byte {byte} of {file} had rotted meanwhile"
         )

@@ -328,7 +328,8 @@ impl MemberNode {
         io: &mut Io<'_, Message>,
     ) {
         self.activity.clear();
-        self.activity.advance_clock(to_time(io.now()));
+        let now = to_time(io.now());
+        self.activity.advance_clock(now);
         self.applied_before = self.member.applied();
         self.opened = None;
         if matches!(input, Input::Timer(timer) if from_timer_id(timer) == Timer::Upkeep) {
@@ -358,7 +359,7 @@ impl MemberNode {
                 for (stream, request) in asked {
                     self.activity.watched.push((stream, request.clone()));
                     let input = MemberInput::Watch { stream, request };
-                    self.member.handle(to_time(io.now()), input, io.contents());
+                    self.member.handle(now, input, io.contents());
                 }
                 self.carry_out(io);
                 return;
@@ -372,7 +373,6 @@ impl MemberNode {
                 MemberInput::Disk { batch: BatchId(token), result }
             }
         };
-        let now = to_time(io.now());
         self.member.handle(now, input, io.contents());
         self.carry_out(io);
         if self.is_short_of_space {

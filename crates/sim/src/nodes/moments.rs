@@ -29,9 +29,7 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_, Messag
         Output::SetTimer(Timer::Compaction) => io.moment(Moment::CompactionStep.name()),
         Output::Disk { operations, .. } => {
             let creates = |files| {
-                let dir = directory(files);
-                let is_there =
-                    |op: &DiskOp| matches!(op, DiskOp::Create { file } if file.is_below(&dir));
+                let is_there = |op: &DiskOp| matches!(op, DiskOp::Create { file } if file.is_below(&directory(files)));
                 operations.iter().any(is_there)
             };
             let view = member.view();

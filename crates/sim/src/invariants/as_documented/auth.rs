@@ -33,7 +33,7 @@ const PERMISSION_NOT_GRANTED: Refusal = "etcdserver: permission is not granted t
 const INVALID: Refusal = "etcdserver: invalid auth management";
 
 /// The store of users and roles.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Auth {
     pub(super) enabled: bool,
     /// The number of changes so far, counted from 1.
@@ -44,7 +44,7 @@ pub(super) struct Auth {
     logged_out: u64,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct User {
     /// The hash of the password. A user without one cannot log in.
     pub(super) password: Option<String>,

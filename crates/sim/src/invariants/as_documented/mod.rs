@@ -41,7 +41,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use prost::Message as _;
-use quorate_auth::Error as AuthError;
+use quorate_auth::{AuthStore, Error as AuthError};
 use quorate_member::{EntryKind, Error, Member, MembersRequest, Request, ResponseBody};
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
@@ -97,6 +97,8 @@ pub(crate) struct AsDocumented {
     streams: Streams,
     /// The keys at which permissions begin and end, or ever have.
     borders: BTreeSet<Bytes>,
+    /// The last users and roles of the model and of a member that gave the same answers to all questions.
+    questioned: Option<(Auth, AuthStore)>,
     expected: Vec<Expected>,
     /// The growth of the store's revision over the log up to each entry.
     growth: Vec<Growth>,
@@ -117,6 +119,7 @@ impl AsDocumented {
             token_lives: TokenLives::new(members, token_ttl),
             streams: Streams::default(),
             borders: BTreeSet::new(),
+            questioned: None,
             expected: Vec::new(),
             growth: vec![Growth::default()],
             revocation: None,
@@ -213,12 +216,18 @@ impl AsDocumented {
             return Ok(());
         }
         let state = &self.versions[position].state;
-        let difference = state.difference(change.cluster).or_else(|| {
-            let auth = change.cluster.auth();
-            (state.auth.difference_in_answers(auth))
-                .or_else(|| state.auth.difference_in_access(auth, &self.borders))
-                .or_else(|| self.tokens.difference(auth, applied))
-        });
+        let auth = change.cluster.auth();
+        let is_new = self
+            .questioned
+            .as_ref()
+            .is_none_or(|(model, of_member)| *model != state.auth || of_member != auth);
+        let mut difference = state.difference(change.cluster);
+        if difference.is_none() && is_new {
+            difference = (state.auth.difference_in_answers(auth))
+                .or_else(|| state.auth.difference_in_access(auth, &self.borders));
+            self.questioned = difference.is_none().then(|| (state.auth.clone(), auth.clone()));
+        }
+        let difference = difference.or_else(|| self.tokens.difference(auth, applied));
         ensure(difference.is_none(), NAME, || {
             let difference = difference.unwrap_or_default();
             format!("n{} has applied {applied}, and {difference}", change.member)

@@ -22,20 +22,20 @@ impl Auth {
             .chain(self.users.keys().chain([&nobody]).map(user_get))
             .chain(self.roles.keys().chain([&nobody]).map(role_get));
         let questions: Vec<_> = questions.collect();
-        let all =
-            senders.iter().flat_map(|sender| questions.iter().map(move |asked| (sender, asked)));
-        all.into_iter().find_map(|(sender, asked)| {
+        senders.iter().find_map(|sender| {
             let by = sender.as_ref().map(|sender| Identity {
                 user: sender.user.clone(),
                 revision: AuthRevision(sender.revision),
             });
-            let told = store.read(by.as_ref(), asked).map_err(|error| error.to_string());
-            let expected = self.answer(sender.as_ref(), asked).map_err(str::to_owned);
-            difference_between(
-                format_args!("{by:?} asks {asked:?} and hears"),
-                &told.map(listed),
-                &expected,
-            )
+            questions.iter().find_map(|asked| {
+                let told = store.read(by.as_ref(), asked).map_err(|error| error.to_string());
+                let expected = self.answer(sender.as_ref(), asked).map_err(str::to_owned);
+                difference_between(
+                    format_args!("{by:?} asks {asked:?} and hears"),
+                    &told.map(listed),
+                    &expected,
+                )
+            })
         })
     }
 
@@ -90,5 +90,5 @@ fn listed(response: Response) -> Vec<String> {
 }
 
 fn permission((key, range_end): (&[u8], &[u8]), kind: i32) -> String {
-    format!("{kind} for {key:?} to {range_end:?}")
+    format!("{kind} for '{}' to '{}'", key.escape_ascii(), range_end.escape_ascii())
 }

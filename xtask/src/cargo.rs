@@ -5,16 +5,21 @@ use std::process::Command;
 
 /// Campaigns and searches run none of these, and optimising them would take a third of the build.
 const IDLE: [&str; 2] = ["quorate-server", "quorate-cli"];
+/// The arguments with which cargo builds the program.
+pub(crate) const PROGRAM: [&str; 5] = ["build", "--package", "quorate-cli", "--bin", "quorate"];
 
-/// Builds `work/release/quorate` from `work/tree`.
-pub(crate) fn build(root: &Path, work: &Path) -> Command {
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut command = Command::new(cargo);
+/// The cargo that has started us.
+pub(crate) fn cargo() -> Command {
+    Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+}
+
+/// Runs cargo with these arguments in `work/tree`, and builds into `work/release`.
+pub(crate) fn in_copy(root: &Path, work: &Path, arguments: &[&str]) -> Command {
+    let mut command = cargo();
     command
-        .args(["build", "--release", "--package", "quorate-cli", "--bin", "quorate"])
-        .args(IDLE.iter().flat_map(|package| {
-            ["--config".to_owned(), format!("profile.release.package.{package}.opt-level=0")]
-        }))
+        .args(arguments)
+        .arg("--release")
+        .args(IDLE.iter().flat_map(|package| optimised(package, 0)))
         .current_dir(work.join("tree"))
         .env("CARGO_TARGET_DIR", work)
         // So cargo compiles the dependencies once, for the working tree and for this one.
@@ -22,4 +27,9 @@ pub(crate) fn build(root: &Path, work: &Path) -> Command {
         // A developer who works on a canary builds often. CI builds once, and sets the variable to 0.
         .env("CARGO_INCREMENTAL", std::env::var("CARGO_INCREMENTAL").as_deref().unwrap_or("1"));
     command
+}
+
+/// The arguments that set a package's level of optimisation.
+pub(crate) fn optimised(package: &str, level: u8) -> [String; 2] {
+    ["--config".to_owned(), format!("profile.release.package.{package}.opt-level={level}")]
 }

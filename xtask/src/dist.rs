@@ -111,7 +111,7 @@ fn build(root: &Path, architecture: &str) -> Result<PathBuf, Error> {
 }
 
 /// Runs a program that has to succeed, and returns its output.
-fn called(command: &mut Command) -> Result<Vec<u8>, Error> {
+pub(crate) fn called(command: &mut Command) -> Result<Vec<u8>, Error> {
     let program = PathBuf::from(command.get_program());
     let output = command.output().map_err(Error::io("cannot start", &program))?;
     if !output.status.success() {

@@ -1,6 +1,7 @@
 //! Development chores, `cargo run --release -p xtask -- …`.
 //!
-//! `dist` builds the packages that people install. The others plant mistakes in a copy of the code:
+//! `dist` builds the packages that people install, and `pgo` the program for long campaigns. The others plant
+//! mistakes in a copy of the code:
 //! - `canaries` requires that campaigns of seeds report each known mistake;
 //! - `models` requires that searches of the models find the mistakes that the models can express;
 //! - `independent` counts the mistakes that campaigns find among those chosen without a look at the simulator;
@@ -19,6 +20,7 @@ mod hunt;
 mod independent;
 mod models;
 mod mutants;
+mod pgo;
 mod planted;
 mod record;
 mod tree;
@@ -58,6 +60,8 @@ enum Chore {
     Mutants(mutants::Options),
     /// Builds the packages: a static binary, an archive, and a Debian package
     Dist(dist::Options),
+    /// Builds target/pgo/quorate, which is optimised for campaigns by their profile
+    Pgo(pgo::Options),
 }
 
 #[derive(Args)]
@@ -114,6 +118,11 @@ enum Error {
     Diff { given: String, problem: String },
     #[error("{0}")]
     Mutants(String),
+    #[error(
+        "there is no llvm-profdata: run 'rustup component add llvm-tools', or put the one of the LLVM \
+         that 'rustc -vV' names into the PATH"
+    )]
+    NoProfdata,
     #[error("{}: {said}", program.display())]
     Called { program: PathBuf, said: String },
 }
@@ -150,6 +159,7 @@ fn main() -> ExitCode {
         Chore::Independent(options) => independent::run(&options),
         Chore::Mutants(options) => mutants::run(&options),
         Chore::Dist(options) => dist::run(&options),
+        Chore::Pgo(options) => pgo::run(&options),
     };
     match outcome {
         Ok(true) => ExitCode::SUCCESS,
@@ -276,6 +286,24 @@ struct Program {
 
 impl Program {
     fn build(root: &Path, canaries: &[Canary]) -> Result<Program, Error> {
+        let (work, program) = Program::plant(root, canaries, "release/quorate")?;
+        let status = cargo::in_copy(root, &work, &cargo::PROGRAM).status();
+        if !status.map_err(Error::io("start cargo in", &program.tree))?.success() {
+            return Err(Error::Build(": see cargo's messages above".to_owned()));
+        }
+        Ok(program)
+    }
+
+    /// Builds it as `xtask pgo` builds the correct code.
+    fn build_for_campaigns(root: &Path, canaries: &[Canary]) -> Result<Program, Error> {
+        let (_, program) = Program::plant(root, canaries, "quorate-pgo")?;
+        pgo::build(root, &program.tree, pgo::CPU, &program.binary)?;
+        Ok(program)
+    }
+
+    /// Writes the tree with the canaries in it. Returns the folder that has the tree, and the program that is
+    /// to be built there.
+    fn plant(root: &Path, canaries: &[Canary], binary: &str) -> Result<(PathBuf, Program), Error> {
         let work = root.join("target").join("canaries");
         let tree = work.join("tree");
         let mut files = tree::tracked(root)?;
@@ -283,12 +311,8 @@ impl Program {
         tree::rename_versions(&mut files, "canaries");
         tree::write(&tree, &files)?;
         println!("builds quorate with {} canaries in it", canaries.len());
-        let status =
-            cargo::build(root, &work).status().map_err(Error::io("start cargo in", &tree))?;
-        if !status.success() {
-            return Err(Error::Build(": see cargo's messages above".to_owned()));
-        }
-        Ok(Program { binary: work.join("release/quorate"), tree, out: work.join("out") })
+        let program = Program { binary: work.join(binary), tree, out: work.join("out") };
+        Ok((work, program))
     }
 
     fn hunt(&self, canary: &Canary, campaigns: u64) -> Result<Vec<Campaign>, Error> {

@@ -9,6 +9,7 @@ mod report;
 mod rules;
 mod selection;
 mod switches;
+mod testing;
 
 #[cfg(test)]
 mod tests;
@@ -22,9 +23,10 @@ use clap::Args;
 
 use crate::tree::{self, Files};
 use crate::{Error, in_parallel, root, scenarios};
-use hunting::Hunter;
+use hunting::{Fate, Hunter};
 use report::Format;
 use rules::Mutant;
+use testing::Tests;
 
 /// The crates whose code is changed.
 const CORE: [&str; 5] = ["auth", "member", "mvcc", "raft", "wal"];
@@ -46,6 +48,9 @@ pub(crate) struct Options {
     /// Runs of the simulator against each, over all scenarios
     #[arg(long, value_name = "N", default_value = "80", value_parser = clap::value_parser!(u64).range(1..))]
     runs: u64,
+    /// Run the core's tests against the mutants that campaigns miss or do not reach
+    #[arg(long)]
+    tests: bool,
     /// Mutants hunted at the same time
     #[arg(long, value_name = "J", default_value = "1")]
     jobs: NonZeroUsize,
@@ -76,12 +81,18 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         std::fs::remove_dir_all(&out).map_err(Error::io("remove", &out))?;
     }
     std::fs::create_dir_all(&out).map_err(Error::io("create", &out))?;
+    let tests = options.tests.then(|| Tests::build(&root, &work, out.clone())).transpose()?;
     let (binary, tree) = (work.join("release/quorate"), work.join("tree"));
     let hunter = Hunter { binary, tree, out, runs: options.runs, patience_s: 10 };
     let original = hunter.original(&scenarios(&files), options.jobs)?;
     let judged = Mutex::new(Vec::new());
     in_parallel(options.jobs, &sample, |&number| {
-        let fate = hunter.hunt(number, &original)?;
+        let mut fate = hunter.hunt(number, &original)?;
+        if let Some(tests) = tests.as_ref().filter(|_| !fate.is_caught())
+            && let Some(test) = tests.first_failure(number, &mutants[number].file)?
+        {
+            fate = Fate::FailsTest { test, is_reached: fate != Fate::NotReached };
+        }
         println!("{}", report::line(number, &mutants[number], &fate, options.format));
         judged.lock().unwrap_or_else(PoisonError::into_inner).push((number, fate));
         Ok(())

@@ -59,6 +59,9 @@ use error::Error;
 use exit::Exit;
 use output::{ColorWhen, Format, Output};
 
+/// `xtask pgo` builds a program for campaigns. Its server and models would be slow, and take long to link.
+const IS_FOR_CAMPAIGNS: bool = option_env!("QUORATE_FOR_CAMPAIGNS").is_some();
+
 fn main() -> ExitCode {
     // The help is colored before the arguments are parsed, so the color option is looked up first.
     let grammar = Cli::command().color(help_color());
@@ -105,6 +108,10 @@ fn main() -> ExitCode {
 
 fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
     match command {
+        Command::Serve(_) | Command::Model(_) if IS_FOR_CAMPAIGNS => Err(Error::with_remedy(
+            "this program was built for campaigns, without the server and the models",
+            "use the one that 'cargo build --release' builds",
+        )),
         Command::Sim(args) => sim::run(args, output),
         Command::Replay(args) => replay::run(args, output),
         Command::Shrink(args) => replay::shrink(args, output),

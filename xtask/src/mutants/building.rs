@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
@@ -44,11 +44,7 @@ pub(crate) fn build(
         let (mut tree, switched) = plant(files, mutants, &numbers);
         tree::rename_versions(&mut tree, "mutants");
         tree::write(&work.join("tree"), &tree)?;
-        let output = cargo::build(root, work)
-            .args(OPTIMISED.iter().flat_map(|(name, level)| {
-                let option = format!("profile.release.package.quorate-{name}.opt-level={level}");
-                ["--config".to_owned(), option]
-            }))
+        let output = self::cargo(root, work, &cargo::PROGRAM)
             // So one build finds the errors of all crates.
             .args(["--message-format", "json", "--keep-going"])
             .stderr(Stdio::inherit())
@@ -68,6 +64,15 @@ pub(crate) fn build(
         refused.add(files, blamed.iter().map(|&number| &mutants[number]))?;
         numbers.retain(|number| !blamed.contains(number));
     }
+}
+
+/// Runs cargo with these arguments in the tree with the mutants.
+pub(super) fn cargo(root: &Path, work: &Path, arguments: &[&str]) -> Command {
+    let optimised =
+        |(name, level): &(&str, u8)| cargo::optimised(&format!("quorate-{name}"), *level);
+    let mut command = cargo::in_copy(root, work, arguments);
+    command.args(OPTIMISED.iter().flat_map(optimised));
+    command
 }
 
 /// The files with switches for the mutants in them, and these by file.

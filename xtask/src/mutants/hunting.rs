@@ -27,6 +27,8 @@ pub(crate) enum Fate {
     Hung,
     /// The program crashed, or ended with an exit code that no campaign has.
     Died(String),
+    /// No run reported it, but this test fails.
+    FailsTest { test: String, is_reached: bool },
     /// No run reported it.
     Survived { runs: u64 },
     /// No run of the original executed its place.
@@ -107,18 +109,22 @@ impl Hunter {
         let Some(scenarios) = original.reached.get(&number) else { return Ok(Fate::NotReached) };
         let seeds = self.runs.div_ceil(scenarios.len() as u64);
         let mut campaign = Campaign::default();
-        for seeds in [1..2, 2..seeds + 1] {
-            if let Some(fate) = self.run(number, seeds, original, &mut campaign)? {
+        // The marks that no part of the campaign has reached.
+        let mut missing: Option<BTreeSet<String>> = None;
+        let more = (1..TO_BE_SURE).map(|part| part * seeds + 1..(part + 1) * seeds + 1);
+        let mut prevented = None;
+        for part in [1..2, 2..seeds + 1].into_iter().chain(more) {
+            if part.start > seeds && prevented.is_none() {
+                break;
+            }
+            if let Some(fate) = self.run(number, part, original, &mut campaign)? {
                 return Ok(fate);
             }
+            let missing = missing.get_or_insert_with(|| campaign.unreached.clone());
+            missing.retain(|mark| campaign.unreached.contains(mark));
+            prevented = original.first_reached(missing, scenarios);
         }
-        if original.first_reached(&campaign.unreached, scenarios).is_some() {
-            let more = seeds + 1..seeds * TO_BE_SURE + 1;
-            if let Some(fate) = self.run(number, more, original, &mut campaign)? {
-                return Ok(fate);
-            }
-        }
-        Ok(match original.first_reached(&campaign.unreached, scenarios) {
+        Ok(match prevented {
             Some(mark) => Fate::Prevents { mark, runs: campaign.runs },
             None => Fate::Survived { runs: campaign.runs },
         })

@@ -21,14 +21,15 @@ impl Fate {
             Fate::Caught { .. } | Fate::Prevents { .. } => "caught",
             Fate::Hung => "timed-out",
             Fate::Died(_) => "died",
+            Fate::FailsTest { .. } => "fails-test",
             Fate::Survived { .. } => "survived",
             Fate::NotReached => "not-reached",
         }
     }
 
     /// Whether the campaign showed the mistake.
-    fn is_caught(&self) -> bool {
-        !matches!(self, Fate::Survived { .. } | Fate::NotReached)
+    pub(crate) fn is_caught(&self) -> bool {
+        !matches!(self, Fate::FailsTest { .. } | Fate::Survived { .. } | Fate::NotReached)
     }
 }
 
@@ -44,6 +45,8 @@ pub(crate) fn line(number: usize, mutant: &Mutant, fate: &Fate, format: Format) 
         }
         Fate::Prevents { mark, runs } => format!(": no run of {runs} reached {mark}"),
         Fate::Died(how) => format!(": {how}"),
+        Fate::FailsTest { test, is_reached: true } => format!(": {test}"),
+        Fate::FailsTest { test, is_reached: false } => format!(": {test}; no run reached it"),
         Fate::Survived { runs } => format!(": {runs} runs"),
         Fate::Hung | Fate::NotReached => String::new(),
     };
@@ -67,6 +70,10 @@ fn json(number: usize, mutant: &Mutant, fate: &Fate) -> Value {
             value["runs"] = json!(runs);
         }
         Fate::Died(how) => value["how"] = json!(how),
+        Fate::FailsTest { test, is_reached } => {
+            value["test"] = json!(test);
+            value["reached"] = json!(is_reached);
+        }
         Fate::Survived { runs } => value["runs"] = json!(runs),
         Fate::Hung | Fate::NotReached => {}
     }
@@ -77,6 +84,7 @@ fn json(number: usize, mutant: &Mutant, fate: &Fate) -> Value {
 #[derive(Default)]
 struct Counts {
     caught: usize,
+    fail_tests: usize,
     survived: usize,
     not_reached: usize,
 }
@@ -87,6 +95,7 @@ impl Counts {
         for (_, fate) in judged {
             match fate {
                 fate if fate.is_caught() => counts.caught += 1,
+                Fate::FailsTest { .. } => counts.fail_tests += 1,
                 Fate::NotReached => counts.not_reached += 1,
                 _ => counts.survived += 1,
             }
@@ -107,16 +116,16 @@ pub(crate) fn are_all_caught(judged: &Judged) -> bool {
 pub(crate) fn summary(mutants: &[Mutant], judged: &Judged, seed: u64, format: Format) -> String {
     let all = Counts::of(judged);
     if format == Format::Json {
-        let Counts { caught, survived, not_reached } = all;
+        let Counts { caught, fail_tests, survived, not_reached } = all;
         return json!({
             "summary": true, "seed": seed, "mutants": judged.len(),
-            "caught": caught, "survived": survived, "not_reached": not_reached,
+            "caught": caught, "fail_tests": fail_tests, "survived": survived, "not_reached": not_reached,
         })
         .to_string();
     }
-    let mut text = format!("\n{:>8} {:>8} {:>11}\n", "caught", "survived", "not reached");
-    let mut row = |Counts { caught, survived, not_reached }: Counts, name: &str| {
-        let _ = writeln!(text, "{caught:8} {survived:8} {not_reached:11}  {name}");
+    let mut text = String::from("\n  caught  fail tests  survived  not reached\n");
+    let mut row = |Counts { caught, fail_tests, survived, not_reached }: Counts, name: &str| {
+        let _ = writeln!(text, "{caught:8} {fail_tests:11} {survived:9} {not_reached:12}  {name}");
     };
     for of_file in judged.chunk_by(|(one, _), (next, _)| mutants[*one].file == mutants[*next].file)
     {

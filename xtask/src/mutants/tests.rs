@@ -10,6 +10,7 @@ use super::report::{self, Format};
 use super::rules::{Mutant, mutants};
 use super::selection::{added_lines, fits, sample};
 use super::switches::Switched;
+use super::testing::{Program, Tests};
 
 fn find(source: &str) -> Vec<Mutant> {
     mutants("vote.rs", source).expect("it is Rust")
@@ -223,12 +224,34 @@ fn a_mutant_is_hunted_in_the_scenarios_that_execute_its_place() {
         Fate::Died("signal 6".into()),
         Fate::Died("exit code 101".into()),
         Fate::Hung,
-        Fate::Prevents { mark: "lease-read".into(), runs: 6 },
+        Fate::Prevents { mark: "lease-read".into(), runs: 18 },
         Fate::NotReached,
     ];
     for (number, expected) in fates.into_iter().enumerate() {
         assert_eq!(hunter.hunt(number, &original).expect("it was started"), expected);
     }
+}
+
+#[test]
+fn the_tests_of_a_mutants_crate_run_until_one_fails() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let program = |(name, failing): (&str, u32)| {
+        let file = folder.path().join(name);
+        let script = format!(
+            "#!/bin/sh\n[ $QUORATE_MUTANT -lt {failing} ] && exit 0\n\
+             echo 'test sound ... ok'; echo 'test log::torn ... FAILED'; exit 101"
+        );
+        std::fs::write(&file, script).expect("the program is written");
+        let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+        std::fs::set_permissions(&file, executable).expect("it is ours");
+        Program { name: name.to_owned(), file, folder: folder.path().to_owned() }
+    };
+    let programs = [("raft-unit", 0), ("wal-unit", 3), ("member", 2)].map(program).into();
+    let tests = Tests { programs, out: folder.path().to_owned() };
+    let failure = |number| tests.first_failure(number, "crates/wal/src/scan.rs").expect("they run");
+    assert_eq!(failure(1), None);
+    assert_eq!(failure(2).as_deref(), Some("member log::torn"));
+    assert_eq!(failure(3).as_deref(), Some("wal-unit log::torn"));
 }
 
 #[test]
@@ -245,7 +268,7 @@ fn the_report_has_a_line_for_each_mutant_and_ends_with_the_survivors() {
     assert_eq!((&json["fate"], &json["runs"]), (&"caught".into(), &2.into()));
 
     let text = report::summary(&found, &judged, 7, Format::Text);
-    assert!(text.contains("       1        1           0  vote.rs\n"), "{text}");
+    assert!(text.contains("       1           0         1            0  vote.rs\n"), "{text}");
     let survivor = "survived in vote.rs, new\n     1  a < b becomes a <= b  [1]\n";
     assert!(text.ends_with(survivor), "{text}");
     let json = report::summary(&found, &judged, 7, Format::Json);

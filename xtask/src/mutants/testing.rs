@@ -1,0 +1,119 @@
+//! Runs the core's own tests against the mutants that campaigns have missed.
+//!
+//! Some code is beyond any campaign: a file format that has to stay as it is, the refusal of input that no
+//! member sends, a bound on memory. Tests look after that, so a mutant survives only if they miss it as well.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use super::building;
+use super::confined::{self, End};
+use super::switches::CHOICE;
+use crate::{Error, cargo};
+
+/// The programs of tests that run against the mutants of each crate, the quickest first.
+const PROGRAMS: [(&str, &[&str]); 5] = [
+    ("auth", &["auth-unit", "auth", "member"]),
+    ("member", &["member-unit", "member"]),
+    ("mvcc", &["mvcc-unit", "mvcc", "member"]),
+    ("raft", &["raft-unit", "rules", "member"]),
+    ("wal", &["wal-unit", "wal", "member"]),
+];
+/// No program of tests takes this much processor time, unless it hangs.
+const PATIENCE_S: u64 = 300;
+
+/// The built tests, with all mutants in them.
+pub(crate) struct Tests {
+    pub(crate) programs: Vec<Program>,
+    /// The folder for their output.
+    pub(crate) out: PathBuf,
+}
+
+pub(crate) struct Program {
+    pub(crate) name: String,
+    pub(crate) file: PathBuf,
+    /// The folder of its package, in which cargo would start it.
+    pub(crate) folder: PathBuf,
+}
+
+impl Tests {
+    /// Builds the tests in the tree that [`building::build`] has left in `work`. They have to pass without a
+    /// mutant, or their failures would mean nothing.
+    pub(crate) fn build(root: &Path, work: &Path, out: PathBuf) -> Result<Tests, Error> {
+        eprintln!("builds the core's tests with the mutants in them");
+        let names = PROGRAMS.iter().flat_map(|(_, names)| *names);
+        let output = building::cargo(root, work, &["test", "--no-run"])
+            .args(["--package", "quorate-workspace", "--package", "quorate-raft"])
+            .args(cargo::optimised("quorate-workspace", 0))
+            .args(names.flat_map(|name| ["--test", name]))
+            .args(["--message-format", "json-render-diagnostics"])
+            .stderr(Stdio::inherit())
+            .output()
+            .map_err(Error::io("start cargo in", work))?;
+        if !output.status.success() {
+            return Err(Error::Build(": see cargo's messages above".to_owned()));
+        }
+        let lines = String::from_utf8_lossy(&output.stdout);
+        let tests = Tests { programs: lines.lines().filter_map(Program::of).collect(), out };
+        for program in &tests.programs {
+            if let Some(test) = tests.run(program, usize::MAX)? {
+                return Err(Error::Mutants(format!("the original fails the test {test}")));
+            }
+        }
+        Ok(tests)
+    }
+
+    /// The first test that fails with the mutant of this number, which is in this file.
+    pub(crate) fn first_failure(&self, number: usize, file: &str) -> Result<Option<String>, Error> {
+        let of_crate =
+            PROGRAMS.iter().filter(|(name, _)| file.starts_with(&format!("crates/{name}/")));
+        for name in of_crate.flat_map(|(_, names)| *names) {
+            if let Some(program) = self.programs.iter().find(|program| program.name == *name)
+                && let Some(test) = self.run(program, number)?
+            {
+                return Ok(Some(test));
+            }
+        }
+        Ok(None)
+    }
+
+    fn run(&self, program: &Program, number: usize) -> Result<Option<String>, Error> {
+        let mut command = Command::new(&program.file);
+        command.current_dir(&program.folder).env(CHOICE, number.to_string()).envs([
+            ("RUST_TEST_THREADS", "1"),
+            ("QUORATE_SEED", "1"),
+            ("PROPTEST_RNG_SEED", "1"),
+            ("PROPTEST_MAX_SHRINK_ITERS", "0"),
+            ("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1"),
+        ]);
+        let name = &program.name;
+        let output = self.out.join(format!("mutant-{number}.{name}"));
+        Ok(match confined::run(&command, PATIENCE_S, &output)? {
+            End::Answered(answer) if answer.code == Some(0) => None,
+            End::Answered(answer) => {
+                let failed = |line: &str| {
+                    let test = line.strip_prefix("test ")?.strip_suffix(" ... FAILED")?;
+                    Some(format!("{name} {test}"))
+                };
+                Some(answer.stdout.lines().find_map(failed).unwrap_or_else(|| name.clone()))
+            }
+            End::Hung => Some(format!("{name}, which hangs")),
+            End::Died(signal) => Some(format!("{name}, which dies of signal {signal}")),
+        })
+    }
+}
+
+impl Program {
+    /// The program that a line of cargo's output names, if it names one.
+    fn of(line: &str) -> Option<Program> {
+        let line: Value = serde_json::from_str(line).ok()?;
+        let name = line["target"]["name"].as_str().filter(|_| line["profile"]["test"] == true)?;
+        Some(Program {
+            name: name.to_owned(),
+            file: line["executable"].as_str()?.into(),
+            folder: Path::new(line["manifest_path"].as_str()?).parent()?.to_owned(),
+        })
+    }
+}

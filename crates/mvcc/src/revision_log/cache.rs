@@ -1,4 +1,4 @@
-//! A cache of records that were read or written recently, as encoded bytes.
+//! A cache of records that were read or overwritten recently, as encoded bytes.
 //!
 //! Owns the bound on its memory. The bytes lie in a ring, where new records overwrite the oldest. A
 //! record that is read again after half of the ring was overwritten is written anew, so that

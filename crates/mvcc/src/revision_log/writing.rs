@@ -119,9 +119,13 @@ impl RevisionLog {
             let end = offset + record.frame_len();
             let of = self.slots[slot.0 as usize].as_mut().expect("it holds what is written");
             of.written = end;
-            body.clear();
-            record.encode_body(&mut body);
-            self.cache.get_mut().insert((segment, offset), &body);
+            // A key that is overwritten is in use. New ones may be an import, which nobody reads soon
+            // and which would push everything else out of the cache.
+            if record.kv.version > 1 {
+                body.clear();
+                record.encode_body(&mut body);
+                self.cache.get_mut().insert((segment, offset), &body);
+            }
         }
         if self.recent.capacity() > 4 * self.recent.len() + 1024 {
             self.recent.shrink_to(2 * self.recent.len());

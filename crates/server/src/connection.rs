@@ -13,8 +13,10 @@ use hyper_util::server::conn::auto::Builder;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tonic::Status;
 
+use crate::corked::Corked;
 use crate::front::Front;
 use crate::login::Peer;
+use crate::turns::ConnectionId;
 
 /// How many requests a client may cancel at once before the connection counts as an attack. etcd
 /// has no limit. A client that gives up a burst of requests reaches h2's own limit of 20, and would
@@ -27,13 +29,13 @@ const QUIET: (Duration, Duration) = (Duration::from_secs(2 * 60 * 60), Duration:
 /// Serves until the client is gone, or until `stopped` has come and the current requests are done.
 pub(crate) async fn serve(
     socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    peer: Peer,
+    (id, peer): (ConnectionId, Peer),
     front: Arc<Front>,
     stopped: impl Future<Output = ()>,
 ) {
     let service = service_fn(move |request: Request<Incoming>| {
         let patience = patience(request.headers());
-        let answer = front.answer(request, &peer);
+        let answer = front.answer(request, (id, &peer));
         let Some(patience) = patience else { return answer };
         Box::pin(async move {
             let late = |_| Ok(Status::deadline_exceeded("context deadline exceeded").into_http());
@@ -45,19 +47,26 @@ pub(crate) async fn serve(
     builder
         .http2()
         .timer(TokioTimer::new())
+        // The front adds it where it belongs.
+        .auto_date_header(false)
         .max_concurrent_streams(None)
         .max_local_error_reset_streams(None)
         .max_pending_accept_reset_streams(CANCELLED_AT_ONCE)
         .keep_alive_interval(QUIET.0)
         .keep_alive_timeout(QUIET.1);
-    let mut connection = std::pin::pin!(builder.serve_connection(TokioIo::new(socket), service));
-    // An error concerns this client alone.
-    tokio::select! {
-        biased;
-        _ = &mut connection => return,
-        () = stopped => connection.as_mut().graceful_shutdown(),
-    }
-    let _ = connection.await;
+    let socket = Corked::new(socket);
+    let connection = builder.serve_connection(TokioIo::new(socket.share()), service);
+    let work = async {
+        let mut connection = std::pin::pin!(connection);
+        // An error concerns this client alone.
+        tokio::select! {
+            biased;
+            _ = &mut connection => return,
+            () = stopped => connection.as_mut().graceful_shutdown(),
+        }
+        let _ = connection.await;
+    };
+    socket.drive(work).await;
 }
 
 /// How long the client waits for an answer, if it says so: up to eight digits and a unit.

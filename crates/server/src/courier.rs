@@ -3,11 +3,16 @@
 //! To wake a sleeping thread costs more than to handle a request. So the requests that tasks make
 //! while their thread is busy travel together, and so do the answers to them: either side is woken
 //! once for many.
+//!
+//! Streams of watches are woken in [turns](crate::turns), between requests and answers.
 
-use quorate_member::{Error, Response, StreamResponse};
+use std::task::Waker;
+
+use quorate_member::{Error, Response};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::handle::{Listener, QueuedRequest};
+use crate::handle::QueuedRequest;
+use crate::turns::{ConnectionId, Turns};
 
 /// How many requests travel together. The member handles no other events meanwhile.
 const MOST_TOGETHER: usize = 64;
@@ -28,18 +33,8 @@ pub(crate) type Back = mpsc::UnboundedSender<Vec<Delivery>>;
 pub(crate) enum Delivery {
     /// The answer to a request.
     Answer(oneshot::Sender<Result<Response, Error>>, Result<Response, Error>),
-    /// A response to a stream of watches.
-    Watch(Listener, Box<Result<StreamResponse, Error>>),
-}
-
-impl Delivery {
-    fn hand_over(self) {
-        // The client may be gone.
-        match self {
-            Delivery::Answer(client, answer) => drop(client.send(answer)),
-            Delivery::Watch(listener, response) => drop(listener.send(response)),
-        }
-    }
+    /// The task of a stream of watches on this connection has responses in its mailbox.
+    Watch(ConnectionId, Waker),
 }
 
 /// Starts a courier for the tasks of this thread's runtime, and returns the ways to it: for their
@@ -59,12 +54,19 @@ async fn carry(
     back: Back,
     mut answered: mpsc::UnboundedReceiver<Vec<Delivery>>,
 ) {
-    let mut requests = Vec::new();
+    let (mut requests, mut turns) = (Vec::new(), Turns::default());
     loop {
+        turns.wake_next();
         tokio::select! {
             biased;
             Some(deliveries) = answered.recv() => {
-                deliveries.into_iter().for_each(Delivery::hand_over);
+                for delivery in deliveries {
+                    match delivery {
+                        // The client may be gone.
+                        Delivery::Answer(client, answer) => drop(client.send(answer)),
+                        Delivery::Watch(connection, stream) => turns.add(connection, stream),
+                    }
+                }
             }
             count = asked.recv_many(&mut requests, MOST_TOGETHER) => {
                 if count == 0 {
@@ -74,6 +76,7 @@ async fn carry(
                 // If the member has ended, the clients learn it when their requests are dropped.
                 let _ = member.send(Batch { requests, back: back.clone() });
             }
+            () = turns.next_is_due() => {}
         }
     }
 }

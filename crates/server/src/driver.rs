@@ -186,9 +186,10 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 }
                 Output::Watch { stream, result } => {
                     // The client may be gone.
-                    if let Some((listener, place)) = self.streams.get(&stream) {
-                        self.outbox
-                            .add(*place, Delivery::Watch(listener.clone(), Box::new(result)));
+                    if let Some((listener, place)) = self.streams.get(&stream)
+                        && let Some(task) = listener.mailbox.send(result)
+                    {
+                        self.outbox.add(*place, Delivery::Watch(listener.connection, task));
                     }
                 }
                 Output::SetTimer(timer) => self.timers.set(timer, Instant::now()),

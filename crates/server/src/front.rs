@@ -7,6 +7,7 @@ use std::convert::Infallible;
 
 use hyper::body::Incoming;
 use tonic::body::Body;
+use tonic::codegen::http::header::DATE;
 use tonic::codegen::http::{Request, Response};
 use tonic::codegen::{BoxFuture, Service};
 use tonic::service::Routes;
@@ -18,8 +19,9 @@ use crate::login::Peer;
 use crate::metrics::Metrics;
 use crate::stubs::etcdserverpb::kv_server::{self, KvServer};
 use crate::stubs::etcdserverpb::watch_server::{self, WatchServer};
+use crate::turns::ConnectionId;
 
-/// All services for clients.
+/// All services of an address.
 pub(crate) struct Front {
     pub(crate) routes: Routes,
     /// The services for keys and watches, unless callers are identified on the way to them.
@@ -28,11 +30,11 @@ pub(crate) struct Front {
 }
 
 impl Front {
-    /// Answers a request that came on a connection with this peer.
+    /// Answers a request that came on this connection, from this peer.
     pub(crate) fn answer(
         &self,
         mut request: Request<Incoming>,
-        peer: &Peer,
+        (connection, peer): (ConnectionId, &Peer),
     ) -> BoxFuture<Response<Body>, Infallible> {
         if let Some((kv, watch)) = &self.frequent
             && let Some(method) = self.metrics.of_method(request.uri().path())
@@ -41,10 +43,27 @@ impl Front {
                 return Box::pin(http::count_answer(method, kv.clone().call(request)));
             }
             if method.is_of(watch_server::SERVICE_NAME) {
+                request.extensions_mut().insert(connection);
                 return Box::pin(http::count_stream(method, watch.clone().call(request)));
             }
         }
+        request.extensions_mut().insert(connection);
         request.extensions_mut().insert(peer.clone());
-        Box::pin(self.routes.clone().call(request))
+        let answer = self.routes.clone().call(request);
+        Box::pin(async { answer.await.map(dated) })
     }
+}
+
+/// Answers of plain HTTP have a date. Those of gRPC have none, as in etcd.
+fn dated(mut response: Response<Body>) -> Response<Body> {
+    if !http::is_grpc(response.headers()) {
+        #[expect(
+            clippy::disallowed_methods,
+            clippy::disallowed_types,
+            reason = "it is the real date"
+        )]
+        let now = httpdate::fmt_http_date(std::time::SystemTime::now());
+        response.headers_mut().insert(DATE, now.parse().expect("a date can stand in a header"));
+    }
+    response
 }

@@ -12,7 +12,7 @@ use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// More bytes than these are not copied.
-const MOST: usize = 4096;
+const MOST: usize = 64 << 10;
 
 #[derive(Debug)]
 pub(crate) struct Gathered<C> {

@@ -13,7 +13,9 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use crate::courier::{self, Back, Batch};
+use crate::mailbox::{self, Letter};
 use crate::member_status::MemberStatus;
+use crate::turns::ConnectionId;
 
 /// How many messages of peers and completions of the disk may wait. When the queue is full, their
 /// senders wait.
@@ -62,10 +64,12 @@ pub(crate) enum Event {
     ReadHistory(HistoryReader, oneshot::Sender<(HistoryReader, Result<Option<Part>, Error>)>),
 }
 
-/// Receives the responses to a stream of watches. The stream itself limits how many may wait there
-/// ([`StreamRequest::Room`]). A queue has places for 32 in advance, which are small for thousands of
-/// streams only if the responses lie elsewhere.
-pub(crate) type Listener = mpsc::UnboundedSender<Box<Result<StreamResponse, Error>>>;
+/// The receiver of the responses to a stream of watches.
+#[derive(Debug)]
+pub(crate) struct Listener {
+    pub(crate) mailbox: mailbox::Sender,
+    pub(crate) connection: ConnectionId,
+}
 
 /// Sends messages to the member, for the tasks of one thread.
 #[derive(Clone, Debug)]
@@ -233,11 +237,11 @@ impl MemberHandle {
         Ok((history, part.map_err(Refusal::Member)?))
     }
 
-    /// Opens a stream of watches.
-    pub(crate) async fn open_stream(&self) -> Result<WatchStream, Ended> {
+    /// Opens a stream of watches for a client on this connection.
+    pub(crate) async fn open_stream(&self, connection: ConnectionId) -> Result<WatchStream, Ended> {
         let id = StreamId(self.streams.fetch_add(1, Ordering::Relaxed));
-        let (listener, responses) = mpsc::unbounded_channel();
-        let opened = Event::Opened(id, listener, self.back.clone());
+        let (mailbox, responses) = mailbox::open();
+        let opened = Event::Opened(id, Listener { mailbox, connection }, self.back.clone());
         self.events.send(opened).await.map_err(|_| Ended)?;
         Ok(WatchStream { id, responses, member: self.clone() })
     }
@@ -247,7 +251,7 @@ impl MemberHandle {
 #[derive(Debug)]
 pub(crate) struct WatchStream {
     id: StreamId,
-    responses: mpsc::UnboundedReceiver<Box<Result<StreamResponse, Error>>>,
+    responses: mailbox::Receiver,
     member: MemberHandle,
 }
 
@@ -262,15 +266,12 @@ impl WatchStream {
 
     /// The next response; `None` once the member has ended. Dropping the future loses no response.
     pub(crate) async fn next(&mut self) -> Option<Result<StreamResponse, Error>> {
-        std::future::poll_fn(|context| self.poll_next(context)).await
+        std::future::poll_fn(|context| self.poll_next(context)).await.map(|letter| letter.result)
     }
 
     /// The same for a task that waits for something else as well.
-    pub(crate) fn poll_next(
-        &mut self,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<StreamResponse, Error>>> {
-        self.responses.poll_recv(context).map(|response| response.map(|response| *response))
+    pub(crate) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Letter>> {
+        self.responses.poll_next(context)
     }
 }
 

@@ -156,11 +156,13 @@ fn in_etcds_words<B: Default>(response: axum::http::Response<B>) -> axum::http::
     }
 }
 
+/// Whether a request or an answer is one of gRPC.
+pub(crate) fn is_grpc(headers: &HeaderMap) -> bool {
+    headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
+}
+
 async fn unknown(headers: HeaderMap, uri: Uri) -> Response {
-    let is_grpc = headers
-        .get(CONTENT_TYPE)
-        .is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
-    if !is_grpc {
+    if !is_grpc(&headers) {
         return (StatusCode::NOT_FOUND, "404 page not found\n").into_response();
     }
     let service = uri.path().trim_start_matches('/').split('/').next().unwrap_or_default();

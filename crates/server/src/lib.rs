@@ -38,6 +38,8 @@ mod cluster_file;
 mod codec;
 #[cfg(not(madsim))]
 mod connection;
+#[cfg(not(madsim))]
+mod corked;
 mod courier;
 #[cfg(not(madsim))]
 mod described;
@@ -56,6 +58,7 @@ mod http;
 mod identity;
 #[cfg(not(madsim))]
 mod login;
+mod mailbox;
 mod member_status;
 mod metrics;
 mod names;
@@ -83,6 +86,7 @@ mod tls;
 #[path = "tls/simulated.rs"]
 mod tls;
 mod transport;
+mod turns;
 
 pub use quorate_member::Retention;
 

@@ -6,6 +6,8 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 #[cfg(not(madsim))]
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+#[cfg(not(madsim))]
 use std::time::Duration;
 
 #[cfg(not(madsim))]
@@ -43,9 +45,15 @@ use crate::login::Peer;
 use crate::metrics::{Counted, Traffic};
 use crate::options::Url;
 use crate::tls::Certificates;
+#[cfg(not(madsim))]
+use crate::turns::ConnectionId;
 
 #[cfg(not(madsim))]
 const TCP_KEEPALIVE: Duration = Duration::from_secs(30);
+
+/// Streams whose connection is not known share the number 0.
+#[cfg(not(madsim))]
+static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
 
 /// A socket that listens at an address.
 #[derive(Debug)]
@@ -150,8 +158,9 @@ impl Share {
             };
             let Some(taken) = taken else { break };
             if let Ok(socket) = taken {
-                let peer = socket.connect_info();
-                open.spawn(connection::serve(socket, peer, front.clone(), stopped(stop.clone())));
+                let client =
+                    (ConnectionId(NEXT_CONNECTION.fetch_add(1, Relaxed)), socket.connect_info());
+                open.spawn(connection::serve(socket, client, front.clone(), stopped(stop.clone())));
             }
         }
         while open.join_next().await.is_some() {}

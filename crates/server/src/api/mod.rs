@@ -42,6 +42,7 @@ use crate::handle::{Ended, MemberHandle, Refusal, WatchStream};
 use crate::login;
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
+use crate::turns::ConnectionId;
 
 /// The version of etcd whose API this is. Clients decide by it what a server can do.
 pub(crate) const VERSION: &str = "3.6.0";
@@ -105,12 +106,16 @@ impl Api {
     }
 
     /// Sends a request to the member, with the caller that the metadata describes.
-    async fn ask(
+    fn ask(
         &self,
         metadata: &MetadataMap,
         request: Request,
-    ) -> Result<(ResponseHeader, ResponseBody), Status> {
-        Ok(self.ask_for(&Caller::of(metadata), request).await?)
+    ) -> impl Future<Output = Result<(ResponseHeader, ResponseBody), Status>> + use<'_> {
+        let caller = Caller::of(metadata);
+        async move {
+            let answer = self.ask_member(&caller, request).await?;
+            Ok((self.header_of(&answer), answer.body))
+        }
     }
 
     /// The same for callers that handle a refusal themselves.
@@ -125,7 +130,8 @@ impl Api {
 
     async fn ask_member(&self, caller: &Caller, request: Request) -> Result<Response, Refusal> {
         if !*self.led.borrow() {
-            self.wait_for_leader(caller, &request).await?;
+            // It is rare, and would make the future of every request larger.
+            Box::pin(self.wait_for_leader(caller, &request)).await?;
         }
         if *self.learns.borrow() && !request.is_serializable() {
             return Err(Refusal::Learner);
@@ -207,8 +213,8 @@ impl Api {
         let _ = self.led.clone().wait_for(|_| false).await;
     }
 
-    async fn open_stream(&self) -> Result<WatchStream, Refusal> {
-        self.member.open_stream().await.map_err(|Ended| Refusal::Stopped)
+    async fn open_stream(&self, connection: ConnectionId) -> Result<WatchStream, Refusal> {
+        self.member.open_stream(connection).await.map_err(|Ended| Refusal::Stopped)
     }
 
     /// Refuses a caller who has to be logged in and is not, even at a member without a leader.

@@ -16,6 +16,7 @@ use tonic::Status;
 
 use super::{Api, Caller, wrong_kind};
 use crate::handle::{Ended, Refusal};
+use crate::turns::ConnectionId;
 
 /// How long to wait before a request is repeated that the member refused for the moment.
 const RETRY: Duration = Duration::from_millis(100);
@@ -110,7 +111,7 @@ impl Api {
         watch: WatchRequest,
     ) -> Result<(), Status> {
         let stopped = |Ended| Refusal::Stopped;
-        let mut stream = self.open_stream().await?;
+        let mut stream = self.open_stream(ConnectionId::default()).await?;
         if let Some(token) = caller.token.clone() {
             stream.send(StreamRequest::Identify(token)).await.map_err(stopped)?;
         }

@@ -23,6 +23,7 @@ use tonic::{Code, Request, Response, Status, Streaming};
 use super::{Api, Caller, translate};
 use crate::handle::{Ended, Refusal, WatchStream};
 use crate::stubs::etcdserverpb::watch_server::Watch;
+use crate::turns::ConnectionId;
 
 /// How many bytes of responses may be on their way to one client.
 const ROOM: u64 = 1 << 20;
@@ -44,7 +45,8 @@ impl Watch for WatchService {
     ) -> Result<Response<Responses>, Status> {
         let caller = Caller::of(request.metadata());
         let (api, stopped) = (self.0.clone(), |Ended| Refusal::Stopped);
-        let stream = api.open_stream().await?;
+        let connection = request.extensions().get::<ConnectionId>().copied();
+        let stream = api.open_stream(connection.unwrap_or_default()).await?;
         if let Some(token) = caller.token {
             stream.send(StreamRequest::Identify(token)).await.map_err(stopped)?;
         }
@@ -122,9 +124,9 @@ impl Responses {
                 Poll::Pending => break,
             }
         }
-        let response = ready!(self.stream.poll_next(context)).ok_or(Refusal::Stopped)?;
-        let response = response.map_err(Refusal::Member)?;
-        self.taken += response.response.size() as u64;
+        let letter = ready!(self.stream.poll_next(context)).ok_or(Refusal::Stopped)?;
+        let response = letter.result.map_err(Refusal::Member)?;
+        self.taken += letter.room;
         if self.taken >= PIECE {
             self.sending = Some(self.send(StreamRequest::Room(self.taken)));
             self.taken = 0;

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use tonic::codec::CompressionEncoding;
 #[cfg(not(madsim))]
 use tonic::service::Routes;
+#[cfg(madsim)]
 use tonic::transport::Server;
 #[cfg(not(madsim))]
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
@@ -189,11 +190,16 @@ impl Services {
         listeners: Vec<Listener>,
         stop: &watch::Receiver<bool>,
     ) -> impl Iterator<Item = Serving> {
-        listeners.into_iter().map(move |listener| {
-            let about = (self.api.clone(), self.metrics.clone());
-            let routes = http::metrics_only(about, self.quota_bytes);
-            let router = Server::builder().accept_http1(true).add_routes(routes);
-            threads::spawn_task(listener.serve(router, stop.clone()))
+        let about = (self.api.clone(), self.metrics.clone());
+        let routes = http::metrics_only(about, self.quota_bytes);
+        let front = Arc::new(Front { routes, frequent: None, metrics: self.metrics.clone() });
+        let shares = listeners.into_iter().flat_map(|listener| listener.share_out(1, stop.clone()));
+        shares.map(move |share| {
+            let serving = share.serve(front.clone(), stop.clone());
+            threads::spawn_task(async {
+                serving.await;
+                Ok(())
+            })
         })
     }
 

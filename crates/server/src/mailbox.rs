@@ -1,0 +1,176 @@
+//! The responses that wait for one stream of watches, between the member's thread and the stream's task.
+//!
+//! Changes that arrive while earlier ones of the same watch still wait join their response. So a stream
+//! that gets its turn late costs one message for all of them, and one that keeps up waits for nothing.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
+
+use quorate_member::{Error, StreamResponse};
+use quorate_mvcc::WatchNews;
+
+/// Responses are joined up to this size in bytes, far below that of a fragment and any client's limit.
+const MOST_JOINED: u64 = 32 << 10;
+
+/// A response, or the error that ends the stream.
+#[derive(Debug)]
+pub(crate) struct Letter {
+    pub(crate) result: Result<StreamResponse, Error>,
+    /// The room that the member has counted for it, which is the sum for joined responses.
+    pub(crate) room: u64,
+}
+
+#[derive(Debug, Default)]
+struct Mailbox {
+    /// The stream's room limits them ([`StreamRequest::Room`](quorate_member::StreamRequest::Room)).
+    letters: VecDeque<Letter>,
+    /// The stream's task, if it waits and nobody is about to wake it.
+    waiting: Option<Waker>,
+    is_closed: bool,
+}
+
+/// The member's end. Dropping it ends the stream behind its last response.
+#[derive(Debug)]
+pub(crate) struct Sender(Arc<Mutex<Mailbox>>);
+
+/// The stream's end.
+#[derive(Debug)]
+pub(crate) struct Receiver(Arc<Mutex<Mailbox>>);
+
+pub(crate) fn open() -> (Sender, Receiver) {
+    let mailbox = Arc::default();
+    (Sender(Arc::clone(&mailbox)), Receiver(mailbox))
+}
+
+fn lock(mailbox: &Mutex<Mailbox>) -> MutexGuard<'_, Mailbox> {
+    mailbox.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Sender {
+    /// Adds a response. The caller has to wake the task that it returns, sooner or later.
+    #[must_use]
+    pub(crate) fn send(&self, result: Result<StreamResponse, Error>) -> Option<Waker> {
+        let room = result.as_ref().map_or(0, |told| told.response.size() as u64);
+        let mut letter = Letter { result, room };
+        let mut mailbox = lock(&self.0);
+        if !mailbox.letters.back_mut().is_some_and(|last| last.join(&mut letter)) {
+            mailbox.letters.push_back(letter);
+        }
+        mailbox.waiting.take()
+    }
+}
+
+impl Drop for Sender {
+    fn drop(&mut self) {
+        let mut mailbox = lock(&self.0);
+        mailbox.is_closed = true;
+        if let Some(task) = mailbox.waiting.take() {
+            task.wake();
+        }
+    }
+}
+
+impl Receiver {
+    /// The next response; `None` once the member's end is gone.
+    pub(crate) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Letter>> {
+        let mut mailbox = lock(&self.0);
+        let letter = mailbox.letters.pop_front();
+        if letter.is_none() && !mailbox.is_closed {
+            mailbox.waiting = Some(context.waker().clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(letter)
+    }
+}
+
+impl Letter {
+    /// Takes over the events of the next response, if both are whole and of the same watch.
+    fn join(&mut self, next: &mut Letter) -> bool {
+        let (Ok(own), Ok(later)) = (&mut self.result, &mut next.result) else { return false };
+        let (
+            WatchNews::Events { events, is_fragment: false },
+            WatchNews::Events { events: more, is_fragment: false },
+        ) = (&mut own.response.news, &mut later.response.news)
+        else {
+            return false;
+        };
+        if own.response.watch != later.response.watch || self.room + next.room > MOST_JOINED {
+            return false;
+        }
+        events.append(more);
+        (own.term, own.response.revision) = (later.term, later.response.revision);
+        self.room += next.room;
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_mvcc::{Event, EventKind, KeyValue, Revision, WatchId, WatchResponse};
+    use quorate_raft::{NodeId, Term};
+
+    use super::*;
+
+    fn told(watch: i64, revision: i64, news: WatchNews) -> StreamResponse {
+        let response = WatchResponse { watch: WatchId(watch), revision: Revision(revision), news };
+        StreamResponse { member: NodeId(1), term: Term(1), response }
+    }
+
+    fn change(watch: i64, revision: i64, bytes: usize, is_fragment: bool) -> StreamResponse {
+        let value = vec![0; bytes].into();
+        let kv = KeyValue { mod_revision: Revision(revision), value, ..KeyValue::default() };
+        let events = vec![Arc::new(Event { kind: EventKind::Put, kv, prev_kv: None })];
+        told(watch, revision, WatchNews::Events { events, is_fragment })
+    }
+
+    /// The header's revision and those of the events of each response that the stream gets of these.
+    fn received(sent: Vec<StreamResponse>) -> Vec<(i64, Vec<i64>)> {
+        let (sender, mut receiver) = open();
+        let mut room: u64 = sent.iter().map(|told| told.response.size() as u64).sum();
+        assert!(sent.into_iter().all(|told| sender.send(Ok(told)).is_none()), "nobody waits");
+        drop(sender);
+        let mut all = Vec::new();
+        let context = &mut Context::from_waker(Waker::noop());
+        while let Poll::Ready(Some(letter)) = receiver.poll_next(context) {
+            room -= letter.room;
+            let WatchResponse { revision, news, .. } = letter.result.expect("it is one").response;
+            let events = match news {
+                WatchNews::Events { events, .. } => events,
+                _ => Vec::new(),
+            };
+            all.push((revision.0, events.iter().map(|event| event.kv.mod_revision.0).collect()));
+        }
+        assert_eq!(room, 0, "the stream can give all room back");
+        all
+    }
+
+    #[test]
+    fn waiting_changes_of_one_watch_leave_together_under_the_newest_header() {
+        let sent = [(1, 2), (1, 3), (2, 3), (1, 4)];
+        let sent = sent.map(|(watch, revision)| change(watch, revision, 9, false));
+        assert_eq!(received(sent.into()), [(3, vec![2, 3]), (3, vec![3]), (4, vec![4])]);
+    }
+
+    #[test]
+    fn progress_fragments_and_large_responses_stay_as_they_are() {
+        let large = MOST_JOINED as usize / 2;
+        let sent = vec![
+            change(1, 2, 9, false),
+            told(1, 3, WatchNews::Progress),
+            change(1, 4, 9, false),
+            change(1, 5, 9, true),
+            change(1, 5, large, false),
+            change(1, 6, large, false),
+        ];
+        assert_eq!(received(sent).len(), 6);
+    }
+
+    #[test]
+    fn a_waiting_stream_is_handed_out_to_be_woken_once() {
+        let (sender, mut receiver) = open();
+        assert!(receiver.poll_next(&mut Context::from_waker(Waker::noop())).is_pending());
+        assert!(sender.send(Ok(change(1, 2, 9, false))).is_some());
+        assert!(sender.send(Ok(change(1, 3, 9, false))).is_none());
+    }
+}

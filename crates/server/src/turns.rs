@@ -1,0 +1,134 @@
+//! The order and the pace in which one thread wakes its streams of watches.
+//!
+//! One change may concern thousands of watchers. Their streams take turns, a few connections at a time, and
+//! requests and answers go in between. So a writer does not wait until all watchers have heard of its last
+//! write. A round of turns begins at once unless the last one was large and has only just begun. Meanwhile
+//! changes gather in the [mailboxes](crate::mailbox), and cost each stream one message together.
+
+use std::collections::BTreeMap;
+use std::task::Waker;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// A turn ends with the connection that brings it to this many streams.
+const STREAMS_A_TURN: usize = 64;
+/// The least time from one round's beginning to the next, for each of its streams. That is a few times what
+/// a message costs, so that watchers leave most of a thread to other clients.
+const FOR_A_STREAM: Duration = Duration::from_micros(20);
+/// No change waits longer than this for the pace alone.
+const LONGEST_WAIT: Duration = Duration::from_millis(20);
+/// Timers wait no shorter than this, so smaller rounds follow each other at once.
+const SHORTEST_WAIT: Duration = Duration::from_millis(1);
+
+/// Tells a client's connection from all others.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ConnectionId(pub(crate) u64);
+
+/// The tasks of streams, by connection. Those of one connection have their turn together, so that their
+/// responses leave in one write.
+type Round = BTreeMap<ConnectionId, Vec<Waker>>;
+
+/// The streams that wait for their turn.
+#[derive(Debug, Default)]
+pub(crate) struct Turns {
+    present: Round,
+    next: Round,
+    /// The time before which the next round does not begin.
+    not_before: Option<Instant>,
+}
+
+impl Turns {
+    /// Adds a stream that has responses to the next round.
+    pub(crate) fn add(&mut self, connection: ConnectionId, stream: Waker) {
+        self.next.entry(connection).or_default().push(stream);
+    }
+
+    /// Wakes the streams of the next turn, if one is due.
+    pub(crate) fn wake_next(&mut self) {
+        if self.present.is_empty() && !self.next.is_empty() {
+            self.begin_round(Instant::now());
+        }
+        let mut woken = 0;
+        while woken < STREAMS_A_TURN
+            && let Some((_, streams)) = self.present.pop_first()
+        {
+            woken += streams.len();
+            streams.into_iter().for_each(Waker::wake);
+        }
+    }
+
+    /// Waits until another turn is due. The runtime runs the tasks that were woken and looks at its sockets
+    /// before that.
+    pub(crate) async fn next_is_due(&self) {
+        match self.not_before {
+            _ if self.present.is_empty() && self.next.is_empty() => std::future::pending().await,
+            Some(time) if self.present.is_empty() => tokio::time::sleep_until(time).await,
+            _ => tokio::task::yield_now().await,
+        }
+    }
+
+    fn begin_round(&mut self, now: Instant) {
+        if self.not_before.is_some_and(|time| now < time) {
+            return;
+        }
+        self.present = std::mem::take(&mut self.next);
+        let streams: usize = self.present.values().map(Vec::len).sum();
+        let wait = LONGEST_WAIT.min(FOR_A_STREAM * streams as u32);
+        self.not_before = (wait >= SHORTEST_WAIT).then(|| now + wait);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Mutex};
+    use std::task::Wake;
+
+    use super::*;
+
+    /// The connections of the streams that were woken.
+    type Woken = Arc<Mutex<Vec<u64>>>;
+
+    struct Stream(u64, Woken);
+
+    impl Wake for Stream {
+        fn wake(self: Arc<Stream>) {
+            self.1.lock().expect("nobody has panicked").push(self.0);
+        }
+    }
+
+    fn add(turns: &mut Turns, connections: &[u64], streams: usize, woken: &Woken) {
+        for connection in connections.repeat(streams) {
+            let stream = Arc::new(Stream(connection, Arc::clone(woken)));
+            turns.add(ConnectionId(connection), stream.into());
+        }
+    }
+
+    fn turn(turns: &mut Turns, woken: &Woken) -> Vec<u64> {
+        turns.wake_next();
+        std::mem::take(&mut woken.lock().expect("nobody has panicked"))
+    }
+
+    #[tokio::test]
+    async fn a_few_streams_are_woken_at_once_each_time() {
+        let (mut turns, woken) = <(Turns, Woken)>::default();
+        for _ in 0..3 {
+            add(&mut turns, &[7, 3], 2, &woken);
+            assert_eq!(turn(&mut turns, &woken), [3, 3, 7, 7]);
+        }
+    }
+
+    #[tokio::test]
+    async fn each_connection_has_its_turn_before_any_has_another() {
+        let (mut turns, woken) = <(Turns, Woken)>::default();
+        let streams = STREAMS_A_TURN - 1;
+        add(&mut turns, &[7, 3, 5], streams, &woken);
+        let begun = Instant::now();
+        assert_eq!(turn(&mut turns, &woken), [vec![3; streams], vec![5; streams]].concat());
+        add(&mut turns, &[3], 1, &woken);
+        assert_eq!(turn(&mut turns, &woken), vec![7; streams]);
+        turns.next_is_due().await;
+        assert!(begun.elapsed() >= FOR_A_STREAM * 3 * streams as u32, "the round was large");
+        assert_eq!(turn(&mut turns, &woken), [3]);
+    }
+}

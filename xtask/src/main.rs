@@ -286,24 +286,6 @@ struct Program {
 
 impl Program {
     fn build(root: &Path, canaries: &[Canary]) -> Result<Program, Error> {
-        let (work, program) = Program::plant(root, canaries, "release/quorate")?;
-        let status = cargo::in_copy(root, &work, &cargo::PROGRAM).status();
-        if !status.map_err(Error::io("start cargo in", &program.tree))?.success() {
-            return Err(Error::Build(": see cargo's messages above".to_owned()));
-        }
-        Ok(program)
-    }
-
-    /// Builds it as `xtask pgo` builds the correct code.
-    fn build_for_campaigns(root: &Path, canaries: &[Canary]) -> Result<Program, Error> {
-        let (_, program) = Program::plant(root, canaries, "quorate-pgo")?;
-        pgo::build(root, &program.tree, pgo::CPU, &program.binary)?;
-        Ok(program)
-    }
-
-    /// Writes the tree with the canaries in it. Returns the folder that has the tree, and the program that is
-    /// to be built there.
-    fn plant(root: &Path, canaries: &[Canary], binary: &str) -> Result<(PathBuf, Program), Error> {
         let work = root.join("target").join("canaries");
         let tree = work.join("tree");
         let mut files = tree::tracked(root)?;
@@ -311,8 +293,11 @@ impl Program {
         tree::rename_versions(&mut files, "canaries");
         tree::write(&tree, &files)?;
         println!("builds quorate with {} canaries in it", canaries.len());
-        let program = Program { binary: work.join(binary), tree, out: work.join("out") };
-        Ok((work, program))
+        let status = cargo::in_copy(root, &work, &cargo::PROGRAM).status();
+        if !status.map_err(Error::io("start cargo in", &tree))?.success() {
+            return Err(Error::Build(": see cargo's messages above".to_owned()));
+        }
+        Ok(Program { binary: work.join("release/quorate"), tree, out: work.join("out") })
     }
 
     fn hunt(&self, canary: &Canary, campaigns: u64) -> Result<Vec<Campaign>, Error> {

@@ -11,7 +11,7 @@ use crate::dist::called;
 use crate::{Error, cargo, root};
 
 /// The oldest processor that the program needs. On x86-64 that is one with AVX2, from about 2013 on.
-pub(crate) const CPU: &str = if cfg!(target_arch = "x86_64") { "x86-64-v3" } else { "generic" };
+const CPU: &str = if cfg!(target_arch = "x86_64") { "x86-64-v3" } else { "generic" };
 /// The campaign that is counted: all shipped scenarios, and more of the main one. Hunts and measurements use
 /// lower seeds.
 const TRAINING: [&[&str]; 2] = [
@@ -27,15 +27,7 @@ pub(crate) struct Options {
 }
 
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
-    let root = root();
-    let program = root.join("target/pgo/quorate");
-    build(&root, &root, &options.cpu, &program)?;
-    println!("{}", program.display());
-    Ok(true)
-}
-
-/// Builds the code in `tree` into the file `program`.
-pub(crate) fn build(root: &Path, tree: &Path, cpu: &str, program: &Path) -> Result<(), Error> {
+    let (root, cpu) = (root(), &options.cpu);
     let host = rustc_says("host-tuple")?;
     let merger = profdata(&host)?;
     let work = root.join("target/pgo");
@@ -45,12 +37,12 @@ pub(crate) fn build(root: &Path, tree: &Path, cpu: &str, program: &Path) -> Resu
             .args(cargo::PROGRAM)
             // With a target, build scripts and macros are compiled without these flags.
             .args(["--profile", "campaigns", "--target", &host])
-            .current_dir(tree)
+            .current_dir(&root)
             .env("CARGO_TARGET_DIR", &work)
             .env("CARGO_ENCODED_RUSTFLAGS", flags)
             .env("QUORATE_FOR_CAMPAIGNS", "1")
             .status()
-            .map_err(Error::io("start cargo in", tree))?;
+            .map_err(Error::io("start cargo in", &root))?;
         let built = work.join(&host).join("campaigns/quorate");
         status.success().then_some(built).ok_or(Error::Build(": see cargo's messages above".into()))
     };
@@ -67,8 +59,10 @@ pub(crate) fn build(root: &Path, tree: &Path, cpu: &str, program: &Path) -> Resu
         campaign.output().map_err(Error::io("start", &counting))?;
     }
     let optimised = compile("use", &merge(&merger, &counts)?)?;
-    std::fs::copy(optimised, program).map_err(Error::io("write", program))?;
-    Ok(())
+    let program = work.join("quorate");
+    std::fs::copy(optimised, &program).map_err(Error::io("write", &program))?;
+    println!("{}", program.display());
+    Ok(true)
 }
 
 /// Merges the counts in a folder into one file. It is named after its content, since cargo compiles

@@ -225,7 +225,7 @@ impl ClientNode {
             open: None,
             login: Login::of(user),
             knowledge: Knowledge::default(),
-            relief: Relief::default(),
+            relief: Relief::new(index >= schedule.clients.len()),
             is_relieving: false,
             phase: (false, false, 0),
             wrong_answer: None,
@@ -275,7 +275,7 @@ impl ClientNode {
             let phase = (counts.quiet, counts.is_examined, counts.strikes);
             if self.phase != phase {
                 (self.phase, self.position) = (phase, 0);
-                self.relief = Relief::default();
+                self.relief = Relief::new(true);
                 return false;
             }
             if counts.needs_relief && self.sees_to_alarms(counts, io) {

@@ -4,11 +4,12 @@
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Error, Request, Response, ResponseBody};
-use quorate_mvcc::{CompactRequest, Revision};
+use quorate_mvcc::{CompactRequest, DeleteRangeRequest, Revision};
 
 use super::client::Knowledge;
-use super::translate::delete_all;
+use super::translate::KEY_RANGES;
 use crate::engine::Nanos;
 
 /// How long it takes until deleted keys are gone from the disks.
@@ -23,11 +24,14 @@ const MAX_FAILURES: u32 = 8;
 pub(crate) struct Relief {
     steps: VecDeque<Step>,
     failures: u32,
+    /// The client is known to be root, as probers are, and so may delete keys beyond the usual ones.
+    is_root: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    Delete,
+    /// Deletes one of the [`KEY_RANGES`].
+    Delete(usize),
     Compact,
     /// Asks which alarms are active.
     Look,
@@ -37,14 +41,18 @@ enum Step {
 }
 
 impl Relief {
+    pub(crate) fn new(is_root: bool) -> Relief {
+        Relief { is_root, ..Relief::default() }
+    }
+
     /// Begins the steps against an active alarm of this kind.
     pub(crate) fn begin(&mut self, kind: AlarmKind) {
         if self.steps.is_empty() {
-            let room: &[Step] = match kind {
-                AlarmKind::NoSpace => &[Step::Delete, Step::Compact],
-                AlarmKind::Corrupt => &[],
-            };
-            self.steps = room.iter().copied().chain([Step::List(kind)]).collect();
+            if kind == AlarmKind::NoSpace {
+                let ranges = if self.is_root { KEY_RANGES.len() } else { 1 };
+                self.steps.extend((0..ranges).map(Step::Delete).chain([Step::Compact]));
+            }
+            self.steps.push_back(Step::List(kind));
             self.failures = 0;
         }
     }
@@ -65,7 +73,11 @@ impl Relief {
     /// The next request; `None` if all is done.
     pub(crate) fn request(&self, knowledge: &Knowledge) -> Option<Request> {
         Some(match self.steps.front()? {
-            Step::Delete => Request::DeleteRange(delete_all()),
+            Step::Delete(range) => {
+                let (key, range_end) = KEY_RANGES[*range];
+                let (key, range_end) = (Bytes::from_static(key), Bytes::from_static(range_end));
+                Request::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })
+            }
             Step::Compact => {
                 let revision = Revision(knowledge.revision.max(1));
                 Request::Compact(CompactRequest { revision })
@@ -121,6 +133,22 @@ impl Relief {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schedule::Key;
+
+    #[test]
+    fn root_makes_room_by_deleting_every_key_that_a_client_can_write() {
+        let (mut relief, mut ranges) = (Relief::new(true), Vec::new());
+        relief.begin(AlarmKind::NoSpace);
+        while let Some(Request::DeleteRange(delete)) = relief.request(&Knowledge::default()) {
+            ranges.push((delete.key, delete.range_end));
+            relief.steps.pop_front();
+        }
+        for key in (0..100).flat_map(|key| [Key(key), Key(Key::ODD + key)]).map(Key::bytes) {
+            let holds =
+                |(first, end): &(Bytes, Bytes)| *first <= key && (key < *end || end[..] == [0]);
+            assert!(ranges.iter().any(holds), "{key:?}");
+        }
+    }
 
     #[test]
     fn the_corruption_alarm_is_ended_before_the_space_alarm() {

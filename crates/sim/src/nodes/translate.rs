@@ -209,11 +209,9 @@ fn from_alarm(request: AlarmRequest) -> EtcdOp {
     EtcdOp::Alarm { action, member, alarm }
 }
 
-/// Deletes every key that clients write.
-pub(crate) fn delete_all() -> mvcc::DeleteRangeRequest {
-    let (key, range_end) = (Bytes::from_static(FIRST_KEY), Bytes::from_static(END_KEY));
-    mvcc::DeleteRangeRequest { key, range_end, prev_kv: false }
-}
+/// The ranges that hold every key that clients write: the usual ones, and the odd ones before and behind them.
+pub(crate) const KEY_RANGES: [(&[u8], &[u8]); 3] =
+    [(FIRST_KEY, END_KEY), (b"\0", b"\x01"), (b"\xff", b"\0")];
 
 fn data(bytes: &Bytes) -> Data {
     Data::from(&bytes[..])

@@ -134,19 +134,14 @@ impl Drill<'_> {
         if parts.is_empty() {
             return;
         }
-        let Exposed { file, bytes } = &parts[self.near_the_end(parts.len() as u64) as usize];
-        let byte = bytes.start + self.near_the_end(bytes.end - bytes.start);
+        let Exposed { file, bytes } =
+            &parts[near_the_end(self.stream, parts.len() as u64) as usize];
+        let byte = bytes.start + near_the_end(self.stream, bytes.end - bytes.start);
         let bit = byte * 8 + self.stream.below(7);
         self.disk.flip_bit(file, bit);
         self.disk.flip_bit(file, bit + 1);
         self.books.damage(self.member, files);
         self.story.push(format!("byte {byte} of {file} rots"));
-    }
-
-    /// One of `count` places: among all, or in the last half, quarter, eighth or sixteenth.
-    fn near_the_end(&mut self, count: u64) -> u64 {
-        let within = (count >> self.stream.below(5)).max(1);
-        count - 1 - self.stream.below(within)
     }
 
     fn interrupt_a_start(&mut self) {
@@ -170,4 +165,10 @@ impl Drill<'_> {
         })?;
         starts_again::check_repairs(member, &self.disk)
     }
+}
+
+/// One of `count` places: among all, or in the last half, quarter, eighth or sixteenth.
+pub(super) fn near_the_end(stream: &mut Stream, count: u64) -> u64 {
+    let within = (count >> stream.below(5)).max(1);
+    count - 1 - stream.below(within)
 }

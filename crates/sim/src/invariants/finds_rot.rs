@@ -52,7 +52,7 @@ pub(super) struct Alone<'a> {
 impl Alone<'_> {
     /// Carries out the operations that the member wants of its disk, and reports them done. Returns
     /// whether a compaction is to go on.
-    fn complete_operations(&mut self, mut batches: Vec<BatchId>) -> bool {
+    pub(super) fn complete_operations(&mut self, mut batches: Vec<BatchId>) -> bool {
         let mut compacts = false;
         loop {
             compacts |= carry_out(self.member, self.disk, &mut batches);
@@ -66,18 +66,22 @@ impl Alone<'_> {
         }
     }
 
-    /// Lets the member look after its disk for a number of steps. The member searches the output of a
-    /// merge once the merge is done.
+    /// Lets the member look after its disk for one step. The member searches the output of a merge once the
+    /// merge is done.
+    pub(super) fn look_after_disk(&mut self) {
+        self.member.handle(self.now, Input::Timer(Timer::Upkeep), self.disk);
+        for _ in 0..MOST_COMPACTION_STEPS {
+            if !self.complete_operations(Vec::new()) {
+                break;
+            }
+            self.member.handle(self.now, Input::Timer(Timer::Compaction), self.disk);
+        }
+    }
+
     fn search(&mut self, steps: usize) {
         for _ in 0..steps {
             self.now.0 += STEP_NS;
-            self.member.handle(self.now, Input::Timer(Timer::Upkeep), self.disk);
-            for _ in 0..MOST_COMPACTION_STEPS {
-                if !self.complete_operations(Vec::new()) {
-                    break;
-                }
-                self.member.handle(self.now, Input::Timer(Timer::Compaction), self.disk);
-            }
+            self.look_after_disk();
         }
     }
 
@@ -142,49 +146,15 @@ pub(super) fn check(
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
-    use quorate_member::{Request, RequestToken};
-    use quorate_mvcc::PutRequest;
-
-    use super::super::tests::assert_reports;
+    use super::super::tests::{assert_reports, lone_member};
     use super::*;
-    use crate::Seed;
-    use crate::nodes::settings;
-    use crate::scenario::Scenario;
-
-    /// A member without others that has written something, as a start finds it, and the batches that it
-    /// then wants written.
-    fn started() -> (Member, MemDisk) {
-        let text = "about = 'one member'\n[cluster]\nmembers = 1\nwal_segment = '4KiB'\n";
-        let scenario = Scenario::read("one.toml", text).expect("it is right");
-        let schedule = crate::generate(&scenario, Seed(1));
-        let config = |founds| settings::config(&schedule, NodeId(0), founds, 1 << 32);
-        let mut disk = MemDisk::new();
-        let (mut member, _) = Member::start(config(true), &mut disk, Time(0)).expect("it founds");
-        let mut alone = Alone { member: &mut member, disk: &mut disk, now: Time(0) };
-        alone.complete_operations(Vec::new());
-        for number in 0..100 {
-            let put = PutRequest {
-                key: Bytes::from(format!("key{}", number % 7)),
-                value: Bytes::from(vec![number; 150]),
-                ..PutRequest::default()
-            };
-            let (token, request) = (RequestToken(u64::from(number)), Request::Put(put));
-            let input = Input::Request { token, credential: None, request };
-            alone.member.handle(alone.now, input, alone.disk);
-            alone.complete_operations(Vec::new());
-        }
-        let config = quorate_member::Config { scrub_bytes: AT_ONCE, ..config(false) };
-        let (member, _) = Member::start(config, &mut disk, Time(0)).expect("it starts again");
-        (member, disk)
-    }
 
     #[test]
     fn finds_rot_reports_only_a_scrubber_that_misses_the_rot() {
         let mut reports = 0;
         for chance in 0..40 {
             let search = |steps: fn(&MemDisk) -> usize| {
-                let (mut member, mut disk) = started();
+                let (mut member, mut disk, _) = lone_member();
                 let steps = steps(&disk);
                 let alone = Alone { member: &mut member, disk: &mut disk, now: Time(0) };
                 check(NodeId(0), alone, Vec::new(), steps, chance)

@@ -44,6 +44,7 @@
 //! | — | PromotedInStep | `promoted_in_step` |
 //! | — | ReadsConfirmed | `reads_confirmed` |
 //! | — | Refusals | `nodes/refusals` |
+//! | — | RepairsAlone | `repairs_alone` |
 //! | — | RotRepaired | `rot_repaired` |
 //! | — | Specification | `specification` |
 //! | — | StartsAgain | `starts_again` |
@@ -80,6 +81,7 @@ mod promoted_in_step;
 mod quorum_log;
 mod read_safety;
 mod reads_confirmed;
+mod repairs_alone;
 mod restart;
 mod revision_monotonic;
 mod rot_repaired;
@@ -209,6 +211,10 @@ const STATEMENTS: &[(&str, &str)] = &[
     (
         finds_rot::NAME,
         "a member's next search finds whatever has rotted in its log or its snapshots' files",
+    ),
+    (
+        repairs_alone::NAME,
+        "a member without others sets a flipped bit right, and brings back a record whose value its log has",
     ),
     (
         keeps_history::NAME,

@@ -14,6 +14,7 @@ use quorate_vfs::{MemDisk, ReadDisk};
 
 use super::books::StoreState;
 use super::finds_rot::{self, Alone};
+use super::repairs_alone::{self, Original};
 use super::stores_agree::StoresAgree;
 use super::{Violation, ensure};
 use crate::engine::{FileKind, NodeId, View};
@@ -31,7 +32,7 @@ pub(super) fn check(
     stores_agree: &StoresAgree,
     chance: Option<u64>,
 ) -> Result<(), Violation> {
-    let (Some(ClusterNode::Member(running)), Some(disk)) = (view.node(node), view.disk(node))
+    let (Some(ClusterNode::Member(running)), Some(sound)) = (view.node(node), view.disk(node))
     else {
         return Ok(());
     };
@@ -41,12 +42,12 @@ pub(super) fn check(
     if running.is_writing() {
         return Ok(());
     }
-    let mut disk = disk.clone();
+    let mut disk = sound.clone();
     let before = files(&disk);
     let config = settings::config(schedule, node, false, 1 << 32);
     let config = Config { scrub_bytes: finds_rot::AT_ONCE, ..config };
     let now = to_time(view.local_time(node));
-    let started = Member::start(config, &mut disk, now);
+    let started = Member::start(config.clone(), &mut disk, now);
     let (mut again, _) = started.map_err(|error| Violation {
         invariant: NAME,
         message: format!("{node} is at rest and would not start again: {error}"),
@@ -65,7 +66,14 @@ pub(super) fn check(
     let Some(chance) = chance else { return Ok(()) };
     let steps = finds_rot::steps(&disk);
     let alone = Alone { member: &mut again, disk: &mut disk, now };
-    finds_rot::check(node, alone, batches, steps, chance)
+    finds_rot::check(node, alone, batches, steps, chance)?;
+    if schedule.cluster.member_nodes() > 1 {
+        return Ok(());
+    }
+    repairs_alone::check(
+        Original { node, member: running, disk: sound, config: &config, now },
+        chance,
+    )
 }
 
 /// The store knows that versions are dead once no read can see them any more, so that their space comes

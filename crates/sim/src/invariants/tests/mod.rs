@@ -10,6 +10,7 @@ mod elections;
 mod history;
 mod leases;
 mod limits;
+mod lone;
 mod membership;
 mod quorums;
 mod snapshots;
@@ -22,6 +23,7 @@ use quorate_raft::{
     Configuration, HardState, LogIndex, NodeId as RaftId, Progress, Role, Snapshot, Term,
 };
 
+pub(super) use self::lone::lone_member;
 use super::books::{Books, Change, FOUNDING, Recovered, State, StoreState};
 use super::group::Group;
 use super::{Violation, statement};

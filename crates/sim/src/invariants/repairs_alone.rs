@@ -1,0 +1,254 @@
+//! RepairsAlone: a member without others repairs whatever its own disk can repair.
+//!
+//! The faults of a run leave the disk of such a member alone, since most damage would rightly stop it for good,
+//! and the run with it. So copies of its disk are damaged when it is at rest, before a member starts from
+//! them or while it runs. That member has to end with the store of the original. It may give up only where
+//! `docs/recovery.md` says so: on a batch that is too long for the search for a flipped bit, and on a record
+//! whose value the log no longer has.
+
+use bytes::Bytes;
+use prost::Message as _;
+use quorate_member::{Config, Member, RecoveryError, Time};
+use quorate_mvcc::{ChangeId, Damage, DamagedPart, KvHash, RangeRequest, Reader};
+use quorate_proto::etcdserverpb::PutRequest;
+use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
+use quorate_wal::inspect::{self, What};
+
+use super::drills::near_the_end;
+use super::finds_rot::{self, Alone};
+use super::{Violation, ensure};
+use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
+use crate::nodes::{directory, exposed};
+
+pub(super) const NAME: &str = "RepairsAlone";
+
+/// The number of copies that are damaged, each in one place.
+const COPIES: usize = 4;
+const FILES: [FileKind; 8] = [
+    FileKind::Log,
+    FileKind::LogEnd,
+    FileKind::LogSeal,
+    FileKind::Snapshot,
+    FileKind::Store,
+    FileKind::Store,
+    FileKind::Store,
+    FileKind::Store,
+];
+const HALF: u32 = 500_000;
+/// A member that finds damage may stop, so that a start can pass a snapshot over. The last life shows that the
+/// repairs are durable.
+const LIVES: usize = 3;
+/// In this many steps a member has searched its store, read again what looked wrong, and repaired it.
+const STEPS: usize = 6;
+/// Checksums find a flipped bit in no more bytes than these.
+const LONGEST_CORRECTED: u64 = 4 << 10;
+
+/// A member at rest, and its sound disk.
+#[derive(Clone, Copy)]
+pub(super) struct Original<'a> {
+    pub(super) node: NodeId,
+    pub(super) member: &'a Member,
+    pub(super) disk: &'a MemDisk,
+    pub(super) config: &'a Config,
+    pub(super) now: Time,
+}
+
+pub(super) fn check(original: Original<'_>, chance: u64) -> Result<(), Violation> {
+    let store = original.member.store().reader(original.disk);
+    // Other invariants judge whether a member can read its store.
+    let Ok(expected) = store.hash_kv(None) else { return Ok(()) };
+    let mut stream = Stream::new(NoiseSeed(chance), "repairs-alone", 0, 0);
+    for _ in 0..COPIES {
+        let mut disk = original.disk.clone();
+        disk.power_loss(|_| true);
+        let mut copy = Copy { original, disk, rot: None };
+        let outcome = copy.live(&mut stream);
+        let Some(rot) = &copy.rot else { continue };
+        let wrong = match outcome {
+            Ok(found) => differs(found, &expected),
+            Err(error) if copy.is_beyond_repair(rot, &error, store) => None,
+            Err(error) => Some(format!("does not start: {error}")),
+        };
+        ensure(wrong.is_none(), NAME, || {
+            format!(
+                "in a copy of {}, {}, and it {}",
+                original.node,
+                rot.story(),
+                wrong.unwrap_or_default()
+            )
+        })?;
+    }
+    Ok(())
+}
+
+/// Says what is wrong with the hash of a repaired store.
+fn differs(found: Result<KvHash, String>, expected: &KvHash) -> Option<String> {
+    match found {
+        Err(error) => Some(format!("cannot read its store afterwards: {error}")),
+        // The copy has compacted by itself, so that it hashes less.
+        Ok(found) if found.compact_revision > expected.compact_revision => None,
+        Ok(found) if found == *expected => None,
+        Ok(_) => Some(format!("has another history up to revision {}", expected.hash_revision)),
+    }
+}
+
+struct Rot {
+    file: DiskPath,
+    byte: u64,
+    /// Two bits have flipped, so that no checksum sets them right.
+    is_double: bool,
+    is_in_long_batch: bool,
+    while_running: bool,
+}
+
+impl Rot {
+    fn story(&self) -> String {
+        let what = if self.is_double { "two bits" } else { "a bit" };
+        let when = if self.while_running { "while it ran" } else { "before it started" };
+        format!("{what} of byte {} of {} flipped {when}", self.byte, self.file)
+    }
+}
+
+struct Copy<'a> {
+    original: Original<'a>,
+    disk: MemDisk,
+    rot: Option<Rot>,
+}
+
+impl Copy<'_> {
+    /// Damages the disk and starts from it several times. Returns the hash of the last life's store.
+    fn live(&mut self, stream: &mut Stream) -> Result<Result<KvHash, String>, RecoveryError> {
+        let Original { config, now, member: original, .. } = self.original;
+        let while_running = stream.chance(HALF);
+        if !while_running {
+            self.damage(stream, false);
+        }
+        let mut life = 1;
+        loop {
+            let (mut member, _) = Member::start(config.clone(), &mut self.disk, now)?;
+            Alone { member: &mut member, disk: &mut self.disk, now }
+                .complete_operations(Vec::new());
+            if life == LIVES {
+                let hash =
+                    member.store().reader(&self.disk).hash_kv(Some(original.store().revision()));
+                return Ok(hash.map_err(|error| error.to_string()));
+            }
+            if while_running && life == 1 {
+                self.disk.power_loss(|_| true);
+                self.damage(stream, true);
+            }
+            // The time stands still, so that no lease ends and no history grows old.
+            let mut alone = Alone { member: &mut member, disk: &mut self.disk, now };
+            (0..STEPS).for_each(|_| alone.look_after_disk());
+            life += 1;
+        }
+    }
+
+    /// Only records of the store lose two bits: nothing else has a second copy on the disk. The newest bytes
+    /// are the likeliest to rot, since the log still has their values.
+    fn damage(&mut self, stream: &mut Stream, while_running: bool) {
+        let files = *stream.pick(&FILES);
+        let mut parts = exposed(&self.disk, files);
+        let is_double = files == FileKind::Store && stream.chance(HALF);
+        parts.retain(|part| !is_double || part.file.name().ends_with(".data"));
+        if parts.is_empty() {
+            return;
+        }
+        let Exposed { file, bytes } =
+            parts.swap_remove(near_the_end(stream, parts.len() as u64) as usize);
+        let byte = bytes.start + near_the_end(stream, bytes.end - bytes.start);
+        let is_in_long_batch = self.batch_bytes(&file, byte) > LONGEST_CORRECTED;
+        let bit = byte * 8 + stream.below(7);
+        self.disk.flip_bit(&file, bit);
+        if is_double {
+            self.disk.flip_bit(&file, bit + 1);
+        }
+        self.rot = Some(Rot { file, byte, is_double, is_in_long_batch, while_running });
+    }
+
+    /// The length of the log's batch that has a byte; 0 if the file is not the log's.
+    fn batch_bytes(&self, file: &DiskPath, byte: u64) -> u64 {
+        let segments = inspect::segments(&self.disk, &directory(FileKind::Log));
+        let segments = segments.map_or(Vec::new(), |found| found.0);
+        let Some(segment) = segments.iter().find(|segment| segment.file == *file) else { return 0 };
+        let mut length = 0;
+        let shown = inspect::segment(&self.disk, segment, None, |found| {
+            if let What::Seal(seal) = found.what
+                && found.offset.saturating_sub(u64::from(seal.batch_bytes)) <= byte
+            {
+                length = u64::from(seal.batch_bytes);
+            }
+        });
+        shown.map_or(0, |_| length)
+    }
+
+    fn is_beyond_repair(&self, rot: &Rot, error: &RecoveryError, store: Reader<'_>) -> bool {
+        let RecoveryError::RecordLost(Damage {
+            part: DamagedPart::Record { change: Some(change), .. },
+            ..
+        }) = error
+        else {
+            return rot.is_in_long_batch;
+        };
+        let Some(value) = value_of(change, store) else { return rot.is_double };
+        let is_corrected =
+            !rot.is_double && (change.key.len() + value.len()) as u64 <= LONGEST_CORRECTED / 2;
+        !is_corrected && !self.log_has(&change.key, value)
+    }
+
+    /// Whether any request in the log's files puts this value to this key. The search goes by bytes, and so
+    /// knows nothing of the requests in which a put can stand.
+    fn log_has(&self, key: &Bytes, value: Bytes) -> bool {
+        // Without a value, a put is encoded like a range.
+        if value.is_empty() {
+            return false;
+        }
+        let put = PutRequest { key: key.clone(), value, ..PutRequest::default() }.encode_to_vec();
+        let files = self.disk.list(&directory(FileKind::Log)).unwrap_or_default();
+        files.iter().filter(|file| file.name().ends_with(".wal")).any(|file| {
+            let bytes = self.disk.read(file, 0, finds_rot::AT_ONCE).unwrap_or_default();
+            bytes.windows(put.len()).any(|window| window == put)
+        })
+    }
+}
+
+/// The value that a change has put, unless it was a deletion or is compacted away.
+fn value_of(change: &ChangeId, store: Reader<'_>) -> Option<Bytes> {
+    let revision = Some(change.revision.max(store.compact_revision()));
+    let request = RangeRequest { key: change.key.clone(), revision, ..RangeRequest::default() };
+    let found = store.range(&request).ok()?.kvs.pop()?;
+    (found.mod_revision == change.revision).then_some(found.value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{assert_reports, lone_member};
+    use super::*;
+
+    #[test]
+    fn a_copy_has_to_end_with_the_store_of_the_original() {
+        let (mut member, mut disk, config) = lone_member();
+        Alone { member: &mut member, disk: &mut disk, now: Time(0) }.look_after_disk();
+        let original = Original {
+            node: NodeId(0),
+            member: &member,
+            disk: &disk,
+            config: &config,
+            now: Time(0),
+        };
+        for chance in 0..20 {
+            assert_eq!(check(original, chance), Ok(()), "{chance}");
+        }
+
+        let right = member.store().reader(&disk).hash_kv(None).expect("it is sound");
+        let other = KvHash { hash: !right.hash, ..right };
+        assert_eq!(differs(Ok(right), &right), None);
+        assert!(differs(Ok(other), &right).is_some_and(|wrong| wrong.contains("another history")));
+
+        // The member of another cluster starts from no copy, however little is damaged.
+        let config = Config { cluster_id: !config.cluster_id, ..config.clone() };
+        let refused =
+            (0..20).try_for_each(|chance| check(Original { config: &config, ..original }, chance));
+        assert_reports(refused, NAME, "before it started, and it does not start");
+    }
+}

@@ -31,15 +31,18 @@ impl Store {
     }
 
     /// Repairs a damaged record from other copies on the disk: in segments that were merged, and
-    /// stay for as long as one of these manifests names them; in the key's previous record, if the
-    /// damaged one has the same value; or in its own bytes, if a single bit of them has flipped.
-    /// Returns whether it did.
+    /// stay for as long as one of these manifests names them; in its own bytes, if a single bit of
+    /// them has flipped; in the keys' file, if it has no value; or in the key's previous record, if
+    /// the damaged one has the same value. Returns whether it did.
     pub fn salvage(&mut self, damage: &Damage, manifests: &[&Manifest], disk: &dyn Disk) -> bool {
         let Some(entry) = self.damaged_entry(damage, disk) else { return false };
         let body = self.copy_elsewhere(damage.segment, &entry, manifests, disk);
         if let Some(body) = body.or_else(|| self.own_bytes(damage.segment, &entry, disk))
             && self.repair(damage, &body, disk).is_ok()
         {
+            return true;
+        }
+        if self.salvage_with(damage, &Bytes::new(), disk) {
             return true;
         }
         let before = Revision(entry.record.revision.main.0 - 1);

@@ -1,7 +1,7 @@
 //! Damaged records of a store without peers, and their repair from other copies on its disk.
 
 use bytes::Bytes;
-use quorate_mvcc::{Damage, DamagedPart, PutRequest, Revision, Scrubber};
+use quorate_mvcc::{Damage, DamagedPart, DeleteRangeRequest, PutRequest, Revision, Scrubber};
 use quorate_vfs::{Disk, ReadDisk};
 
 use super::support::{Draws, Machine, Request, dir};
@@ -123,4 +123,31 @@ fn a_value_repairs_only_the_record_that_had_it() {
     }
     machine.content().assert_is(&content);
     assert_eq!(machine.store.revision(), Revision(4));
+}
+
+#[test]
+fn a_record_without_a_value_is_repaired_from_the_keys_file_though_nothing_came_before_it() {
+    let put = |key: &'static str, value: &'static str| {
+        Request::Put(PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() })
+    };
+    let delete = DeleteRangeRequest { key: "k".into(), ..DeleteRangeRequest::default() };
+    for last in [Request::Delete(delete), put("new", "")] {
+        let mut machine = Machine::new();
+        machine.apply(&put("k", "one"));
+        machine.checkpoint();
+        let before = machine.store.segments()[0];
+        machine.apply(&last);
+        machine.apply(&Request::Compact(3));
+        machine.checkpoint();
+        let content = machine.content();
+        let (id, offset) = (before.id, before.data_bytes as u32);
+        let part = DamagedPart::Record { offset, change: None };
+        let place = Damage { part, ..Damage::of_keys(id, quorate_mvcc::Defect::Body) };
+        spoil(&mut machine, (&place, 26), 0x18);
+        let damage = machine.store.damage_at(id, offset, &machine.disk).expect("it is damaged");
+        assert!(machine.store.salvage(&damage, &[], &machine.disk), "{damage}");
+        machine.write();
+        assert_eq!(machine.store.damage_at(id, offset, &machine.disk), None);
+        machine.content().assert_is(&content);
+    }
 }

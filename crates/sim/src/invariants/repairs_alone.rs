@@ -38,8 +38,6 @@ const HALF: u32 = 500_000;
 /// A member that finds damage may stop, so that a start can pass a snapshot over. The last life shows that the
 /// repairs are durable.
 const LIVES: usize = 3;
-/// In this many steps a member has searched its store, read again what looked wrong, and repaired it.
-const STEPS: usize = 6;
 /// Checksums find a flipped bit in no more bytes than these.
 const LONGEST_CORRECTED: u64 = 4 << 10;
 
@@ -137,9 +135,10 @@ impl Copy<'_> {
                 self.disk.power_loss(|_| true);
                 self.damage(stream, true);
             }
+            let steps = finds_rot::steps(&self.disk);
             // The time stands still, so that no lease ends and no history grows old.
             let mut alone = Alone { member: &mut member, disk: &mut self.disk, now };
-            (0..STEPS).for_each(|_| alone.look_after_disk());
+            (0..steps).for_each(|_| alone.look_after_disk());
             life += 1;
         }
     }
@@ -166,7 +165,7 @@ impl Copy<'_> {
         self.rot = Some(Rot { file, byte, is_double, is_in_long_batch, while_running });
     }
 
-    /// The length of the log's batch that has a byte; 0 if the file is not the log's.
+    /// The length of the log's batch that has a byte; 0 if a seal or another file has it.
     fn batch_bytes(&self, file: &DiskPath, byte: u64) -> u64 {
         let segments = inspect::segments(&self.disk, &directory(FileKind::Log));
         let segments = segments.map_or(Vec::new(), |found| found.0);
@@ -174,7 +173,8 @@ impl Copy<'_> {
         let mut length = 0;
         let shown = inspect::segment(&self.disk, segment, None, |found| {
             if let What::Seal(seal) = found.what
-                && found.offset.saturating_sub(u64::from(seal.batch_bytes)) <= byte
+                && (found.offset.saturating_sub(u64::from(seal.batch_bytes))..found.offset)
+                    .contains(&byte)
             {
                 length = u64::from(seal.batch_bytes);
             }
@@ -190,7 +190,11 @@ impl Copy<'_> {
         else {
             return rot.is_in_long_batch;
         };
-        let Some(value) = value_of(change, store) else { return rot.is_double };
+        let Some(value) = value_of(change, store) else {
+            // A deletion is written anew from the keys' file. But a start may need a value that a later entry
+            // compacts away.
+            return rot.is_double && change.revision < store.compact_revision();
+        };
         let is_corrected =
             !rot.is_double && (change.key.len() + value.len()) as u64 <= LONGEST_CORRECTED / 2;
         !is_corrected && !self.log_has(&change.key, value)

@@ -23,15 +23,16 @@ impl<C: AsyncWrite + Unpin> Corked<C> {
         Corked(Arc::clone(&self.0))
     }
 
-    /// Polls the work that writes to the connection, and flushes each time. It ends with the work, or if the
-    /// connection fails. Work that ends in good order shuts the connection down, which waits for the last bytes.
+    /// Polls the work that writes to the connection, and flushes each time. It ends when the work has ended and
+    /// its last bytes have left, or if the connection fails.
     pub(crate) async fn drive(&self, work: impl Future) {
-        let mut work = std::pin::pin!(work);
+        let (mut work, mut is_done) = (std::pin::pin!(work), false);
         std::future::poll_fn(|context| {
-            let done = work.as_mut().poll(context).map(drop);
+            is_done = is_done || work.as_mut().poll(context).is_ready();
+            // The library takes its answer for sent, and may give up a slow client as idle.
             match Pin::new(&mut *self.lock()).poll_flush(context) {
-                Poll::Ready(Err(_)) => Poll::Ready(()),
-                _ => done,
+                Poll::Ready(Ok(())) if !is_done => Poll::Pending,
+                flushed => flushed.map(drop),
             }
         })
         .await;
@@ -104,5 +105,18 @@ mod tests {
             assert_eq!(&read, b"good bye");
         };
         tokio::join!(corked.drive(work), other_side);
+    }
+
+    #[tokio::test]
+    async fn a_slow_reader_gets_the_last_bytes_of_work_that_ends_without_a_shutdown() {
+        let (near, mut far) = tokio::io::duplex(4);
+        let server = async {
+            let corked = Corked::new(Gathered::new(near));
+            corked.drive(corked.share().write_all(b"a long answer")).await;
+        };
+        let mut read = Vec::new();
+        let (_, all) = tokio::join!(server, far.read_to_end(&mut read));
+        all.expect("the connection ends");
+        assert_eq!(read, b"a long answer");
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::body::{Body, Bytes};
-use axum::extract::Request;
+use axum::extract::{Extension, Request};
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, TE};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -27,6 +27,7 @@ use tower::ServiceExt;
 
 use crate::api::UNREAD;
 use crate::described;
+use crate::turns::ConnectionId;
 
 /// The paths below `/v3/`, each with the service and the method that answer there.
 const METHODS: &[(&str, &str, &str)] = &[
@@ -99,14 +100,15 @@ pub(crate) fn to(services: &Router) -> Router {
         let method = service.methods().find(|found| found.name() == *method);
         let method = method.expect("the service has the method");
         let called = Arc::new(Called { services: services.clone(), method });
-        let call =
-            move |headers: HeaderMap, body: Bytes| async move { called.ask(&headers, &body).await };
+        let call = move |headers: HeaderMap, from: Option<Extension<ConnectionId>>, body: Bytes| async move {
+            called.ask(&headers, from.map(|from| from.0).unwrap_or_default(), &body).await
+        };
         routes.route(&format!("/v3/{path}"), post(call))
     })
 }
 
 impl Called {
-    async fn ask(&self, headers: &HeaderMap, body: &[u8]) -> Response {
+    async fn ask(&self, headers: &HeaderMap, from: ConnectionId, body: &[u8]) -> Response {
         let asked = match read(&self.method.input(), body) {
             Ok(asked) => asked,
             Err(error) => return refusal(&Status::invalid_argument(error.to_string())),
@@ -115,6 +117,7 @@ impl Called {
         let mut request = Request::post(path)
             .header(CONTENT_TYPE, "application/grpc")
             .header(TE, "trailers")
+            .extension(from)
             .body(Body::from(asked.freeze()))
             .expect("the path is one");
         if let Some(token) = headers.get(AUTHORIZATION) {

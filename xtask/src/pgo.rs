@@ -55,8 +55,13 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         let mut campaign = Command::new(&counting);
         // Threads would lose each other's counts.
         campaign.args(arguments).args(["--jobs", "1", "--out"]).arg(work.join("out"));
-        // Whatever the campaign finds, it has counted.
-        campaign.output().map_err(Error::io("start", &counting))?;
+        let ended = campaign.output().map_err(Error::io("start", &counting))?;
+        // A campaign that reports something has counted all the same.
+        if !matches!(ended.status.code(), Some(0 | 1 | 3 | 4)) {
+            let said = String::from_utf8_lossy(&ended.stderr);
+            let said = format!("{}: {}", ended.status, said.trim());
+            return Err(Error::Called { program: counting, said });
+        }
     }
     let optimised = compile("use", &merge(&merger, &counts)?)?;
     let program = work.join("quorate");

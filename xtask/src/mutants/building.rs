@@ -57,13 +57,18 @@ pub(crate) fn build(
         let blamed: BTreeSet<usize> =
             errors.iter().flat_map(|error| error.blamed(&switched)).collect();
         if blamed.is_empty() {
-            let said: Vec<&str> = errors.iter().map(|error| error.text.as_str()).collect();
-            return Err(Error::Build(format!(": {}", said.join("\n"))));
+            return Err(failure(&errors));
         }
         eprintln!("{} of them do not compile", blamed.len());
         refused.add(files, blamed.iter().map(|&number| &mutants[number]))?;
         numbers.retain(|number| !blamed.contains(number));
     }
+}
+
+/// A build that has failed for these reasons.
+pub(super) fn failure(errors: &[Complaint]) -> Error {
+    let said: Vec<&str> = errors.iter().map(|error| error.text.as_str()).collect();
+    Error::Build(format!(": {}", said.join("\n")))
 }
 
 /// Runs cargo with these arguments in the tree with the mutants.

@@ -48,14 +48,15 @@ impl Tests {
             .args(["--package", "quorate-workspace", "--package", "quorate-raft"])
             .args(cargo::optimised("quorate-workspace", 0))
             .args(names.flat_map(|name| ["--test", name]))
-            .args(["--message-format", "json-render-diagnostics"])
+            // The switches draw thousands of warnings, which nobody has to see.
+            .args(["--message-format", "json"])
             .stderr(Stdio::inherit())
             .output()
             .map_err(Error::io("start cargo in", work))?;
-        if !output.status.success() {
-            return Err(Error::Build(": see cargo's messages above".to_owned()));
-        }
         let lines = String::from_utf8_lossy(&output.stdout);
+        if !output.status.success() {
+            return Err(building::failure(&building::errors(&lines)));
+        }
         let tests = Tests { programs: lines.lines().filter_map(Program::of).collect(), out };
         for program in &tests.programs {
             if let Some(test) = tests.run(program, usize::MAX)? {

@@ -96,6 +96,15 @@ fn a_hash_of_all_names_the_revision_that_it_is_of_whatever_is_written_meanwhile(
 }
 
 #[test]
+fn a_request_for_a_hash_sets_the_timer_that_drives_its_steps() {
+    let mut group = led();
+    group.timers.clear();
+    group.ask(1, Request::HashKv(None));
+    group.settle();
+    assert!(group.timers.contains(&(1, Timer::Compaction)));
+}
+
+#[test]
 fn a_hash_begins_anew_when_the_store_is_compacted() {
     let mut group = led();
     let token = group.ask(1, Request::HashKv(None));

@@ -105,6 +105,8 @@ fn entries_before_the_damage_stay_and_the_vote_behind_it_is_not_forgotten() {
             assert_eq!(content(&disk, aside), *bytes);
         }
         assert_eq!(segments(&disk).len(), 1);
+        let (_, aside) = quorate_wal::inspect::segments(&disk, &dir()).expect("there is a log");
+        assert_eq!(aside, recovered.set_aside, "an inspection lists them");
     }
 }
 

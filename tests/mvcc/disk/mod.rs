@@ -4,6 +4,7 @@ mod alone;
 mod bounds;
 mod crash;
 mod damage;
+mod format;
 mod lives;
 mod support;
 mod transfer;

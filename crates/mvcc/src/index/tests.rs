@@ -92,6 +92,7 @@ fn check_structure(index: &Index) {
     for (at, chunk) in index.chunks.iter().enumerate() {
         assert_eq!(index.living.before(at), living, "before chunk {at}");
         assert!(chunk.len() > 0 || index.chunks.len() == 1, "chunk {at} of several is empty");
+        assert!(chunk.len() <= MAX_KEYS, "chunk {at} has {} keys", chunk.len());
         let mut alive = 0;
         for key in 0..chunk.len() {
             let name = chunk.key(key);
@@ -361,6 +362,19 @@ fn small_chunks_are_merged_until_one_is_left() {
         assert!(pair.index.chunks.len() <= 1 + 4 * keys / MAX_KEYS, "{keys} keys left");
     }
     assert_eq!(pair.index.chunks.len(), 1);
+}
+
+#[test]
+fn chunks_that_lose_a_few_keys_stay_apart() {
+    let mut pair = Pair::new();
+    let count = 4 * MAX_KEYS as u32;
+    (0..count).for_each(|number| pair.put(&numbered(number)));
+    (0..count).step_by(10).for_each(|number| pair.delete(KeyRange::Key(&numbered(number))));
+    pair.put(&numbered(1));
+    let revision = pair.revision;
+    pair.sweep(revision, 100, Vec::new());
+    pair.check_held();
+    assert_eq!(pair.index.chunks.len(), 4);
 }
 
 #[test]

@@ -118,6 +118,17 @@ fn a_hash_begins_anew_when_the_store_is_compacted() {
 }
 
 #[test]
+fn a_member_without_others_hashes_nothing_unasked() {
+    let mut group = Group::with(1, slow);
+    group.campaign(0);
+    group.settle();
+    group.write([put("a", "1")]);
+    group.timers.clear();
+    go_on(&mut group, 200, |_| {});
+    assert!(!group.timers.contains(&(0, Timer::Compaction)));
+}
+
+#[test]
 fn members_that_agree_raise_no_alarm_and_one_that_differs_is_named() {
     let mut group = led();
     go_on(&mut group, 400, |_| {});

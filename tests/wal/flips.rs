@@ -253,6 +253,25 @@ fn a_single_member_recovers_from_every_flipped_bit() {
     assert!(!Wal::read_alone(&disk, &dir()).expect("it has later seals").damage().is_empty());
 }
 
+#[test]
+fn a_single_member_recovers_from_a_flipped_bit_in_a_segment_that_is_read_in_pieces() {
+    let options = WalOptions { segment_bytes: 1 << 20 };
+    let (mut disk, mut wal) = created(options);
+    let entries: Vec<Entry> = (1..=400).map(|index| entry(index, 1, vec![7; 2000])).collect();
+    for entry in entries.chunks(1) {
+        save(&mut disk, &mut wal, Some(state(1, 1, 0)), entry);
+    }
+    let file = &segments(&disk)[0];
+    let image = content(&disk, file);
+    for byte in [300_000, 600_000] {
+        overwrite(&mut disk, file, byte, &[image[byte] ^ 4]);
+    }
+    let contents = Wal::read_alone(&disk, &dir()).expect("it has later seals");
+    let recovered = contents.open(&mut disk, SnapshotId::BEGINNING, options);
+    assert!(recovered.expect("nothing is lost").entries == entries);
+    assert!(content(&disk, file) == image, "both are set right");
+}
+
 /// Puts zeros, noise, or what belongs elsewhere into some sectors.
 fn rot_sectors(disk: &mut MemDisk, draws: &mut Draws, files: &[DiskPath], last_batch: u64) {
     for _ in 0..=draws.below(3) {

@@ -78,3 +78,8 @@ fn a_password_that_was_changed_while_it_was_checked_lets_nobody_in() {
     setup.does(Some("root"), Request::Disable);
     assert_eq!(setup.ask(None, log_in("alice", now)), Err(Error::NotEnabled));
 }
+
+#[test]
+fn a_vouched_name_that_ends_in_a_number_waits_for_no_entry() {
+    assert_eq!(Tokens::made_at(&quorate_auth::vouched("10.0.0.42", None)), None);
+}

@@ -105,7 +105,8 @@ impl Api {
         Api { member: self.member.for_this_thread(), ..self.clone() }
     }
 
-    /// Sends a request to the member, with the caller that the metadata describes.
+    /// Sends a request to the member, with the caller that the metadata describes. Every put and get comes
+    /// this way, and its future would be larger if it went through [`Api::ask_for`].
     fn ask(
         &self,
         metadata: &MetadataMap,

@@ -12,7 +12,7 @@ use quorate_member::{Config, Member, RecoveryError, Time};
 use quorate_mvcc::{ChangeId, Damage, DamagedPart, KvHash, RangeRequest, Reader};
 use quorate_proto::etcdserverpb::PutRequest;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
-use quorate_wal::inspect::{self, What};
+use quorate_wal::inspect::{self, Segment, What};
 
 use super::drills::near_the_end;
 use super::finds_rot::{self, Alone};
@@ -59,7 +59,7 @@ pub(super) fn check(original: Original<'_>, chance: u64) -> Result<(), Violation
     for _ in 0..COPIES {
         let mut disk = original.disk.clone();
         disk.power_loss(|_| true);
-        let mut copy = Copy { original, disk, rot: None };
+        let mut copy = DamagedCopy { original, disk, rot: None };
         let outcome = copy.live(&mut stream);
         let Some(rot) = &copy.rot else { continue };
         let wrong = match outcome {
@@ -107,13 +107,13 @@ impl Rot {
     }
 }
 
-struct Copy<'a> {
+struct DamagedCopy<'a> {
     original: Original<'a>,
     disk: MemDisk,
     rot: Option<Rot>,
 }
 
-impl Copy<'_> {
+impl DamagedCopy<'_> {
     /// Damages the disk and starts from it several times. Returns the hash of the last life's store.
     fn live(&mut self, stream: &mut Stream) -> Result<Result<KvHash, String>, RecoveryError> {
         let Original { config, now, member: original, .. } = self.original;
@@ -165,10 +165,13 @@ impl Copy<'_> {
         self.rot = Some(Rot { file, byte, is_double, is_in_long_batch, while_running });
     }
 
+    fn log_segments(&self) -> Vec<Segment> {
+        inspect::segments(&self.disk, &directory(FileKind::Log)).map_or(Vec::new(), |found| found.0)
+    }
+
     /// The length of the log's batch that has a byte; 0 if a seal or another file has it.
     fn batch_bytes(&self, file: &DiskPath, byte: u64) -> u64 {
-        let segments = inspect::segments(&self.disk, &directory(FileKind::Log));
-        let segments = segments.map_or(Vec::new(), |found| found.0);
+        let segments = self.log_segments();
         let Some(segment) = segments.iter().find(|segment| segment.file == *file) else { return 0 };
         let mut length = 0;
         let shown = inspect::segment(&self.disk, segment, None, |found| {
@@ -208,9 +211,8 @@ impl Copy<'_> {
             return false;
         }
         let put = PutRequest { key: key.clone(), value, ..PutRequest::default() }.encode_to_vec();
-        let files = self.disk.list(&directory(FileKind::Log)).unwrap_or_default();
-        files.iter().filter(|file| file.name().ends_with(".wal")).any(|file| {
-            let bytes = self.disk.read(file, 0, finds_rot::AT_ONCE).unwrap_or_default();
+        self.log_segments().iter().any(|segment| {
+            let bytes = self.disk.read(&segment.file, 0, finds_rot::AT_ONCE).unwrap_or_default();
             bytes.windows(put.len()).any(|window| window == put)
         })
     }

@@ -329,6 +329,46 @@ fn guarantee_24_a_watch_slightly_behind_does_not_wait_for_one_far_behind() {
 
 /// A deletion is small in the log, and what was deleted need not be.
 #[test]
+fn guarantee_24_a_stream_without_room_causes_no_work_however_many_of_its_watches_wait() {
+    let mut watched = Watched::new();
+    watched.watches.make_room(OTHER, 0);
+    for _ in 0..300 {
+        watched.watch(OTHER, keys("a", ""));
+    }
+    watched.write("a+");
+    let taken: usize = watched.responses().iter().map(|(_, response)| response.size()).sum();
+    watched.watches.make_room(OTHER, taken as u64 + 1);
+    for _ in 0..10 {
+        watched.turn();
+    }
+    assert_eq!(watched.sent(), ["2.0: 2:a+"]);
+    assert!(!watched.watches.is_behind(), "299 watches wait, and nothing can be done for them");
+}
+
+/// The client reads one response at a time. Whenever it has, a write comes before the turn of the watch that
+/// waits, so the watch in step could take all the room that there ever is.
+#[test]
+fn guarantee_24_a_busy_watch_does_not_starve_another_of_its_stream() {
+    let mut watched = Watched::new();
+    watched.watches.make_room(OTHER, 1);
+    watched.watch(OTHER, keys("a", ""));
+    watched.watch(OTHER, keys("b", ""));
+    watched.write("b+");
+    let mut told = Vec::new();
+    for _ in 0..10 {
+        for (_, response) in watched.responses() {
+            watched.watches.make_room(OTHER, response.size() as u64);
+            if let WatchNews::Events { events, .. } = &response.news {
+                told.extend(events.iter().map(show));
+            }
+        }
+        watched.write("a+");
+        watched.catch_up();
+    }
+    assert_eq!(told[..3], ["3:a+", "2:b+", "4:a+"]);
+}
+
+#[test]
 fn previous_values_count_towards_the_limit_of_a_turn() {
     let mut watched = Watched::new();
     let value = Bytes::from(vec![b'v'; 1000]);

@@ -156,10 +156,11 @@ impl Watches {
                 self.set_place(id, Place::InStep, cohort.position);
             }
         } else {
-            self.cohorts.add(id, cohort);
             if reached.is_blocked {
                 self.cohorts.blocked.insert(id);
+                cohort.interest.ids().into_iter().for_each(|watcher| self.release_room(watcher));
             }
+            self.cohorts.add(id, cohort);
         }
         damage
     }
@@ -250,6 +251,7 @@ impl Watches {
         let cohort = self.cohorts.block(Cohort { position, interest });
         for id in watchers {
             self.set_place(*id, Place::Behind(cohort), position);
+            self.release_room(*id);
         }
     }
 }

@@ -99,8 +99,7 @@ impl Gathered {
         self.stopped.retain(|_, stopped| *stopped < revision);
     }
 
-    /// The events of each watcher. The watcher with the oldest event comes first, so that none is
-    /// starved where room is short.
+    /// The events of each watcher. The watcher with the oldest event comes first.
     fn by_watcher(&mut self) -> Vec<(WatcherId, Vec<Arc<Event>>)> {
         let stopped = &self.stopped;
         if !stopped.is_empty() {
@@ -190,11 +189,11 @@ impl Watches {
     pub(super) fn deliver(&mut self, mut gathered: Gathered, interest: &mut Interest) {
         for (id, events) in gathered.by_watcher() {
             let first = events[0].kv.mod_revision;
-            if !self.has_room(id) {
+            if !self.streams[&id.stream].room.admits(id.watch, &events) {
                 interest.remove(&self.watchers[&id].keys, id);
                 self.set_place(id, Place::Waiting, first);
-                let stream = self.streams.get_mut(&id.stream).expect("a watcher has a stream");
-                stream.waiting.push_back(id.watch);
+                let rank = self.watchers[&id].rank;
+                self.room_mut(id.stream).wait(rank, id.watch);
                 gathered.stopped.remove(&id);
                 continue;
             }
@@ -210,14 +209,11 @@ impl Watches {
         }
     }
 
-    fn has_room(&self, id: WatcherId) -> bool {
-        self.streams[&id.stream].room > 0
-    }
-
     /// Sends events to one watcher, in fragments if they are large and the watch allows that.
     fn send(&mut self, id: WatcherId, events: Vec<Arc<Event>>) {
+        let rank = self.room_mut(id.stream).next_rank();
         let watcher = self.watchers.get_mut(&id).expect("a watcher with events exists");
-        watcher.is_quiet = false;
+        (watcher.rank, watcher.is_quiet) = (rank, false);
         let most = if watcher.request.fragment { self.options.response_bytes } else { usize::MAX };
         let (mut part, mut bytes) = (Vec::new(), 0_usize);
         if most == usize::MAX {
@@ -239,5 +235,6 @@ impl Watches {
             }
         }
         self.respond(id.stream, id.watch, WatchNews::Events { events: part, is_fragment: false });
+        self.release_room(id);
     }
 }

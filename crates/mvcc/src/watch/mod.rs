@@ -28,12 +28,14 @@
 mod catching_up;
 mod delivery;
 mod interest;
+mod room;
 mod types;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use self::catching_up::{CohortId, Cohorts};
 use self::interest::{Interest, WatchedKeys};
+use self::room::{Rank, Room};
 pub use self::types::{
     CancelReason, Event, EventKind, StreamId, WatchId, WatchNews, WatchRequest, WatchResponse,
 };
@@ -81,6 +83,7 @@ struct Watcher {
     /// The first revision whose events it is still to be sent.
     from: Revision,
     place: Place,
+    rank: Rank,
     /// Whether it was sent nothing since the last round of progress notifications.
     is_quiet: bool,
 }
@@ -98,11 +101,7 @@ enum Place {
 /// A client's connection.
 #[derive(Clone, Debug, Default)]
 struct Stream {
-    /// How many bytes it can take. Events are sent while this is positive, so that one response may
-    /// overdraw it.
-    room: i64,
-    /// The watchers that wait for room, in the order in which they resume.
-    waiting: VecDeque<WatchId>,
+    room: Room,
     /// How many of its watchers are not in step.
     behind: usize,
     /// The latest revision with which one of its watches is to begin.
@@ -205,11 +204,12 @@ impl Watches {
             }
         };
         of_stream.latest_start = of_stream.latest_start.max(request.start.unwrap_or_default());
+        let rank = of_stream.room.next_rank();
         let from = request.start.map_or(self.head.next(), |start| start.max(Revision::INITIAL));
         let id = WatcherId { stream, watch };
         // Until it has found its place.
         let place = Place::InStep;
-        self.watchers.insert(id, Watcher { keys, request, from, place, is_quiet: true });
+        self.watchers.insert(id, Watcher { keys, request, from, place, rank, is_quiet: true });
         self.respond(stream, watch, WatchNews::Created);
         self.assign_place(id, from, store.compact_revision());
     }
@@ -243,17 +243,6 @@ impl Watches {
         self.responses.retain(|(to, _)| *to != stream);
     }
 
-    /// Lets a stream take this many bytes more; it begins with none. Each response takes its
-    /// [size](WatchResponse::size) of them, and the driver gives that back once the response is out
-    /// of memory.
-    pub fn make_room(&mut self, stream: StreamId, bytes: u64) {
-        let of_stream = self.streams.entry(stream).or_default();
-        of_stream.room = of_stream.room.saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
-        if of_stream.room > 0 && !of_stream.waiting.is_empty() {
-            self.with_room.insert(stream);
-        }
-    }
-
     /// Requests a progress notification for a stream. It names no watch, and is sent once all
     /// watches of the stream were sent everything up to the store's current revision, and none
     /// begins later.
@@ -269,7 +258,7 @@ impl Watches {
             let is_quiet = std::mem::replace(&mut watcher.is_quiet, true);
             let has_begun = watcher.request.start.is_none_or(|start| start <= self.head);
             let is_due = watcher.request.progress && is_quiet && has_begun;
-            if is_due && watcher.place == Place::InStep && self.streams[&id.stream].room > 0 {
+            if is_due && watcher.place == Place::InStep && self.streams[&id.stream].room.is_left() {
                 due.push(*id);
             }
         }
@@ -291,24 +280,6 @@ impl Watches {
             // An unknown stream gets no answer.
             if self.streams.contains_key(&stream) {
                 self.respond(stream, WatchId::ALL, WatchNews::Progress);
-            }
-        }
-    }
-
-    /// Resumes watchers of streams that have room again, each from its position.
-    fn resume_waiting(&mut self, compacted: Revision) {
-        let at_once = self.options.let_in_at_once;
-        for stream in std::mem::take(&mut self.with_room) {
-            let of_stream = self.streams.get_mut(&stream).expect("it has room");
-            let count = of_stream.waiting.len().min(at_once);
-            let next: Vec<_> = of_stream.waiting.drain(..count).collect();
-            if !of_stream.waiting.is_empty() {
-                self.with_room.insert(stream);
-            }
-            for watch in next {
-                let id = WatcherId { stream, watch };
-                let from = self.watchers[&id].from;
-                self.assign_place(id, from, compacted);
             }
         }
     }
@@ -335,17 +306,20 @@ impl Watches {
         let stream = self.streams.get_mut(&id.stream).expect("a watcher has a stream");
         stream.behind += usize::from(was_in_step);
         stream.behind -= usize::from(place == Place::InStep);
+        if place == Place::InStep {
+            self.release_room(id);
+        }
     }
 
     /// Removes a watcher from its place.
     fn detach(&mut self, id: WatcherId) {
-        let Watcher { keys, place, .. } = &self.watchers[&id];
+        let Watcher { keys, place, rank, .. } = &self.watchers[&id];
         match place {
             Place::InStep => self.in_step.remove(keys, id),
             Place::Behind(cohort) => self.cohorts.leave(*cohort, keys, id),
             Place::Waiting => {
                 let stream = self.streams.get_mut(&id.stream).expect("a watcher has a stream");
-                stream.waiting.retain(|watch| *watch != id.watch);
+                stream.room.stop_waiting(*rank, id.watch);
             }
         }
     }
@@ -362,6 +336,7 @@ impl Watches {
             let starts = left.filter_map(|(_, watcher)| watcher.request.start);
             of_stream.latest_start = starts.max().unwrap_or_default();
         }
+        self.release_room(id);
         self.respond(stream, watch, WatchNews::Canceled(reason));
     }
 
@@ -373,8 +348,7 @@ impl Watches {
 
     fn respond(&mut self, stream: StreamId, watch: WatchId, news: WatchNews) {
         let response = WatchResponse { watch, revision: self.head, news };
-        let of_stream = self.streams.get_mut(&stream).expect("a response goes to a known stream");
-        of_stream.room -= i64::try_from(response.size()).expect("a response is far smaller");
+        self.room_mut(stream).take(&response);
         self.responses.push_back((stream, response));
     }
 }

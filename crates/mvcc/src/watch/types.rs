@@ -143,6 +143,9 @@ impl Event {
 }
 
 impl WatchResponse {
+    /// The size of a response without its events.
+    pub(super) const EMPTY_SIZE: usize = 64;
+
     /// Roughly what it takes in memory and on the wire, in bytes: so much room of its stream.
     #[must_use]
     pub fn size(&self) -> usize {
@@ -150,6 +153,6 @@ impl WatchResponse {
             WatchNews::Events { events, .. } => events.as_slice(),
             _ => &[],
         };
-        64 + events.iter().map(|event| event.size()).sum::<usize>()
+        Self::EMPTY_SIZE + events.iter().map(|event| event.size()).sum::<usize>()
     }
 }

@@ -389,13 +389,16 @@ impl OperatorNode {
             return;
         }
         match error {
-            // This member leads, and will take the request later.
+            // The leader has answered, and may take the request later. Another member may be down, and
+            // asking it would cost a timeout.
             Error::Change(
                 ChangeError::Pending(_)
                 | ChangeError::NothingCommittedInTerm(_)
                 | ChangeError::Joint,
             )
             | Error::Unhealthy
+            | Error::NotEnoughStarted
+            | Error::TooManyLearners
             | Error::TooManyRequests => io.set_timer(NEXT, BACKOFF),
             // Another member leads, or will; the answer's view of the membership is outdated.
             _ => self.ask_another(io),

@@ -122,12 +122,9 @@ impl Store {
         if location.is_some_and(|at| (at.slot(), at.offset()) == (slot, *offset)) {
             return false;
         }
-        if let Some(entry) = self.log.keys_entry(self.log.segment(slot), *offset, disk)
-            && entry.record.is_tombstone
-        {
-            let mut record = Vec::new();
-            entry.record.encode_body(&mut record);
-            return self.repair(damage, &record, disk).is_ok();
+        let entry = self.log.keys_entry(self.log.segment(slot), *offset, disk);
+        if entry.is_some_and(|entry| entry.record.is_tombstone) {
+            return self.salvage_with(damage, &Bytes::new(), disk);
         }
         if slot == self.log.tail_slot() {
             self.log.end_tail();

@@ -200,16 +200,13 @@ impl DamagedCopy<'_> {
         };
         let is_corrected =
             !rot.is_double && (change.key.len() + value.len()) as u64 <= LONGEST_CORRECTED / 2;
-        !is_corrected && !self.log_has(&change.key, value)
+        // The keys' file has all of a record without a value.
+        !is_corrected && !value.is_empty() && !self.log_has(&change.key, value)
     }
 
     /// Whether any request in the log's files puts this value to this key. The search goes by bytes, and so
     /// knows nothing of the requests in which a put can stand.
     fn log_has(&self, key: &Bytes, value: Bytes) -> bool {
-        // Without a value, a put is encoded like a range.
-        if value.is_empty() {
-            return false;
-        }
         let put = PutRequest { key: key.clone(), value, ..PutRequest::default() }.encode_to_vec();
         self.log_segments().iter().any(|segment| {
             let bytes = self.disk.read(&segment.file, 0, finds_rot::AT_ONCE).unwrap_or_default();

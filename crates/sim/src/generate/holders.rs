@@ -106,6 +106,9 @@ impl Plan<'_> {
         for _ in 0..self.stream.below(MOST_KEYS + 1) {
             self.attach_key(lease, PAUSE);
         }
+        if self.stream.below(2) == 0 {
+            self.add_operation(Nanos::ZERO, Action::Lease(LeaseAction::Keys(lease)));
+        }
         for _ in 0..self.stream.below(MOST_RENEWALS + 1) {
             // The holder waits for a third of the lease's time, as clients do, up to a little more than
             // all of it.
@@ -117,6 +120,7 @@ impl Plan<'_> {
                     Nanos::from_millis(50),
                     Action::Lease(LeaseAction::TimeToLive(lease)),
                 ),
+                2 => self.add_operation(Nanos::ZERO, Action::Lease(LeaseAction::Keys(lease))),
                 _ => {}
             }
         }

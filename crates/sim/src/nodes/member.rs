@@ -183,7 +183,7 @@ pub(crate) struct Answer {
 pub(crate) struct Reply {
     /// The credential by which the client said who it is.
     pub(crate) credential: Option<String>,
-    /// The request, unless it was about keys.
+    /// The request, if clients' histories do not judge its answer.
     pub(crate) asked: Option<Request>,
     /// The last index that the member had applied when the request arrived.
     pub(crate) asked_at: LogIndex,
@@ -410,7 +410,11 @@ impl MemberNode {
         }
         let is_of_others = matches!(
             request,
-            Request::Auth(_) | Request::Alarm(_) | Request::Members(_) | Request::ChangeMembers(_)
+            Request::Auth(_)
+                | Request::Alarm(_)
+                | Request::Members(_)
+                | Request::ChangeMembers(_)
+                | Request::Lease(LeaseRequest::TimeToLive { keys: true, .. })
         );
         let asked = is_of_others.then(|| request.clone());
         self.activity.credential.clone_from(&credential);

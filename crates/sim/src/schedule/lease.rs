@@ -22,6 +22,8 @@ pub enum LeaseAction {
     TimeToLive(Lease),
     /// Revoke the lease.
     Revoke(Lease),
+    /// Ask how much time the lease has left, and for its keys.
+    Keys(Lease),
 }
 
 impl Lease {
@@ -47,6 +49,7 @@ impl LeaseAction {
             | LeaseAction::Put(.., lease)
             | LeaseAction::KeepAlive(lease)
             | LeaseAction::TimeToLive(lease)
+            | LeaseAction::Keys(lease)
             | LeaseAction::Revoke(lease) => lease,
         }
     }
@@ -58,6 +61,7 @@ impl LeaseAction {
             LeaseAction::Grant(lease, _)
             | LeaseAction::KeepAlive(lease)
             | LeaseAction::TimeToLive(lease)
+            | LeaseAction::Keys(lease)
             | LeaseAction::Revoke(lease) => super::Action::Lease(LeaseAction::TimeToLive(*lease)),
         }
     }
@@ -76,6 +80,7 @@ impl fmt::Display for LeaseAction {
             LeaseAction::Put(key, value, lease) => write!(f, "put-leased {key} {value} {lease}"),
             LeaseAction::KeepAlive(lease) => write!(f, "lease-keep-alive {lease}"),
             LeaseAction::TimeToLive(lease) => write!(f, "lease-time-to-live {lease}"),
+            LeaseAction::Keys(lease) => write!(f, "lease-keys {lease}"),
             LeaseAction::Revoke(lease) => write!(f, "lease-revoke {lease}"),
         }
     }

@@ -367,6 +367,7 @@ fn action(name: &str, arguments: &[&str]) -> Option<Action> {
         ("put-leased", [k, v, l]) => Action::Lease(LeaseAction::Put(key(k)?, value(v)?, lease(l)?)),
         ("lease-keep-alive", [l]) => Action::Lease(LeaseAction::KeepAlive(lease(l)?)),
         ("lease-time-to-live", [l]) => Action::Lease(LeaseAction::TimeToLive(lease(l)?)),
+        ("lease-keys", [l]) => Action::Lease(LeaseAction::Keys(lease(l)?)),
         ("lease-revoke", [l]) => Action::Lease(LeaseAction::Revoke(lease(l)?)),
         _ => Action::Auth(authority::parse(name, arguments)?),
     })
@@ -443,6 +444,7 @@ mod tests {
             Action::Lease(LeaseAction::Put(k, v, Lease(7))),
             Action::Lease(LeaseAction::KeepAlive(Lease(7))),
             Action::Lease(LeaseAction::TimeToLive(Lease(7))),
+            Action::Lease(LeaseAction::Keys(Lease(7))),
             Action::Lease(LeaseAction::Revoke(Lease(7))),
         ] {
             let operation =

@@ -18,6 +18,7 @@
 //! | clients that may go on watching | `watches` |
 //! | writes that permissions and alarms forbid | `effects` |
 //! | leases that a client may end | `revocations` |
+//! | keys of a lease that a client is told | `lease_keys` |
 //! | answers to changes | `answers` |
 //! | answers to questions | `questions` |
 //! | the state of a member beside the model's | `comparison` |
@@ -27,6 +28,7 @@ mod answers;
 mod auth;
 mod comparison;
 mod effects;
+mod lease_keys;
 mod members;
 mod permissions;
 mod questions;
@@ -146,6 +148,9 @@ impl AsDocumented {
         self.stores[change.member] = change.store;
         self.follow_tokens(change);
         self.check_watches(change, member)?;
+        for reply in &change.activity.replies {
+            self.check_lease_keys(reply, change, member, disk)?;
+        }
         self.check_answers(change)
     }
 

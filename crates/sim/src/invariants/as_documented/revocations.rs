@@ -6,16 +6,16 @@
 
 use bytes::Bytes;
 use quorate_member::Member;
-use quorate_mvcc::{LeaseId, RangeRequest};
+use quorate_mvcc::LeaseId;
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 use quorate_raft::LogIndex;
 use quorate_vfs::MemDisk;
 
 use super::auth::Sender;
+use super::lease_keys::keys_of;
 use super::permissions::Need;
 use super::{AsDocumented, NAME, Violation, ensure};
 use crate::invariants::books::Change;
-use crate::invariants::every_key;
 
 /// A request to end a lease, while authentication is on.
 #[derive(Debug)]
@@ -55,15 +55,11 @@ impl AsDocumented {
             return Ok(());
         }
         let before = self.stores[change.member].revision;
-        let all = RangeRequest { revision: Some(before), keys_only: true, ..every_key() };
-        // A compaction or damage may hide the keys.
-        let Ok(found) = member.store().reader(disk).range(&all) else { return Ok(()) };
-        let mut keys = found.kvs.iter().filter(|kv| kv.lease == Some(*lease)).map(|kv| &kv.key);
+        let Some(keys) = keys_of(*lease, before, member, disk) else { return Ok(()) };
         let is_forbidden = |key: &&Bytes| !state.auth.permits(&sender.user, Need::Write, key, &[]);
         let has_ended = change.store.revision > before;
-        let has_keys = keys.clone().next().is_some();
-        let forbidden = keys.find(is_forbidden);
-        ensure(!has_keys || has_ended == forbidden.is_none(), NAME, || {
+        let forbidden = keys.iter().find(is_forbidden);
+        ensure(keys.is_empty() || has_ended == forbidden.is_none(), NAME, || {
             let (node, id) = (change.member, LeaseId::to_wire(Some(*lease)));
             let user = &sender.user;
             match forbidden {

@@ -19,6 +19,7 @@ pub(super) fn to_request(action: &LeaseAction) -> Request {
         }
         LeaseAction::KeepAlive(lease) => LeaseRequest::KeepAlive(id(*lease)),
         LeaseAction::TimeToLive(lease) => LeaseRequest::TimeToLive { id: id(*lease), keys: false },
+        LeaseAction::Keys(lease) => LeaseRequest::TimeToLive { id: id(*lease), keys: true },
         LeaseAction::Revoke(lease) => {
             LeaseRequest::Revoke(LeaseRevokeRequest { id: id(*lease), grant: None })
         }

@@ -27,6 +27,9 @@ pub(crate) struct Options {
     /// Mistakes hunted at the same time
     #[arg(long, value_name = "J", default_value = "1")]
     jobs: NonZeroUsize,
+    /// Hunt with the faster program for campaigns, as `xtask pgo` builds it; that takes 20 minutes
+    #[arg(long)]
+    pgo: bool,
     /// Write the results to canaries/independent/README.md
     #[arg(long)]
     record: bool,
@@ -52,7 +55,8 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let all = load(&root, &known)?;
     let chosen = canary::choose(&all, &options.names)?;
     let scenarios = scenarios(&tree::tracked(&root)?);
-    let program = Program::build(&root, &all)?;
+    let build = if options.pgo { Program::build_for_campaigns } else { Program::build };
+    let program = build(&root, &all)?;
     let rows = Mutex::new(known);
     let missed = Mutex::new(0);
     in_parallel(options.jobs, &chosen, |canary| {

@@ -286,6 +286,23 @@ struct Program {
 
 impl Program {
     fn build(root: &Path, canaries: &[Canary]) -> Result<Program, Error> {
+        let (work, tree) = Program::plant(root, canaries)?;
+        let status = cargo::in_copy(root, &work, &cargo::PROGRAM).status();
+        if !status.map_err(Error::io("start cargo in", &tree))?.success() {
+            return Err(Error::Build(": see cargo's messages above".to_owned()));
+        }
+        Ok(Program { binary: work.join("release/quorate"), tree, out: work.join("out") })
+    }
+
+    /// Builds it as the program for long campaigns is built.
+    fn build_for_campaigns(root: &Path, canaries: &[Canary]) -> Result<Program, Error> {
+        let (work, tree) = Program::plant(root, canaries)?;
+        let binary = pgo::build(&tree, &work.join("pgo"), pgo::CPU)?;
+        Ok(Program { binary, tree, out: work.join("out") })
+    }
+
+    /// Writes a copy of the code with all these mistakes. Returns the folder to work in, and the copy's.
+    fn plant(root: &Path, canaries: &[Canary]) -> Result<(PathBuf, PathBuf), Error> {
         let work = root.join("target").join("canaries");
         let tree = work.join("tree");
         let mut files = tree::tracked(root)?;
@@ -293,11 +310,7 @@ impl Program {
         tree::rename_versions(&mut files, "canaries");
         tree::write(&tree, &files)?;
         println!("builds quorate with {} canaries in it", canaries.len());
-        let status = cargo::in_copy(root, &work, &cargo::PROGRAM).status();
-        if !status.map_err(Error::io("start cargo in", &tree))?.success() {
-            return Err(Error::Build(": see cargo's messages above".to_owned()));
-        }
-        Ok(Program { binary: work.join("release/quorate"), tree, out: work.join("out") })
+        Ok((work, tree))
     }
 
     fn hunt(&self, canary: &Canary, campaigns: u64) -> Result<Vec<Campaign>, Error> {

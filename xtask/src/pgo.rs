@@ -11,7 +11,7 @@ use crate::dist::called;
 use crate::{Error, cargo, root};
 
 /// The oldest processor that the program needs. On x86-64 that is one with AVX2, from about 2013 on.
-const CPU: &str = if cfg!(target_arch = "x86_64") { "x86-64-v3" } else { "generic" };
+pub(crate) const CPU: &str = if cfg!(target_arch = "x86_64") { "x86-64-v3" } else { "generic" };
 /// The campaign that is counted: all shipped scenarios, and more of the main one. Hunts and measurements use
 /// lower seeds.
 const TRAINING: [&[&str]; 2] = [
@@ -27,22 +27,27 @@ pub(crate) struct Options {
 }
 
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
-    let (root, cpu) = (root(), &options.cpu);
+    let root = root();
+    println!("{}", build(&root, &root.join("target/pgo"), &options.cpu)?.display());
+    Ok(true)
+}
+
+/// Builds the code in `tree` into the folder `work`, and returns the program.
+pub(crate) fn build(tree: &Path, work: &Path, cpu: &str) -> Result<PathBuf, Error> {
     let host = rustc_says("host-tuple")?;
     let merger = profdata(&host)?;
-    let work = root.join("target/pgo");
     let compile = |step: &str, counts: &Path| -> Result<PathBuf, Error> {
         let flags = format!("-Ctarget-cpu={cpu}\x1f-Cprofile-{step}={}", counts.display());
         let status = cargo::cargo()
             .args(cargo::PROGRAM)
             // With a target, build scripts and macros are compiled without these flags.
             .args(["--profile", "campaigns", "--target", &host])
-            .current_dir(&root)
-            .env("CARGO_TARGET_DIR", &work)
+            .current_dir(tree)
+            .env("CARGO_TARGET_DIR", work)
             .env("CARGO_ENCODED_RUSTFLAGS", flags)
             .env("QUORATE_FOR_CAMPAIGNS", "1")
             .status()
-            .map_err(Error::io("start cargo in", &root))?;
+            .map_err(Error::io("start cargo in", tree))?;
         let built = work.join(&host).join("campaigns/quorate");
         status.success().then_some(built).ok_or(Error::Build(": see cargo's messages above".into()))
     };
@@ -66,8 +71,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let optimised = compile("use", &merge(&merger, &counts)?)?;
     let program = work.join("quorate");
     std::fs::copy(optimised, &program).map_err(Error::io("write", &program))?;
-    println!("{}", program.display());
-    Ok(true)
+    Ok(program)
 }
 
 /// Merges the counts in a folder into one file. It is named after its content, since cargo compiles

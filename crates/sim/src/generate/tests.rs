@@ -110,8 +110,8 @@ fn every_action_kind_of_fault_and_shape_of_partition_is_drawn() {
             }
         }
     }
-    // Clients have twenty-four kinds of actions, and an administrator has twelve.
-    assert_eq!(actions.len(), 36, "{actions:?}");
+    // Clients have twenty-five kinds of actions, and an administrator has twelve.
+    assert_eq!(actions.len(), 37, "{actions:?}");
     assert_eq!(kinds.len(), 10, "{kinds:?}");
     let disks = Scenario::find("disk-faults").expect("it is shipped");
     let kinds: BTreeSet<&str> = (0..60)

@@ -436,6 +436,7 @@ fn announce(about: &About, options: &Options, output: &Output) {
             "cluster_id": format!("{:x}", about.cluster_id),
             "client_urls": clients,
             "peer_urls": peers,
+            "metrics_urls": urls(&about.metrics_urls),
             "data_dir": options.data_dir,
             "recovered_entries": about.recovery.entries,
         }));

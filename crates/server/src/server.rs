@@ -86,6 +86,8 @@ pub struct About {
     pub client_urls: Vec<Url>,
     /// The URLs at which the other members reach it.
     pub peer_urls: Vec<Url>,
+    /// The URLs at which it serves only health and metrics.
+    pub metrics_urls: Vec<Url>,
     /// The URLs among those at which the others reach it, where it does not listen itself. That is
     /// right if something forwards connections from there.
     pub unheard_peer_urls: Vec<Url>,
@@ -463,6 +465,7 @@ fn assemble(
         cluster_id: identity.cluster_id,
         client_urls: urls(&clients),
         peer_urls: urls(&peers),
+        metrics_urls: urls(&about_itself),
         unheard_peer_urls,
         recovery,
         in_doubt,

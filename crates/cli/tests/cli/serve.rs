@@ -91,12 +91,14 @@ fn serve_prints_one_line_when_ready_and_stops_on_a_signal() {
         }
     }
     let mut command = serve(folder.path());
-    let serving = Serving::start(command.args(["--format", "json"]));
+    command.args(["--format", "json", "--listen-metrics-urls", ANY_PORT]);
+    let serving = Serving::start(&mut command);
     let ready: Value = serde_json::from_str(&serving.ready).expect("a line of JSON");
     assert_eq!(ready["ready"], true);
     assert_eq!(ready["member_id"], "18872ab49415b7e4");
-    let urls = ready["client_urls"].as_array().expect("a list");
-    assert!(urls.iter().all(|url| url != ANY_PORT), "the real port: {urls:?}");
+    for urls in ["client_urls", "metrics_urls"] {
+        assert_ne!(ready[urls][0].as_str().expect("a URL"), ANY_PORT, "it has the real port");
+    }
     serving.stop(Signal::TERM);
 }
 
@@ -221,7 +223,7 @@ fn with_snapshots(data_dir: &Path) -> Serving {
     Serving::start(command.args(["--format", "json", "--snapshot-count", "3"]))
 }
 
-fn kv_client(url: &str) -> KvClient<Channel> {
+pub(crate) fn kv_client(url: &str) -> KvClient<Channel> {
     KvClient::new(client::connect(url, Duration::from_secs(20)).expect("the URL is fine"))
 }
 

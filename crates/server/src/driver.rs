@@ -123,6 +123,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                     }
                 }
             };
+            self.observer.observe(&self.member, Instant::now());
             self.outbox.send();
             if let Err(reason) = done {
                 return End::Halted(reason);
@@ -171,9 +172,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
 
     fn step(&mut self, input: Input) -> Result<(), HaltReason> {
         self.member.handle(self.clock.now(), input, self.reader.as_ref());
-        let done = self.perform_outputs();
-        self.observer.observe(&self.member, Instant::now());
-        done
+        self.perform_outputs()
     }
 
     fn perform_outputs(&mut self) -> Result<(), HaltReason> {

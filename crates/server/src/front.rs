@@ -12,12 +12,12 @@ use tonic::codegen::http::{Request, Response};
 use tonic::codegen::{BoxFuture, Service};
 use tonic::service::Routes;
 
-use crate::api::kv::KvService;
 use crate::api::watch::WatchService;
+use crate::direct::Direct;
 use crate::http;
 use crate::login::Peer;
 use crate::metrics::Metrics;
-use crate::stubs::etcdserverpb::kv_server::{self, KvServer};
+use crate::stubs::etcdserverpb::kv_server;
 use crate::stubs::etcdserverpb::watch_server::{self, WatchServer};
 use crate::turns::ConnectionId;
 
@@ -25,7 +25,7 @@ use crate::turns::ConnectionId;
 pub(crate) struct Front {
     pub(crate) routes: Routes,
     /// The services for keys and watches, unless callers are identified on the way to them.
-    pub(crate) frequent: Option<(KvServer<KvService>, WatchServer<WatchService>)>,
+    pub(crate) frequent: Option<(Direct, WatchServer<WatchService>)>,
     pub(crate) metrics: Metrics,
 }
 
@@ -40,7 +40,7 @@ impl Front {
             && let Some(method) = self.metrics.of_method(request.uri().path())
         {
             if method.is_of(kv_server::SERVICE_NAME) && !method.is_stream() {
-                return Box::pin(http::count_answer(method, kv.clone().call(request)));
+                return kv.answer(method, request);
             }
             if method.is_of(watch_server::SERVICE_NAME) {
                 request.extensions_mut().insert(connection);

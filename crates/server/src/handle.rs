@@ -180,14 +180,12 @@ impl MemberHandle {
         MemberHandle { requests, back, ..self.clone() }
     }
 
-    /// Sends a request to the member and waits for its answer. It waits for the request's timeout
-    /// and one more second, in case that the member's thread is too slow to report the timeout
-    /// itself.
-    pub(crate) async fn ask(
+    /// Sends a request to the member.
+    pub(crate) fn send(
         &self,
         credential: Option<String>,
         request: Request,
-    ) -> Result<Response, Refusal> {
+    ) -> Result<Sent, Refusal> {
         let (answer, answered) = oneshot::channel();
         if self.events.is_closed() {
             return Err(Refusal::Stopped);
@@ -198,11 +196,7 @@ impl MemberHandle {
         }
         // If the courier has ended, it drops the request, and nobody answers it.
         let _ = self.requests.send(QueuedRequest { credential, request, answer });
-        match timeout(self.patience, answered).await {
-            Ok(Ok(result)) => result.map_err(Refusal::Member),
-            Ok(Err(_)) => Err(Refusal::Stopped),
-            Err(_) => Err(Refusal::Member(Error::TimedOut)),
-        }
+        Ok(Sent { answered, patience: self.patience })
     }
 
     /// Sends an input to the member, and waits for room in the queue if need be.
@@ -244,6 +238,25 @@ impl MemberHandle {
         let opened = Event::Opened(id, Listener { mailbox, connection }, self.back.clone());
         self.events.send(opened).await.map_err(|_| Ended)?;
         Ok(WatchStream { id, responses, member: self.clone() })
+    }
+}
+
+/// A request that is on its way. The member does not begin it once this is dropped.
+#[derive(Debug)]
+pub(crate) struct Sent {
+    answered: oneshot::Receiver<Result<Response, Error>>,
+    patience: Duration,
+}
+
+impl Sent {
+    /// Waits for the request's timeout and one more second, in case that the member's thread is too slow to
+    /// report the timeout itself.
+    pub(crate) async fn answer(self) -> Result<Response, Refusal> {
+        match timeout(self.patience, self.answered).await {
+            Ok(Ok(result)) => result.map_err(Refusal::Member),
+            Ok(Err(_)) => Err(Refusal::Stopped),
+            Err(_) => Err(Refusal::Member(Error::TimedOut)),
+        }
     }
 }
 
@@ -298,8 +311,8 @@ mod tests {
         }
     }
 
-    fn range() -> Request {
-        Request::Range(RangeRequest::default())
+    async fn ask(handle: &MemberHandle) -> Result<Response, Refusal> {
+        handle.send(None, Request::Range(RangeRequest::default()))?.answer().await
     }
 
     /// The requests that wait in the queue.
@@ -317,12 +330,12 @@ mod tests {
         let mut waiting = Vec::new();
         for _ in 0..room {
             let handle = handle.clone();
-            waiting.push(tokio::spawn(async move { handle.ask(None, range()).await }));
+            waiting.push(tokio::spawn(async move { ask(&handle).await }));
         }
         while inbox.queue.waiting.load(Ordering::Relaxed) < room {
             tokio::task::yield_now().await;
         }
-        assert_eq!(handle.ask(None, range()).await, Err(Refusal::Overloaded));
+        assert_eq!(ask(&handle).await, Err(Refusal::Overloaded));
         let mut asked = requests(&mut inbox).await;
         let first = asked.remove(0);
         first.answer.send(Err(Error::NoLeader)).expect("its client waits");
@@ -334,14 +347,14 @@ mod tests {
         }
         assert_eq!(refusals.remove(0), Refusal::Member(Error::NoLeader));
         assert!(refusals.iter().all(|refusal| *refusal == Refusal::Stopped), "{refusals:?}");
-        assert_eq!(handle.ask(None, range()).await, Err(Refusal::Stopped));
+        assert_eq!(ask(&handle).await, Err(Refusal::Stopped));
     }
 
     #[tokio::test]
     async fn requests_to_a_stalled_member_time_out() {
         let (handle, mut inbox) = channel(&config());
         let begun = tokio::time::Instant::now();
-        assert_eq!(handle.ask(None, range()).await, Err(Refusal::Member(Error::TimedOut)));
+        assert_eq!(ask(&handle).await, Err(Refusal::Member(Error::TimedOut)));
         assert!(begun.elapsed() >= Duration::from_millis(1_100), "{:?}", begun.elapsed());
         let asked = requests(&mut inbox).await;
         assert!(asked[0].answer.is_closed(), "it is not to be begun any more");
@@ -351,7 +364,7 @@ mod tests {
     async fn a_flood_of_events_does_not_starve_clients() {
         let (handle, mut inbox) = channel(&config());
         let asking = handle.clone();
-        let client = tokio::spawn(async move { asking.ask(None, range()).await });
+        let client = tokio::spawn(async move { ask(&asking).await });
         while inbox.batches.is_empty() {
             tokio::task::yield_now().await;
         }

@@ -43,6 +43,8 @@ mod corked;
 mod courier;
 #[cfg(not(madsim))]
 mod described;
+#[cfg(not(madsim))]
+mod direct;
 mod disk;
 mod driver;
 mod faults;

@@ -4,9 +4,10 @@ use quorate_member::{Request as MemberRequest, ResponseBody, wire};
 use quorate_mvcc::{CompactRequest, Error as StoreError, Revision};
 use quorate_proto::etcdserverpb as pb;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
-use super::{Api, Caller, range_stream, status, translate, wrong_kind};
+use super::{Api, Asked, Caller, range_stream, status, translate, wrong_kind};
 use crate::stubs::etcdserverpb::kv_server::Kv;
 
 /// The service at one member.
@@ -17,20 +18,41 @@ pub(crate) struct KvService {
     pub(crate) max_operations: usize,
 }
 
+/// A request of the service that has one answer.
+pub(crate) trait Unary {
+    type Answer;
+
+    /// The request for the member.
+    fn to_member(self, service: &KvService) -> Result<MemberRequest, Status>;
+
+    /// The member's answer for the client.
+    fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer;
+}
+
+impl KvService {
+    /// Sends a request to the member.
+    pub(crate) fn send(
+        &self,
+        metadata: &MetadataMap,
+        request: impl Unary,
+    ) -> Result<Asked, Status> {
+        Ok(self.api.send(Caller::of(metadata), request.to_member(self)?))
+    }
+
+    async fn respond<U: Unary>(&self, request: Request<U>) -> Result<Response<U::Answer>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        let (header, body) = self.send(&metadata, request)?.answer().await?;
+        Ok(Response::new(U::to_client(header, body)))
+    }
+}
+
 #[tonic::async_trait]
 impl Kv for KvService {
     async fn range(
         &self,
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<pb::RangeResponse>, Status> {
-        let (metadata, _, range) = request.into_parts();
-        let range = wire::to_range(range).map_err(status::from_malformed)?;
-        match self.api.ask(&metadata, MemberRequest::Range(range)).await? {
-            (header, ResponseBody::Range(range)) => {
-                Ok(Response::new(translate::from_range(header, range)))
-            }
-            (_, other) => wrong_kind("range", &other),
-        }
+        self.respond(request).await
     }
 
     type RangeStreamStream = ReceiverStream<Result<pb::RangeStreamResponse, Status>>;
@@ -51,55 +73,107 @@ impl Kv for KvService {
         &self,
         request: Request<pb::PutRequest>,
     ) -> Result<Response<pb::PutResponse>, Status> {
-        let (metadata, _, put) = request.into_parts();
-        match self.api.ask(&metadata, MemberRequest::Put(wire::to_put(put))).await? {
-            (header, ResponseBody::Put(put)) => Ok(Response::new(translate::from_put(header, put))),
-            (_, other) => wrong_kind("put", &other),
-        }
+        self.respond(request).await
     }
 
     async fn delete_range(
         &self,
         request: Request<pb::DeleteRangeRequest>,
     ) -> Result<Response<pb::DeleteRangeResponse>, Status> {
-        let (metadata, _, delete) = request.into_parts();
-        let delete = MemberRequest::DeleteRange(wire::to_delete_range(delete));
-        match self.api.ask(&metadata, delete).await? {
-            (header, ResponseBody::DeleteRange(delete)) => {
-                Ok(Response::new(translate::from_delete_range(header, delete)))
-            }
-            (_, other) => wrong_kind("delete_range", &other),
-        }
+        self.respond(request).await
     }
 
     async fn txn(
         &self,
         request: Request<pb::TxnRequest>,
     ) -> Result<Response<pb::TxnResponse>, Status> {
-        let (metadata, _, txn) = request.into_parts();
-        // As in etcd, too many operations are refused before a mistake in one of them.
-        let longest = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
-        if longest > self.max_operations {
-            return Err(status::from_malformed(StoreError::TooManyOperations.into()));
-        }
-        let txn = wire::to_txn(txn).map_err(status::from_malformed)?;
-        match self.api.ask(&metadata, MemberRequest::Txn(txn)).await? {
-            (header, ResponseBody::Txn(txn)) => Ok(Response::new(translate::from_txn(header, txn))),
-            (_, other) => wrong_kind("txn", &other),
-        }
+        self.respond(request).await
     }
 
     async fn compact(
         &self,
         request: Request<pb::CompactionRequest>,
     ) -> Result<Response<pb::CompactionResponse>, Status> {
-        let (metadata, _, compact) = request.into_parts();
-        let revision = Revision(compact.revision);
-        match self.api.ask(&metadata, MemberRequest::Compact(CompactRequest { revision })).await? {
-            (header, ResponseBody::Compact(_)) => {
-                Ok(Response::new(pb::CompactionResponse { header: Some(header) }))
-            }
-            (_, other) => wrong_kind("compact", &other),
+        self.respond(request).await
+    }
+}
+
+impl Unary for pb::RangeRequest {
+    type Answer = pb::RangeResponse;
+
+    fn to_member(self, _: &KvService) -> Result<MemberRequest, Status> {
+        wire::to_range(self).map(MemberRequest::Range).map_err(status::from_malformed)
+    }
+
+    fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer {
+        match body {
+            ResponseBody::Range(answer) => translate::from_range(header, answer),
+            other => wrong_kind("range", &other),
+        }
+    }
+}
+
+impl Unary for pb::PutRequest {
+    type Answer = pb::PutResponse;
+
+    fn to_member(self, _: &KvService) -> Result<MemberRequest, Status> {
+        Ok(MemberRequest::Put(wire::to_put(self)))
+    }
+
+    fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer {
+        match body {
+            ResponseBody::Put(answer) => translate::from_put(header, answer),
+            other => wrong_kind("put", &other),
+        }
+    }
+}
+
+impl Unary for pb::DeleteRangeRequest {
+    type Answer = pb::DeleteRangeResponse;
+
+    fn to_member(self, _: &KvService) -> Result<MemberRequest, Status> {
+        Ok(MemberRequest::DeleteRange(wire::to_delete_range(self)))
+    }
+
+    fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer {
+        match body {
+            ResponseBody::DeleteRange(answer) => translate::from_delete_range(header, answer),
+            other => wrong_kind("delete_range", &other),
+        }
+    }
+}
+
+impl Unary for pb::TxnRequest {
+    type Answer = pb::TxnResponse;
+
+    fn to_member(self, service: &KvService) -> Result<MemberRequest, Status> {
+        // As in etcd, too many operations are refused before a mistake in one of them.
+        let longest = self.compare.len().max(self.success.len()).max(self.failure.len());
+        if longest > service.max_operations {
+            return Err(status::from_malformed(StoreError::TooManyOperations.into()));
+        }
+        wire::to_txn(self).map(MemberRequest::Txn).map_err(status::from_malformed)
+    }
+
+    fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer {
+        match body {
+            ResponseBody::Txn(answer) => translate::from_txn(header, answer),
+            other => wrong_kind("txn", &other),
+        }
+    }
+}
+
+impl Unary for pb::CompactionRequest {
+    type Answer = pb::CompactionResponse;
+
+    fn to_member(self, _: &KvService) -> Result<MemberRequest, Status> {
+        Ok(MemberRequest::Compact(CompactRequest { revision: Revision(self.revision) }))
+    }
+
+    fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer {
+        match body {
+            ResponseBody::Compact(_) => pb::CompactionResponse { header: Some(header) },
+            other => wrong_kind("compact", &other),
         }
     }
 }

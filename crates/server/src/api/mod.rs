@@ -3,6 +3,7 @@
 //! This module owns gRPC: its requests, answers and statuses. The member decides what a store
 //! answers. Every request goes through [`Api`].
 
+mod asked;
 pub(crate) mod auth;
 #[cfg(not(madsim))]
 mod backup;
@@ -37,7 +38,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-use crate::handle::{Ended, MemberHandle, Refusal, WatchStream};
+pub(crate) use self::asked::Asked;
+use self::asked::Way;
+use crate::handle::{Ended, MemberHandle, Refusal, Sent, WatchStream};
 #[cfg(not(madsim))]
 use crate::login;
 use crate::member_status::MemberStatus;
@@ -105,18 +108,13 @@ impl Api {
         Api { member: self.member.for_this_thread(), ..self.clone() }
     }
 
-    /// Sends a request to the member, with the caller that the metadata describes. Every put and get comes
-    /// this way, and its future would be larger if it went through [`Api::ask_for`].
-    fn ask(
+    /// Sends a request to the member, with the caller that the metadata describes.
+    async fn ask(
         &self,
         metadata: &MetadataMap,
         request: Request,
-    ) -> impl Future<Output = Result<(ResponseHeader, ResponseBody), Status>> + use<'_> {
-        let caller = Caller::of(metadata);
-        async move {
-            let answer = self.ask_member(&caller, request).await?;
-            Ok((self.header_of(&answer), answer.body))
-        }
+    ) -> Result<(ResponseHeader, ResponseBody), Status> {
+        Ok(self.send(Caller::of(metadata), request).answer().await?)
     }
 
     /// The same for callers that handle a refusal themselves.
@@ -125,28 +123,34 @@ impl Api {
         caller: &Caller,
         request: Request,
     ) -> Result<(ResponseHeader, ResponseBody), Refusal> {
-        let answer = self.ask_member(caller, request).await?;
-        Ok((self.header_of(&answer), answer.body))
+        self.send(caller.clone(), request).answer().await
     }
 
-    async fn ask_member(&self, caller: &Caller, request: Request) -> Result<Response, Refusal> {
-        if !*self.led.borrow() {
-            // It is rare, and would make the future of every request larger.
-            Box::pin(self.wait_for_leader(caller, &request)).await?;
-        }
+    /// Sends a request at once if there is a leader. Otherwise it is sent while its answer is awaited.
+    fn send(&self, caller: Caller, request: Request) -> Asked {
+        let metrics = (!request.is_read_only()).then(|| self.metrics.clone());
+        let is_led = *self.led.borrow();
+        let way = if is_led {
+            Way::Taken(self.enqueue(caller, request))
+        } else {
+            let api = self.clone();
+            Way::AwaitsLeader(Box::pin(async move {
+                api.wait_for_leader(&caller, &request).await?;
+                Ok(api.enqueue(caller, request))
+            }))
+        };
+        Asked { way, metrics, cluster_id: self.cluster_id }
+    }
+
+    fn enqueue(&self, caller: Caller, request: Request) -> Result<Sent, Refusal> {
         if *self.learns.borrow() && !request.is_serializable() {
             return Err(Refusal::Learner);
         }
-        let is_write = !request.is_read_only();
-        let answer = self.member.ask(caller.token.clone(), request).await;
-        if is_write && matches!(answer, Err(Refusal::Stopped | Refusal::Member(Error::TimedOut))) {
-            self.metrics.proposal_failed();
-        }
-        answer
+        self.member.send(caller.token, request)
     }
 
     fn header_of(&self, answer: &Response) -> ResponseHeader {
-        self.header(answer.member.0, answer.term.0, answer.body.revision().0)
+        asked::header_of(self.cluster_id, answer)
     }
 
     /// Waits for a leader: clients do not repeat a request that was refused without one, and mostly

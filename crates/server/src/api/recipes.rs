@@ -94,7 +94,7 @@ impl Api {
         caller: &Caller,
         request: Request,
     ) -> Result<Result<Response, Error>, Status> {
-        let refused = match self.ask_member(caller, request).await {
+        let refused = match self.send(caller.clone(), request).response().await {
             Ok(answer) => return Ok(Ok(answer)),
             Err(Refusal::Member(error)) => error,
             Err(Refusal::Overloaded) => Error::TooManyRequests,

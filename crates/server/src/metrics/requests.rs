@@ -79,6 +79,11 @@ impl Method {
         self.took.add(took);
     }
 
+    /// Its name within its service.
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
     /// Whether it belongs to the service of this full name.
     pub(crate) fn is_of(&self, service: &str) -> bool {
         self.service == service

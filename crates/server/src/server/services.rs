@@ -32,6 +32,8 @@ use crate::api::maintenance::MaintenanceService;
 use crate::api::members::ClusterService;
 use crate::api::watch::WatchService;
 #[cfg(not(madsim))]
+use crate::direct::Direct;
+#[cfg(not(madsim))]
 use crate::front::Front;
 #[cfg(not(madsim))]
 use crate::http;
@@ -161,7 +163,8 @@ impl Services {
             .add_service(described());
         let about = (api.clone(), self.metrics.clone());
         let logins = (self.knows_clients, self.signer.clone());
-        let frequent = (!http::identifies(&logins)).then_some((kv, watch));
+        let direct = Direct { service: self.kv(), server: kv, max_message: self.max_message };
+        let frequent = (!http::identifies(&logins)).then_some((direct, watch));
         let routes = http::with_plain_http(services, about, logins, self.quota_bytes);
         Front { routes, frequent, metrics: self.metrics.clone() }
     }

@@ -3,6 +3,7 @@
 #![cfg(not(madsim))]
 
 mod cluster;
+mod framing;
 mod gateway;
 mod kv;
 mod leases;

@@ -138,7 +138,7 @@ impl OperatorNode {
                 self.ask_another(io);
             }
             Input::Message { message: Message::Reply { id, result }, .. } => {
-                if self.open == Some(id) {
+                if self.open == Some(id) || self.is_late_hash(&result, around) {
                     self.open = None;
                     io.cancel_timer(TIMEOUT);
                     match *result {
@@ -150,6 +150,24 @@ impl OperatorNode {
             }
             Input::Message { .. } | Input::Disk { .. } => unreachable!("it gets replies only"),
         }
+    }
+
+    /// Whether an answer is a hash while the operator waits for one. A member takes a hash in many steps, which
+    /// may last longer than the operator's timeout. Each further request would only wait behind the earlier
+    /// ones.
+    fn is_late_hash(&self, result: &Result<Response, Error>, around: &Surroundings<'_>) -> bool {
+        let is_hash = |response: &Response| {
+            matches!(response.body, ResponseBody::Hash { .. } | ResponseBody::HashKv(_))
+        };
+        let wants_hash = |planned: &PlannedChange| match planned.action {
+            OperatorAction::Administer(number) => {
+                let request = administration::request(number, around.committed);
+                matches!(request, Request::Hash | Request::HashKv(_))
+            }
+            _ => false,
+        };
+        let has_asked = self.attempts > 0 && !self.is_logging_in;
+        has_asked && result.as_ref().is_ok_and(is_hash) && self.present().is_some_and(wants_hash)
     }
 
     fn proceed(&mut self, around: &mut Surroundings<'_>, io: &mut Io<'_, Message>) {

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use proptest::prelude::*;
 use quorate_mvcc::{
     CancelReason, CompactRequest, DeleteRangeRequest, Event, EventKind, PutRequest, RequestOp,
     Revision, Store, StreamId, TxnRequest, WatchId, WatchNews, WatchOptions, WatchRequest,
@@ -327,7 +328,6 @@ fn guarantee_24_a_watch_slightly_behind_does_not_wait_for_one_far_behind() {
     assert!(turns <= 2 * 3, "{turns} turns, where all of it takes hundreds");
 }
 
-/// A deletion is small in the log, and what was deleted need not be.
 #[test]
 fn guarantee_24_a_stream_without_room_causes_no_work_however_many_of_its_watches_wait() {
     let mut watched = Watched::new();
@@ -368,6 +368,40 @@ fn guarantee_24_a_busy_watch_does_not_starve_another_of_its_stream() {
     assert_eq!(told[..3], ["3:a+", "2:b+", "4:a+"]);
 }
 
+proptest! {
+    /// A client need not make more room while it has some, so nothing may wait for that.
+    #[test]
+    fn guarantee_24_no_watch_waits_while_its_stream_has_room(
+        steps in prop::collection::vec((0..8_u8, 0..6_usize, 0..600_u64), 0..120),
+    ) {
+        let mut watched = Watched::new();
+        let mut room = 0_i64;
+        let ranges = [("a", ""), ("b", "e"), ("e", "k"), ("k", ""), ("a", "z"), ("c", "g")];
+        for (key, range_end) in ranges {
+            watched.watch(OTHER, keys(key, range_end));
+        }
+        for (kind, which, bytes) in steps {
+            match kind {
+                0..3 => watched.write(["a+", "b+c+d+", "e+f+g+h+i+j+", "k+", "a+b+c+d+", "x+"][which]),
+                3 | 4 => {
+                    watched.watches.make_room(OTHER, bytes);
+                    room += bytes as i64;
+                }
+                5 | 6 => watched.turn(),
+                _ => watched.catch_up(),
+            }
+            room -= watched.responses().iter().map(|(_, told)| told.size() as i64).sum::<i64>();
+            if room > 0 && !watched.watches.is_behind() {
+                let in_step = Some(watched.store.revision().next());
+                for watch in (0..6).map(WatchId) {
+                    prop_assert_eq!(watched.watches.position(OTHER, watch), in_step);
+                }
+            }
+        }
+    }
+}
+
+/// A deletion is small in the log, and what was deleted need not be.
 #[test]
 fn previous_values_count_towards_the_limit_of_a_turn() {
     let mut watched = Watched::new();

@@ -192,8 +192,7 @@ impl Watches {
             if !self.streams[&id.stream].room.admits(id.watch, &events) {
                 interest.remove(&self.watchers[&id].keys, id);
                 self.set_place(id, Place::Waiting, first);
-                let rank = self.watchers[&id].rank;
-                self.room_mut(id.stream).wait(rank, id.watch);
+                self.wait_for_room(id);
                 gathered.stopped.remove(&id);
                 continue;
             }

@@ -10,7 +10,7 @@
 //! absorbs the cohorts whose positions it passes, and at the end of the log its watchers are in
 //! step. A client that does not read its responses has no room left: its watchers *wait* at their
 //! positions. So a slow client costs a position for each watch, not a queue of events, and delays
-//! no other client.
+//! no other client. Watchers also wait while the room is reserved for another one (`room`).
 //!
 //! ```text
 //!   created ──▶ in step ◀───────── the end of the log ─────────┐

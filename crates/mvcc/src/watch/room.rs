@@ -2,8 +2,8 @@
 //!
 //! Guarantees that a stream without room causes no work, and that every watcher which waits is sent its
 //! events in the end. A watcher that resumes may need several turns to reach its next event, and the others
-//! would use up the room meanwhile, each time. So the last of the room is reserved for the watcher that has
-//! gone without events for longest.
+//! could use up the room meanwhile, each time. So room is reserved for the watcher that has gone without events
+//! for longest: until it has got them, the others are sent events only if room is left afterwards.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub(super) struct Room {
     /// Events are sent while this is positive, so that one response may overdraw it.
     bytes: i64,
     waiting: BTreeSet<(Rank, WatchId)>,
-    /// The watcher for which the last of the room is reserved. It waits, or it is on its way to its events.
+    /// The watcher for which room is reserved. It waits, or it is on its way to its events.
     reserved: Option<(Rank, WatchId)>,
     last_rank: Rank,
 }
@@ -51,13 +51,6 @@ impl Room {
         usize::try_from(self.bytes).is_ok_and(|bytes| bytes > size)
     }
 
-    pub(super) fn wait(&mut self, rank: Rank, watch: WatchId) {
-        self.waiting.insert((rank, watch));
-        if self.reserved.is_none_or(|(reserved, _)| rank < reserved) {
-            self.reserved = Some((rank, watch));
-        }
-    }
-
     pub(super) fn stop_waiting(&mut self, rank: Rank, watch: WatchId) {
         self.waiting.remove(&(rank, watch));
     }
@@ -76,6 +69,17 @@ impl Watches {
         room.bytes = room.bytes.saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
         if room.lets_in() {
             self.with_room.insert(stream);
+        }
+    }
+
+    /// Lets a watcher wait for room. It takes over the reservation if it has gone without events for longer
+    /// than the watcher that has it.
+    pub(super) fn wait_for_room(&mut self, id: WatcherId) {
+        let rank = self.watchers[&id].rank;
+        let room = self.room_mut(id.stream);
+        room.waiting.insert((rank, id.watch));
+        if room.reserved.is_none_or(|(reserved, _)| rank < reserved) {
+            self.reserve_room(id.stream, Some((rank, id.watch)));
         }
     }
 
@@ -101,10 +105,17 @@ impl Watches {
     pub(super) fn release_room(&mut self, id: WatcherId) {
         let room = self.room_mut(id.stream);
         if room.reserved.is_some_and(|(_, reserved)| reserved == id.watch) {
-            room.reserved = room.waiting.first().copied();
-            if room.lets_in() {
-                self.with_room.insert(id.stream);
-            }
+            let next = room.waiting.first().copied();
+            self.reserve_room(id.stream, next);
+        }
+    }
+
+    /// The watcher resumes at once if there is room, since the client may never make more.
+    fn reserve_room(&mut self, stream: StreamId, watcher: Option<(Rank, WatchId)>) {
+        let room = self.room_mut(stream);
+        room.reserved = watcher;
+        if room.lets_in() {
+            self.with_room.insert(stream);
         }
     }
 

@@ -149,6 +149,7 @@ fn watchers_follow_the_store_through_crashes() {
         begin_at: Nanos::from_millis(500),
         member: NodeId(member),
         room: 400,
+        piece: 0,
         reading: Nanos::from_millis(5),
         stays: Nanos::from_millis(900),
         user: None,

@@ -28,6 +28,7 @@ pub(super) fn draw(spec: &Spec, draw: Draw, nodes: u32) -> Vec<WatcherPlan> {
             begin_at,
             member,
             room,
+            piece: room / 4 * stream.below(4) as u32,
             reading,
             stays,
             // The user is drawn later.

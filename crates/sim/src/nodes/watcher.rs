@@ -377,10 +377,12 @@ impl WatcherNode {
             return self.end_refused_stream(Error::Auth(AuthError::InvalidToken), around, io);
         }
         let session = self.session.as_mut().expect("it is connected");
-        if session.unread == 0 {
-            io.set_timer(READ, self.schedule.watchers[self.index].reading);
-        }
+        let plan = &self.schedule.watchers[self.index];
+        let (piece, before) = (u64::from(plan.piece.min(plan.room).max(1)), session.unread);
         session.unread += response.size() as u64;
+        if before < piece && piece <= session.unread {
+            io.set_timer(READ, plan.reading);
+        }
         if response.news == WatchNews::Created {
             let at = session.asked.pop_front().expect("it was asked for");
             session.names.insert(response.watch, at);

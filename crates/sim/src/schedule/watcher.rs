@@ -23,6 +23,9 @@ pub struct WatcherPlan {
     pub member: NodeId,
     /// How many bytes the watcher can take at once.
     pub room: u32,
+    /// The watcher gives room back only when it has this many bytes to give, as the server does.
+    #[serde(default)]
+    pub piece: u32,
     /// How long the watcher takes to read a response.
     #[serde(rename = "reading_ns")]
     pub reading: Nanos,

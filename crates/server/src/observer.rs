@@ -1,7 +1,7 @@
 //! Logs the events of a member for operators, and tracks whether it is ready.
 //!
-//! It compares the member's state after each input, and logs a line for each change. It decides
-//! nothing, and logs little: frequent events are only counted.
+//! It compares the member's state after each event or batch of requests, and logs a line for each change. It
+//! decides nothing, and logs little: frequent events are only counted.
 
 use std::time::Duration;
 

@@ -80,6 +80,8 @@ pub(crate) struct MemberHandle {
     back: Back,
     /// From the courier to the member.
     batches: mpsc::UnboundedSender<Batch>,
+    /// The number of this thread's requests whose answers are awaited.
+    open: Arc<AtomicUsize>,
     queue: Arc<Queue>,
     events: mpsc::Sender<Event>,
     /// The number of streams that were opened so far.
@@ -129,8 +131,8 @@ pub(crate) fn channel(config: &Config) -> (MemberHandle, Inbox) {
     let patience = Duration::from_nanos(config.request_timeout_ns) + PATIENCE;
     let (requests, back) = courier::start(batches.clone());
     let inbox = Inbox { batches: asked, queue: queue.clone(), events: happened, in_a_row: 0 };
-    let streams = Arc::default();
-    (MemberHandle { requests, back, batches, queue, events, streams, patience }, inbox)
+    let (open, streams) = Default::default();
+    (MemberHandle { requests, back, batches, open, queue, events, streams, patience }, inbox)
 }
 
 impl Inbox {
@@ -177,7 +179,7 @@ impl MemberHandle {
     #[cfg(not(madsim))]
     pub(crate) fn for_this_thread(&self) -> MemberHandle {
         let (requests, back) = courier::start(self.batches.clone());
-        MemberHandle { requests, back, ..self.clone() }
+        MemberHandle { requests, back, open: Arc::default(), ..self.clone() }
     }
 
     /// Sends a request to the member.
@@ -194,9 +196,15 @@ impl MemberHandle {
             self.queue.waiting.fetch_sub(1, Ordering::Relaxed);
             return Err(Refusal::Overloaded);
         }
-        // If the courier has ended, it drops the request, and nobody answers it.
-        let _ = self.requests.send(QueuedRequest { credential, request, answer });
-        Ok(Sent { answered, patience: self.patience })
+        let request = QueuedRequest { credential, request, answer };
+        // If the member or the courier has ended, it drops the request, and nobody answers it.
+        if self.open.fetch_add(1, Ordering::Relaxed) == 0 {
+            // A request of an idle thread is likely to stay alone, so it does not wait for the courier's turn.
+            let _ = self.batches.send(Batch { requests: vec![request], back: self.back.clone() });
+        } else {
+            let _ = self.requests.send(request);
+        }
+        Ok(Sent { answered, patience: self.patience, open: self.open.clone() })
     }
 
     /// Sends an input to the member, and waits for room in the queue if need be.
@@ -246,13 +254,20 @@ impl MemberHandle {
 pub(crate) struct Sent {
     answered: oneshot::Receiver<Result<Response, Error>>,
     patience: Duration,
+    open: Arc<AtomicUsize>,
+}
+
+impl Drop for Sent {
+    fn drop(&mut self) {
+        self.open.fetch_sub(1, Ordering::Relaxed);
+    }
 }
 
 impl Sent {
     /// Waits for the request's timeout and one more second, in case that the member's thread is too slow to
     /// report the timeout itself.
-    pub(crate) async fn answer(self) -> Result<Response, Refusal> {
-        match timeout(self.patience, self.answered).await {
+    pub(crate) async fn answer(mut self) -> Result<Response, Refusal> {
+        match timeout(self.patience, &mut self.answered).await {
             Ok(Ok(result)) => result.map_err(Refusal::Member),
             Ok(Err(_)) => Err(Refusal::Stopped),
             Err(_) => Err(Refusal::Member(Error::TimedOut)),
@@ -337,6 +352,7 @@ mod tests {
         }
         assert_eq!(ask(&handle).await, Err(Refusal::Overloaded));
         let mut asked = requests(&mut inbox).await;
+        assert_eq!(asked.len(), 1, "the first request travels alone");
         let first = asked.remove(0);
         first.answer.send(Err(Error::NoLeader)).expect("its client waits");
         drop(asked);

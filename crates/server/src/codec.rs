@@ -5,7 +5,9 @@
 
 use std::marker::PhantomData;
 
+use bytes::BufMut;
 use prost::Message;
+use tonic::Status;
 use tonic::codec::{self, BufferSettings};
 use tonic_prost::ProstCodec;
 
@@ -13,6 +15,22 @@ use tonic_prost::ProstCodec;
 const STEP: usize = 512;
 /// Answers of a stream leave together up to this size, as in tonic.
 const TOGETHER: usize = 32 * 1024;
+
+/// Each message begins with a byte that says whether it is compressed, and with its length.
+pub(crate) const PREFIX: usize = 5;
+
+/// A message as gRPC sends it without compression, for callers that pass tonic by.
+pub(crate) fn framed(message: &impl Message) -> Result<Vec<u8>, Status> {
+    let length = message.encoded_len();
+    let told = u32::try_from(length).map_err(|_| {
+        Status::resource_exhausted(format!("grpc: message too large ({length} bytes)"))
+    })?;
+    let mut bytes = Vec::with_capacity(PREFIX + length);
+    bytes.put_u8(0);
+    bytes.put_u32(told);
+    message.encode_raw(&mut bytes);
+    Ok(bytes)
+}
 
 #[derive(Debug)]
 pub(crate) struct Codec<T, U>(PhantomData<(T, U)>);

@@ -10,9 +10,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use bytes::{BufMut, Bytes};
+use bytes::Bytes;
 use http_body_util::{BodyStream, StreamBody};
-use hyper::body::{Body as HttpBody, Frame, Incoming};
+use hyper::body::{Body as _, Frame, Incoming};
 use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Request, Response};
 use prost::Message;
@@ -25,12 +25,11 @@ use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
 use crate::api::kv::{KvService, Unary};
+use crate::codec::{PREFIX, framed};
 use crate::http;
 use crate::metrics::Method;
 use crate::stubs::etcdserverpb::kv_server::KvServer;
 
-/// Each message begins with a byte that says whether it is compressed, and with its length.
-const PREFIX: usize = 5;
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
 type Answer = BoxFuture<Response<Body>, Infallible>;
@@ -90,7 +89,7 @@ impl Direct {
                 Ok(asked) => asked.answer().await.map_err(Status::from),
                 Err(refusal) => Err(refusal),
             };
-            let answer = answer.and_then(|(header, body)| encode(&U::to_client(header, body)));
+            let answer = answer.and_then(|(header, body)| framed(&U::to_client(header, body)));
             method
                 .handled(answer.as_ref().map_or_else(Status::code, |_| Code::Ok), begun.elapsed());
             Ok(answer.map_or_else(Status::into_http, respond))
@@ -120,20 +119,12 @@ fn arrived_piece(body: &mut Incoming) -> Poll<Option<Piece>> {
     }
 }
 
-fn encode(message: &impl Message) -> Result<Bytes, Status> {
-    let length = message.encoded_len();
-    let told = u32::try_from(length).map_err(|_| {
-        Status::resource_exhausted(format!("grpc: message too large ({length} bytes)"))
-    })?;
-    let mut bytes = Vec::with_capacity(PREFIX + length);
-    bytes.put_u8(0);
-    bytes.put_u32(told);
-    message.encode_raw(&mut bytes);
-    Ok(bytes.into())
-}
-
-fn respond(message: Bytes) -> Response<Body> {
-    let mut response = Response::new(Body::new(Success::Message(message)));
+/// The answer with this message, and the status behind it.
+fn respond(message: Vec<u8>) -> Response<Body> {
+    let status = one_header(Status::GRPC_STATUS, "0");
+    let frames = [Frame::data(Bytes::from(message)), Frame::trailers(status)];
+    let body = StreamBody::new(tokio_stream::iter(frames).map(Ok::<_, Status>));
+    let mut response = Response::new(Body::new(body));
     *response.headers_mut() = one_header(CONTENT_TYPE, "application/grpc");
     response
 }
@@ -142,31 +133,4 @@ fn one_header(name: HeaderName, value: &'static str) -> HeaderMap {
     let mut headers = HeaderMap::with_capacity(1);
     headers.insert(name, HeaderValue::from_static(value));
     headers
-}
-
-/// What is left to send of an answer: its message, and then the status.
-enum Success {
-    Message(Bytes),
-    Status,
-    Nothing,
-}
-
-impl HttpBody for Success {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let frame = match std::mem::replace(&mut *self, Success::Nothing) {
-            Success::Message(message) => {
-                *self = Success::Status;
-                Some(Frame::data(message))
-            }
-            Success::Status => Some(Frame::trailers(one_header(Status::GRPC_STATUS, "0"))),
-            Success::Nothing => None,
-        };
-        Poll::Ready(frame.map(Ok))
-    }
 }

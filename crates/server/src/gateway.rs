@@ -13,9 +13,8 @@ use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, TE};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
-use bytes::{Buf, BufMut, BytesMut};
+use bytes::{Buf, BytesMut};
 use http_body_util::BodyExt;
-use prost::Message;
 use prost_reflect::{
     DeserializeOptions, DynamicMessage, MessageDescriptor, MethodDescriptor, SerializeOptions,
 };
@@ -26,6 +25,7 @@ use tonic::{Code, Status};
 use tower::ServiceExt;
 
 use crate::api::UNREAD;
+use crate::codec::{PREFIX, framed};
 use crate::described;
 use crate::turns::ConnectionId;
 
@@ -82,10 +82,6 @@ const METHODS: &[(&str, &str, &str)] = &[
     ("election/observe", "v3electionpb.Election", "Observe"),
     ("election/resign", "v3electionpb.Election", "Resign"),
 ];
-
-/// The length of gRPC's prefix before each message: a flag for compression, and the message's
-/// length.
-const PREFIX: usize = 5;
 
 /// A method, and the router that contains its service.
 struct Called {
@@ -155,9 +151,7 @@ fn read(kind: &MessageDescriptor, body: &[u8]) -> Result<BytesMut, serde_json::E
         messages.push(DynamicMessage::new(kind.clone()));
     }
     for message in messages {
-        asked.put_u8(0);
-        asked.put_u32(u32::try_from(message.encoded_len()).unwrap_or(u32::MAX));
-        message.encode(&mut asked).expect("there is room for it");
+        asked.extend_from_slice(&framed(&message).map_err(serde::de::Error::custom)?);
     }
     Ok(asked)
 }

@@ -96,8 +96,10 @@ fn serve_prints_one_line_when_ready_and_stops_on_a_signal() {
     let ready: Value = serde_json::from_str(&serving.ready).expect("a line of JSON");
     assert_eq!(ready["ready"], true);
     assert_eq!(ready["member_id"], "18872ab49415b7e4");
-    for urls in ["client_urls", "metrics_urls"] {
-        assert_ne!(ready[urls][0].as_str().expect("a URL"), ANY_PORT, "it has the real port");
+    for field in ["client_urls", "metrics_urls"] {
+        let urls = ready[field].as_array().expect("a list");
+        assert!(!urls.is_empty(), "{field}");
+        assert!(urls.iter().all(|url| url != ANY_PORT), "the real port: {urls:?}");
     }
     serving.stop(Signal::TERM);
 }

@@ -6,7 +6,7 @@ use std::num::NonZeroU64;
 
 use crate::common::generate::{Made, Outcome, Shape};
 use crate::common::reference::{COMPACTED, FUTURE};
-use crate::common::{Random, generate};
+use crate::common::{Random, first_seed, generate};
 use quorate_checker::{Options, Report, Verdict, Workload, check, check_while_reading, minimize};
 use quorate_history::*;
 
@@ -48,6 +48,42 @@ fn valid_histories_are_valid_whatever_was_unknown() {
             assert_eq!(report.verdict, Verdict::Valid, "{shape:?}, seed {seed}");
         }
     }
+}
+
+/// The search leaves orders out by rules that look ahead. A wrong rule shows where an effect is needed long
+/// after its time, and the histories that can be compared with all orders are too short for that.
+#[test]
+fn the_search_leaves_out_no_order_that_a_valid_history_needs() {
+    type Generate = fn(&Shape, &mut Random) -> Vec<Made>;
+    let kinds: [(Model, Generate); 4] = [
+        (Model::Kv, generate::transactions),
+        (Model::Kv, generate::kv),
+        (Model::Register, generate::register),
+        (Model::Register, generate::counter),
+    ];
+    let (first, few) = (first_seed(), Options { steps: 20_000, ..Options::default() });
+    let mut undecided = 0;
+    for seed in (0..20_000).map(|number| first.wrapping_add(number)) {
+        let mut random = Random(seed);
+        let shape = Shape {
+            operations: 8 + random.below(20),
+            clients: 1 + random.below(4),
+            keys: 1 + random.below(4),
+            unknown_percent: *random.pick(&[10, 25]),
+            ticks: 1 + random.below(6),
+            compacts: false,
+            unique_values: random.percent(50),
+        };
+        for (model, generate) in kinds {
+            let history = generate::history(model, &generate(&shape, &mut random));
+            match check(&history, &few).verdict {
+                Verdict::Valid => {}
+                Verdict::Unknown { .. } => undecided += 1,
+                Verdict::Invalid(violation) => panic!("QUORATE_SEED={seed}: {violation:?}"),
+            }
+        }
+    }
+    assert!(undecided < 100, "QUORATE_SEED={first}: {undecided} histories were not decided");
 }
 
 #[test]

@@ -223,6 +223,13 @@ impl Object for Texts<'_> {
         changes.any(|(key, _)| next.iter().any(|(other, _)| other == key))
     }
 
+    fn outlasts(call: &Call, other: &Call) -> bool {
+        let is_replaced = |(key, _): &(usize, Part)| {
+            other.iter().any(|(put, part)| put == key && matches!(part, Part::Put(_)))
+        };
+        call.iter().any(is_replaced) && !call.iter().all(is_replaced)
+    }
+
     fn may_restore(call: &Call) -> bool {
         call.iter().any(|(_, part)| matches!(part, Part::Put(_)))
     }

@@ -371,10 +371,12 @@ pub(crate) fn kv(shape: &Shape, random: &mut Random) -> Vec<Made> {
     finish(made)
 }
 
-/// A valid history of transactions on two or three texts: lists, registers, or both.
+/// A valid history of transactions on one or two more texts than the shape has keys: lists, registers, or both.
 pub(crate) fn transactions(shape: &Shape, random: &mut Random) -> Vec<Made> {
-    let mut texts = vec![String::new(); 2 + random.below(2) as usize];
+    let mut texts = vec![String::new(); (shape.keys + 1 + random.below(2)) as usize];
     let put_percent = *random.pick(&[0, 100, 30]);
+    // Where transactions rarely read, most of them replace what others wrote without a look at it.
+    let get_percent = *random.pick(&[50, 20]);
     let mut made = Vec::new();
     for (number, slot) in slots(shape, random).into_iter().enumerate() {
         let (mut ops, mut responses) = (Vec::new(), Vec::new());
@@ -384,7 +386,7 @@ pub(crate) fn transactions(shape: &Shape, random: &mut Random) -> Vec<Made> {
             let key = Data::from(format!("k{which}"));
             let own = if shape.unique_values { number as u64 * 3 + part } else { random.below(3) };
             let value = format!("{own} ");
-            let (op, answer) = if random.percent(50) {
+            let (op, answer) = if random.percent(get_percent) {
                 let value = Some(texts[which].as_str().into());
                 (KvOp::Get { key }, KvResult::Get { value })
             } else if random.percent(put_percent) {

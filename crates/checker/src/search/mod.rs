@@ -9,8 +9,8 @@
 //! - of operations that ask and answer the same, the one that completes first goes first;
 //! - nothing takes effect that leads away from the next answer, unless something else can still
 //!   lead there;
-//! - an operation of unknown outcome is placed only right before something that needs its effect,
-//!   and is tried only when there is no way on without it;
+//! - an operation of unknown outcome is placed only right before something that needs its effect or
+//!   replaces a part of it, and is tried only when there is no way on without it;
 //! - from where there was no way on, with the same open operations done, nothing is tried again.
 //!
 //! There is one place in the search at a time, and the way there: a step changes it, and going back
@@ -57,6 +57,11 @@ pub(crate) trait Object {
     /// Whether what the call does may be needed for the answer of `next`, be it together with others.
     fn helps(&self, state: State, call: &Self::Call, next: &Self::Call) -> bool {
         self.leads(state, call, next)
+    }
+
+    /// Whether `other` replaces a part of what the call does, and leaves the rest for later answers.
+    fn outlasts(_call: &Self::Call, _other: &Self::Call) -> bool {
+        false
     }
 
     /// Whether there may be a state that does not lead to the answer of some call, and does after this
@@ -441,7 +446,8 @@ impl<'a, O: Object> Search<'a, O> {
     }
 
     /// Whether an operation without a place yet may need the effect that an unknown operation would have
-    /// now: the answer of the former has to be explained before the next one is, or after it.
+    /// now: the answer of the former has to be explained before the next one is, or after it. An operation
+    /// that replaces a part of that effect counts too, since the unknown one cannot wait until after it.
     fn is_wanted(&self, entry: Index) -> bool {
         let Some(next) = self.next_answer(entry) else {
             return self.horizon < self.plan.stops.len();
@@ -449,6 +455,7 @@ impl<'a, O: Object> Search<'a, O> {
         let wants = |other: Index| {
             let (call, other) = (self.call(entry), self.call(other));
             O::expects(other) && self.object.helps(self.place.state, call, other)
+                || O::outlasts(call, other)
         };
         self.is_any_left(next, entry, self.plan.arriving_after(self.place.stop), wants)
     }

@@ -195,14 +195,19 @@ fn lockers_hold_their_name_one_after_the_other_even_if_some_die() {
     let lockers = vec![
         locker(0, vec![turn(Wants::Lock, Ending::Release), turn(Wants::Lead, Ending::Die)]),
         locker(1, vec![turn(Wants::Lock, Ending::Sleep)]),
-        locker(2, vec![observes, turn(Wants::Lead, Ending::Release)]),
+        locker(2, vec![observes, turn(Wants::Lead, Ending::AskAgain)]),
     ];
     let phases = Phases { heal_at: Nanos::from_secs(8), ..quiet().phases };
     let outcome = lived(Schedule { lockers, phases, ..quiet() });
     assert_eq!(outcome.failure, None);
-    for mark in
-        ["leader-observed", "lock-found-lost", "lock-held", "lock-taken-over", "lock-waited-for"]
-    {
+    for mark in [
+        "leader-observed",
+        "lock-asked-for-again",
+        "lock-found-lost",
+        "lock-held",
+        "lock-taken-over",
+        "lock-waited-for",
+    ] {
         assert!(outcome.marks.contains_key(mark), "{mark} was not reached: {:?}", outcome.marks);
     }
 }

@@ -117,6 +117,12 @@ impl Recorder {
         self.invocations.len()
     }
 
+    /// The events so far.
+    #[must_use]
+    pub fn events(&self) -> &[Event] {
+        &self.events
+    }
+
     /// The history. Operations that are still open have an unknown outcome.
     #[must_use]
     pub fn into_history(self) -> History {

@@ -75,6 +75,7 @@ fn turn(stream: &mut Stream) -> Turn {
         ends: match stream.below(7) {
             0 => Ending::Die,
             1 => Ending::Sleep,
+            2 => Ending::AskAgain,
             _ => Ending::Release,
         },
     }

@@ -1,7 +1,8 @@
 //! AttachedKeys: a lease knows exactly the keys that say that they are attached to it.
 //!
 //! A member keeps both sides: each key names its lease, and each lease lists its keys, which are deleted when it
-//! ends. Clients see only the first, until then.
+//! ends. Clients see only the first, until then. So the sides are compared at the end of a run, and whenever a
+//! member has met damage: it may have broken off a change half way, and a later write would cover that up.
 
 use std::collections::BTreeSet;
 
@@ -14,6 +15,21 @@ use crate::engine::NodeId;
 pub(super) const NAME: &str = "AttachedKeys";
 
 type Attached = BTreeSet<(LeaseId, Bytes)>;
+
+/// How much damage each member had found in its store after its last step.
+#[derive(Debug)]
+pub(super) struct AttachedKeys(Vec<u64>);
+
+impl AttachedKeys {
+    pub(super) fn new(members: usize) -> AttachedKeys {
+        AttachedKeys(vec![0; members])
+    }
+
+    /// Whether the member has found damage in this step.
+    pub(super) fn is_due(&mut self, member: usize, found: u64) -> bool {
+        std::mem::replace(&mut self.0[member], found) < found
+    }
+}
 
 /// `reader` reads from the same store.
 pub(super) fn check(node: NodeId, store: &Store, reader: Reader<'_>) -> Result<(), Violation> {

@@ -41,6 +41,7 @@
 //! | — | FreshIds | `fresh_ids` |
 //! | — | KeepsHistory | `keeps_history` |
 //! | — | KeepsQuorum | `keeps_quorum` |
+//! | — | PlaceKept | `place_kept` |
 //! | — | PromotedInStep | `promoted_in_step` |
 //! | — | ReadsConfirmed | `reads_confirmed` |
 //! | — | Refusals | `nodes/refusals` |
@@ -77,6 +78,7 @@ mod more_up_to_date;
 mod no_disjoint_quorums;
 mod no_early_expiry;
 mod one_pending_configuration;
+pub(crate) mod place_kept;
 mod promoted_in_step;
 mod quorum_log;
 mod read_safety;
@@ -209,6 +211,10 @@ const STATEMENTS: &[(&str, &str)] = &[
     ),
     (attached_keys::NAME, "a lease has exactly the keys that are attached to it"),
     (
+        place_kept::NAME,
+        "a client keeps its lock or its place in the queue unless its lease ends or a range with its key is deleted",
+    ),
+    (
         finds_rot::NAME,
         "a member's next search finds whatever has rotted in its log or its snapshots' files",
     ),
@@ -272,6 +278,8 @@ pub(crate) struct Invariants {
     within_limits: within_limits::WithinLimits,
     reads_confirmed: reads_confirmed::ReadsConfirmed,
     fresh_ids: fresh_ids::FreshIds,
+    attached_keys: attached_keys::AttachedKeys,
+    renewed_logs: rot_repaired::RenewedLogs,
     drills: drills::Drills,
     schedule: Arc<Schedule>,
 }
@@ -300,6 +308,8 @@ impl Invariants {
             within_limits: within_limits::WithinLimits::new(members, limits),
             reads_confirmed: reads_confirmed::ReadsConfirmed::new(members),
             fresh_ids: fresh_ids::FreshIds::default(),
+            attached_keys: attached_keys::AttachedKeys::new(members),
+            renewed_logs: rot_repaired::RenewedLogs::new(members),
             drills: drills::Drills::new(members, schedule.phases.drills, seed),
             schedule,
         }
@@ -425,10 +435,15 @@ impl Invariants {
             .check(&change, self.books.pages.len(), |member| lease_of(member, view))?;
         self.watch_prefix.check(member, node, disk, change.booted)?;
         self.as_documented.check(&change, &self.books, &node.member, disk)?;
+        let (health, store) = (node.member.health(), node.member.store());
+        let rotten = node.member.log_damage().map(|rot| &rot.segment);
+        self.renewed_logs.check(member, health.logs_damaged, rotten)?;
+        if self.attached_keys.is_due(member, health.found) {
+            attached_keys::check(step.node, store, store.reader(disk))?;
+        }
         if change.restored() {
             let others = stores(view).filter(|(other, _)| *other != step.node);
-            let restored = node.member.store().reader(disk);
-            snapshot_consistent::check_store(member, restored, others)?;
+            snapshot_consistent::check_store(member, store.reader(disk), others)?;
         }
         let groups = &self.books.groups;
         let group = groups.get(change.group).group;

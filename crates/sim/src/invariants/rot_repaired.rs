@@ -3,7 +3,7 @@
 //! Rot shows only where a member reads, which may be after the other copies are gone. So members look for
 //! it all the time. At the end of a run, when the faults are long over, no rot may be left on the disk of
 //! a member that has started or scrubbed since and knows of no damage. The simulated disk remembers which
-//! bits it flipped.
+//! bits it flipped. And a member that reports a repair of its log is rid of the damaged file.
 
 use quorate_vfs::{DiskPath, MemDisk};
 
@@ -39,4 +39,52 @@ fn refuse(member: usize, left: Option<(&DiskPath, u64)>) -> Result<(), Violation
         let (file, byte) = left.expect("one was found");
         format!("n{member} takes its disk for sound, and byte {byte} of {file} has rotted")
     })
+}
+
+/// For each member, how often it has found its log damaged since its start, and in which file the last time.
+#[derive(Debug)]
+pub(super) struct RenewedLogs(Vec<Option<(u64, DiskPath)>>);
+
+impl RenewedLogs {
+    pub(super) fn new(members: usize) -> RenewedLogs {
+        RenewedLogs(vec![None; members])
+    }
+
+    /// A member counts further damage only once it has reported its log renewed, so that has to be in another
+    /// file.
+    pub(super) fn check(
+        &mut self,
+        member: usize,
+        count: u64,
+        file: Option<&DiskPath>,
+    ) -> Result<(), Violation> {
+        let known = &mut self.0[member];
+        if known.as_ref().map_or(0, |(count, _)| *count) == count {
+            return Ok(());
+        }
+        let before = std::mem::replace(known, file.map(|file| (count, file.clone())));
+        let again = before.map(|(_, before)| before).filter(|before| Some(before) == file);
+        ensure(again.is_none(), NAME, || {
+            let file = again.expect("it was found again");
+            format!("n{member} has reported its log renewed, and finds {file} damaged again")
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_renewed_log_is_rid_of_its_damaged_file() {
+        let [first, second] = ["1.wal", "2.wal"].map(|name| DiskPath::new(name).expect("a path"));
+        let mut logs = RenewedLogs::new(1);
+        // The member finds damage, restarts, finds it again, and then finds other damage.
+        for (count, file) in
+            [(1, Some(&first)), (1, Some(&first)), (0, None), (1, Some(&first)), (2, Some(&second))]
+        {
+            assert!(logs.check(0, count, file).is_ok());
+        }
+        assert!(logs.check(0, 3, Some(&second)).is_err());
+    }
 }

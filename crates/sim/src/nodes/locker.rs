@@ -3,7 +3,7 @@
 //! The recipe ([`quorate_member::recipes`]) says which requests a locker has to send and which watches it has
 //! to wait for; this module carries them out. Once the locker holds the name, it writes a value that only the
 //! holder may write, under the condition that it still holds the name. Then it gives the name back. In other
-//! turns it dies, sleeps through its lease, or loses patience in the queue for the name.
+//! turns it asks for the name once more, dies, sleeps through its lease, or loses patience in the queue.
 //!
 //! In the history a locker is several clients: one for the name that it wants to hold, and one each for its
 //! requests, its renewals and its watches.
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_history::{
     ClientId, Data, EtcdOp, EtcdResponse, EtcdResult, LockResponse, MemberId, OperationId,
-    Recorder, Term,
+    Recorder, Term, Time,
 };
 use quorate_member::recipes::{Acquisition, Departure, Observation, Place, Step, proclaim};
 use quorate_member::{
@@ -84,6 +84,23 @@ pub(crate) struct LockerNode {
     has_session: bool,
     /// The revision at which the observed leader joined the queue, and that of its last proclamation.
     observed: Option<(Revision, Revision)>,
+    /// When the locker last asked for the name.
+    asked_at: Time,
+    /// Whether the locker has asked for the name once more in this turn, while it held it.
+    has_asked_again: bool,
+    /// The place that the locker has found gone in its last step, if any.
+    pub(crate) loss: Option<Loss>,
+}
+
+/// A locker's place is gone, and the locker has not given it up.
+#[derive(Debug)]
+pub(crate) struct Loss {
+    pub(crate) key: Bytes,
+    pub(crate) lease: LeaseId,
+    /// When the locker last asked for the place.
+    pub(crate) asked_at: Time,
+    /// The revision of the answer that showed it.
+    pub(crate) revision: Revision,
 }
 
 #[derive(Debug)]
@@ -162,6 +179,9 @@ impl LockerNode {
             held_since_heal: false,
             has_session: false,
             observed: None,
+            asked_at: Time(0),
+            has_asked_again: false,
+            loss: None,
         }
     }
 
@@ -226,6 +246,7 @@ impl LockerNode {
         company: &mut Company<'_>,
         io: &mut Io<'_, Message>,
     ) {
+        self.loss = None;
         match input {
             Input::Timer(ADVANCE) => self.advance(company, io),
             Input::Timer(TIMEOUT) => {
@@ -330,7 +351,7 @@ impl LockerNode {
             return io.set_timer(ADVANCE, PAUSE);
         }
         self.turns += 1;
-        self.waited_for = None;
+        (self.waited_for, self.has_asked_again) = (None, false);
         let is_bounded = self.turn().patience > Nanos::ZERO;
         self.doing = match self.turn().wants {
             // In all other cases an observer competes for the name itself, so that there is a leader to
@@ -367,15 +388,26 @@ impl LockerNode {
             self.header.term = Some(Term(response.term.0));
         }
         let failed = result.is_err();
+        let answered_at = result.as_ref().ok().map(|response| response.body.revision());
+        let (lease, asked_at) = (self.lease(), self.asked_at);
+        let loss = |key: &Bytes| {
+            answered_at.map(|revision| Loss { key: key.clone(), lease, asked_at, revision })
+        };
         let mut pause = if failed { BACKOFF } else { Nanos::ZERO };
         match &mut self.doing {
             Doing::Resting => {}
             Doing::Opening if failed => {}
             Doing::Opening => self.compete(company, io),
-            Doing::Wanting(acquisition) => acquisition.answered(result),
+            Doing::Wanting(acquisition) => {
+                acquisition.answered(result);
+                if let Step::Done(Err(_)) = acquisition.next() {
+                    self.loss = loss(acquisition.key());
+                }
+            }
             Doing::Holding(hold) => {
                 if hold.answered(result) {
                     io.mark("lock-found-lost");
+                    self.loss = loss(&hold.place.key);
                 }
                 pause += self.turn().pace;
             }
@@ -409,8 +441,8 @@ impl LockerNode {
         let (name, id) = (self.name(), self.lease());
         let (wanted, with) = (Data::from(&name[..]), lease(Some(id)).unwrap_or_default());
         let asked = EtcdOp::Lock { name: wanted, lease: with };
-        self.operation =
-            Some(company.recorder.invoke(world_time(io.now()), client(self.index, 0), asked));
+        self.asked_at = world_time(io.now());
+        self.operation = Some(company.recorder.invoke(self.asked_at, client(self.index, 0), asked));
         self.doing = Doing::Wanting(match self.turn().wants {
             Wants::Lead => Acquisition::campaign(name, id, self.value_of_write(0)),
             Wants::Lock | Wants::Observe => Acquisition::lock(name, id),
@@ -478,7 +510,13 @@ impl LockerNode {
                 self.rest(BACKOFF, io);
                 self.stop_renewing(company, io);
             }
-            Ending::Release | Ending::Sleep => {
+            Ending::AskAgain if !self.has_asked_again => {
+                io.mark("lock-asked-for-again");
+                self.has_asked_again = true;
+                self.compete(company, io);
+                self.advance(company, io);
+            }
+            Ending::Release | Ending::Sleep | Ending::AskAgain => {
                 let place = hold.place.clone();
                 let departure = match self.turn().wants {
                     Wants::Lead => Departure::resign(&place),

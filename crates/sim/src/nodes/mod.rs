@@ -37,7 +37,7 @@ pub(crate) use confirmation::Confirmation;
 pub(crate) use disks::{
     directory, doubtful, exposed, harmful_rot, is_set_aside, log_is_durable, rot_to_repair,
 };
-pub(crate) use locker::{Company, LockerNode};
+pub(crate) use locker::{Company, LockerNode, Loss};
 #[cfg(test)]
 pub(crate) use member::Answer;
 pub(crate) use member::{

@@ -17,7 +17,7 @@ use crate::consensus::Violation;
 use crate::engine::{
     Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, System, View, WorldTime,
 };
-use crate::invariants::Invariants;
+use crate::invariants::{Invariants, place_kept};
 use crate::nodes::{
     Around, ClientCounts, ClientNode, ClusterNode, Company, LockerNode, MemberNode, Message,
     OperatorNode, Surroundings, WatcherNode, directory, exposed, refusals, to_node, to_raft_id,
@@ -308,6 +308,11 @@ impl System for Cluster {
         }
         if let Some(message) = view.node(step.node).and_then(ClusterNode::wrong_answer) {
             return Err(Violation { invariant: refusals::NAME, message: message.to_owned() });
+        }
+        if let Some(ClusterNode::Locker(locker)) = view.node(step.node)
+            && let Some(loss) = &locker.loss
+        {
+            place_kept::check(loss, view, self.recorder.events())?;
         }
         if !self.is_member(step.node) {
             return Ok(());

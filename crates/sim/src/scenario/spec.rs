@@ -108,6 +108,7 @@ pub(crate) const MARKS: &[&str] = &[
     "linearizable-read-at-follower",
     "leader-observed",
     "live-without-some",
+    "lock-asked-for-again",
     "lock-found-lost",
     "lock-given-up-in-the-row",
     "lock-held",

@@ -72,6 +72,9 @@ pub enum Ending {
     Sleep,
     /// The locker dies, and a new client takes its next turn.
     Die,
+    /// The locker asks for the name once more with the same lease, as a leader does that campaigns with a
+    /// new value. It does its writes again, and then gives the name back.
+    AskAgain,
 }
 
 fn is_false(value: &bool) -> bool {

@@ -1,0 +1,116 @@
+//! PlaceKept: a client loses its lock, its leadership or its place in the queue only with its lease, or to a
+//! client that deletes a range of keys.
+//!
+//! The checker cannot see this. Each request of a recipe is a valid operation by itself, and a name that nobody
+//! holds is not held twice. So when a locker finds its place gone, and no range with its key was deleted, its
+//! lease has to be gone too at every member that has come as far.
+
+use std::collections::BTreeSet;
+
+use quorate_history::{EtcdOp, Event, EventKind, Op, Step};
+use quorate_mvcc::{LeaseId, Revision};
+
+use super::{Violation, ensure};
+use crate::engine::{NodeId, View};
+use crate::nodes::{ClusterNode, ClusterWorld, Loss};
+
+pub(super) const NAME: &str = "PlaceKept";
+
+/// A locker has just found that it has lost its place. `history` is that of all clients so far.
+pub(crate) fn check(
+    loss: &Loss,
+    view: &View<'_, impl ClusterWorld>,
+    history: &[Event],
+) -> Result<(), Violation> {
+    let mut members = view.running().filter_map(|(node, state)| {
+        let ClusterNode::Member(state) = state else { return None };
+        let store = state.member.store();
+        Some((node, store.revision(), store.leases().get(loss.lease).is_some()))
+    });
+    members.try_for_each(|(node, revision, has_lease)| {
+        compare(loss, node, revision, has_lease, history)
+    })
+}
+
+fn compare(
+    loss: &Loss,
+    node: NodeId,
+    revision: Revision,
+    has_lease: bool,
+    history: &[Event],
+) -> Result<(), Violation> {
+    let is_right = revision < loss.revision || !has_lease || may_be_deleted(loss, history);
+    ensure(is_right, NAME, || {
+        let (lease, lost_at) = (LeaseId::to_wire(Some(loss.lease)), loss.revision);
+        format!(
+            "a client has lost its place by revision {lost_at} without giving it up, and {node} still has its lease {lease}"
+        )
+    })
+}
+
+/// Whether a range with the key may have been deleted since the locker asked for its place.
+fn may_be_deleted(loss: &Loss, history: &[Event]) -> bool {
+    let mut deletes = BTreeSet::new();
+    for event in history {
+        let EventKind::Operation { id, step, .. } = &event.kind else { continue };
+        match step {
+            Step::Invoke(Op::Etcd(op)) if deletes_range_with(op, &loss.key) => deletes.insert(id),
+            Step::Ok(_) if event.time < loss.asked_at => deletes.remove(id),
+            Step::Fail(_) => deletes.remove(id),
+            _ => continue,
+        };
+    }
+    !deletes.is_empty()
+}
+
+fn deletes_range_with(op: &EtcdOp, key: &[u8]) -> bool {
+    match op {
+        EtcdOp::DeleteRange(delete) => delete
+            .range_end
+            .as_ref()
+            .is_some_and(|end| delete.key[..] <= *key && (*key < end[..] || end[..] == [0])),
+        EtcdOp::Txn(txn) => {
+            txn.then.iter().chain(&txn.or_else).any(|op| deletes_range_with(op, key))
+        }
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_history::{ClientId, DeleteRange, OperationId, Time};
+
+    use super::*;
+
+    fn at(revision: i64, has_lease: bool, history: &[Event]) -> Result<(), Violation> {
+        let lease = LeaseId::from_wire(7).expect("it is not 0");
+        let loss = Loss { key: "lock/7".into(), lease, asked_at: Time(0), revision: Revision(5) };
+        compare(&loss, NodeId(1), Revision(revision), has_lease, history)
+    }
+
+    #[test]
+    fn a_place_goes_with_its_lease() {
+        assert!(at(5, false, &[]).is_ok());
+        assert!(at(4, true, &[]).is_ok(), "a member may be behind");
+        let violation = at(5, true, &[]).expect_err("the lease lives");
+        assert!(violation.message.contains("n1 still has its lease 7"), "{}", violation.message);
+    }
+
+    #[test]
+    fn only_a_deleted_range_with_the_key_explains_another_loss() {
+        let explains = |key: &str, end: Option<&str>, outcome| {
+            let (key, range_end) = (key.into(), end.map(Into::into));
+            let delete = EtcdOp::DeleteRange(DeleteRange { key, range_end, prev_kv: false });
+            let event = |step| Event {
+                time: Time(1),
+                kind: EventKind::Operation { client: ClientId(1), id: OperationId(1), step },
+            };
+            at(5, true, &[Step::Invoke(delete.into()), outcome].map(event)).is_ok()
+        };
+        let unknown = || Step::Info("timed out".into());
+        assert!(explains("k", Some("m"), unknown()) && explains("k", Some("\0"), unknown()));
+        assert!(!explains("k", Some("l"), unknown()));
+        assert!(!explains("lock/7", None, unknown()), "only its own departures name the key");
+        assert!(!explains("k", Some("m"), Step::Fail("refused".into())));
+    }
+}

@@ -84,10 +84,10 @@ pub(crate) struct LockerNode {
     has_session: bool,
     /// The revision at which the observed leader joined the queue, and that of its last proclamation.
     observed: Option<(Revision, Revision)>,
-    /// When the locker last asked for the name.
+    /// When the locker first asked for the name in this turn.
     asked_at: Time,
-    /// Whether the locker has asked for the name once more in this turn, while it held it.
-    has_asked_again: bool,
+    /// The place that the locker held when it asked for the name once more in this turn.
+    asked_again_from: Option<Revision>,
     /// The place that the locker has found gone in its last step, if any.
     pub(crate) loss: Option<Loss>,
 }
@@ -97,9 +97,9 @@ pub(crate) struct LockerNode {
 pub(crate) struct Loss {
     pub(crate) key: Bytes,
     pub(crate) lease: LeaseId,
-    /// When the locker last asked for the place.
+    /// When the locker first asked for the place.
     pub(crate) asked_at: Time,
-    /// The revision of the answer that showed it.
+    /// A revision by which it was gone.
     pub(crate) revision: Revision,
 }
 
@@ -180,7 +180,7 @@ impl LockerNode {
             has_session: false,
             observed: None,
             asked_at: Time(0),
-            has_asked_again: false,
+            asked_again_from: None,
             loss: None,
         }
     }
@@ -351,7 +351,7 @@ impl LockerNode {
             return io.set_timer(ADVANCE, PAUSE);
         }
         self.turns += 1;
-        (self.waited_for, self.has_asked_again) = (None, false);
+        (self.waited_for, self.asked_again_from) = (None, None);
         let is_bounded = self.turn().patience > Nanos::ZERO;
         self.doing = match self.turn().wants {
             // In all other cases an observer competes for the name itself, so that there is a leader to
@@ -441,8 +441,11 @@ impl LockerNode {
         let (name, id) = (self.name(), self.lease());
         let (wanted, with) = (Data::from(&name[..]), lease(Some(id)).unwrap_or_default());
         let asked = EtcdOp::Lock { name: wanted, lease: with };
-        self.asked_at = world_time(io.now());
-        self.operation = Some(company.recorder.invoke(self.asked_at, client(self.index, 0), asked));
+        let now = world_time(io.now());
+        if self.asked_again_from.is_none() {
+            self.asked_at = now;
+        }
+        self.operation = Some(company.recorder.invoke(now, client(self.index, 0), asked));
         self.doing = Doing::Wanting(match self.turn().wants {
             Wants::Lead => Acquisition::campaign(name, id, self.value_of_write(0)),
             Wants::Lock | Wants::Observe => Acquisition::lock(name, id),
@@ -451,11 +454,16 @@ impl LockerNode {
 
     /// The value of one of the locker's writes, different each time.
     fn value_of_write(&self, number: u32) -> Bytes {
-        Bytes::from(format!("{}.{}.{number}", self.index, self.turns))
+        let again = if self.asked_again_from.is_some() { "+" } else { "" };
+        Bytes::from(format!("{}.{}{again}.{number}", self.index, self.turns))
     }
 
     fn begin_holding(&mut self, place: Place, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
         io.mark("lock-held");
+        if self.asked_again_from.is_some_and(|before| before != place.revision) {
+            let (key, asked_at) = (place.key.clone(), self.asked_at);
+            self.loss = Some(Loss { key, lease: place.lease, asked_at, revision: place.revision });
+        }
         if self.waited_for.take().is_some_and(|key| company.left_behind.contains(&key)) {
             io.mark("lock-taken-over");
         }
@@ -510,9 +518,9 @@ impl LockerNode {
                 self.rest(BACKOFF, io);
                 self.stop_renewing(company, io);
             }
-            Ending::AskAgain if !self.has_asked_again => {
+            Ending::AskAgain if self.asked_again_from.is_none() => {
                 io.mark("lock-asked-for-again");
-                self.has_asked_again = true;
+                self.asked_again_from = Some(hold.place.revision);
                 self.compete(company, io);
                 self.advance(company, io);
             }

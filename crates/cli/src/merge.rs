@@ -1,10 +1,9 @@
 //! `quorate sim --merge`: the sum of several campaigns, which the simulator adds up.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use quorate_sim::Seed;
-use quorate_sim::campaign::{MergeError, Merged, Overlap, Record, merge};
+use quorate_sim::campaign::{Ended, MergeError, Merged, Overlap, Record, Shard, merge};
 
 use crate::error::Error;
 use crate::exit::Exit;
@@ -13,15 +12,11 @@ use crate::summary;
 
 /// Sums up the campaigns at these paths.
 pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
-    let mut files = Vec::new();
-    let mut programs = BTreeSet::new();
-    let mut reports = Vec::new();
+    let (mut files, mut records) = (Vec::new(), Vec::new());
     for path in paths {
         let file = Record::find(path)?;
-        let record = Record::read(&file)?;
+        records.push(Record::read(&file)?);
         files.push(file.display().to_string());
-        programs.insert(record.program.to_string());
-        reports.push(record.report);
     }
     let different = |MergeError { scenario, campaigns: [one, other] }| {
         let what = format!("{scenario} is not the same scenario in {}", files[one]);
@@ -30,11 +25,17 @@ pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
             "merge them without one of these",
         )
     };
-    let seeds: BTreeSet<Seed> = reports.iter().map(|report| report.from).collect();
-    let Merged { report, overlaps, missing } = merge(&reports).map_err(different)?;
-    if programs.len() > 1 {
-        let programs: Vec<String> = programs.into_iter().collect();
-        output.message(format_args!("not all of one program: {}", programs.join(", ")));
+    let reports: Vec<_> = records.iter().map(|record| record.report.clone()).collect();
+    let Merged { mut report, overlaps, missing } = merge(&reports).map_err(different)?;
+    if let Some(programs) = differences(&records, |record| record.program.to_string()) {
+        output.message(format_args!("not all of one program: {programs}"));
+    }
+    if let Some([one, other]) = uneven_shards(&records, &overlaps) {
+        output.message(format_args!(
+            "seeds are missing: {} and {} are shards with different --seeds",
+            files[one], files[other]
+        ));
+        report.ended = report.ended.max(Ended::InPart);
     }
     for Overlap { left_out, counted, scenarios, seed } in overlaps {
         let (left_out, counted) = (&files[left_out], &files[counted]);
@@ -47,15 +48,60 @@ pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
     if !missing.is_empty() {
         let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();
         output.message(format_args!("shards are missing, like {}", missing.join(", ")));
-        if seeds.len() > 1 {
-            let seeds: Vec<String> = seeds.iter().map(ToString::to_string).collect();
-            output.message(format_args!(
-                "the campaigns began at different seeds, {}: shards of one have the same --from",
-                seeds.join(", ")
-            ));
-        }
+        explain_missing_shards(paths, &files, &records, output);
     }
     summary::failed_runs(&report, output);
     summary::show(&report, output);
     Ok(Exit::of_campaign(&report))
+}
+
+/// Lists the values that campaigns have, unless all have the same.
+fn differences(records: &[Record], value: impl Fn(&Record) -> String) -> Option<String> {
+    let values: BTreeSet<String> = records.iter().map(value).collect();
+    (values.len() > 1).then(|| Vec::from_iter(values).join(", "))
+}
+
+/// Two shards of one campaign that were given different numbers of seeds, so that one ends too early.
+fn uneven_shards(records: &[Record], overlaps: &[Overlap]) -> Option<[usize; 2]> {
+    let mut first = BTreeMap::new();
+    records.iter().enumerate().find_map(|(at, record)| {
+        let is_left_out = overlaps.iter().any(|overlap| overlap.left_out == at);
+        if record.report.shard == Shard::WHOLE || is_left_out {
+            return None;
+        }
+        let first = *first.entry((record.report.from, scenarios(record))).or_insert(at);
+        (records[first].plan.seeds != record.plan.seeds).then_some([first, at])
+    })
+}
+
+fn scenarios(record: &Record) -> String {
+    let names = record.report.scenarios.iter().map(|scenario| scenario.name.as_str());
+    Vec::from_iter(names).join(" ")
+}
+
+/// Names the usual reasons for which shards are missing although they were run.
+fn explain_missing_shards(
+    paths: &[PathBuf],
+    files: &[String],
+    records: &[Record],
+    output: &Output,
+) {
+    if let Some(seeds) = differences(records, |record| record.report.from.to_string()) {
+        output.message(format_args!(
+            "the campaigns began at different seeds, {seeds}: shards of one have the same --from"
+        ));
+    }
+    if let Some(names) = differences(records, |record| format!("'{}'", scenarios(record))) {
+        output.message(format_args!(
+            "the campaigns ran different scenarios, {names}: shards of one have the same"
+        ));
+    }
+    for (path, file) in paths.iter().zip(files) {
+        if path.is_dir() && !file.ends_with("campaign.json") {
+            output.message(format_args!(
+                "{} has several campaigns, and only {file} was read: name their files to merge them",
+                path.display()
+            ));
+        }
+    }
 }

@@ -143,6 +143,30 @@ fn merged_shards_report_the_same_as_the_whole_campaign() {
 }
 
 #[test]
+fn a_merge_says_why_shards_do_not_add_up() {
+    let place = storm();
+    let run = |scenario, seeds, shard, out| {
+        let args =
+            ["sim", scenario, "--from", "1", "--seeds", seeds, "--shard", shard, "--out", out];
+        place.run(&args).expect_code(0);
+    };
+    let says = |directories: &[&str], code, said| {
+        let merged = place.run(&[&["sim", "--merge"], directories].concat()).expect_code(code);
+        assert!(merged.stderr.contains(said), "{merged:?}");
+    };
+    run("smoke", "2", "1/2", "one");
+    run("smoke", "4", "2/2", "longer");
+    says(&["one", "longer"], 3, "are shards with different --seeds");
+    run("alone", "2", "2/2", "other");
+    says(&["one", "other"], 3, "the campaigns ran different scenarios, 'alone', 'smoke'");
+    run("smoke", "2", "1/1", "whole");
+    says(&["whole", "one"], 0, "its runs of smoke are not counted");
+    run("smoke", "2", "2/2", "one");
+    says(&["one"], 3, "one has several campaigns, and only one/campaign-2.json was read");
+    says(&["one/campaign.json", "one/campaign-2.json"], 0, "");
+}
+
+#[test]
 fn an_impossible_resume_is_refused_with_a_reason_and_a_remedy() {
     let place = storm();
     let refused = |said: &str| {

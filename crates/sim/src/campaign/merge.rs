@@ -74,7 +74,7 @@ pub fn merge(reports: &[Report]) -> Result<Merged, MergeError> {
     }
     parts.sort_by_key(|part| Reverse(part.scenario.runs.seeds));
     let overlaps = add_parts(&parts, &mut scenarios);
-    let missing = missing_shards(reports);
+    let missing = missing_shards(reports, &overlaps);
     let ended = reports.iter().map(|report| report.ended).max().unwrap_or(Ended::Complete);
     let mut report = Report {
         from: reports.iter().map(|report| report.from).min().unwrap_or_default(),
@@ -149,15 +149,20 @@ fn add_parts(parts: &[Part<'_>], scenarios: &mut [ScenarioReport]) -> Vec<Overla
     overlaps.into_iter().map(overlap).collect()
 }
 
-/// The shards that are missing for the given campaigns to be whole.
-fn missing_shards(reports: &[Report]) -> Vec<Shard> {
+/// The shards that are missing for the given campaigns to be whole. A campaign of which no run counts
+/// needs none.
+fn missing_shards(reports: &[Report], overlaps: &[Overlap]) -> Vec<Shard> {
     let mut missing = Vec::new();
-    let mut known: BTreeMap<_, BTreeSet<Shard>> = BTreeMap::new();
-    for Report { from, shard, scenarios, .. } in reports {
+    let mut known: BTreeMap<_, (BTreeSet<Shard>, bool)> = BTreeMap::new();
+    for (campaign, Report { from, shard, scenarios, .. }) in reports.iter().enumerate() {
         let names: Vec<&String> = scenarios.iter().map(|scenario| &scenario.name).collect();
-        known.entry((*from, shard.count(), names)).or_default().insert(*shard);
+        let own = overlaps.iter().filter(|overlap| overlap.left_out == campaign);
+        let left_out: usize = own.map(|overlap| overlap.scenarios.len()).sum();
+        let (shards, counts) = known.entry((*from, shard.count(), names)).or_default();
+        shards.insert(*shard);
+        *counts |= left_out < scenarios.len();
     }
-    for shards in known.into_values() {
+    for (shards, _) in known.into_values().filter(|(_, counts)| *counts) {
         let all = shards.first().into_iter().flat_map(|shard| shard.all());
         missing.extend(all.filter(|shard| !shards.contains(shard)).take(MOST_MISSING_NAMED));
     }

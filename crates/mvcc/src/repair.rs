@@ -109,6 +109,16 @@ impl Store {
         is_sound
     }
 
+    /// Whether a damaged record can be neither read again nor repaired just now, since its entry
+    /// in the keys' file is still on its way to the disk.
+    pub fn waits_for_keys(&self, damage: &Damage, disk: &dyn Disk) -> bool {
+        let DamagedPart::Record { offset, .. } = damage.part else { return false };
+        self.log.slot_of(damage.segment).is_some_and(|slot| {
+            self.log.is_being_written(slot)
+                && self.log.keys_entry(self.log.segment(slot), offset, disk).is_none()
+        })
+    }
+
     /// Drops a damaged record that no peer has any more, since no read can see it. Its segment is
     /// written anew without it, wherever the record lies: a member that receives the segment
     /// accepts sound records only. A tombstone may have to stay even so; it is written anew from

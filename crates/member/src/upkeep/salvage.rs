@@ -12,7 +12,7 @@ use quorate_proto::raftpb;
 use quorate_vfs::{Disk, DiskError, DiskOp};
 use quorate_wal::inspect::{self, What};
 
-use super::Upkeep;
+use super::{KnownDamage, Upkeep};
 use crate::actions::Actions;
 use crate::codec;
 use crate::core::Core;
@@ -57,7 +57,10 @@ impl Upkeep {
         });
         self.salvage_from_log(core, disk);
         self.health.repaired += (before - self.damaged.len()) as u64;
-        if let Some(known) = self.damaged.iter().find(|known| known.change().is_some()) {
+        let is_lost = |known: &&KnownDamage| {
+            known.change().is_some() && !core.state.store.waits_for_keys(&known.damage, disk)
+        };
+        if let Some(known) = self.damaged.iter().find(is_lost) {
             let damage = known.damage.clone();
             self.note_loss(damage, core);
         } else {

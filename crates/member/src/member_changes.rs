@@ -75,8 +75,8 @@ impl Silences {
 
     /// A voter is added only while a quorum of the enlarged group is there without it, or all others are; a
     /// learner, while a quorum is. etcd refuses both as long as any voter is missing. A member that is there is
-    /// removed only if a quorum of the others is. An operator who changes several at once, for which etcd has no
-    /// request, is trusted to know.
+    /// removed only if a quorum of the others is. An operator who changes several votes at once, for which etcd
+    /// has no request, is trusted to know.
     ///
     /// # Errors
     /// [`Error::Unhealthy`].
@@ -84,7 +84,7 @@ impl Silences {
         let configuration = core.consensus.raft.view().configuration;
         let voters = &configuration.voters;
         let there = || voters.iter().filter(|voter| self.in_contact(**voter, core).1).count();
-        let &[change] = &change.changes[..] else { return Ok(()) };
+        let Some(change) = single(&change.changes, voters) else { return Ok(()) };
         let is_known = configuration.contains(change.member());
         let is_healthy = match change {
             // Its promotion: it has the leader's log.
@@ -126,6 +126,18 @@ impl Silences {
             |silence: &Silence| silence.found.0 + core.config.health_interval_ns <= core.now.0;
         (now, now && silence.is_none_or(is_over))
     }
+}
+
+/// The only change of a request, or the only one that changes a vote if it takes one away.
+fn single(changes: &[Change], voters: &[NodeId]) -> Option<Change> {
+    if let &[change] = changes {
+        return Some(change);
+    }
+    let gives_vote = |change: &Change| matches!(change, Change::AddVoter(_));
+    let mut of_votes =
+        changes.iter().filter(|change| gives_vote(change) != voters.contains(&change.member()));
+    let first = *of_votes.next()?;
+    (!gives_vote(&first) && of_votes.next().is_none()).then_some(first)
 }
 
 fn change_of(

@@ -415,7 +415,10 @@ impl Server {
         }
         let accepted = self.accepted.get(&after.term).copied().unwrap_or_default();
         let known = self.heard.min(self.same.max(accepted));
-        if commit > before && commit <= known {
+        // A snapshot has only committed entries, whichever server leads once all of it has arrived. If the
+        // log has them by then, it stays.
+        let is_offered = end_at(&self.log, commit).is_some_and(|end| self.offered.contains(&end));
+        if commit > before && (commit <= known || is_offered) {
             return Ok(());
         }
         diverges(did(), format!("Learn, up to {known}"))

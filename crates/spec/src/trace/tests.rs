@@ -78,6 +78,22 @@ fn replicating_and_committing_an_entry_is_allowed() {
 }
 
 #[test]
+fn a_snapshot_of_a_former_leader_commits_the_entries_that_the_log_has() {
+    let commits_after = |body| {
+        let mut run = led();
+        let took = follower(2, Some(0), end(2, 2), 1);
+        step(&mut run, 1, &receive(0, 2, entries(&[2], 1)), &took, &[]).expect("it accepts");
+        step(&mut run, 1, &receive(0, 2, body), &took, &[]).expect("it hears the leader");
+        let later = follower(3, None, end(2, 2), 1);
+        step(&mut run, 1, &receive(2, 3, Body::Other), &later, &[]).expect("it hears of a term");
+        step(&mut run, 1, &Event::Other, &Shown { commit: 2, ..later }, &[]).is_ok()
+    };
+    assert!(commits_after(Body::Snapshot { end: end(2, 2) }));
+    assert!(!commits_after(Body::Snapshot { end: end(1, 2) }), "that is another entry");
+    assert!(!commits_after(Body::Other));
+}
+
+#[test]
 fn a_divergence_names_the_allowed_steps() {
     let first = end(1, 1);
     let cases: [(&str, ServerId, Event, Shown, &str); 6] = [

@@ -106,6 +106,9 @@ pub(crate) struct ClientNode {
     relief: Relief,
     /// Whether the open request is there to end an alarm, and not in the client's plan.
     is_relieving: bool,
+    /// The member that it asks next, since it has logged in there after the faults. Elsewhere it might wait
+    /// for an absent member until its token is over, each time.
+    pub(super) stays_with: Option<NodeId>,
     /// The counts' `quiet`, `is_examined` and `strikes` when the client last looked.
     phase: (bool, bool, u32),
     /// What is wrong with an answer, if something is.
@@ -227,6 +230,7 @@ impl ClientNode {
             knowledge: Knowledge::default(),
             relief: Relief::new(index >= schedule.clients.len()),
             is_relieving: false,
+            stays_with: None,
             phase: (false, false, 0),
             wrong_answer: None,
         };
@@ -303,10 +307,12 @@ impl ClientNode {
         let is_relief = relief.is_some();
         // A login may fail as well, before the relief does.
         let others = self.repeats + if is_relief { self.relief.failures() } else { 0 };
+        let next = NodeId((planned.member.0 + others) % self.schedule.cluster.member_nodes());
         let member = match self.plan {
             Plan::Probe(..) if !is_relief => planned.member,
-            _ => NodeId((planned.member.0 + others) % self.schedule.cluster.member_nodes()),
+            _ => self.stays_with.unwrap_or(next),
         };
+        self.stays_with = None;
         self.is_relieving = false;
         if self.log_in(member, recorder, counts, io) {
             return;

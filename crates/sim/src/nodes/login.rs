@@ -155,6 +155,7 @@ impl ClientNode {
                     recorder.ok(now, open.operation, to_result(&open.request, &response));
                     counts.ok += 1;
                     io.mark("logged-in");
+                    self.stays_with = Some(open.member).filter(|_| counts.healed);
                     self.proceed(Attempt::Refused, counts, io);
                     return;
                 }

@@ -46,6 +46,9 @@ pub(crate) struct WatcherNode {
     session: Option<Session>,
     /// How many connections it had.
     connections: u32,
+    /// The member that it asks next, since it has logged in there after the faults. Elsewhere it might wait
+    /// for an absent member until its token is over, each time.
+    stays_with: Option<NodeId>,
     watches: Vec<Watching>,
     /// The client that logs in when a member demands it.
     pub(super) asking: Asking,
@@ -147,6 +150,7 @@ impl WatcherNode {
             asks,
             session: None,
             connections: 0,
+            stays_with: None,
             watches: plan.watches.iter().map(|watch| Watching::new(watch, !asks)).collect(),
             asking: Asking::new(client(index, LOGS_IN), TIMEOUT, 0, schedule).by(plan.user.clone()),
         }
@@ -199,10 +203,11 @@ impl WatcherNode {
                 self.asking.give_up(around.recorder, io);
                 io.set_timer(CONNECT, BACKOFF);
             }
-            Input::Message { message: Message::Reply { id, result }, .. } => {
+            Input::Message { message: Message::Reply { id, result }, from, .. } => {
                 if self.asking.waits_for(id)
-                    && self.asking.answered(*result, around.recorder, io).is_some()
+                    && let Some(login) = self.asking.answered(*result, around.recorder, io)
                 {
+                    self.stays_with = Some(from).filter(|_| login.is_ok() && self.is_healed(io));
                     io.set_timer(CONNECT, BACKOFF);
                 }
             }
@@ -215,7 +220,8 @@ impl WatcherNode {
 
     fn connect(&mut self, around: &mut Around<'_>, io: &mut Io<'_, Message>) {
         let (first, room, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
-        let member = around.members[(first + self.connections) as usize % around.members.len()];
+        let next = around.members[(first + self.connections) as usize % around.members.len()];
+        let member = self.stays_with.take().unwrap_or(next);
         self.connections += 1;
         self.session = Some(Session {
             line: Line::open(member, self.connections),
@@ -263,6 +269,10 @@ impl WatcherNode {
         self.send(Frame::Ask(create), io);
     }
 
+    fn is_healed(&self, io: &Io<'_, Message>) -> bool {
+        io.now().since(LocalTime::EPOCH) >= self.schedule.phases.heal_at
+    }
+
     fn send(&mut self, frame: Frame, io: &mut Io<'_, Message>) {
         self.session.as_mut().expect("it is connected").line.send(frame, io);
     }
@@ -293,12 +303,13 @@ impl WatcherNode {
 
     /// Ends its watches, and goes on elsewhere when that is confirmed.
     fn leave(&mut self, around: &mut Around<'_>, io: &mut Io<'_, Message>) {
+        let is_healed = self.is_healed(io);
         let Some(session) = &mut self.session else { return };
         if !session.asked.is_empty() {
             return self.reconnect_elsewhere("a watch was not confirmed in time", around, io);
         }
         // Once the faults are over the watcher stays, and its member has to tell it everything.
-        if io.now().since(LocalTime::EPOCH) >= self.schedule.phases.heal_at {
+        if is_healed {
             return;
         }
         if session.names.is_empty() {

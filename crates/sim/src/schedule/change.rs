@@ -112,7 +112,10 @@ impl OperatorAction {
     #[must_use]
     pub fn leaving(&self) -> Vec<NodeId> {
         match self {
-            OperatorAction::Demote(node) | OperatorAction::Remove(node) => vec![*node],
+            // A voter that is added as a learner loses its vote.
+            OperatorAction::AddLearner(node)
+            | OperatorAction::Demote(node)
+            | OperatorAction::Remove(node) => vec![*node],
             OperatorAction::Change(changes) | OperatorAction::ChangeExplicit(changes) => {
                 let leaves = |change: &&MemberChange| !matches!(change, MemberChange::Voter(_));
                 changes.iter().filter(leaves).map(|change| change.member()).collect()

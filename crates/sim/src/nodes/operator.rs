@@ -61,6 +61,8 @@ pub(crate) struct OperatorNode {
     waits: u32,
     /// The configuration to which the present change leads, once the operator has asked for it.
     expected: Option<Configuration>,
+    /// The configuration from which the operator has worked that out.
+    expected_from: Option<Configuration>,
     /// The members whose machine was replaced, and the time from which nothing is left of their earlier
     /// lives.
     clean_from: BTreeMap<NodeId, LocalTime>,
@@ -101,6 +103,7 @@ impl OperatorNode {
             attempts: 0,
             waits: 0,
             expected: None,
+            expected_from: None,
             clean_from: BTreeMap::new(),
         }
     }
@@ -275,14 +278,18 @@ impl OperatorNode {
     ) -> Step {
         let committed = around.committed;
         let change = to_change(action);
-        let request = as_administrator(action, &after_leaving(committed));
+        let present = after_leaving(committed);
+        let request = as_administrator(action, &present);
+        // A late copy of an earlier request may have changed the group meanwhile.
+        if self.expected_from.as_ref() != Some(&present) {
+            self.expected = None;
+        }
         if self.expected.is_none() {
             let leaving = committed.is_joint() && committed.auto_leave;
             if leaving && matches!(action, OperatorAction::ChangeExplicit(_)) {
                 // Otherwise a refusal would not say which change's joint configuration is in the way.
                 return Step::Wait(BACKOFF);
             }
-            let present = after_leaving(committed);
             if let OperatorAction::Promote(node) = action
                 && !present.learners.contains(&to_raft_id(*node))
             {
@@ -300,7 +307,7 @@ impl OperatorNode {
             if let Some(clean) = clean.filter(|clean| **clean > now) {
                 return Step::Wait(clean.since(now));
             }
-            self.expected = Some(next);
+            (self.expected, self.expected_from) = (Some(next), Some(present));
         }
         Step::Ask(request.unwrap_or(Request::ChangeMembers(change)))
     }

@@ -233,8 +233,17 @@ fn read_log(
     paths: &Paths,
 ) -> Result<Contents, RecoveryError> {
     let contents = Wal::read(disk, directory)?;
-    let is_damaged = !contents.damage().is_empty();
-    if is_damaged && is_alone(config, last_members(disk, &contents, paths)?, &contents) {
+    if contents.damage().is_empty() {
+        return Ok(contents);
+    }
+    let last = last_members(disk, &contents, paths)?;
+    if !knows_founders(config, last.is_some(), &contents) {
+        // The damage may hide the very entry that says that the member is alone.
+        let corrected = Wal::read_alone(disk, directory)?;
+        let is_alone = is_alone(config, last_members(disk, &corrected, paths)?, &corrected);
+        return Ok(if is_alone { corrected } else { contents });
+    }
+    if is_alone(config, last, &contents) {
         return Ok(Wal::read_alone(disk, directory)?);
     }
     Ok(contents)
@@ -390,12 +399,16 @@ fn last_members(
     Ok(noted.chain(file).max_by_key(|(index, _)| *index))
 }
 
+/// Whether anything says with which members the log begins. Without a snapshot, a member that is not told its
+/// founders knows them only from the first entry.
+fn knows_founders(config: &Config, has_snapshot: bool, contents: &Contents) -> bool {
+    has_snapshot || config.founders.is_some() || contents.entries().any(|entry| entry.index == 1)
+}
+
 /// Whether the member is all of its group, as far as its [last members](last_members) and the intact entries
 /// behind them say.
 fn is_alone(config: &Config, last: Option<(u64, raftpb::ConfState)>, contents: &Contents) -> bool {
-    // A member that has joined a cluster knows its founders only from the first entry.
-    let has_first_entry = || contents.entries().any(|entry| entry.index == 1);
-    if last.is_none() && config.founders.is_none() && !has_first_entry() {
+    if !knows_founders(config, last.is_some(), contents) {
         return false;
     }
     let (newest, mut members): (u64, BTreeSet<NodeId>) = match last {

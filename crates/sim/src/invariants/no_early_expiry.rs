@@ -30,6 +30,8 @@ pub(crate) struct NoEarlyExpiry {
     leases: BTreeMap<LeaseId, Life>,
     /// Leases that some client asked to end.
     revoked: BTreeSet<LeaseId>,
+    /// Those of them whose revocation is not applied yet. A grant that comes first does not make it void.
+    under_way: BTreeSet<LeaseId>,
     /// The time at which each renewal was asked for, by the member and the request's number there.
     asked: BTreeMap<(usize, RequestToken), WorldTime>,
 }
@@ -56,6 +58,7 @@ impl NoEarlyExpiry {
         match &change.activity.asked_of_lease {
             Some((_, LeaseRequest::Revoke(revoke))) => {
                 self.revoked.insert(revoke.id);
+                self.under_way.insert(revoke.id);
             }
             Some((token, LeaseRequest::KeepAlive(_))) => {
                 self.asked.insert((change.member, *token), now);
@@ -64,7 +67,11 @@ impl NoEarlyExpiry {
         }
         for index in self.seen.0 + 1..=change.after.applied.0 {
             // Another member has applied the entries that a snapshot stands for before.
-            if let Some(id) = payload(LogIndex(index)).and_then(lease_of_entry) {
+            let Some(payload) = payload(LogIndex(index)) else { continue };
+            if let Some(id) = lease_of_entry(payload) {
+                if payload.first() == Some(&REVOKE) {
+                    self.under_way.remove(&id);
+                }
                 self.note_grant_or_end(now, id, lease(id))?;
             }
         }
@@ -99,7 +106,9 @@ impl NoEarlyExpiry {
         if let Some(Lease { grant, ttl, .. }) = present
             && self.leases.get(&id).is_none_or(|life| life.grant != grant)
         {
-            self.revoked.remove(&id);
+            if !self.under_way.contains(&id) {
+                self.revoked.remove(&id);
+            }
             self.leases.insert(id, Life { grant, lives_until: now + time(ttl), expired: None });
         }
         Ok(())

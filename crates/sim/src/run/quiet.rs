@@ -26,6 +26,9 @@ use crate::schedule::{Action, LeaseAction, Schedule};
 const LOOK_EVERY: Nanos = Nanos::from_millis(50);
 /// The time in which a member has looked for rot in one of its store's files, twice.
 const SCRUBBED_WITHIN: Nanos = Nanos::from_secs(1);
+/// How many times as long the run waits for a round of that search that is still under way. Each snapshot ends
+/// a block of a file's keys, and a step of the search may read a single block.
+const SLOWEST_SCRUB: u64 = 4;
 /// How much less time than the other members know, in seconds, a lease may have left. Leaders tell them more
 /// often than once a second, in whole seconds.
 const TIME_LEFT_KNOWN_TO: u64 = 3;
@@ -107,6 +110,7 @@ fn wait_until_at_rest(
     let history = schedule.cluster.retention.unwrap_or(Nanos::ZERO) * 3;
     let mut deadline =
         world.now() + within + leases + alarms + history + scrub_time(world, schedule);
+    let scrubs = Scrubs::begin(world, deadline + scrub_time(world, schedule) * SLOWEST_SCRUB);
     let mut still = Still { last: LogIndex::ZERO, since: world.now() };
     // As nobody writes, all news come to an end.
     let mut told = Told::new(world, Revision(i64::MAX));
@@ -115,6 +119,9 @@ fn wait_until_at_rest(
         .or_else(|| still.is_broken(world))
         .or_else(|| space_kept_in_vain(world, schedule))
     {
+        if scrubs.may_still_find_rot(world) {
+            deadline = deadline.max(world.now() + within);
+        }
         if world.now() >= deadline {
             if !told.is_news(world) {
                 return Ok(Some(missing));
@@ -285,6 +292,34 @@ fn unrepaired_rot(world: &World<Cluster>, node: NodeId, member: &Member) -> Opti
     let known = member.damage().next().map(ToString::to_string);
     let known = known.unwrap_or_else(|| format!("none in {} rounds", member.health().scrubs));
     Some(format!("byte {byte} of {file} has rotted at {node}, which knows of this damage: {known}"))
+}
+
+/// The rounds of the search for rot that each member had completed when the wait began.
+struct Scrubs {
+    rounds: Vec<(NodeId, u64)>,
+    until: WorldTime,
+}
+
+impl Scrubs {
+    fn begin(world: &World<Cluster>, until: WorldTime) -> Scrubs {
+        let rounds = world.view().running().filter_map(|(node, state)| match state {
+            ClusterNode::Member(state) => Some((node, state.member.health().scrubs)),
+            _ => None,
+        });
+        Scrubs { rounds: rounds.collect(), until }
+    }
+
+    /// Whether a member has rot, and has not been through a whole round since the wait began.
+    fn may_still_find_rot(&self, world: &World<Cluster>) -> bool {
+        let is_searching = |(node, before): &(NodeId, u64)| match world.view().node(*node) {
+            Some(ClusterNode::Member(state)) => {
+                state.member.health().scrubs < before + 2
+                    && unrepaired_rot(world, *node, &state.member).is_some()
+            }
+            _ => false,
+        };
+        world.now() < self.until && self.rounds.iter().any(is_searching)
+    }
 }
 
 /// The last entry of the leader's log, and the time since which it has been the last.

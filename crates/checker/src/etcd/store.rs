@@ -345,8 +345,7 @@ impl<'p, 'a> Store<'p, 'a> {
     }
 
     fn txn(&mut self, txn: &TxnCall<'a>, base: u64, answer: Option<&'a TxnResponse>) -> Fits<'a> {
-        // Etcd compares before it writes anything, for transactions within others too.
-        let succeeded = txn.compares.iter().all(|(span, compare)| self.holds(*span, compare, base));
+        let succeeded = self.succeeds(txn, base);
         if let Some(observed) = answer.and_then(|answer| answer.succeeded)
             && observed != succeeded
         {
@@ -414,6 +413,12 @@ impl<'p, 'a> Store<'p, 'a> {
                 u64::MAX
             }
         }
+    }
+
+    /// Whether all comparisons of a transaction hold. Etcd compares before it writes anything, for
+    /// transactions within others too.
+    pub(super) fn succeeds(&self, txn: &TxnCall<'a>, base: u64) -> bool {
+        txn.compares.iter().all(|(span, compare)| self.holds(*span, compare, base))
     }
 
     fn holds(&self, span: Span, compare: &Compare, revision: u64) -> bool {

@@ -283,7 +283,11 @@ impl<'p, 'a> Filling<'p, 'a> {
             likely.extend(classes.flatten().find_map(|&class| {
                 let next = self.clues.members[class].get(self.used[class]).copied();
                 next.filter(|&index| {
-                    self.plan.items[index].invoked <= deadline && self.is_eligible(index, revision)
+                    let Item { invoked, call, .. } = &self.plan.items[index];
+                    // A transaction makes the change of its hint only if its comparisons hold.
+                    *invoked <= deadline
+                        && !matches!(call, Call::Txn(txn) if !self.store.succeeds(txn, revision - 1))
+                        && self.is_eligible(index, revision)
                 })
             }));
         }

@@ -4,7 +4,7 @@
 //! A lease that ends without any client having asked for it has expired, whichever member proposed the
 //! end: the check does not take the members' word for that.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use prost::Message as _;
 use quorate_member::{LeaseRequest, RequestToken};
@@ -28,10 +28,8 @@ pub(crate) struct NoEarlyExpiry {
     /// The last entry that the check has seen: it sees each when the first member applies it.
     seen: LogIndex,
     leases: BTreeMap<LeaseId, Life>,
-    /// Leases that some client asked to end.
-    revoked: BTreeSet<LeaseId>,
-    /// Those of them whose revocation is not applied yet. A grant that comes first does not make it void.
-    under_way: BTreeSet<LeaseId>,
+    /// How many revocations of each lease clients have asked for that no member has applied yet.
+    under_way: BTreeMap<LeaseId, u32>,
     /// The time at which each renewal was asked for, by the member and the request's number there.
     asked: BTreeMap<(usize, RequestToken), WorldTime>,
 }
@@ -57,23 +55,22 @@ impl NoEarlyExpiry {
     ) -> Result<(), Violation> {
         match &change.activity.asked_of_lease {
             Some((_, LeaseRequest::Revoke(revoke))) => {
-                self.revoked.insert(revoke.id);
-                self.under_way.insert(revoke.id);
+                *self.under_way.entry(revoke.id).or_default() += 1;
             }
             Some((token, LeaseRequest::KeepAlive(_))) => {
                 self.asked.insert((change.member, *token), now);
             }
             _ => {}
         }
-        for index in self.seen.0 + 1..=change.after.applied.0 {
-            // Another member has applied the entries that a snapshot stands for before.
-            let Some(payload) = payload(LogIndex(index)) else { continue };
-            if let Some(id) = lease_of_entry(payload) {
-                if payload.first() == Some(&REVOKE) {
-                    self.under_way.remove(&id);
-                }
-                self.note_grant_or_end(now, id, lease(id))?;
-            }
+        // Another member has applied the entries that a snapshot stands for before.
+        let applied = (self.seen.0 + 1..=change.after.applied.0).map(LogIndex).filter_map(payload);
+        // The store shows only the result of all these entries, so a revocation excuses any of them.
+        let mut revoked = BTreeMap::<LeaseId, bool>::new();
+        for (id, may_be_of_client) in applied.filter_map(lease_of_entry) {
+            *revoked.entry(id).or_default() |= may_be_of_client && self.take_revocation(id);
+        }
+        for (id, is_revoked) in revoked {
+            self.note_grant_or_end(now, id, lease(id), is_revoked)?;
         }
         self.seen = self.seen.max(change.after.applied);
         for &(token, id, ttl) in &change.activity.renewed {
@@ -84,6 +81,12 @@ impl NoEarlyExpiry {
         Ok(())
     }
 
+    /// Whether a client's revocation was under way. Each excuses one entry, also if the member refuses that.
+    fn take_revocation(&mut self, id: LeaseId) -> bool {
+        let under_way = self.under_way.get_mut(&id).filter(|count| **count > 0);
+        under_way.map(|count| *count -= 1).is_some()
+    }
+
     /// An entry was to grant or to revoke a lease. The present lease shows whether it did: the member may
     /// have refused the entry, for an alarm or for want of a permission.
     fn note_grant_or_end(
@@ -91,12 +94,13 @@ impl NoEarlyExpiry {
         now: WorldTime,
         id: LeaseId,
         present: Option<Lease>,
+        is_revoked: bool,
     ) -> Result<(), Violation> {
         if let Some(life) = self.leases.get_mut(&id)
             && life.expired.is_none()
             && present.is_none_or(|present| present.grant != life.grant)
         {
-            if self.revoked.contains(&id) {
+            if is_revoked {
                 self.leases.remove(&id);
             } else {
                 life.expired = Some(now);
@@ -106,9 +110,6 @@ impl NoEarlyExpiry {
         if let Some(Lease { grant, ttl, .. }) = present
             && self.leases.get(&id).is_none_or(|life| life.grant != grant)
         {
-            if !self.under_way.contains(&id) {
-                self.revoked.remove(&id);
-            }
             self.leases.insert(id, Life { grant, lives_until: now + time(ttl), expired: None });
         }
         Ok(())
@@ -133,14 +134,17 @@ fn judge(id: LeaseId, life: &Life) -> Result<(), Violation> {
     })
 }
 
-/// The lease that an entry is to grant or to revoke.
-fn lease_of_entry(payload: &[u8]) -> Option<LeaseId> {
+/// The lease that an entry is to grant or to revoke, and whether the entry may be a client's revocation:
+/// those name no grant.
+fn lease_of_entry(payload: &[u8]) -> Option<(LeaseId, bool)> {
     if !matches!(payload.first(), Some(&(GRANT | REVOKE))) {
         return None;
     }
     let request = InternalRaftRequest::decode(payload).expect("a member applied it");
-    let granted = request.lease_grant.map(|grant| grant.id);
-    LeaseId::from_wire(granted.or(request.lease_revoke.map(|revoke| revoke.id))?)
+    let granted = request.lease_grant.map(|grant| (grant.id, false));
+    let revoked = request.lease_revoke.map(|revoke| (revoke.id, revoke.grant.is_none()));
+    let (id, may_be_of_client) = granted.or(revoked)?;
+    Some((LeaseId::from_wire(id)?, may_be_of_client))
 }
 
 fn time(ttl: Ttl) -> Nanos {

@@ -113,3 +113,21 @@ fn no_early_expiry_still_guards_a_lease_whose_expiry_was_refused() {
     assert_eq!(seen.is_to_end(1_000), Ok(()), "it was refused, and the lease lives on");
     assert_reports(seen.ends(1_500), no_early_expiry::NAME, "lease 7 expired at 1.500 s");
 }
+
+#[test]
+fn no_early_expiry_takes_no_lost_or_refused_revocation_for_an_excuse() {
+    let asked = || {
+        let mut seen = Seen::granted();
+        seen.is_asked(100, LeaseRequest::Revoke(LeaseRevokeRequest { id: id(), grant: None }));
+        seen
+    };
+    let mut refused = asked();
+    assert_eq!(refused.is_to_end(200), Ok(()));
+    assert_reports(refused.ends(300), no_early_expiry::NAME, "lease 7 expired at");
+
+    let mut lost = asked();
+    lost.lease = None;
+    let lease_revoke = Some(Revocation { id: LEASE, grant: Some(0) });
+    let expiry = lost.applies(300, &InternalRaftRequest { lease_revoke, ..Default::default() });
+    assert_reports(expiry, no_early_expiry::NAME, "lease 7 expired at");
+}

@@ -108,20 +108,24 @@ fn wait_until_at_rest(
     let leases = longest_lease(schedule, within) * 2;
     // A leader looks every such time, and may have looked just before.
     let history = schedule.cluster.retention.unwrap_or(Nanos::ZERO) * 3;
-    let mut deadline =
-        world.now() + within + leases + alarms + history + scrub_time(world, schedule);
-    let scrubs = Scrubs::begin(world, deadline + scrub_time(world, schedule) * SLOWEST_SCRUB);
+    let scrub = scrub_time(world, schedule);
+    let mut deadline = world.now() + within + leases + alarms + history + scrub;
+    let scrubs = Scrubs::begin(world, deadline + scrub * SLOWEST_SCRUB);
     let mut still = Still { last: LogIndex::ZERO, since: world.now() };
     // As nobody writes, all news come to an end.
     let mut told = Told::new(world, Revision(i64::MAX));
-    while let Some(missing) = pending_work(world, absent, newest, within)
-        .or_else(|| old_history(world, schedule))
-        .or_else(|| still.is_broken(world))
-        .or_else(|| space_kept_in_vain(world, schedule))
-    {
-        if scrubs.may_still_find_rot(world) {
+    loop {
+        let work = pending_work(world, absent, newest, within);
+        // A slow search for rot excuses no other work.
+        if work.is_none() && scrubs.may_still_find_rot(world) {
             deadline = deadline.max(world.now() + within);
         }
+        let missing = work
+            .or_else(|| members(world).find_map(|(node, state)| unrepaired_rot(world, node, state)))
+            .or_else(|| old_history(world, schedule))
+            .or_else(|| still.is_broken(world))
+            .or_else(|| space_kept_in_vain(world, schedule));
+        let Some(missing) = missing else { break };
         if world.now() >= deadline {
             if !told.is_news(world) {
                 return Ok(Some(missing));
@@ -192,6 +196,14 @@ fn belongs(world: &World<Cluster>, node: NodeId) -> bool {
     members.is_some_and(|members| members.contains(&to_raft_id(node)))
 }
 
+/// The running members that belong to the cluster.
+fn members(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &Member)> {
+    world.view().running().filter_map(|(node, state)| match state {
+        ClusterNode::Member(state) if belongs(world, node) => Some((node, &state.member)),
+        _ => None,
+    })
+}
+
 /// Names work that the cluster has not finished, if there is any.
 fn pending_work(
     world: &World<Cluster>,
@@ -210,9 +222,7 @@ fn pending_work(
         world.view().running().find_map(|(node, state)| match state {
             ClusterNode::Watcher(watcher) => watcher.lacks(newest, true),
             ClusterNode::Locker(locker) => locker.is_busy(),
-            ClusterNode::Member(member) if belongs(world, node) => {
-                pending_work_of(world, node, member)
-            }
+            ClusterNode::Member(member) if belongs(world, node) => pending_work_of(node, member),
             _ => None,
         })
     });
@@ -254,7 +264,7 @@ fn old_history(world: &World<Cluster>, schedule: &Schedule) -> Option<String> {
 }
 
 /// Says what a member still has to do, if anything.
-fn pending_work_of(world: &World<Cluster>, node: NodeId, state: &MemberNode) -> Option<String> {
+fn pending_work_of(node: NodeId, state: &MemberNode) -> Option<String> {
     let member = &state.member;
     let waiting = member.waiting();
     if waiting > 0 {
@@ -266,22 +276,17 @@ fn pending_work_of(world: &World<Cluster>, node: NodeId, state: &MemberNode) -> 
     if member.store().is_at_work() {
         return Some(format!("{node} is still carrying out a compaction"));
     }
-    if state.is_full_without_alarm() {
-        return Some(format!("{node} refuses writes for lack of space, and raises no alarm"));
-    }
-    unrepaired_rot(world, node, member)
+    state
+        .is_full_without_alarm()
+        .then(|| format!("{node} refuses writes for lack of space, and raises no alarm"))
 }
 
 /// Names space on a member's disk that the member does not give back, if there is any.
 fn space_kept_in_vain(world: &World<Cluster>, schedule: &Schedule) -> Option<String> {
     let wal_segment_bytes = schedule.cluster.wal_segment_bytes;
-    world.view().running().find_map(|(node, state)| match state {
-        ClusterNode::Member(member) if belongs(world, node) => {
-            let disk = world.view().disk(node)?;
-            let kept = space::kept_in_vain(&member.member, disk, wal_segment_bytes)?;
-            Some(format!("{node} keeps {kept}"))
-        }
-        _ => None,
+    members(world).find_map(|(node, member)| {
+        let kept = space::kept_in_vain(member, world.view().disk(node)?, wal_segment_bytes)?;
+        Some(format!("{node} keeps {kept}"))
     })
 }
 

@@ -27,7 +27,7 @@ pub(super) struct Asking {
     /// How long it waits for an answer.
     patience: Nanos,
     schedule: Arc<Schedule>,
-    login: Login,
+    pub(super) login: Login,
     /// The number of the next request.
     next: u32,
     open: Option<Open>,
@@ -154,8 +154,12 @@ impl Asking {
         let is_login = is_login(&open.asked);
         let result = match result {
             result if is_login => {
-                match self.login.take_answer(result, format!("c{}n{}", self.client.0, open.id), io)
-                {
+                match self.login.take_answer(
+                    open.member,
+                    result,
+                    format!("c{}n{}", self.client.0, open.id),
+                    io,
+                ) {
                     Step::Ask(asked) => {
                         self.send(Open { asked, ..open }, io);
                         return None;

@@ -106,9 +106,6 @@ pub(crate) struct ClientNode {
     relief: Relief,
     /// Whether the open request is there to end an alarm, and not in the client's plan.
     is_relieving: bool,
-    /// The member that it asks next, since it has logged in there after the faults. Elsewhere it might wait
-    /// for an absent member until its token is over, each time.
-    pub(super) stays_with: Option<NodeId>,
     /// The counts' `quiet`, `is_examined` and `strikes` when the client last looked.
     phase: (bool, bool, u32),
     /// What is wrong with an answer, if something is.
@@ -230,7 +227,6 @@ impl ClientNode {
             knowledge: Knowledge::default(),
             relief: Relief::new(index >= schedule.clients.len()),
             is_relieving: false,
-            stays_with: None,
             phase: (false, false, 0),
             wrong_answer: None,
         };
@@ -302,17 +298,17 @@ impl ClientNode {
         counts: &mut ClientCounts,
         io: &mut Io<'_, Message>,
     ) {
-        let Some(planned) = self.planned() else { return };
+        let Some(planned) = self.planned().map(|planned| planned.member) else { return };
         let relief = self.relief.request(&self.knowledge).filter(|_| self.wary == 0);
         let is_relief = relief.is_some();
         // A login may fail as well, before the relief does.
         let others = self.repeats + if is_relief { self.relief.failures() } else { 0 };
-        let next = NodeId((planned.member.0 + others) % self.schedule.cluster.member_nodes());
+        let next = NodeId((planned.0 + others) % self.schedule.cluster.member_nodes());
+        let next = self.login.next_member(next, counts.healed);
         let member = match self.plan {
-            Plan::Probe(..) if !is_relief => planned.member,
-            _ => self.stays_with.unwrap_or(next),
+            Plan::Probe(..) if !is_relief => planned,
+            _ => next,
         };
-        self.stays_with = None;
         self.is_relieving = false;
         if self.log_in(member, recorder, counts, io) {
             return;

@@ -28,6 +28,8 @@ pub(super) struct Login {
     is_due: bool,
     /// Whether the client tries the second of its user's two passwords, and not the first.
     has_other_password: bool,
+    /// The member at which the client has just logged in.
+    given_by: Option<NodeId>,
 }
 
 /// The state of a login after one of its steps.
@@ -79,9 +81,16 @@ impl Login {
         Some(Request::Auth(AuthRequest::Password { name }))
     }
 
-    /// Takes the answer to a step. The token will have `nonce` in it, which no other client uses.
+    /// The member to ask in place of the `planned` one. Once the faults are over, a client uses a new token
+    /// where it got it. Elsewhere it might wait for an absent member until the token is over, each time.
+    pub(super) fn next_member(&mut self, planned: NodeId, is_healed: bool) -> NodeId {
+        self.given_by.take().filter(|_| is_healed).unwrap_or(planned)
+    }
+
+    /// Takes a member's answer to a step. The token will have `nonce` in it, which no other client uses.
     pub(super) fn take_answer(
         &mut self,
+        member: NodeId,
         result: Result<Response, Error>,
         nonce: String,
         io: &mut Io<'_, Message>,
@@ -104,6 +113,7 @@ impl Login {
                 }
                 ResponseBody::Auth { response: AuthResponse::Token(token), .. } => {
                     self.token = Some(token.clone());
+                    self.given_by = Some(member);
                     return Step::In(response);
                 }
                 _ => Error::Auth(AuthError::AuthenticationFailed),
@@ -144,23 +154,25 @@ impl ClientNode {
         io: &mut Io<'_, Message>,
     ) {
         let now = world_time(io.now());
-        let error =
-            match self.login.take_answer(result, format!("c{}n{}", self.id.0, open.request_id), io)
-            {
-                Step::Ask(request) => {
-                    self.send(open.operation, open.member, request, io);
-                    return;
-                }
-                Step::In(response) => {
-                    recorder.ok(now, open.operation, to_result(&open.request, &response));
-                    counts.ok += 1;
-                    io.mark("logged-in");
-                    self.stays_with = Some(open.member).filter(|_| counts.healed);
-                    self.proceed(Attempt::Refused, counts, io);
-                    return;
-                }
-                Step::Out(error) => error,
-            };
+        let error = match self.login.take_answer(
+            open.member,
+            result,
+            format!("c{}n{}", self.id.0, open.request_id),
+            io,
+        ) {
+            Step::Ask(request) => {
+                self.send(open.operation, open.member, request, io);
+                return;
+            }
+            Step::In(response) => {
+                recorder.ok(now, open.operation, to_result(&open.request, &response));
+                counts.ok += 1;
+                io.mark("logged-in");
+                self.proceed(Attempt::Refused, counts, io);
+                return;
+            }
+            Step::Out(error) => error,
+        };
         if error.is_definite() {
             recorder.fail(now, open.operation, error.to_string());
             counts.failed += 1;

@@ -60,9 +60,7 @@ pub(crate) struct OperatorNode {
     /// How often the present replacement had to wait for others to hear of a removal.
     waits: u32,
     /// The configuration to which the present change leads, once the operator has asked for it.
-    expected: Option<Configuration>,
-    /// The configuration from which the operator has worked that out.
-    expected_from: Option<Configuration>,
+    expected: Option<Expected>,
     /// The members whose machine was replaced, and the time from which nothing is left of their earlier
     /// lives.
     clean_from: BTreeMap<NodeId, LocalTime>,
@@ -89,6 +87,13 @@ enum Step {
     ReplaceMachine(NodeId),
 }
 
+/// The change of the configuration that a request of the operator is to make.
+#[derive(Debug)]
+struct Expected {
+    from: Configuration,
+    to: Configuration,
+}
+
 impl OperatorNode {
     pub(crate) fn boot(schedule: &Arc<Schedule>, io: &mut Io<'_, Message>) -> OperatorNode {
         io.set_timer(NEXT, Nanos::ZERO);
@@ -103,7 +108,6 @@ impl OperatorNode {
             attempts: 0,
             waits: 0,
             expected: None,
-            expected_from: None,
             clean_from: BTreeMap::new(),
         }
     }
@@ -120,7 +124,7 @@ impl OperatorNode {
 
     /// The configuration that the operator has asked for, and still waits for.
     pub(crate) fn expected(&self) -> Option<&Configuration> {
-        self.expected.as_ref()
+        self.expected.as_ref().map(|expected| &expected.to)
     }
 
     /// All changes that are left to do.
@@ -281,9 +285,7 @@ impl OperatorNode {
         let present = after_leaving(committed);
         let request = as_administrator(action, &present);
         // A late copy of an earlier request may have changed the group meanwhile.
-        if self.expected_from.as_ref() != Some(&present) {
-            self.expected = None;
-        }
+        self.expected.take_if(|expected| expected.from != present);
         if self.expected.is_none() {
             let leaving = committed.is_joint() && committed.auto_leave;
             if leaving && matches!(action, OperatorAction::ChangeExplicit(_)) {
@@ -307,14 +309,14 @@ impl OperatorNode {
             if let Some(clean) = clean.filter(|clean| **clean > now) {
                 return Step::Wait(clean.since(now));
             }
-            (self.expected, self.expected_from) = (Some(next), Some(present));
+            self.expected = Some(Expected { from: present, to: next });
         }
         Step::Ask(request.unwrap_or(Request::ChangeMembers(change)))
     }
 
     /// Whether the present change was asked for, and is committed.
     fn has_happened(&self, committed: &Configuration) -> bool {
-        let Some(expected) = &self.expected else { return false };
+        let Some(expected) = self.expected() else { return false };
         committed == expected || *committed == after_leaving(expected)
     }
 
@@ -331,7 +333,7 @@ impl OperatorNode {
         result: Result<Response, Error>,
         io: &mut Io<'_, Message>,
     ) {
-        match self.login.take_answer(result, format!("o{id}"), io) {
+        match self.login.take_answer(self.target, result, format!("o{id}"), io) {
             login::Step::Ask(request) => self.send(request, io),
             login::Step::In(_) => io.set_timer(NEXT, Nanos::ZERO),
             login::Step::Out(_) => self.ask_another(io),
@@ -443,7 +445,7 @@ impl OperatorNode {
             let members = around.committed.to_string();
             record(around, io, planned, "done", Some(&members));
         }
-        if let Some(expected) = &self.expected {
+        if let Some(expected) = self.expected() {
             let voters = &after_leaving(expected).voters;
             let founded = self.schedule.cluster.members;
             let stayed = voters.iter().filter(|voter| to_node(**voter).0 < founded).count();

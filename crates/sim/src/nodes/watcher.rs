@@ -46,9 +46,6 @@ pub(crate) struct WatcherNode {
     session: Option<Session>,
     /// How many connections it had.
     connections: u32,
-    /// The member that it asks next, since it has logged in there after the faults. Elsewhere it might wait
-    /// for an absent member until its token is over, each time.
-    stays_with: Option<NodeId>,
     watches: Vec<Watching>,
     /// The client that logs in when a member demands it.
     pub(super) asking: Asking,
@@ -150,7 +147,6 @@ impl WatcherNode {
             asks,
             session: None,
             connections: 0,
-            stays_with: None,
             watches: plan.watches.iter().map(|watch| Watching::new(watch, !asks)).collect(),
             asking: Asking::new(client(index, LOGS_IN), TIMEOUT, 0, schedule).by(plan.user.clone()),
         }
@@ -203,11 +199,10 @@ impl WatcherNode {
                 self.asking.give_up(around.recorder, io);
                 io.set_timer(CONNECT, BACKOFF);
             }
-            Input::Message { message: Message::Reply { id, result }, from, .. } => {
+            Input::Message { message: Message::Reply { id, result }, .. } => {
                 if self.asking.waits_for(id)
-                    && let Some(login) = self.asking.answered(*result, around.recorder, io)
+                    && self.asking.answered(*result, around.recorder, io).is_some()
                 {
-                    self.stays_with = Some(from).filter(|_| login.is_ok() && self.is_healed(io));
                     io.set_timer(CONNECT, BACKOFF);
                 }
             }
@@ -221,7 +216,7 @@ impl WatcherNode {
     fn connect(&mut self, around: &mut Around<'_>, io: &mut Io<'_, Message>) {
         let (first, room, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
         let next = around.members[(first + self.connections) as usize % around.members.len()];
-        let member = self.stays_with.take().unwrap_or(next);
+        let member = self.asking.login.next_member(next, self.is_healed(io));
         self.connections += 1;
         self.session = Some(Session {
             line: Line::open(member, self.connections),

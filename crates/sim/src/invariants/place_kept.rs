@@ -22,25 +22,24 @@ pub(crate) fn check(
     view: &View<'_, impl ClusterWorld>,
     history: &[Event],
 ) -> Result<(), Violation> {
-    let mut members = view.running().filter_map(|(node, state)| {
+    let members = view.running().filter_map(|(node, state)| {
         let ClusterNode::Member(state) = state else { return None };
         let store = state.member.store();
         Some((node, store.revision(), store.leases().get(loss.lease).is_some()))
     });
-    members.try_for_each(|(node, revision, has_lease)| {
-        compare(loss, node, revision, has_lease, history)
-    })
+    compare(loss, members, history)
 }
 
+/// `members` has each member's revision, and whether the member has the lease.
 fn compare(
     loss: &Loss,
-    node: NodeId,
-    revision: Revision,
-    has_lease: bool,
+    members: impl IntoIterator<Item = (NodeId, Revision, bool)>,
     history: &[Event],
 ) -> Result<(), Violation> {
-    let is_right = revision < loss.revision || !has_lease || may_be_deleted(loss, history);
-    ensure(is_right, NAME, || {
+    let mut members = members.into_iter();
+    let keeper = members.find(|(_, revision, has_lease)| *has_lease && *revision >= loss.revision);
+    let Some((node, ..)) = keeper else { return Ok(()) };
+    ensure(may_be_deleted(loss, history), NAME, || {
         let (lease, lost_at) = (LeaseId::to_wire(Some(loss.lease)), loss.revision);
         format!(
             "a client has lost its place by revision {lost_at} without giving it up, and {node} still has its lease {lease}"
@@ -85,7 +84,7 @@ mod tests {
     fn at(revision: i64, has_lease: bool, history: &[Event]) -> Result<(), Violation> {
         let lease = LeaseId::from_wire(7).expect("it is not 0");
         let loss = Loss { key: "lock/7".into(), lease, asked_at: Time(0), revision: Revision(5) };
-        compare(&loss, NodeId(1), Revision(revision), has_lease, history)
+        compare(&loss, [(NodeId(1), Revision(revision), has_lease)], history)
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! `quorate sim --merge`: the sum of several campaigns, which the simulator adds up.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use quorate_sim::campaign::{Ended, MergeError, Merged, Overlap, Record, Shard, merge};
+use quorate_sim::campaign::{Ended, MergeError, Merged, Overlap, Record, merge, uneven_shards};
 
 use crate::error::Error;
 use crate::exit::Exit;
@@ -59,19 +59,6 @@ pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
 fn differences(records: &[Record], value: impl Fn(&Record) -> String) -> Option<String> {
     let values: BTreeSet<String> = records.iter().map(value).collect();
     (values.len() > 1).then(|| Vec::from_iter(values).join(", "))
-}
-
-/// Two shards of one campaign that were given different numbers of seeds, so that one ends too early.
-fn uneven_shards(records: &[Record], overlaps: &[Overlap]) -> Option<[usize; 2]> {
-    let mut first = BTreeMap::new();
-    records.iter().enumerate().find_map(|(at, record)| {
-        let is_left_out = overlaps.iter().any(|overlap| overlap.left_out == at);
-        if record.report.shard == Shard::WHOLE || is_left_out {
-            return None;
-        }
-        let first = *first.entry((record.report.from, scenarios(record))).or_insert(at);
-        (records[first].plan.seeds != record.plan.seeds).then_some([first, at])
-    })
 }
 
 fn scenarios(record: &Record) -> String {

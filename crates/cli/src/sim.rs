@@ -12,7 +12,7 @@ use std::time::Duration;
 use clap::Args;
 use quorate_sim::Seed;
 use quorate_sim::campaign::{
-    self, Batch, CampaignOptions, Plan, Record, Report, Shard, ShardError,
+    self, Batch, CampaignOptions, Ended, Plan, Record, Report, Shard, ShardError,
 };
 use quorate_sim::scenario::Scenario;
 
@@ -123,7 +123,12 @@ pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
     let interrupt = Interrupt::listen()?;
     if let Some(file) = &campaign.file {
         let done = plural(campaign.report.total().seeds, "schedule");
-        output.message(format_args!("going on with {} after {done}", file.display()));
+        let file = file.display();
+        if campaign.report.ended == Ended::Complete {
+            output.message(format_args!("{file} is complete after {done}: nothing is left to run"));
+        } else {
+            output.message(format_args!("going on with {file} after {done}"));
+        }
         summary::failed_runs(&campaign.report, output);
     } else if args.from.is_none() && args.seed.is_none() {
         output.message(format_args!("the first seed is {}", campaign.options.from));

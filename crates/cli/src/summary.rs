@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use quorate_sim::campaign::{Ended, Finding, Report, ScenarioReport, Tally};
+use quorate_sim::campaign::{Ended, Finding, Report, ScenarioReport, Shard, Tally};
 
 use crate::output::{Output, Paint};
 use crate::units::{Nanos, count, plural};
@@ -175,7 +175,10 @@ fn verdict(text: &mut String, report: &Report, total: &Tally, paint: Paint) {
         Ended::InPart => ", in a part of the shards",
         Ended::Stopped => ", until it was stopped",
     };
-    let schedules = plural(total.seeds, "schedule");
+    let mut schedules = plural(total.seeds, "schedule");
+    if report.shard != Shard::WHOLE {
+        let _ = write!(schedules, " of shard {}", report.shard);
+    }
     let from = report.from;
     let failed = match (report.failed(), report.failures.len() as u64) {
         (runs, different) if runs > different => {

@@ -36,11 +36,11 @@ fn the_jobs_of_a_slurm_array_run_their_shards_once_and_another_merges_them() {
         run(&place, "bash", &args, &slurm).expect_code(1)
     };
     let merge = || run(&place, "bash", &[&script, "all"], &[]).expect_code(1);
-    assert!(!shard("1").stderr.contains("going on with"));
+    assert!(shard("1").stdout.contains("in 8 schedules of shard 1/2 from seed 1 on\n"));
     assert!(merge().stderr.contains("shards are missing, like 2/2\n"));
     shard("2");
     // The same job may be submitted again.
-    assert!(shard("1").stderr.contains("going on with all/1/campaign.json after 8 schedules\n"));
+    assert!(shard("1").stderr.contains("all/1/campaign.json is complete after 8 schedules"));
     let merged = merge();
     assert_eq!(merged.stderr, "");
     assert!(merged.stdout.contains("in 14 schedules from seed 1 on\n"), "{merged:?}");
@@ -67,8 +67,8 @@ fn the_pods_of_a_kubernetes_job_run_their_shards_once_and_another_merges_them() 
         run(&place, "sh", &args, &kubernetes).expect_code(1)
     };
     shard("0");
-    assert!(!shard("1").stderr.contains("going on with"));
-    assert!(shard("1").stderr.contains("going on with results/campaign/2/campaign.json after 6"));
+    assert!(!shard("1").stderr.contains("is complete"));
+    assert!(shard("1").stderr.contains("results/campaign/2/campaign.json is complete after 6"));
     let merged = run(&place, "sh", &["-uc", merge], &[]).expect_code(1);
     assert_eq!(merged.stderr, "");
     assert!(merged.stdout.contains("in 14 schedules from seed 1 on\n"), "{merged:?}");

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 
 use super::report::{Ended, Finding, Report, ScenarioReport};
-use super::{Shard, Tally};
+use super::{Record, Shard, Tally};
 use crate::Seed;
 
 /// A merge names at most this many missing shards.
@@ -149,16 +149,36 @@ fn add_parts(parts: &[Part<'_>], scenarios: &mut [ScenarioReport]) -> Vec<Overla
     overlaps.into_iter().map(overlap).collect()
 }
 
+/// What the shards of one campaign have in common.
+fn whole_of(report: &Report) -> impl Ord {
+    let names: Vec<&String> = report.scenarios.iter().map(|scenario| &scenario.name).collect();
+    (report.from, report.shard.count(), names)
+}
+
+/// Two shards of one campaign that were given different numbers of seeds, so that one ends too early.
+#[must_use]
+pub fn uneven_shards(records: &[Record], overlaps: &[Overlap]) -> Option<[usize; 2]> {
+    let mut first = BTreeMap::new();
+    records.iter().enumerate().find_map(|(at, record)| {
+        let is_left_out = overlaps.iter().any(|overlap| overlap.left_out == at);
+        if record.report.shard == Shard::WHOLE || is_left_out {
+            return None;
+        }
+        let first = *first.entry(whole_of(&record.report)).or_insert(at);
+        (records[first].plan.seeds != record.plan.seeds).then_some([first, at])
+    })
+}
+
 /// The shards that are missing for the given campaigns to be whole. A campaign of which no run counts
 /// needs none.
 fn missing_shards(reports: &[Report], overlaps: &[Overlap]) -> Vec<Shard> {
     let mut missing = Vec::new();
     let mut known: BTreeMap<_, (BTreeSet<Shard>, bool)> = BTreeMap::new();
-    for (campaign, Report { from, shard, scenarios, .. }) in reports.iter().enumerate() {
-        let names: Vec<&String> = scenarios.iter().map(|scenario| &scenario.name).collect();
+    for (campaign, report) in reports.iter().enumerate() {
+        let Report { shard, scenarios, .. } = report;
         let own = overlaps.iter().filter(|overlap| overlap.left_out == campaign);
         let left_out: usize = own.map(|overlap| overlap.scenarios.len()).sum();
-        let (shards, counts) = known.entry((*from, shard.count(), names)).or_default();
+        let (shards, counts) = known.entry(whole_of(report)).or_default();
         shards.insert(*shard);
         *counts |= left_out < scenarios.len();
     }

@@ -28,7 +28,7 @@ use crate::scenario::Scenario;
 use crate::schedule::Schedule;
 use crate::stopwatch::{CpuStopwatch, Stopwatch};
 
-pub use merge::{MergeError, Merged, Overlap, merge};
+pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 use queue::{Order, Queue, Task};
 pub use record::{Plan, Record, RecordError};
 pub use report::{Ended, Failed, Finding, Found, Report, ScenarioReport, Shortcoming};

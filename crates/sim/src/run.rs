@@ -5,6 +5,7 @@
 //! step; the checker judges the history at the end.
 
 mod altered;
+mod backlog;
 mod liveness;
 mod quiet;
 mod rewind;

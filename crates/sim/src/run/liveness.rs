@@ -9,6 +9,7 @@ use quorate_mvcc::Revision;
 use quorate_raft::{LogIndex, NodeId as RaftId, Role};
 use serde_json::json;
 
+use super::backlog::Backlog;
 use super::system::Cluster;
 use super::told::Told;
 use super::{Stopped, quiet};
@@ -148,10 +149,12 @@ fn wait_until_recovered(
 /// Runs the world until nothing is missing, or the time is over. Then it says what is still missing.
 fn wait_while_missing(
     world: &mut World<Cluster>,
-    deadline: WorldTime,
+    mut deadline: WorldTime,
     missing: impl Fn(&World<Cluster>) -> Option<String>,
 ) -> Result<Option<String>, Stopped> {
+    let mut backlog = Backlog::of(world);
     loop {
+        deadline = backlog.put_off(deadline, world);
         let missing = missing(world);
         if missing.is_none() || world.now() >= deadline {
             return Ok(missing);

@@ -14,6 +14,7 @@ use quorate_member::Member;
 use quorate_mvcc::{LeaseId, Revision};
 use quorate_raft::LogIndex;
 
+use super::backlog::Backlog;
 use super::liveness::{leader, missing_at_members};
 use super::system::Cluster;
 use super::told::Told;
@@ -114,7 +115,9 @@ fn wait_until_at_rest(
     let mut still = Still { last: LogIndex::ZERO, since: world.now() };
     // As nobody writes, all news come to an end.
     let mut told = Told::new(world, Revision(i64::MAX));
+    let mut backlog = Backlog::of(world);
     loop {
+        deadline = backlog.put_off(deadline, world);
         let work = pending_work(world, absent, newest, within);
         // A slow search for rot excuses no other work.
         if work.is_none() && scrubs.may_still_find_rot(world) {

@@ -298,8 +298,13 @@ impl ClientNode {
         counts: &mut ClientCounts,
         io: &mut Io<'_, Message>,
     ) {
-        let Some(planned) = self.planned().map(|planned| planned.member) else { return };
-        let relief = self.relief.request(&self.knowledge).filter(|_| self.wary == 0);
+        let Some(planned) = self.planned() else { return };
+        // A prober does not read in place of its put. If an alarm refuses the put, it has to end the alarm.
+        let probes_put =
+            matches!((&self.plan, &planned.action), (Plan::Probe(..), Action::Put(..)));
+        let reads_first = self.wary > 0 && (counts.quiet || !probes_put);
+        let planned = planned.member;
+        let relief = self.relief.request(&self.knowledge).filter(|_| !reads_first);
         let is_relief = relief.is_some();
         // A login may fail as well, before the relief does.
         let others = self.repeats + if is_relief { self.relief.failures() } else { 0 };

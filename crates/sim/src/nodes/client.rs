@@ -98,8 +98,10 @@ pub(crate) struct ClientNode {
     position: usize,
     repeats: u32,
     requests: u32,
-    /// For how many more operations the client only reads.
+    /// For how many more operations the client only reads. A prober does so until it has an answer.
     wary: u32,
+    /// Whether a prober reads in place of its planned operation, which is still to do then.
+    reads_first: bool,
     open: Option<Open>,
     pub(super) login: Login,
     knowledge: Knowledge,
@@ -222,6 +224,7 @@ impl ClientNode {
             repeats: 0,
             requests: 0,
             wary: 0,
+            reads_first: false,
             open: None,
             login: Login::of(user),
             knowledge: Knowledge::default(),
@@ -298,13 +301,10 @@ impl ClientNode {
         counts: &mut ClientCounts,
         io: &mut Io<'_, Message>,
     ) {
-        let Some(planned) = self.planned() else { return };
-        // A prober does not read in place of its put. If an alarm refuses the put, it has to end the alarm.
-        let probes_put =
-            matches!((&self.plan, &planned.action), (Plan::Probe(..), Action::Put(..)));
-        let reads_first = self.wary > 0 && (counts.quiet || !probes_put);
-        let planned = planned.member;
-        let relief = self.relief.request(&self.knowledge).filter(|_| !reads_first);
+        let Some(planned) = self.planned().map(|planned| planned.member) else { return };
+        let is_prober = matches!(self.plan, Plan::Probe(..));
+        // A prober's own member may never answer its reads, and other clients rely on it to end alarms.
+        let relief = self.relief.request(&self.knowledge).filter(|_| is_prober || self.wary == 0);
         let is_relief = relief.is_some();
         // A login may fail as well, before the relief does.
         let others = self.repeats + if is_relief { self.relief.failures() } else { 0 };
@@ -314,21 +314,22 @@ impl ClientNode {
             Plan::Probe(..) if !is_relief => planned,
             _ => next,
         };
-        self.is_relieving = false;
+        (self.is_relieving, self.reads_first) = (false, false);
         if self.log_in(member, recorder, counts, io) {
             return;
         }
         self.is_relieving = is_relief;
+        self.reads_first = is_prober && self.wary > 0 && !counts.quiet;
         let Some(planned) = self.planned() else { return };
         let planned = match (&self.plan, &planned.action) {
-            // A prober writes another value each time, so that a later answer tells which attempts took
-            // effect.
-            (Plan::Probe(..), Action::Put(key, value)) if !counts.quiet => {
-                let value = Value::short(value.number + self.requests * PROBE_VALUES);
-                to_request(&Action::Put(*key, value), &self.knowledge)
-            }
             (_, action) if self.wary > 0 || counts.quiet => {
                 to_request(&action.reading(), &self.knowledge)
+            }
+            // A prober writes another value each time, so that a later answer tells which attempts took
+            // effect.
+            (Plan::Probe(..), Action::Put(key, value)) => {
+                let value = Value::short(value.number + self.requests * PROBE_VALUES);
+                to_request(&Action::Put(*key, value), &self.knowledge)
             }
             (_, action) => to_request(action, &self.knowledge),
         };
@@ -494,23 +495,24 @@ impl ClientNode {
         counts: &mut ClientCounts,
         io: &mut Io<'_, Message>,
     ) {
-        self.wary = self.wary.saturating_sub(u32::from(attempt != Attempt::Refused));
-        let mut backoff = BACKOFF;
+        let is_prober = matches!(self.plan, Plan::Probe(..));
+        self.wary = match attempt {
+            Attempt::Answered if is_prober => 0,
+            // A member that has left may still pass writes on, and never hear their outcome. So a prober needs
+            // an answer to a read before it writes again. Otherwise the checker could not judge the history.
+            _ if is_prober => self.wary,
+            Attempt::Refused => self.wary,
+            Attempt::Answered | Attempt::Unknown => self.wary.saturating_sub(1),
+        };
         let again = match (&self.plan, attempt) {
-            (_, Attempt::Answered) => false,
+            (_, Attempt::Answered) => self.reads_first,
             (Plan::Probe(..), _) => true,
             (Plan::Scheduled(_), Attempt::Unknown) if !self.administrates() => false,
             (Plan::Scheduled(_), _) => self.repeats < MAX_REPEATS,
         };
         if again {
             self.repeats += 1;
-            if matches!(self.plan, Plan::Probe(..)) && attempt == Attempt::Unknown {
-                // A member that has left may still pass writes on, and never hear their outcome. So the
-                // prober first needs answers to its reads. That keeps such writes few, and the reads show
-                // their outcome. Otherwise the checker could not judge the history.
-                self.position = 0;
-                backoff = PATIENCE;
-            }
+            let backoff = if is_prober && attempt == Attempt::Unknown { PATIENCE } else { BACKOFF };
             io.set_timer(NEXT, backoff);
             return;
         }

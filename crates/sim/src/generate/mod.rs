@@ -5,6 +5,7 @@
 //! all other entries of the schedule as they were. This module runs nothing.
 
 mod authority;
+mod catching_up;
 mod faults;
 mod holders;
 mod last_death;
@@ -45,8 +46,6 @@ const LONGEST_ALARM: Nanos = Nanos::from_secs(4);
 const COMPACTS_BY_ITSELF: u32 = 150_000;
 const SHORTEST_HISTORY: Nanos = Nanos::from_millis(300);
 const LONGEST_HISTORY: Nanos = Nanos::from_millis(1_500);
-/// The rough size of a client's log entry.
-const USUAL_ENTRY_BYTES: u64 = 200;
 /// An operator waits at most this long until no old messages are left.
 const LONGEST_DRAIN: Nanos = Nanos::from_millis(2_500);
 
@@ -104,25 +103,8 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     last_death::draw(spec, draw, &mut schedule);
     schedule.phases.at_rest = at_rest(spec, draw, &schedule);
     schedule.cluster.lease = lease(spec, draw, &schedule);
-    let patience = schedule.phases.live_within + catching_up(&schedule);
-    schedule.phases.live_within = patience;
+    catching_up::allow_for(&mut schedule);
     schedule
-}
-
-/// The time that newcomers need for the whole log beyond a second, in whole seconds. Where the limits let few
-/// entries through at a time and the network is slow, this may take longer than all else. Messages that are
-/// sent at one moment arrive in any order, and a follower takes only those that continue its log. So only the
-/// entries of one message are sure to get through in each round. The operator adds one newcomer after another.
-fn catching_up(schedule: &Schedule) -> Nanos {
-    let Schedule { cluster, network, disk, operator, .. } = schedule;
-    let entries = schedule.clients.iter().map(|client| client.operations.len() as u64).sum::<u64>();
-    let limits = &cluster.limits;
-    let at_once = (limits.bytes_per_message.min(limits.inflight_bytes) / USUAL_ENTRY_BYTES)
-        .clamp(1, u64::from(limits.entries_per_message).max(1));
-    let there_and_back = (network.base + network.jitter).as_nanos() * 2;
-    let round = there_and_back + (disk.sync + disk.jitter).as_nanos() * 2;
-    let rounds = (entries / at_once).saturating_mul(operator.operations.len().max(1) as u64);
-    Nanos::from_secs(rounds.saturating_mul(round) / 1_000_000_000)
 }
 
 /// The usual time from a write to its answer.

@@ -23,6 +23,8 @@ pub(super) const STATEMENT: &str =
 
 /// How often the run looks for the alarm.
 const LOOK_EVERY: Nanos = Nanos::from_millis(50);
+/// How often it looks whether anything is left to notice. A schedule's bound may be hours, for slow newcomers.
+const COMPARE_EVERY: Nanos = Nanos::from_secs(30);
 
 /// The member whose entries are altered on their way.
 #[derive(Clone, Copy, Debug)]
@@ -43,7 +45,7 @@ pub(super) fn check_alteration(
     world.system_mut().end_history();
     world.system_mut().altered = Some(Altered { node, goes_on: true });
     let (begin, within) = (world.now(), schedule.phases.live_within);
-    let mut differs_since = None;
+    let (mut differs_since, mut compared_at) = (None, begin);
     loop {
         if is_noticed(world, node) {
             world.mark("corruption-noticed");
@@ -52,6 +54,12 @@ pub(super) fn check_alteration(
         // A write that was refused has altered nothing.
         if differs_since.is_none() && differs(world, node) {
             differs_since = Some(world.now());
+        }
+        if world.now() >= compared_at + COMPARE_EVERY {
+            if !do_stores_differ(&world.view()) {
+                return Ok(None);
+            }
+            compared_at = world.now();
         }
         let deadline = differs_since.unwrap_or(begin) + within;
         if world.now() >= deadline {

@@ -1,0 +1,37 @@
+//! The time and the steps that newcomers need for the whole log.
+//!
+//! Where the limits let few entries through at a time, this may take more than all else. Messages that are
+//! sent at one moment arrive in any order, and a follower takes only those that continue its log. So only the
+//! entries of one message are sure to get through in each round, and the leader sends the others again.
+
+use crate::engine::Nanos;
+use crate::schedule::Schedule;
+
+/// The rough size of a client's log entry.
+const USUAL_ENTRY_BYTES: u64 = 200;
+/// For so many steps of catching up, a run gets its scenario's budget of steps once more.
+const STEPS_A_BUDGET: u64 = 1_000_000;
+/// No run gets more budgets than these, so that a storm still ends soon.
+const MOST_BUDGETS: u64 = 10;
+
+/// Adds the time in whole seconds, and the steps in whole budgets. Most schedules get neither.
+pub(super) fn allow_for(schedule: &mut Schedule) {
+    let Schedule { cluster, network, disk, operator, clients, phases, .. } = schedule;
+    let entries = clients.iter().map(|client| client.operations.len() as u64).sum::<u64>();
+    let limits = &cluster.limits;
+    let at_once = (limits.bytes_per_message.min(limits.inflight_bytes) / USUAL_ENTRY_BYTES)
+        .clamp(1, u64::from(limits.entries_per_message).max(1));
+    let messages = entries / at_once;
+    // The operator adds one newcomer after another.
+    let rounds = messages.saturating_mul(operator.operations.len().max(1) as u64);
+
+    let there_and_back = (network.base + network.jitter).as_nanos() * 2;
+    let round = there_and_back + (disk.sync + disk.jitter).as_nanos() * 2;
+    let time = Nanos::from_secs(rounds.saturating_mul(round) / 1_000_000_000);
+    phases.live_within = phases.live_within + time;
+
+    // The follower answers each message of a round.
+    let steps = rounds.saturating_mul(2 * messages.min(u64::from(limits.inflight_messages)));
+    let budgets = (1 + steps / STEPS_A_BUDGET).min(MOST_BUDGETS);
+    phases.event_budget = phases.event_budget.saturating_mul(budgets);
+}

@@ -26,7 +26,7 @@ pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
         )
     };
     let reports: Vec<_> = records.iter().map(|record| record.report.clone()).collect();
-    let Merged { mut report, overlaps, missing } = merge(&reports).map_err(different)?;
+    let Merged { mut report, overlaps, missing, stopped } = merge(&reports).map_err(different)?;
     if let Some(programs) = differences(&records, |record| record.program.to_string()) {
         output.message(format_args!("not all of one program: {programs}"));
     }
@@ -44,6 +44,9 @@ pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
             "{left_out}: its runs of {scenarios} are not counted, since {counted} has run some of the \
              same seeds, like {seed}"
         ));
+    }
+    for file in stopped.into_iter().map(|campaign| &files[campaign]) {
+        output.message(format_args!("{file} has not ended; to go on: quorate sim --resume {file}"));
     }
     if !missing.is_empty() {
         let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();

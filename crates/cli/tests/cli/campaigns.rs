@@ -164,6 +164,19 @@ fn a_merge_says_why_shards_do_not_add_up() {
     run("smoke", "2", "2/2", "one");
     says(&["one"], 3, "one has several campaigns, and only one/campaign-2.json was read");
     says(&["one/campaign.json", "one/campaign-2.json"], 0, "");
+    run("smoke", "2", "1/2", "first");
+    run("smoke", "2", "2/2", "second");
+    run("smoke", "3", "1/3", "stray");
+    says(
+        &["stray", "first", "second"],
+        0,
+        "stray/campaign.json: its runs of smoke are not counted",
+    );
+
+    let copy = read(&place.path("first/campaign.json")).replace("\"complete\"", "\"stopped\"");
+    write(&place.path(""), "early.json", &copy);
+    says(&["early.json", "second"], 3, "early.json has not ended; to go on: quorate sim --resume");
+    says(&["first", "early.json", "second"], 0, "early.json: its runs of smoke are not counted");
 }
 
 #[test]

@@ -21,6 +21,8 @@ pub struct Merged {
     pub overlaps: Vec<Overlap>,
     /// Shards that no campaign ran, ten at most.
     pub missing: Vec<Shard>,
+    /// The campaigns that count, and were stopped before their end.
+    pub stopped: Vec<usize>,
 }
 
 /// Runs that are left out of a sum. Their failures are not.
@@ -53,7 +55,7 @@ pub struct MergeError {
 ///
 /// # Errors
 /// If a scenario is not the same in all of them.
-pub fn merge(reports: &[Report]) -> Result<Merged, MergeError> {
+pub fn merge<'a>(reports: &'a [Report]) -> Result<Merged, MergeError> {
     let mut scenarios: Vec<ScenarioReport> = Vec::new();
     let mut parts: Vec<Part<'_>> = Vec::new();
     for (campaign, report) in reports.iter().enumerate() {
@@ -72,10 +74,18 @@ pub fn merge(reports: &[Report]) -> Result<Merged, MergeError> {
             parts.push(Part { campaign, report, scenario });
         }
     }
-    parts.sort_by_key(|part| Reverse(part.scenario.runs.seeds));
+    // The shards of one campaign are as large as all of them together.
+    let mut sizes = BTreeMap::new();
+    let whole = |part: &Part<'a>| (whole_of(part.report), &part.scenario.name);
+    for part in &parts {
+        *sizes.entry(whole(part)).or_insert(0_u128) += u128::from(part.scenario.runs.seeds);
+    }
+    parts.sort_by_cached_key(|part| Reverse((sizes[&whole(part)], part.scenario.runs.seeds)));
     let overlaps = add_parts(&parts, &mut scenarios);
     let missing = missing_shards(reports, &overlaps);
-    let ended = reports.iter().map(|report| report.ended).max().unwrap_or(Ended::Complete);
+    let counted = (0..reports.len()).filter(|campaign| counts(*campaign, reports, &overlaps));
+    let stopped = counted.clone().filter(|at| reports[*at].ended == Ended::Stopped).collect();
+    let ended = counted.map(|campaign| reports[campaign].ended).max().unwrap_or(Ended::Complete);
     let mut report = Report {
         from: reports.iter().map(|report| report.from).min().unwrap_or_default(),
         shard: Shard::WHOLE,
@@ -86,7 +96,7 @@ pub fn merge(reports: &[Report]) -> Result<Merged, MergeError> {
         pace: Vec::new(),
     };
     report.failures = merge_failures(reports, &report);
-    Ok(Merged { report, overlaps, missing })
+    Ok(Merged { report, overlaps, missing, stopped })
 }
 
 /// A campaign's runs of one scenario.
@@ -149,6 +159,12 @@ fn add_parts(parts: &[Part<'_>], scenarios: &mut [ScenarioReport]) -> Vec<Overla
     overlaps.into_iter().map(overlap).collect()
 }
 
+/// Whether the sum has any runs of a campaign.
+fn counts(campaign: usize, reports: &[Report], overlaps: &[Overlap]) -> bool {
+    let own = overlaps.iter().filter(|overlap| overlap.left_out == campaign);
+    own.map(|overlap| overlap.scenarios.len()).sum::<usize>() < reports[campaign].scenarios.len()
+}
+
 /// What the shards of one campaign have in common.
 fn whole_of(report: &Report) -> impl Ord {
     let names: Vec<&String> = report.scenarios.iter().map(|scenario| &scenario.name).collect();
@@ -175,12 +191,9 @@ fn missing_shards(reports: &[Report], overlaps: &[Overlap]) -> Vec<Shard> {
     let mut missing = Vec::new();
     let mut known: BTreeMap<_, (BTreeSet<Shard>, bool)> = BTreeMap::new();
     for (campaign, report) in reports.iter().enumerate() {
-        let Report { shard, scenarios, .. } = report;
-        let own = overlaps.iter().filter(|overlap| overlap.left_out == campaign);
-        let left_out: usize = own.map(|overlap| overlap.scenarios.len()).sum();
-        let (shards, counts) = known.entry(whole_of(report)).or_default();
-        shards.insert(*shard);
-        *counts |= left_out < scenarios.len();
+        let (shards, any_counts) = known.entry(whole_of(report)).or_default();
+        shards.insert(report.shard);
+        *any_counts |= counts(campaign, reports, overlaps);
     }
     for (shards, _) in known.into_values().filter(|(_, counts)| *counts) {
         let all = shards.first().into_iter().flat_map(|shard| shard.all());

@@ -149,6 +149,16 @@ fn an_operator_that_cannot_finish_is_a_liveness_failure() {
 }
 
 #[test]
+fn the_bound_for_recovery_is_put_off_while_the_operator_gets_on() {
+    // The bound ends at 7 s.
+    let outcome = lived(changing(&["6000000us add-learner n3", "8000000us remove n3"]));
+    assert_eq!(outcome.failure, None);
+    let outcome = lived(changing(&["6000000us add-learner n3", "11000000us remove n3"]));
+    let failure = outcome.failure.expect("the second change comes too long after the first");
+    assert!(failure.message.contains("still at '11000000us remove n3'"), "{failure}");
+}
+
+#[test]
 fn a_cluster_that_stays_in_an_explicit_joint_configuration_passes() {
     let outcome = lived(changing(&["500000us change-explicit +n3 -n0", "600000us add-voter n4"]));
     assert_eq!(outcome.failure, None);

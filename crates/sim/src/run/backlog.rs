@@ -7,24 +7,28 @@
 use super::system::Cluster;
 use crate::engine::{Nanos, World, WorldTime};
 
-/// How many changes the operator had left at the last look.
+/// The changes that the operator still has to make.
 pub(super) struct Backlog {
+    /// How many it had left at the last look.
     left: usize,
+    /// The time that the cluster has after each.
+    allowed: Nanos,
 }
 
 impl Backlog {
-    pub(super) fn of(world: &World<Cluster>) -> Backlog {
-        let operator = world.system().operator_in(&world.view());
-        Backlog { left: operator.map_or(0, |operator| operator.planned().len()) }
+    /// `besides` is the time that the caller waits for beyond the bound, such as that of leases.
+    pub(super) fn new(world: &World<Cluster>, besides: Nanos) -> Backlog {
+        let within = world.system().schedule().phases.live_within;
+        Backlog { left: left(world), allowed: Nanos::from_nanos(within.as_nanos() / 2) + besides }
     }
 
     /// The deadline, put off if the operator has just ended a change shortly before it.
     pub(super) fn put_off(&mut self, deadline: WorldTime, world: &World<Cluster>) -> WorldTime {
-        let before = std::mem::replace(self, Backlog::of(world));
-        if self.left >= before.left {
-            return deadline;
-        }
-        let within = world.system().schedule().phases.live_within;
-        deadline.max(world.now() + Nanos::from_nanos(within.as_nanos() / 2))
+        let before = std::mem::replace(&mut self.left, left(world));
+        if self.left < before { deadline.max(world.now() + self.allowed) } else { deadline }
     }
+}
+
+fn left(world: &World<Cluster>) -> usize {
+    world.system().operator_in(&world.view()).map_or(0, |operator| operator.planned().len())
 }

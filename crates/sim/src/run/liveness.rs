@@ -152,7 +152,7 @@ fn wait_while_missing(
     mut deadline: WorldTime,
     missing: impl Fn(&World<Cluster>) -> Option<String>,
 ) -> Result<Option<String>, Stopped> {
-    let mut backlog = Backlog::of(world);
+    let mut backlog = Backlog::new(world, Nanos::ZERO);
     loop {
         deadline = backlog.put_off(deadline, world);
         let missing = missing(world);

@@ -115,11 +115,11 @@ fn wait_until_at_rest(
     let mut still = Still { last: LogIndex::ZERO, since: world.now() };
     // As nobody writes, all news come to an end.
     let mut told = Told::new(world, Revision(i64::MAX));
-    let mut backlog = Backlog::of(world);
+    let mut backlog = Backlog::new(world, leases + alarms + history);
     loop {
         deadline = backlog.put_off(deadline, world);
         let work = pending_work(world, absent, newest, within);
-        // A slow search for rot excuses no other work.
+        // A slow search for rot does not excuse requests, watches or leases that hang.
         if work.is_none() && scrubs.may_still_find_rot(world) {
             deadline = deadline.max(world.now() + within);
         }
@@ -310,10 +310,7 @@ struct Scrubs {
 
 impl Scrubs {
     fn begin(world: &World<Cluster>, until: WorldTime) -> Scrubs {
-        let rounds = world.view().running().filter_map(|(node, state)| match state {
-            ClusterNode::Member(state) => Some((node, state.member.health().scrubs)),
-            _ => None,
-        });
+        let rounds = members(world).map(|(node, member)| (node, member.health().scrubs));
         Scrubs { rounds: rounds.collect(), until }
     }
 

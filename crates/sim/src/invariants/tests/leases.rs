@@ -115,7 +115,7 @@ fn no_early_expiry_still_guards_a_lease_whose_expiry_was_refused() {
 }
 
 #[test]
-fn no_early_expiry_takes_no_lost_or_refused_revocation_for_an_excuse() {
+fn a_revocation_excuses_one_entry_and_none_that_names_a_grant() {
     let asked = || {
         let mut seen = Seen::granted();
         seen.is_asked(100, LeaseRequest::Revoke(LeaseRevokeRequest { id: id(), grant: None }));

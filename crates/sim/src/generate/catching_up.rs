@@ -28,7 +28,7 @@ pub(super) fn allow_for(schedule: &mut Schedule) {
     let there_and_back = (network.base + network.jitter).as_nanos() * 2;
     let round = there_and_back + (disk.sync + disk.jitter).as_nanos() * 2;
     let time = Nanos::from_secs(rounds.saturating_mul(round) / 1_000_000_000);
-    phases.live_within = phases.live_within + time;
+    phases.live_within += time;
 
     // The follower answers each message of a round.
     let steps = rounds.saturating_mul(2 * messages.min(u64::from(limits.inflight_messages)));

@@ -55,7 +55,7 @@ pub struct MergeError {
 ///
 /// # Errors
 /// If a scenario is not the same in all of them.
-pub fn merge<'a>(reports: &'a [Report]) -> Result<Merged, MergeError> {
+pub fn merge(reports: &[Report]) -> Result<Merged, MergeError> {
     let mut scenarios: Vec<ScenarioReport> = Vec::new();
     let mut parts: Vec<Part<'_>> = Vec::new();
     for (campaign, report) in reports.iter().enumerate() {
@@ -74,13 +74,7 @@ pub fn merge<'a>(reports: &'a [Report]) -> Result<Merged, MergeError> {
             parts.push(Part { campaign, report, scenario });
         }
     }
-    // The shards of one campaign are as large as all of them together.
-    let mut sizes = BTreeMap::new();
-    let whole = |part: &Part<'a>| (whole_of(part.report), &part.scenario.name);
-    for part in &parts {
-        *sizes.entry(whole(part)).or_insert(0_u128) += u128::from(part.scenario.runs.seeds);
-    }
-    parts.sort_by_cached_key(|part| Reverse((sizes[&whole(part)], part.scenario.runs.seeds)));
+    sort_by_size(&mut parts);
     let overlaps = add_parts(&parts, &mut scenarios);
     let missing = missing_shards(reports, &overlaps);
     let counted = (0..reports.len()).filter(|campaign| counts(*campaign, reports, &overlaps));
@@ -129,6 +123,18 @@ impl Part<'_> {
         let places = 0..other.scenario.runs.seeds.min(report.shard.count());
         places.map(|place| theirs.shard.seed(theirs.from, place)).find(has_run)
     }
+}
+
+/// Puts the largest parts first. The shards of one campaign are as large as all of them together, without
+/// the copies of any.
+fn sort_by_size<'a>(parts: &mut [Part<'a>]) {
+    let whole = |part: &Part<'a>| (whole_of(part.report), &part.scenario.name);
+    parts.sort_by_key(|part| Reverse(part.scenario.runs.seeds));
+    let (mut sizes, mut seen) = (BTreeMap::new(), BTreeSet::new());
+    for part in parts.iter().filter(|part| seen.insert((whole(part), part.report.shard))) {
+        *sizes.entry(whole(part)).or_insert(0) += u128::from(part.scenario.runs.seeds);
+    }
+    parts.sort_by_cached_key(|part| Reverse(sizes[&whole(part)]));
 }
 
 /// Adds the parts to their scenarios' sums. A part is left out if the sum already has some of its

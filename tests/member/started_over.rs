@@ -204,6 +204,26 @@ fn the_newest_snapshot_and_not_the_founders_says_whether_a_member_is_alone() {
     }
 }
 
+#[test]
+fn a_member_that_starts_over_remembers_who_joined_after_its_last_snapshot() {
+    let mut group = led(1);
+    write(&mut group, 40);
+    let alone_at = group.members[0].view().snapshot.index;
+    while group.members[0].view().snapshot.index == alone_at {
+        write(&mut group, 1);
+    }
+    group.join();
+    change(&mut group, vec![Change::AddLearner(NodeId(2))]);
+    assert_eq!(group.members[0].view().snapshot.configuration.members(), [NodeId(1)]);
+    damage_snapshots(&mut group.disks[0]);
+    for life in 0..3 {
+        let started = Member::start(config_of_founder(life), &mut group.disks[0], group.now);
+        let (member, recovery) = started.expect("another member is there");
+        assert_eq!(recovery.started_over.is_some(), life == 0);
+        assert!(member.view().abstains);
+    }
+}
+
 fn config_of_founder(life: u64) -> quorate_member::Config {
     config(0, 1, 7 + life)
 }

@@ -408,9 +408,16 @@ fn knows_founders(config: &Config, has_snapshot: bool, contents: &Contents) -> b
 /// Whether the member is all of its group, as far as its [last members](last_members) and the intact entries
 /// behind them say.
 fn is_alone(config: &Config, last: Option<(u64, raftpb::ConfState)>, contents: &Contents) -> bool {
-    if !knows_founders(config, last.is_some(), contents) {
-        return false;
-    }
+    knows_founders(config, last.is_some(), contents)
+        && known_members(config, last, contents) == BTreeSet::from([config.id])
+}
+
+/// The [last members](last_members), or else the founders, as the intact entries behind them have changed them.
+fn known_members(
+    config: &Config,
+    last: Option<(u64, raftpb::ConfState)>,
+    contents: &Contents,
+) -> BTreeSet<NodeId> {
     let (newest, mut members): (u64, BTreeSet<NodeId>) = match last {
         Some((index, state)) => {
             (index, membership::from_conf_state(state).members().iter().copied().collect())
@@ -429,7 +436,36 @@ fn is_alone(config: &Config, last: Option<(u64, raftpb::ConfState)>, contents: &
             };
         }
     }
-    members == BTreeSet::from([config.id])
+    members
+}
+
+/// The members that a log notes when it begins anew. Its entries go, and may be all that names the others: at
+/// its next start the member would take itself for alone, and refuse to wait for them.
+fn members_to_note(
+    config: &Config,
+    last: Option<(u64, raftpb::ConfState)>,
+    contents: &Contents,
+) -> Option<raftpb::ConfState> {
+    if !knows_founders(config, last.is_some(), contents) {
+        // A note would pass for the whole group.
+        return None;
+    }
+    let mut noted = last.as_ref().map(|(_, state)| state.clone());
+    let named = match &noted {
+        Some(state) => membership::from_conf_state(state.clone()).members(),
+        None => config.founders.iter().flatten().copied().collect(),
+    };
+    for joined in known_members(config, last, contents).into_iter().filter(|id| !named.contains(id))
+    {
+        let voters = named.iter().map(|id| id.0);
+        let state = noted.get_or_insert_with(|| raftpb::ConfState {
+            voters: voters.collect(),
+            ..Default::default()
+        });
+        // Nothing reads the roles from this note.
+        state.learners.push(joined.0);
+    }
+    noted
 }
 
 /// Opens the log behind the snapshot that was found.
@@ -479,7 +515,7 @@ fn start_over(
     paths: &Paths,
 ) -> Result<(Start, Recovered), RecoveryError> {
     let last = last_members(disk, &contents, paths)?;
-    let members = last.as_ref().map(|(_, members)| members.clone());
+    let members = members_to_note(config, last.clone(), &contents);
     if is_alone(config, last, &contents) {
         // Nobody has what is lost.
         return Err(RecoveryError::NothingLeft(Box::new(why)));

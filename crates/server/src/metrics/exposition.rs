@@ -1,4 +1,5 @@
-//! Renders all counters and the member's state under etcd's names.
+//! Renders all counters and the member's state under etcd's names. The help texts are our own, and say
+//! what quorate measures under each name.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -34,76 +35,76 @@ fn of_member(status: &MemberStatus, quota_bytes: Option<u64>, text: &mut Text) {
     let gauges = [
         (
             "etcd_server_has_leader",
-            "Whether or not a leader exists. 1 is existence, 0 is not.",
+            "1 while this member knows who leads its cluster, else 0.",
             u64::from(status.leader.is_some()),
         ),
         (
             "etcd_server_is_leader",
-            "Whether or not this member is a leader. 1 if is, 0 otherwise.",
+            "1 while this member leads its cluster, else 0.",
             u64::from(leads),
         ),
         (
             "etcd_server_is_learner",
-            "Whether or not this member is a learner. 1 if is, 0 otherwise.",
+            "1 while this member has no vote, else 0.",
             u64::from(status.is_learner),
         ),
         (
             "etcd_server_proposals_committed_total",
-            "The total number of consensus proposals committed.",
+            "Index of the last log entry that this member knows to be committed.",
             status.commit.0,
         ),
         (
             "etcd_server_proposals_applied_total",
-            "The total number of consensus proposals applied.",
+            "Index of the last log entry that this member has applied to its store.",
             status.applied.0,
         ),
         (
             "etcd_server_proposals_pending",
-            "The current number of pending proposals to commit.",
+            "Writes that wait at this member for their commit.",
             status.proposals as u64,
         ),
         (
             "etcd_server_quota_backend_bytes",
-            "Current backend storage quota size in bytes.",
+            "Bytes that the store may take before writes are refused; 0 if there is no limit.",
             quota_bytes.unwrap_or(0),
         ),
         (
             "etcd_mvcc_db_total_size_in_bytes",
-            "Total size of the underlying database physically allocated in bytes.",
+            "Bytes that the store's files take on the disk.",
             status.bytes,
         ),
         (
             "etcd_mvcc_db_total_size_in_use_in_bytes",
-            "Total size of the underlying database logically in use in bytes.",
+            "Bytes of the store's files that hold revisions which clients can still read.",
             status.live_bytes,
         ),
         (
             "etcd_debugging_mvcc_current_revision",
-            "The current revision of store.",
+            "Newest revision that this member has applied.",
             status.revision.0.unsigned_abs(),
         ),
     ];
     for (name, help, value) in gauges {
         text.gauge(name, help).value(value);
     }
-    let help = "Which version is running. 1 for 'server_version' label with current version.";
+    let help = "Always 1; the label names the version of etcd's API that this member serves.";
     text.gauge("etcd_server_version", help)
         .labeled_value(format!("server_version=\"{VERSION}\""), 1);
 }
 
 fn of_consensus(counts: &Counts, text: &mut Text) {
-    let help = "The number of leader changes seen.";
+    let help = "Times that this member began to follow a leader, or to lead.";
     let changes = counts.leader_changes.load(Relaxed);
     text.counter("etcd_server_leader_changes_seen_total", help).value(changes);
-    let help = "The total number of failed proposals seen.";
+    let help = "Writes whose clients were told that the outcome is unknown.";
     let failed = counts.failed_proposals.load(Relaxed);
     text.counter("etcd_server_proposals_failed_total", help).value(failed);
 }
 
 fn of_disk(counts: &Counts, text: &mut Text) {
-    let help = "The latency distributions of fsync called by WAL.";
+    let help = "Seconds that the disk took to write and sync a batch.";
     text.histogram("etcd_disk_wal_fsync_duration_seconds", help).buckets("", &counts.log_syncs);
-    let help = "The latency distributions of commit called by backend.";
+    let help = "Seconds that the disk took for a batch with changes of the store's files.";
     text.histogram("etcd_disk_backend_commit_duration_seconds", help)
         .buckets("", &counts.store_syncs);
 }
@@ -114,45 +115,44 @@ fn of_requests(counts: &Counts, text: &mut Text) {
         format!("grpc_method=\"{name}\",grpc_service=\"{service}\",grpc_type=\"{kind}\"")
     };
     let asked = || counts.requests.all().filter(|method| method.started.load(Relaxed) > 0);
-    let help = "Total number of RPCs started on the server.";
+    let help = "Calls that have arrived, by method.";
     let mut started = text.counter("grpc_server_started_total", help);
     asked().for_each(|method| started.labeled_value(labels(method), method.started.load(Relaxed)));
-    let help = "Total number of RPCs completed on the server, regardless of success or failure.";
+    let help = "Calls that have ended, by method and status code.";
     let mut handled = text.counter("grpc_server_handled_total", help);
     for method in asked() {
         for (code, count) in method.outcomes() {
             handled.labeled_value(format!("grpc_code=\"{code}\",{}", labels(method)), count);
         }
     }
-    let help = "Histogram of response latency (seconds) of gRPC that had been application-level \
-                handled by the server.";
+    let help = "Seconds from the arrival of a call to its end, by method.";
     let mut took = text.histogram("grpc_server_handling_seconds", help);
     asked().for_each(|method| took.buckets(&labels(method), &method.took));
-    let help = "The total number of bytes received from grpc clients.";
+    let help = "Bytes that this member has read from its clients' connections.";
     let received = counts.clients.received();
     text.counter("etcd_network_client_grpc_received_bytes_total", help).value(received);
-    let help = "The total number of bytes sent to grpc clients.";
+    let help = "Bytes that this member has written to its clients' connections.";
     text.counter("etcd_network_client_grpc_sent_bytes_total", help).value(counts.clients.sent());
 }
 
 fn of_peers(counts: &Counts, text: &mut Text) {
     let peers = counts.peers.all();
-    let help = "The total number of bytes sent to peers.";
+    let help = "Size of the messages that went to each other member, in bytes.";
     let mut sent = text.counter("etcd_network_peer_sent_bytes_total", help);
     for (id, peer) in &peers {
         sent.labeled_value(format!("To=\"{:x}\"", id.0), peer.sent.load(Relaxed));
     }
-    let help = "The total number of bytes received from peers.";
+    let help = "Size of the messages that came from each other member, in bytes.";
     let mut received = text.counter("etcd_network_peer_received_bytes_total", help);
     for (id, peer) in &peers {
         received.labeled_value(format!("From=\"{:x}\"", id.0), peer.received.load(Relaxed));
     }
-    let help = "The total number of send failures from peers.";
+    let help = "Messages for each other member that were dropped before they were sent.";
     let mut lost = text.counter("etcd_network_peer_sent_failures_total", help);
     for (id, peer) in &peers {
         lost.labeled_value(format!("To=\"{:x}\"", id.0), peer.lost.load(Relaxed));
     }
-    let help = "Round-Trip-Time histogram between peers";
+    let help = "Seconds that each other member took to answer a probe.";
     let mut took = text.histogram("etcd_network_peer_round_trip_time_seconds", help);
     for (id, peer) in &peers {
         took.buckets(&format!("To=\"{:x}\"", id.0), &peer.round_trips);
@@ -160,12 +160,12 @@ fn of_peers(counts: &Counts, text: &mut Text) {
 }
 
 fn of_process(process: &Process, text: &mut Text) {
-    let help = "Total user and system CPU time spent in seconds.";
+    let help = "Seconds that this process has run on a processor, the kernel's share included.";
     text.counter("process_cpu_seconds_total", help).value(process.cpu_seconds);
-    let help = "Number of open file descriptors.";
+    let help = "Files, sockets and pipes that this process holds open.";
     text.gauge("process_open_fds", help).value(process.open_files);
-    let help = "Resident memory size in bytes.";
+    let help = "Bytes of physical memory that this process occupies.";
     text.gauge("process_resident_memory_bytes", help).value(process.resident_bytes);
-    let help = "Virtual memory size in bytes.";
+    let help = "Bytes of address space that this process has mapped.";
     text.gauge("process_virtual_memory_bytes", help).value(process.virtual_bytes);
 }

@@ -102,6 +102,14 @@ impl Canary {
         self.violations.is_empty()
     }
 
+    /// The files' names and the lines that it removes and adds, without their indentation. Two canaries
+    /// with the same are the same mistake.
+    #[cfg(test)]
+    pub(crate) fn changed_lines(&self) -> Vec<String> {
+        let changed = self.diff.lines().filter(|line| line.starts_with(['+', '-']));
+        changed.map(|line| line.split_whitespace().collect()).collect()
+    }
+
     /// The changed files, with their new contents. Every hunk has to fit exactly, at one place only.
     pub(crate) fn apply(&self, files: &Files) -> Result<Vec<(String, String)>, Error> {
         let file = || format!("{}.patch", self.name);

@@ -159,8 +159,8 @@ fn table(all: &[Canary], rows: &BTreeMap<String, Row>) -> String {
         format!(", after {median} seconds of processor time in the median")
     });
     let mut text = format!(
-        "Of {} mistakes, the first hunt caught {}; today's simulator catches {}{median}.\n\n\
-         | part | mistake | first caught by | runs | now caught by | runs | CPU s |\n\
+        "Of {} mistakes, the first hunt caught {}. After tuning, the simulator catches {}{median}.\n\n\
+         | part | mistake | first caught by | runs | after tuning | runs | CPU s |\n\
          | --- | --- | --- | ---: | --- | ---: | ---: |\n",
         all.len(),
         count(|row| !row.first.0.is_empty()),

@@ -286,9 +286,9 @@ fn the_shards_cover_all_canaries_and_each_has_the_controls() {
 fn writing_the_record_keeps_earlier_measurements_and_the_text_around_the_table() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let page = folder.path().join("track-record.md");
-    let by_hand =
+    let empty =
         "# Record\n\n<!-- written by `xtask canaries --record` -->\n<!-- end -->\n\nMore.\n";
-    std::fs::write(&page, by_hand).expect("the page is written");
+    std::fs::write(&page, empty).expect("the page is written");
     let canaries = [canary(), Canary::parse("other", CONTROL).expect("in good form")];
     let report = |runs| {
         let (_, mut campaign, _) = judge(PATCH, |call, _| match call {
@@ -323,6 +323,18 @@ fn the_page_of_independent_mistakes_reads_back_as_it_was_written() {
     std::fs::copy(&page, copy.path()).expect("the page is copied");
     independent::write(copy.path(), &all, &known).expect("the copy has a place for it");
     assert_eq!(independent::read(copy.path()).expect("it has a table"), known);
+}
+
+#[test]
+fn no_independent_mistake_counts_twice() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the project");
+    let known = independent::read(&root.join("canaries/independent/README.md")).expect("a table");
+    let mut seen = std::collections::BTreeMap::new();
+    for mistake in independent::load(root, &known).expect("all are in good form") {
+        if let Some(other) = seen.insert(mistake.changed_lines(), mistake.name.clone()) {
+            panic!("{} and {other} change the same lines in the same way", mistake.name);
+        }
+    }
 }
 
 #[test]

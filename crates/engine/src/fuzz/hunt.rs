@@ -33,6 +33,7 @@ pub trait Subject: Sync {
 
 /// All that a run depends on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Plan {
     /// The seed of all random draws except those of the faults.
     pub noise_seed: Seed,

@@ -21,8 +21,10 @@
 //! Each seed has faults of its own: crashes, losses of power, pauses, partitions, slow links and
 //! disks, clocks that jump and drift. They strike servers, and are over in the last third of a run.
 //! A seed fails by a violation of [`System::observe`], by a panic, or by a history that no store
-//! could give. The fuzzer then shrinks it, writes it down with a page that shows the run, explains
-//! it in the system's own events, and ends the test with the command that replays it.
+//! could give. A history that the checker cannot decide does not fail its seed.
+//!
+//! The fuzzer shrinks a failing seed, writes it down with a page that shows the run, explains it in
+//! the system's own events, and ends the test with the command that replays it.
 //!
 //! The first seed is fresh, and printed; `QUORATE_SEED` sets it. `QUORATE_REPLAY=FILE` runs the
 //! plan that a failure has left.

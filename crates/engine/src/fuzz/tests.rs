@@ -83,6 +83,14 @@ fn the_same_seed_does_the_same_and_faults_end_in_time() {
 }
 
 #[test]
+fn a_plan_with_a_mistyped_field_is_refused() {
+    let fault = "at_ns = 1\nkind = \"crash\"\nnode = 0\n";
+    let error = toml::from_str::<Plan>(&format!("noise_seed = \"1\"\n[[faults]]\n{fault}"));
+    let error = error.expect_err("it would replay without its faults").to_string();
+    assert!(error.contains("unknown field `faults`"), "{error}");
+}
+
+#[test]
 fn a_failure_names_its_replay_command_and_the_saved_plan_fails_again() {
     let fuzz = Fuzz::of(|| Counter { syncs: false });
     let run = std::panic::AssertUnwindSafe(|| fuzz.run(3));

@@ -46,6 +46,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
 /// The deterministic core: what was simulated is what runs.
 const CORE: &[&str] = &["proto", "raft", "vfs", "wal", "mvcc", "auth", "member"];
 
+/// The crates that use tokio. Any other crate reaches it only through one of these.
+const WITH_TOKIO: &[&str] = &["embed", "server", "tokio"];
+
 /// Crates that bring clocks, randomness, threads or I/O, and so may not be reached from the core.
 const BANNED_IN_CORE: &[&str] = &[
     "tokio",
@@ -193,6 +196,18 @@ fn the_core_reaches_no_clock_randomness_or_io() {
             assert!(!reached.contains(*banned), "quorate-{name} reaches {banned}");
         }
     }
+}
+
+#[test]
+fn only_the_server_embed_and_the_simulation_of_tokio_use_tokio() {
+    let graph = Graph::load();
+    let uses_tokio = |name: &&str| {
+        let direct = &graph.normal[&format!("quorate-{name}")];
+        let mut others = direct.iter().filter(|package| !package.starts_with("quorate-"));
+        others.any(|package| package == "tokio" || graph.reached_from(package).contains("tokio"))
+    };
+    let users: BTreeSet<&str> = ALLOWED.iter().map(|(name, _)| *name).filter(uses_tokio).collect();
+    assert_eq!(users, WITH_TOKIO.iter().copied().collect());
 }
 
 #[test]

@@ -1,5 +1,8 @@
-//! The situations in which etcd's own validator of watches is tested (package `validate` of its robustness
-//! tests, 3.6.5), and a few beside them: the verdicts are the same.
+//! The checker gives the same verdicts on watches as the validator in etcd's robustness tests.
+//!
+//! Most situations and their verdicts are the etcd authors' choice: they follow `TestValidateWatch` in
+//! `tests/robustness/validate/validate_test.go` of etcd 3.6.5 (Apache-2.0), and a few are added. The
+//! notation, the descriptions and the code are ours.
 //!
 //! Writes are requests in their order: `a=1` puts, `-a` deletes, and a comma joins the parts of a
 //! transaction. A watch is of a key, of a prefix (`a*`) or of everything, and begins at a revision (`@2`) or

@@ -475,7 +475,7 @@ fn unknown_fields_blank_lines_and_a_missing_last_line_break_are_tolerated() {
     let text = r#"{"format":"quorate-history","version":1,"model":"register","extra":1}
 
 {"time":1,"client":0,"id":9,"type":"invoke","zone":"z","op":{"f":"read","key":"x"}}
-{"type":"note","note":"by hand, without a time"}
+{"type":"note","note":"added later, without a time"}
 {"time":2,"client":0,"id":9,"type":"ok","result":{"value":null,"took":5}}"#;
     let history = History::read(text.as_bytes()).expect("only additions");
     assert_eq!(history.events()[1].time, Time(1));

@@ -1,4 +1,4 @@
-//! Tests of the cluster as a system: schedules written by hand.
+//! Tests of the cluster as a system: schedules that each test spells out.
 
 mod disks;
 mod leases;

@@ -1,4 +1,4 @@
-//! Bytes, derived by hand from etcd's format (checksums from an implementation of their own).
+//! Bytes, derived from etcd's format (checksums from an implementation of their own).
 
 use quorate_proto::etcdserverpb::Metadata;
 

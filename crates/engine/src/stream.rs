@@ -153,7 +153,7 @@ mod tests {
         // Old repro files replay only while these stay what they are.
         let mut stream = Stream::new(NoiseSeed(42), "election", 3, 0);
         let drawn = [stream.below(1_000), stream.below(1_000), stream.below(1_000)];
-        assert_eq!(drawn, [505, 885, 603], "worked out by hand from RFC 8439 with eight rounds");
+        assert_eq!(drawn, [505, 885, 603], "derived from RFC 8439 with eight rounds");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Known bytes, derived by hand from the protobuf encoding, and round trips.
+//! Known bytes, derived from the protobuf encoding, and round trips.
 
 use std::fmt::Debug;
 

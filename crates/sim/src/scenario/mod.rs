@@ -1,4 +1,4 @@
-//! Scenarios: distributions of schedules, written by people.
+//! Scenarios: distributions of schedules, as TOML files.
 //!
 //! A scenario describes the cluster, the workload and the faults. Together with a seed it gives a
 //! schedule ([`crate::generate`]). This module reads and checks scenarios and knows those that come

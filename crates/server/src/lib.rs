@@ -17,8 +17,9 @@
 //! clients gather at the member and become the next batch: group commit. Requests and answers travel
 //! between threads by the dozen.
 //!
-//! With `--cfg madsim` the same code runs in a simulation of time and network, where the threads
-//! are tasks; `process` is all that is left out.
+//! With `--cfg madsim` the driver, the services and the links to peers run in a simulation of time and
+//! network, where the threads are tasks. That build leaves out the process, real files, TLS, plain
+//! HTTP, and the server's own handling of connections (`connection`, `front`, `direct`).
 
 #![cfg_attr(
     madsim,

@@ -1,4 +1,4 @@
-//! Histories that others wrote get the verdicts that are known of them: `histories/foreign`.
+//! Histories in other projects' formats get their verdicts: `histories/foreign`.
 
 use std::fmt::Write;
 use std::fs;
@@ -29,8 +29,9 @@ fn read(path: &Path) -> History {
     History::read_report(&files, &name).unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn expect_verdicts(folder: &str, least: usize) {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("histories/foreign").join(folder);
+#[test]
+fn samples_of_every_other_format_get_their_verdicts() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("histories/foreign/samples");
     let expected = fs::read_to_string(root.join("expected.tsv")).expect("it names the verdicts");
     let mut wrong = Vec::new();
     for line in expected.lines() {
@@ -41,17 +42,7 @@ fn expect_verdicts(folder: &str, least: usize) {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert!(expected.lines().count() >= least, "only {} histories", expected.lines().count());
-}
-
-#[test]
-fn porcupines_histories_get_porcupines_verdicts() {
-    expect_verdicts("porcupine", 56);
-}
-
-#[test]
-fn samples_of_every_other_format_get_their_verdicts() {
-    expect_verdicts("samples", 25);
+    assert!(expected.lines().count() >= 32, "only {} histories", expected.lines().count());
 }
 
 /// An operation on a set of small numbers, which are its bits.

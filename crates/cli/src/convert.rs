@@ -16,7 +16,7 @@ use crate::units::plural;
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate convert etcd_000.log --out etcd_000.jsonl
+  quorate convert jepsen.log --out history.jsonl
   quorate convert store/latest/history.edn | less
   quorate convert /tmp/TestRobustness --out report.jsonl";
 

@@ -1,7 +1,8 @@
 //! quorate's checker beside Porcupine: the same histories, in the same run, on one thread each. What
 //! is compared is the processor's time for a verdict, without reading the file.
 //!
-//! Arguments are files; without any, it is those that Porcupine is tested with.
+//! Arguments are files. Without any, it reads Porcupine's test data, which is not in this repository:
+//! from the folder in `QUORATE_PORCUPINE_DATA`, or from `../shared/data/porcupine`.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -12,7 +13,7 @@ use std::error::Error;
 use std::fs::{self, File};
 use std::io::{BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use cpu_time::ProcessTime;
@@ -42,17 +43,17 @@ fn ratio([ours, theirs]: [Duration; 2]) -> f64 {
     theirs.as_secs_f64() / ours.as_secs_f64().max(1e-9)
 }
 
-fn main() -> Result<(), Box<dyn Error>> {
+fn main() -> ExitCode {
+    let Err(error) = compare() else { return ExitCode::SUCCESS };
+    let _ = writeln!(std::io::stderr(), "error: {error}");
+    ExitCode::FAILURE
+}
+
+fn compare() -> Result<(), Box<dyn Error>> {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files: Vec<PathBuf> = std::env::args().skip(1).map(PathBuf::from).collect();
     if files.is_empty() {
-        for set in ["jepsen", "kv"] {
-            let folder = here.join("../../../histories/foreign/porcupine").join(set);
-            for entry in fs::read_dir(folder)? {
-                files.push(entry?.path());
-            }
-        }
-        files.sort();
+        files = test_data(here)?;
     }
     let folder = tempfile::tempdir()?;
     let porcupine = folder.path().join("porcupine");
@@ -77,6 +78,31 @@ fn main() -> Result<(), Box<dyn Error>> {
         rows.push(Row { file, verdicts: [ours, theirs], times: [our_time, their_time] });
     }
     print(&rows)
+}
+
+/// The histories of Porcupine's test data, but for the one file that is empty.
+fn test_data(here: &Path) -> Result<Vec<PathBuf>, Box<dyn Error>> {
+    let named = std::env::var_os("QUORATE_PORCUPINE_DATA").filter(|name| !name.is_empty());
+    let repository = here.ancestors().nth(3).ok_or("the bench lies in the repository")?;
+    let data = named.map_or_else(|| repository.join("../shared/data/porcupine"), PathBuf::from);
+    let mut files = Vec::new();
+    for folder in ["jepsen", "kv"].map(|set| data.join(set)) {
+        let entries = fs::read_dir(&folder).map_err(|error| {
+            format!(
+                "nothing was measured, since Porcupine's test data is missing: {}: {error}. Name \
+                 its folder in QUORATE_PORCUPINE_DATA, or name histories as arguments",
+                folder.display()
+            )
+        })?;
+        for entry in entries {
+            let file = entry?.path();
+            if fs::metadata(&file)?.len() > 0 {
+                files.push(file);
+            }
+        }
+    }
+    files.sort();
+    Ok(files)
 }
 
 fn write(history: &History, to: &Path) -> std::io::Result<()> {

@@ -161,9 +161,9 @@ fn minimize_lists_the_operations_that_refute_a_history_and_no_others() {
     }
     assert!(!shown.contains("read null") && !shown.contains("write 5"), "{shown}");
     // The output also shows the operations that explain the wrong answer.
-    let log = format!("{HISTORIES}foreign/porcupine/jepsen/etcd_000.log");
+    let log = format!("{HISTORIES}foreign/samples/register-unanswered-write.log");
     let shown = run(["check", "--minimize", &log]).expect_code(1).stdout;
-    assert!(shown.contains("\n  refuted by the answers of 7 of 85, whatever"), "{shown}");
+    assert!(shown.contains("\n  refuted by the answers of 3 of 30, whatever"), "{shown}");
     assert_eq!(shown.matches('✗').count(), 2, "{shown}");
 }
 

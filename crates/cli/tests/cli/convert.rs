@@ -15,8 +15,8 @@ fn foreign(name: &str) -> String {
 #[test]
 fn check_takes_every_format_by_its_content() {
     let files = [
-        ("porcupine/jepsen/etcd_002.log", "valid", "register"),
-        ("porcupine/kv/c10-bad.txt", "invalid", "kv"),
+        ("samples/register.log", "valid", "register"),
+        ("samples/texts-lost-append.txt", "invalid", "kv"),
         ("samples/set.edn", "valid", "kv"),
         ("samples/etcd-report", "valid", "etcd"),
     ];
@@ -33,7 +33,7 @@ fn check_takes_every_format_by_its_content() {
 fn a_converted_history_names_its_source_and_keeps_its_verdict() {
     let dir = tempfile::tempdir().expect("there is room for a folder");
     for (name, format, code) in [
-        ("porcupine/jepsen/etcd_000.log", "jepsen-log", 1),
+        ("samples/register-stale-read.log", "jepsen-log", 1),
         ("samples/lists.edn", "jepsen-edn", 0),
         ("samples/etcd-report-stale-read", "etcd-report", 1),
     ] {

@@ -51,39 +51,38 @@ fn check(text: &str) -> String {
 
 #[test]
 fn a_stale_read_is_explained_by_what_replaced_its_value() {
-    let expected = "  Line 62: client 0 read 2, but it can only have been 3.
-  Client 9 had read 3 before (line 60), and nobody wrote 2 after that.
+    let expected = "  Line 44: client 3 read 4, but it can only have been 6.
+  Client 1 had read 6 before (line 38), and nobody wrote 4 after that.
 
     line   client
-    51–53  0       write 2  ├───┤
-    59–60  9       read 3           ├───┤
-  ✗ 61–62  0       read 2                   ├━━━┤
+    13–17  1       write 4  ├───┤
+    37–38  1       read 6           ├───┤
+  ✗ 42–44  3       read 4                   ├━━━┤
 
   guarantee:  linearizability
-  valid for:  61 events, before line 62
+  valid for:  43 events, before line 44
 ";
-    assert_eq!(explained("foreign/porcupine/jepsen/etcd_008.log"), expected);
+    assert_eq!(explained("foreign/samples/register-stale-read.log"), expected);
 }
 
 #[test]
 fn an_unanswered_write_is_explained_with_the_read_that_rules_it_out() {
-    let expected = "  Line 63: client 4 read 2, but it can only have been 4.
-  Client 7 had read 4 before (line 61), and nobody else wrote 2 after that.
-  Client 3's write 2 (line 43, no answer) had taken effect before: client 0 had
-  read 2 (line 50).
+    let expected = "  Line 53: client 2 read 4, but it can only have been 2 or 5.
+  Client 0 had written 2 before (line 36), and nobody else wrote 4 after that.
+  Client 3's write 4 (line 11, no answer) had taken effect before: client 2 had
+  read 4 (line 13).
 
     line   client
-    43–    3       write 2, no answer  ├───────────────────────────────────────→
-    46–47  4       read 4                  ├───┤
-    49–50  0       read 2                          ├───┤
-    55–56  1       write 2                                 ├───┤
-    60–61  7       read 4                                          ├───┤
-  ✗ 62–63  4       read 2                                                  ├━━━┤
+    6–13   2       read 4              ├───────────┤
+    9–20   0       read null               ├───────────┤
+    11–    3       write 4, no answer          ├───────────────────────→
+    25–36  0       write 2                                 ├───┤
+  ✗ 47–53  2       read 4                                          ├━━━┤
 
   guarantee:  linearizability
-  valid for:  62 events, before line 63
+  valid for:  52 events, before line 53
 ";
-    assert_eq!(explained("foreign/porcupine/jepsen/etcd_004.log"), expected);
+    assert_eq!(explained("foreign/samples/register-unanswered-write.log"), expected);
 }
 
 #[test]
@@ -161,13 +160,21 @@ fn an_explained_comparison_names_the_write_that_decides_it() {
 }
 
 #[test]
-fn every_invalid_log_of_jepsen_has_its_wrong_answer_in_a_drawing_of_80_columns() {
-    let folder = format!("{HISTORIES}foreign/porcupine/");
-    let verdicts = include_str!("../../../../histories/foreign/porcupine/expected.tsv");
+fn every_invalid_log_has_its_wrong_answer_in_a_drawing_of_80_columns() {
+    let verdicts = include_str!("../../../../histories/foreign/samples/expected.tsv");
     let invalid = verdicts.lines().filter_map(|line| line.strip_suffix("\tinvalid"));
-    let files: Vec<String> = invalid.map(|file| format!("{folder}{file}")).collect();
-    assert!(files.len() > 40);
-    let shown = run(["check".to_owned()].into_iter().chain(files.clone())).expect_code(1).stdout;
+    let logs = invalid.filter(|file| file.ends_with(".log") || file.ends_with(".txt"));
+    let files: Vec<String> =
+        logs.map(|file| format!("{HISTORIES}foreign/samples/{file}")).collect();
+    assert!(files.len() >= 4);
+    expect_small_drawings(&files, 16);
+}
+
+/// Requires that the report of each of these invalid histories names the line of the wrong answer,
+/// marks that answer in its drawing, and fits 80 columns and `most_lines` further lines.
+pub(crate) fn expect_small_drawings(files: &[String], most_lines: usize) {
+    let args = std::iter::once("check").chain(files.iter().map(String::as_str));
+    let shown = run(args).expect_code(1).stdout;
     let reports: Vec<&str> = shown.split("invalid  ").skip(1).collect();
     assert_eq!(reports.len(), files.len());
     for report in reports {
@@ -178,7 +185,7 @@ fn every_invalid_log_of_jepsen_has_its_wrong_answer_in_a_drawing_of_80_columns()
         assert_eq!(drawn.len(), 1, "{report}");
         assert!(drawn[0].contains(&format!("–{line} ")), "{report}");
         assert!(lines.clone().all(|line| line.chars().count() <= 80), "{report}");
-        assert!(lines.count() <= 16, "{report}");
+        assert!(lines.count() <= most_lines, "{report}");
         assert!(!report.contains("operation 4"), "{report}");
     }
 }

@@ -9,6 +9,7 @@ mod explain;
 mod formats;
 mod generate;
 mod model;
+mod porcupine;
 mod released;
 mod restore;
 mod serve;

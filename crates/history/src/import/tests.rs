@@ -574,7 +574,7 @@ proptest! {
             "{:process 0 :type :invoke :f :txn :value [[:r 1 nil]]} ; \u{e9}\n\
              {:process 0 :type :ok :f :txn :value [[:r 1 [2 3]]]}",
             "{:process 0 :type :invoke :f :add :value 1}{:process 0 :type :info :f :add :value 1}",
-            "{:process 0, :type :invoke, :f :append, :key \"0\", :value \"x 0 0 y\"}",
+            "{:process 0, :type :invoke, :f :append, :key \"0\", :value \"a1;\"}",
             r#"{"ClientId":1,"Input":{"Type":"compact","Compact":{"Revision":2}},"Call":26,"Output":{"Revision":-1},"Return":27}"#,
             r#"{"Request":{"Key":"a","Revision":2,"WithPrefix":true},"Responses":[{"Events":[{"Type":"put-operation","Key":"a","Revision":2}],"Revision":2,"Time":22}]}"#,
         ];

@@ -76,7 +76,7 @@ fn five_thousand_fresh_schedules_hold_every_guarantee() {
     let empty = total.empty_runs();
     assert!(empty * 50 < total.seeds, "{empty} of {} runs tested too little", total.seeds);
     for scenario in &report.scenarios {
-        assert_eq!(scenario.runs.seeds, SEEDS_EACH, "{}", scenario.name);
+        assert!(scenario.runs.seeds >= SEEDS_EACH, "{}", scenario.name);
     }
 }
 

@@ -113,12 +113,53 @@ fn a_scenario_that_never_reaches_its_marks_or_floors_is_a_shortcoming() {
     assert_eq!(
         shortcomings,
         [
-            "calm: 200 of 200 runs tested too little (missed floors: elections in 200); at most 2 \
-             % may",
-            "calm: 'crash' was never reached in 200 runs",
+            "calm: 2000 of 2000 runs tested too little (missed floors: elections in 2000); at most \
+             2 % may",
+            "calm: 'crash' was never reached in 2000 runs",
         ]
     );
     assert_eq!(report.to_json()["unreached"], serde_json::json!(["crash"]));
+}
+
+/// A campaign of 200 short runs that has to reach this mark. One run in 300 comes to rest.
+fn seeking(mark: &str, from: u64, jobs: usize) -> CampaignOptions {
+    let text = format!(
+        "about = 'rare'\nmust_reach = ['{mark}']\n[cluster]\nmembers = 1\nclients = 1\n\
+         [phases]\nfault_time = '200ms'\nquiet = '0.33%'\nat_rest = '0%'\n\
+         [workload]\nthink = '5ms'\ntail = '100ms'"
+    );
+    let scenario = Arc::new(Scenario::read("rare.toml", &text).expect("it is right"));
+    let batches = vec![Batch { scenario, seeds: 200 }];
+    CampaignOptions { batches, from: Seed(from), ..options(jobs, 0) }
+}
+
+#[test]
+fn a_campaign_goes_on_for_a_missing_mark_until_the_run_that_reaches_it() {
+    let reports = (0..20).map(|n| run_quietly(&seeking("came-to-rest", n * 10_000, 2)));
+    let report = reports.into_iter().find(|report| report.total().seeds > 201);
+    let report = report.expect("half of these campaigns miss the mark at first");
+    assert_eq!((report.ended, report.total().reached["came-to-rest"]), (Ended::Complete, 1));
+    assert!(report.total().seeds < MAX_RUNS_FOR_MARKS && report.scenarios[0].unreached.is_empty());
+
+    let (options, stop) = (seeking("came-to-rest", report.from.0, 1), AtomicBool::new(false));
+    let stopped = run(&options, &stop, &mut |report, _| {
+        stop.store(report.total().seeds >= 200, Ordering::Relaxed);
+    });
+    assert_eq!(stopped.ended, Ended::Stopped, "the mark is still missing");
+    let resumed = resume(stopped, &options, &AtomicBool::new(false), &mut |_, _| {});
+    assert_eq!(comparable(resumed), comparable(report));
+}
+
+#[test]
+fn shards_that_cannot_reach_a_mark_fail_together() {
+    let shard = |shard: &str| {
+        let shard = shard.parse().expect("it is one");
+        run_quietly(&CampaignOptions { shard, ..seeking("crash", 1, 2) })
+    };
+    let merged = merge(&["1/2", "2/2"].map(shard)).expect("they are of one scenario");
+    let (scenario, mark) = ("rare".to_owned(), "crash".to_owned());
+    let unreached = Shortcoming::Unreached { scenario, mark, seeds: MAX_RUNS_FOR_MARKS };
+    assert!(merged.report.shortcomings().contains(&unreached), "{:?}", merged.report);
 }
 
 /// The shards of a campaign of seven seeds, each run by itself.

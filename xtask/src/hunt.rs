@@ -84,7 +84,9 @@ pub(crate) fn hunt(
     while from < end && campaign.others.len() < MOST_OTHERS {
         let arguments = until_first_report(&canary.scenarios, from..end, NonZeroUsize::MIN, out);
         let answer = quorate(&arguments)?;
-        let Some(report) = first_report(&arguments, &answer, &mut campaign)? else { break };
+        // A campaign goes on for a mark that the mistake prevents; what it finds then comes too late.
+        let report = first_report(&arguments, &answer, &mut campaign)?;
+        let Some(report) = report.filter(|report| report.seed < end) else { break };
         from = report.seed + 1;
         if canary.violations.contains(&report.violation) {
             campaign.not_replayed = replay(canary, &report, quorate)?;

@@ -1,6 +1,7 @@
 //! Follows a campaign while it runs: it reports failures as soon as they are found, and saves the
 //! progress from time to time. It runs and judges nothing.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::mem;
 use std::path::PathBuf;
@@ -43,6 +44,8 @@ pub(crate) struct Live<'a> {
     progress: Progress,
     /// The number of scenarios that were reported as done.
     done: usize,
+    /// The scenarios that were reported to go on for a missing mark.
+    announced: BTreeSet<usize>,
     /// The campaign's own file, once it has one.
     file: Option<PathBuf>,
     /// The campaign's time when it was saved last.
@@ -64,6 +67,7 @@ impl<'a> Live<'a> {
             output,
             progress: Progress::new(campaign.options.planned()),
             done: 0,
+            announced: BTreeSet::new(),
             file: campaign.file.clone(),
             written_at_ns: campaign.report.wall_ns,
             has_reported_error: false,
@@ -99,6 +103,7 @@ impl<'a> Live<'a> {
         }
         self.show_progress(report, "");
         self.print_finished_scenarios(report);
+        self.announce_further_runs(report);
         if report.wall_ns.saturating_sub(self.written_at_ns) >= WRITTEN_EACH_NS
             && self.has_results(report)
             && let Err(error) = self.write(report)
@@ -112,7 +117,7 @@ impl<'a> Live<'a> {
     fn print_finished_scenarios(&mut self, report: &Report) {
         while let Some(scenario) = report.scenarios.get(self.done)
             && self.done + 1 < report.scenarios.len()
-            && scenario.runs.seeds == self.campaign.options.share(self.done)
+            && scenario.runs.seeds >= self.campaign.options.share(self.done)
         {
             self.done += 1;
             if self.output.is_json() {
@@ -128,6 +133,21 @@ impl<'a> Live<'a> {
             self.progress.aside(|| {
                 self.output.message(format_args!("{}: {schedules}, {outcome}", scenario.name));
             });
+        }
+    }
+
+    /// Says why a scenario goes on after its last planned run.
+    fn announce_further_runs(&mut self, report: &Report) {
+        for (batch, scenario) in report.scenarios.iter().enumerate() {
+            if scenario.runs.seeds > self.campaign.options.share(batch)
+                && !scenario.unreached.is_empty()
+                && self.announced.insert(batch)
+            {
+                let (name, marks) = (&scenario.name, scenario.unreached.join(", "));
+                self.progress.aside(|| {
+                    self.output.message(format_args!("{name}: more seeds, to reach {marks}"));
+                });
+            }
         }
     }
 

@@ -40,7 +40,9 @@ impl Progress {
     /// Sets how many pieces are done, and the text beside the bar.
     pub(crate) fn update(&self, done: u64, message: impl Into<Cow<'static, str>>) {
         self.bar.set_message(message);
-        self.bar.set_position(done);
+        // A campaign may go on beyond its plan.
+        self.bar.set_position(done.min(self.bar.length().unwrap_or(u64::MAX)));
+        let done = self.bar.position();
         let elapsed = self.bar.elapsed();
         if self.next_line.get().is_some_and(|due| elapsed >= due) {
             self.next_line.set(Some(elapsed + LINE_EACH));

@@ -26,8 +26,8 @@ use crate::program;
 use crate::summary;
 use crate::units::{parse_count, parse_duration, parse_seed, plural};
 
-/// The number of seeds for each scenario when neither a number nor a time is given. It is enough to
-/// reach every mark, and all shipped scenarios together take a few minutes.
+/// The number of seeds for each scenario when neither a number nor a time is given. A campaign of this
+/// size has to reach every mark, and all shipped scenarios together take a few minutes.
 const DEFAULT_SEEDS: u64 = 200;
 /// A campaign ends after this many different failures if no number is given.
 const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is not zero");
@@ -48,6 +48,9 @@ pub(crate) struct SimArgs {
     #[arg(value_name = "SCENARIO")]
     pub(crate) scenarios: Vec<String>,
     /// How many seeds of each scenario to run [default: 200; with --for, no limit]
+    ///
+    /// With 200 or more, a scenario that misses a mark which it has to reach goes on until it reaches
+    /// the mark, up to 2,000 seeds.
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>)]
     pub(crate) seeds: Option<NonZeroU64>,
     /// The first seed, decimal or 0x… [default: a fresh one, which is printed]

@@ -31,7 +31,9 @@ use crate::stopwatch::{CpuStopwatch, Stopwatch};
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 use queue::{Order, Queue, Task};
 pub use record::{Plan, Record, RecordError};
-pub use report::{Ended, Failed, Finding, Found, Report, ScenarioReport, Shortcoming};
+pub use report::{
+    Ended, Failed, Finding, Found, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming,
+};
 pub use shard::{Shard, ShardError};
 pub(crate) use signature::signature;
 pub use tally::Tally;
@@ -39,13 +41,16 @@ use workers::{Done, Workers};
 
 /// One run in this many is run twice, and both runs have to be the same.
 const TWICE_IN: u64 = 20;
+/// A batch of this many seeds goes on until it has reached its marks, or has had [`MAX_RUNS_FOR_MARKS`].
+const MIN_SEEDS_FOR_MARKS: u64 = 200;
 
 /// How many seeds of a scenario to run.
 #[derive(Clone, Debug)]
 pub struct Batch {
     /// The scenario.
     pub scenario: Arc<Scenario>,
-    /// How many seeds; `u64::MAX` for no end.
+    /// How many seeds; `u64::MAX` for no end. From 200 on, more are run while the scenario misses a mark that
+    /// it has to reach, up to [`MAX_RUNS_FOR_MARKS`].
     pub seeds: u64,
 }
 
@@ -67,7 +72,7 @@ pub struct CampaignOptions {
 }
 
 impl CampaignOptions {
-    /// How many runs there are; `None` without an end.
+    /// How many runs there are if no mark is missing after them; `None` without an end.
     pub fn planned(&self) -> Option<u64> {
         self.queue(&Report::new(self)).left()
     }
@@ -77,8 +82,10 @@ impl CampaignOptions {
         self.shard.share(self.batches[scenario].seeds)
     }
 
+    /// The runs that come next: those of the batches, and then further ones of the first scenario that misses
+    /// a mark.
     fn queue(&self, report: &Report) -> Queue {
-        let done = report.scenarios.iter().map(|scenario| scenario.runs.seeds);
+        let done = || report.scenarios.iter().map(|scenario| scenario.runs.seeds);
         let is_endless = self.batches.iter().any(|batch| batch.seeds == u64::MAX);
         // A campaign that ends with its first failure should find one soon, in any of the scenarios.
         let is_urgent = self.max_failures == NonZeroUsize::MIN;
@@ -86,7 +93,24 @@ impl CampaignOptions {
             None if !is_endless && !is_urgent => Order::OneByOne,
             _ => Order::InTurns,
         };
-        Queue::new(&self.batches, self.from, self.shard, order, done)
+        let queue = |batches: &[Batch]| Queue::new(batches, self.from, self.shard, order, done());
+        let mut batches = self.batches.clone();
+        if queue(&batches).left() == Some(0)
+            && let Some(batch) = (0..batches.len()).find(|batch| self.seeks_marks(*batch, report))
+        {
+            batches[batch].seeds = MAX_RUNS_FOR_MARKS;
+        }
+        queue(&batches)
+    }
+
+    /// Whether a campaign that has not failed misses a mark, perhaps by chance. A shard does not know what the
+    /// others have reached, so it runs its part of the further seeds until it has reached the mark itself.
+    fn seeks_marks(&self, batch: usize, report: &Report) -> bool {
+        let ScenarioReport { runs, unreached, .. } = &report.scenarios[batch];
+        !unreached.is_empty()
+            && report.failures.is_empty()
+            && self.batches[batch].seeds >= MIN_SEEDS_FOR_MARKS
+            && runs.seeds < self.shard.share(MAX_RUNS_FOR_MARKS)
     }
 }
 
@@ -121,8 +145,10 @@ pub fn resume(
     let took = || tally::nanos(earlier.saturating_add(wall.elapsed()));
     let is_full = |report: &Report| report.failures.len() >= options.max_failures.get();
     report.ended = Ended::Stopped;
+    let is_complete = |report: &Report| options.queue(report).left() == Some(0);
+    let is_over = || stop.load(Ordering::Relaxed) || wall.is_over(options.time_limit);
     let mut hangs = false;
-    if !is_full(&report) && !stop.load(Ordering::Relaxed) {
+    while !is_full(&report) && !hangs && !is_complete(&report) && !is_over() {
         let mut workers = Workers::start(
             || options.queue(&report),
             options.jobs,
@@ -142,12 +168,16 @@ pub fn resume(
                 workers.begin_no_more();
             }
             observer(&mut report, failed);
+            let is_further = report.scenarios[task.batch].runs.seeds > options.share(task.batch);
+            if is_further && !options.seeks_marks(task.batch, &report) {
+                break;
+            }
         }
     }
     report.wall_ns = took();
     report.ended = if is_full(&report) {
         Ended::TooManyFailures
-    } else if options.queue(&report).left() == Some(0) {
+    } else if is_complete(&report) {
         Ended::Complete
     } else if hangs || stop.load(Ordering::Relaxed) {
         Ended::Stopped

@@ -19,8 +19,9 @@ use crate::run::{Failure, FailureKind};
 use crate::scenario::Scenario;
 use crate::schedule::Schedule;
 
-/// A scenario has to reach its marks only from this many runs on.
-const ENOUGH_TO_REACH_ALL: u64 = 200;
+/// A scenario that has not reached a mark in this many runs cannot reach it. A mark that one run in a hundred
+/// reaches stays away for so long twice in a billion campaigns.
+pub const MAX_RUNS_FOR_MARKS: u64 = 2_000;
 /// The share of a scenario's empty runs is judged only from this many runs on.
 const ENOUGH_TO_JUDGE_EMPTY: u64 = 100;
 /// The largest share of empty runs, in percent.
@@ -275,7 +276,7 @@ impl Report {
                 let (scenario, floors) = (name.clone(), runs.empty.clone());
                 found.push(Shortcoming::TooManyEmpty { scenario, empty, seeds, floors });
             }
-            if seeds >= ENOUGH_TO_REACH_ALL {
+            if seeds >= MAX_RUNS_FOR_MARKS {
                 let (scenario, marks) = (name, unreached.iter());
                 found.extend(marks.map(|mark| Shortcoming::Unreached {
                     scenario: scenario.clone(),

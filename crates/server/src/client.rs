@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use tonic::transport::{Channel, Endpoint, Error};
 
-pub use crate::stubs::etcdserverpb::auth_client::AuthClient;
-pub use crate::stubs::etcdserverpb::cluster_client::ClusterClient;
-pub use crate::stubs::etcdserverpb::kv_client::KvClient;
-pub use crate::stubs::etcdserverpb::lease_client::LeaseClient;
-pub use crate::stubs::etcdserverpb::maintenance_client::MaintenanceClient;
-pub use crate::stubs::etcdserverpb::watch_client::WatchClient;
-pub use crate::stubs::health::health_client::HealthClient;
-pub use crate::stubs::v3electionpb::election_client::ElectionClient;
-pub use crate::stubs::v3lockpb::lock_client::LockClient;
+pub use crate::net::stubs::etcdserverpb::auth_client::AuthClient;
+pub use crate::net::stubs::etcdserverpb::cluster_client::ClusterClient;
+pub use crate::net::stubs::etcdserverpb::kv_client::KvClient;
+pub use crate::net::stubs::etcdserverpb::lease_client::LeaseClient;
+pub use crate::net::stubs::etcdserverpb::maintenance_client::MaintenanceClient;
+pub use crate::net::stubs::etcdserverpb::watch_client::WatchClient;
+pub use crate::net::stubs::health::health_client::HealthClient;
+pub use crate::net::stubs::v3electionpb::election_client::ElectionClient;
+pub use crate::net::stubs::v3lockpb::lock_client::LockClient;
 
 /// Opens a connection to the server at a URL on first use, and again after it has broken. `timeout`
 /// limits both the connecting and each request.

@@ -9,7 +9,7 @@ use quorate_vfs::{Disk, DiskError, DiskOp};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::handle::MemberHandle;
+use crate::driver::handle::MemberHandle;
 use crate::metrics::Metrics;
 
 /// A batch of operations that the member submits.

@@ -5,7 +5,7 @@
 //!
 //! # What runs where
 //! ```text
-//!  clients ── gRPC ── api ── courier ┐ requests (bounded; a full queue refuses), streams of watches
+//!  clients ─── net ── api ── courier ┐ requests (bounded; a full queue refuses), streams of watches
 //!     a few threads share them out   ▼
 //!  peers ─── gRPC ─── peer/service ── events ──► driver: one thread, owns the member
 //!                                          ▲       │        │
@@ -17,14 +17,15 @@
 //! clients gather at the member and become the next batch: group commit. Requests and answers travel
 //! between threads by the dozen.
 //!
-//! With `--cfg madsim` the driver, the services and the links to peers run in a simulation of time and
-//! network, where the threads are tasks. That build leaves out the process, real files, TLS, plain
-//! HTTP, and the server's own handling of connections (`connection`, `front`, `direct`).
+//! With `--cfg madsim` services, peers and driver run in a simulation of time and network, where the
+//! threads are tasks. It leaves out all of `net` (sockets, TLS, HTTP, the JSON gateway, signed tokens),
+//! `process`, and the services for locks, elections and health.
 
 #![cfg_attr(
     madsim,
     allow(
         dead_code,
+        unused_imports,
         unused_variables,
         reason = "plain HTTP, real files and TLS are not simulated"
     )
@@ -33,40 +34,18 @@
 mod api;
 #[cfg(not(madsim))]
 pub mod client;
-mod clock;
 mod cluster_file;
-#[cfg(not(madsim))]
-mod codec;
-#[cfg(not(madsim))]
-mod connection;
-#[cfg(not(madsim))]
-mod corked;
-mod courier;
-#[cfg(not(madsim))]
-mod described;
-#[cfg(not(madsim))]
-mod direct;
+mod descriptors;
 mod disk;
 mod driver;
 mod faults;
-#[cfg(not(madsim))]
-mod front;
-#[cfg(not(madsim))]
-mod gateway;
-#[cfg(not(madsim))]
-mod gathered;
-mod handle;
-#[cfg(not(madsim))]
-mod http;
 mod identity;
-#[cfg(not(madsim))]
-mod login;
-mod mailbox;
 mod member_status;
 mod metrics;
 mod names;
+#[cfg_attr(madsim, path = "net_simulated.rs")]
+mod net;
 mod observer;
-#[cfg(not(madsim))]
 mod offline;
 mod options;
 mod passwords;
@@ -74,29 +53,17 @@ mod peer;
 #[cfg(not(madsim))]
 mod process;
 mod remedy;
-#[cfg(not(madsim))]
 mod restore;
 mod roster;
 mod server;
 #[cfg(all(test, madsim))]
-mod simulated;
-mod stubs;
+mod simulation_tests;
 mod threads;
-mod timers;
-#[cfg(not(madsim))]
-mod tls;
-#[cfg(madsim)]
-#[path = "tls/simulated.rs"]
-mod tls;
-mod transport;
-mod turns;
 
 pub use quorate_member::Retention;
 
 pub use faults::Faults;
-#[cfg(not(madsim))]
-pub use login::LoginError;
-#[cfg(not(madsim))]
+pub use net::{LoginError, TlsError};
 pub use offline::{OfflineError, backup_of};
 pub use options::{
     InitialCluster, InitialState, Limits, LoginTokens, Options, OptionsError, SignedTokens, Timing,
@@ -105,10 +72,8 @@ pub use options::{
 pub use peer::JoinError;
 #[cfg(not(madsim))]
 pub use process::{ServeError, serve};
-#[cfg(not(madsim))]
 pub use restore::{RestoreError, Restored, restore};
 pub use server::{About, RunError, Server, StartError};
-pub use tls::TlsError;
 
 /// The version of etcd whose API a server has. Clients decide by it what a server can do.
 pub const ETCD_VERSION: &str = api::VERSION;

@@ -40,7 +40,6 @@ impl StartError {
                 "name the --data-dir of '{name}', or start the member with --name '{owner}'"
             )),
             StartError::Listen { .. } | StartError::System(_) => None,
-            #[cfg(not(madsim))]
             StartError::Login(_) => None,
             StartError::DataDir(error) => error.remedy().map(str::to_owned),
             StartError::Recovery { error, .. } => of_recovery(error).map(str::to_owned),

@@ -14,32 +14,24 @@ use quorate_vfs::{Disk, DiskError};
 use tokio::sync::{mpsc, watch};
 use tonic::transport::Server as Transport;
 
-use crate::api::Api;
-use crate::clock::Clock;
+use crate::api::{Api, Services};
 use crate::cluster_file;
-use crate::courier::Outbox;
 use crate::disk;
+use crate::driver::courier::Outbox;
+use crate::driver::handle;
+use crate::driver::timers::Timers;
 use crate::driver::{Driver, End, Waiting};
 use crate::faults::Faults;
-use crate::handle;
 use crate::identity;
-#[cfg(not(madsim))]
-use crate::login::{LoginError, Signer};
 use crate::metrics::Metrics;
 use crate::names::Names;
+use crate::net::stubs::quoratepb::peer_server::PeerServer;
+use crate::net::{self, Certificates, Clock, Listener, LoginError, Signer, TlsError};
 use crate::observer::Observer;
 use crate::options::{Addresses, Founder, Identity, Options, OptionsError, Url};
 use crate::peer::{JoinError, KnownCluster, Links, PeerService, introduce};
 use crate::roster::Roster;
-use crate::stubs::quoratepb::peer_server::PeerServer;
 use crate::threads::{self, Thread};
-use crate::timers::Timers;
-use crate::tls::{Certificates, TlsError};
-use crate::transport::Listener;
-
-mod services;
-
-use services::Services;
 
 /// How much larger a client's message may be than the request in it. As in etcd, a request that is
 /// a little too large is then refused with etcd's text.
@@ -143,7 +135,6 @@ pub enum StartError {
     #[error(transparent)]
     Join(#[from] JoinError),
     /// The keys for signed tokens cannot be used.
-    #[cfg(not(madsim))]
     #[error(transparent)]
     Login(#[from] LoginError),
     /// The operating system gives no thread or no runtime.
@@ -407,7 +398,6 @@ fn assemble(
     mut disk: impl Disk + Send + 'static,
     reader: impl AsRef<dyn Disk> + Send + 'static,
 ) -> Result<Server, StartError> {
-    #[cfg(not(madsim))]
     let signer = Signer::open(&options.limits.login_tokens)?.map(Arc::new);
     let clock = Clock::start();
     let config = options.member_config(identity, first_request_id());
@@ -436,8 +426,7 @@ fn assemble(
         Api::new((handle.clone(), metrics.clone()), identity.cluster_id, (led, learns), waits);
     let (stop, stopping) = watch::channel(false);
     let (batches, submitted) = mpsc::unbounded_channel();
-    let disk =
-        threads::spawn("disk", disk::serve(disk, submitted, handle.clone(), metrics.clone()))?;
+    let disk = net::spawn("disk", disk::serve(disk, submitted, handle.clone(), metrics.clone()))?;
     let driver = Driver {
         member,
         reader,
@@ -457,7 +446,7 @@ fn assemble(
         roster: Roster::new(names.clone()),
         faults: faults.clone(),
     };
-    let driver = threads::spawn("member", driver.run(inbox, stopping.clone()))?;
+    let driver = net::spawn("member", driver.run(inbox, stopping.clone()))?;
     let urls = |listeners: &[Listener]| listeners.iter().map(Listener::url).collect();
     let about = About {
         name: options.name.clone(),
@@ -474,9 +463,7 @@ fn assemble(
     let services = Services {
         api,
         metrics: metrics.clone(),
-        #[cfg(not(madsim))]
         signer,
-        #[cfg(not(madsim))]
         knows_clients: options.client_tls.trusted_ca_file.is_some(),
         data_dir: options.data_dir.clone(),
         quota_bytes,
@@ -525,7 +512,7 @@ async fn bind(
     Ok(listeners)
 }
 
-type Serving = Thread<Result<(), tonic::transport::Error>>;
+pub(crate) type Serving = Thread<Result<(), tonic::transport::Error>>;
 
 fn serve_peers(
     listeners: Vec<Listener>,

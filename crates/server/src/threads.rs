@@ -1,16 +1,12 @@
-//! Gives the member, its disk and its clients threads of their own, so that none of them waits for
-//! the others' work.
-//!
-//! A simulation has a single thread, and runs them as tasks.
+//! The result of a thread or a task, for whoever waits for its end.
 
 use std::future::Future;
-use std::io;
 
 use tokio::sync::oneshot;
 
 /// Receives the result of a thread. Dropping it does not end the thread.
 #[derive(Debug)]
-pub(crate) struct Thread<T>(oneshot::Receiver<T>);
+pub(crate) struct Thread<T>(pub(crate) oneshot::Receiver<T>);
 
 /// The thread panicked, or its task was killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,62 +23,6 @@ impl<T> Thread<T> {
     pub(crate) fn has_ended(&self) -> bool {
         self.0.is_terminated()
     }
-}
-
-/// Starts a thread that lives until its future ends. It has no sockets.
-///
-/// # Errors
-/// If the operating system refuses.
-#[cfg(not(madsim))]
-pub(crate) fn spawn<F>(name: &str, future: F) -> io::Result<Thread<F::Output>>
-where
-    F: Future<Output: Send> + Send + 'static,
-{
-    // Without sockets it sleeps on a lock, which others pass for free while it is awake.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-    let (end, ended) = oneshot::channel();
-    let run = move || {
-        // The receiver may be gone.
-        let _ = end.send(runtime.block_on(future));
-    };
-    std::thread::Builder::new().name(name.to_owned()).spawn(run)?;
-    Ok(Thread(ended))
-}
-
-/// Starts a thread with sockets. It lives until its future ends or [`Thread`] is dropped, and its
-/// connections end with it.
-///
-/// # Errors
-/// If the operating system refuses.
-#[cfg(not(madsim))]
-pub(crate) fn spawn_with_sockets<F>(name: &str, future: F) -> io::Result<Thread<F::Output>>
-where
-    F: Future<Output: Send> + Send + 'static,
-{
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (mut end, ended) = oneshot::channel();
-    let run = move || {
-        let result = runtime.block_on(async {
-            tokio::select! {
-                result = future => Some(result),
-                () = end.closed() => None,
-            }
-        });
-        drop(runtime);
-        // The receiver may be gone.
-        let _ = result.map(|result| end.send(result));
-    };
-    std::thread::Builder::new().name(name.to_owned()).spawn(run)?;
-    Ok(Thread(ended))
-}
-
-/// Starts a task instead of a thread.
-#[cfg(madsim)]
-pub(crate) fn spawn<F>(_name: &str, future: F) -> io::Result<Thread<F::Output>>
-where
-    F: Future<Output: Send> + Send + 'static,
-{
-    Ok(spawn_task(future))
 }
 
 /// Starts a task of the current runtime. It lives until its future ends.

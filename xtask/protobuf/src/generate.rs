@@ -90,7 +90,7 @@ fn generate(crates: &Path) -> Result<(), Box<dyn Error>> {
     described.file.iter_mut().for_each(|file| file.source_code_info = None);
     fs::write(crates.join("proto/src/generated/services.bin"), described.encode_to_vec())?;
     let mut stubs = tonic_prost_build::configure()
-        .codec_path("crate::codec::Codec")
+        .codec_path("crate::net::Codec")
         .out_dir(folder(crates, "server/src/stubs/tonic")?);
     for (proto, rust) in MESSAGES_OF_SERVICES {
         stubs = stubs.extern_path(*proto, *rust);

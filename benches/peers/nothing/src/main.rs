@@ -18,7 +18,7 @@ mod stubs {
 }
 
 /// The stubs are the server's, and the codec is tonic's own.
-mod codec {
+mod net {
     pub(crate) use tonic_prost::ProstCodec as Codec;
 }
 

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use quorate_member::{Error, Response, ResponseBody};
 use quorate_proto::etcdserverpb::ResponseHeader;
 
-use crate::handle::{Refusal, Sent};
+use crate::driver::handle::{Refusal, Sent};
 use crate::metrics::Metrics;
 
 /// What a service needs to get the answer to a request.

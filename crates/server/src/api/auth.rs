@@ -1,6 +1,5 @@
 //! The Auth service. It hashes and compares passwords here, so that members only ever see hashes.
 
-#[cfg(not(madsim))]
 use std::sync::Arc;
 
 use quorate_auth::{
@@ -14,11 +13,10 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 use tonic::{Request, Response, Status};
 
 use super::{Api, Caller, status, wrong_kind};
-use crate::handle::Refusal;
-#[cfg(not(madsim))]
-use crate::login::Signer;
+use crate::driver::handle::Refusal;
+use crate::net::Signer;
+use crate::net::stubs::etcdserverpb::auth_server::Auth;
 use crate::passwords;
-use crate::stubs::etcdserverpb::auth_server::Auth;
 
 /// How often a login compares the password again if users or roles change in the meantime.
 const ATTEMPTS: u32 = 8;
@@ -28,7 +26,6 @@ const ATTEMPTS: u32 = 8;
 pub(crate) struct AuthService {
     pub(crate) api: Api,
     /// Signs tokens, if the members do not issue tokens of their own.
-    #[cfg(not(madsim))]
     pub(crate) signer: Option<Arc<Signer>>,
 }
 
@@ -73,11 +70,7 @@ fn refused(error: AuthError) -> Status {
 async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Status> {
-    // A simulation has no threads for it, and its clock stands still meanwhile.
-    #[cfg(madsim)]
-    let done = Ok::<_, ()>(work());
-    #[cfg(not(madsim))]
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = crate::net::spawn_blocking(work).await;
     done.map_err(|_| Status::internal("a password could not be looked at"))
 }
 
@@ -112,7 +105,6 @@ impl Auth for AuthService {
             if !run_blocking(move || passwords::verify(&password, &hash)).await? {
                 return Err(refused(AuthError::AuthenticationFailed));
             }
-            #[cfg(not(madsim))]
             if let Some(signer) = &self.signer {
                 let (header, token) = (Some(header), signer.sign(&name, checked)?);
                 return Ok(Response::new(pb::AuthenticateResponse { header, token }));

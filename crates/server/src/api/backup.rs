@@ -10,17 +10,17 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::net::spawn_blocking;
 use quorate_backup::{Beside, Checksum, Writer};
 use quorate_member::{BackupStart, Error};
 use quorate_mvcc::{Error as StoreError, Part};
 use quorate_proto::etcdserverpb as pb;
 use tokio::sync::mpsc;
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tonic::Status;
 
 use super::{Api, Caller, VERSION};
-use crate::handle::Refusal;
+use crate::driver::handle::Refusal;
 
 const PART_BYTES: u64 = 256 << 10;
 /// How often a backup begins again if the store is compacted in the meantime.

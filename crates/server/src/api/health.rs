@@ -6,7 +6,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::Api;
-use crate::stubs::health::health_server::Health;
+use crate::net::stubs::health::health_server::Health;
 
 /// The service at one member.
 #[derive(Clone, Debug)]

@@ -8,7 +8,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
 use super::{Api, Asked, Caller, range_stream, status, translate, wrong_kind};
-use crate::stubs::etcdserverpb::kv_server::Kv;
+use crate::net::stubs::etcdserverpb::kv_server::Kv;
 
 /// The service at one member.
 #[derive(Clone, Debug)]

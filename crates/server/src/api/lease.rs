@@ -8,8 +8,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{Api, Caller, wrong_kind};
-use crate::handle::Refusal;
-use crate::stubs::etcdserverpb::lease_server::Lease;
+use crate::driver::handle::Refusal;
+use crate::net::stubs::etcdserverpb::lease_server::Lease;
 
 /// The lease does not exist, or no longer.
 const GONE: Refusal = Refusal::Member(Error::Store(StoreError::LeaseNotFound));

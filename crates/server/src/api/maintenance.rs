@@ -10,10 +10,8 @@ use quorate_raft::NodeId;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{Api, VERSION, status, wrong_kind};
-#[cfg(not(madsim))]
-use super::{Caller, backup};
-use crate::stubs::etcdserverpb::maintenance_server::Maintenance;
+use super::{Api, Caller, VERSION, backup, status, wrong_kind};
+use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
 
 /// The service at one member.
 #[derive(Clone, Debug)]
@@ -29,7 +27,6 @@ pub(crate) struct MaintenanceService {
 impl Maintenance for MaintenanceService {
     type SnapshotStream = ReceiverStream<Result<pb::SnapshotResponse, Status>>;
 
-    #[cfg(not(madsim))]
     async fn snapshot(
         &self,
         request: Request<pb::SnapshotRequest>,
@@ -39,15 +36,6 @@ impl Maintenance for MaintenanceService {
         let (mut header, _) = self.api.member_status().await?;
         header.revision = revision;
         Ok(self.api.stream(caller.needs_leader, |answers| backup::send(file, header, answers)))
-    }
-
-    /// There are no real files in the simulation.
-    #[cfg(madsim)]
-    async fn snapshot(
-        &self,
-        _: Request<pb::SnapshotRequest>,
-    ) -> Result<Response<Self::SnapshotStream>, Status> {
-        Err(Status::unimplemented("not in a simulation"))
     }
 
     async fn alarm(

@@ -9,7 +9,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
 use super::{Api, wrong_kind};
-use crate::stubs::etcdserverpb::cluster_server::Cluster;
+use crate::net::stubs::etcdserverpb::cluster_server::Cluster;
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
 

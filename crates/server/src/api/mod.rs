@@ -5,21 +5,17 @@
 
 mod asked;
 pub(crate) mod auth;
-#[cfg(not(madsim))]
 mod backup;
-#[cfg(not(madsim))]
-pub(crate) mod elections;
 #[cfg(not(madsim))]
 pub(crate) mod health;
 pub(crate) mod kv;
 pub(crate) mod lease;
-#[cfg(not(madsim))]
-pub(crate) mod locks;
 pub(crate) mod maintenance;
 pub(crate) mod members;
 mod range_stream;
 #[cfg(not(madsim))]
-mod recipes;
+pub(crate) mod recipes;
+mod services;
 mod status;
 mod translate;
 pub(crate) mod watch;
@@ -40,12 +36,11 @@ use tonic::metadata::MetadataMap;
 
 pub(crate) use self::asked::Asked;
 use self::asked::Way;
-use crate::handle::{Ended, MemberHandle, Refusal, Sent, WatchStream};
-#[cfg(not(madsim))]
-use crate::login;
+pub(crate) use self::services::Services;
+use crate::driver::handle::{Ended, MemberHandle, Refusal, Sent, WatchStream};
+use crate::driver::turns::ConnectionId;
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
-use crate::turns::ConnectionId;
 
 /// The version of etcd whose API this is. Clients decide by it what a server can do.
 pub(crate) const VERSION: &str = "3.6.0";
@@ -84,10 +79,7 @@ impl Caller {
     fn of(metadata: &MetadataMap) -> Caller {
         let text = |name| metadata.get(name).and_then(|value| value.to_str().ok());
         let token = || text("token").or_else(|| text("authorization")).map(str::to_owned);
-        #[cfg(not(madsim))]
-        let token = login::statement(metadata).or_else(token);
-        #[cfg(madsim)]
-        let token = token();
+        let token = crate::net::statement(metadata).or_else(token);
         Caller { token, needs_leader: text("hasleader") == Some("true") }
     }
 }
@@ -103,7 +95,6 @@ impl Api {
     }
 
     /// The same for the tasks of the runtime in which this is called.
-    #[cfg(not(madsim))]
     pub(crate) fn for_this_thread(&self) -> Api {
         Api { member: self.member.for_this_thread(), ..self.clone() }
     }
@@ -244,7 +235,6 @@ impl Api {
 
     /// Checks whether the member can read its store, and returns what is wrong if not. A refusal
     /// because of a missing login also shows that it can.
-    #[cfg(not(madsim))]
     pub(crate) async fn can_read(&self, serializable: bool) -> Result<(), String> {
         let range = RangeRequest {
             key: Bytes::from_static(b"health"),

@@ -6,7 +6,7 @@ use quorate_member::wire::Malformed;
 use quorate_mvcc::Error as StoreError;
 use tonic::{Code, Status};
 
-use crate::handle::Refusal;
+use crate::driver::handle::Refusal;
 
 /// The status that the client gets instead of an answer.
 impl From<Refusal> for Status {

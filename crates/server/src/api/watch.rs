@@ -21,9 +21,9 @@ use tokio_stream::Stream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{Api, Caller, translate};
-use crate::handle::{Ended, Refusal, WatchStream};
-use crate::stubs::etcdserverpb::watch_server::Watch;
-use crate::turns::ConnectionId;
+use crate::driver::handle::{Ended, Refusal, WatchStream};
+use crate::driver::turns::ConnectionId;
+use crate::net::stubs::etcdserverpb::watch_server::Watch;
 
 /// How many bytes of responses may be on their way to one client.
 const ROOM: u64 = 1 << 20;

@@ -4,17 +4,12 @@
 //! This module owns the counters, in a file for each kind; the code that does the work reports to
 //! them.
 
-#[cfg(not(madsim))]
 mod exposition;
 mod histogram;
 mod peers;
-#[cfg(not(madsim))]
 mod process;
-#[cfg(not(madsim))]
 mod requests;
-#[cfg(not(madsim))]
 mod text;
-#[cfg(not(madsim))]
 mod traffic;
 
 use std::sync::Arc;
@@ -25,10 +20,8 @@ use quorate_raft::NodeId;
 
 use histogram::Histogram;
 pub(crate) use peers::PeerCounts;
-#[cfg(not(madsim))]
 pub(crate) use requests::Method;
-#[cfg(not(madsim))]
-pub(crate) use traffic::{Counted, Traffic};
+pub(crate) use traffic::Traffic;
 
 /// The counters, shared by all code that reports to them.
 #[derive(Clone, Debug, Default)]
@@ -41,9 +34,7 @@ struct Counts {
     leader_changes: AtomicU64,
     failed_proposals: AtomicU64,
     peers: peers::Peers,
-    #[cfg(not(madsim))]
     clients: Traffic,
-    #[cfg(not(madsim))]
     requests: requests::Requests,
 }
 
@@ -56,9 +47,7 @@ impl Default for Counts {
             leader_changes: AtomicU64::default(),
             failed_proposals: AtomicU64::default(),
             peers: peers::Peers::default(),
-            #[cfg(not(madsim))]
             clients: Traffic::default(),
-            #[cfg(not(madsim))]
             requests: requests::Requests::default(),
         }
     }
@@ -90,7 +79,6 @@ impl Metrics {
     }
 
     /// The counters for the connections of clients.
-    #[cfg(not(madsim))]
     pub(crate) fn of_clients(&self) -> Traffic {
         self.0.clients.clone()
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tonic::Code;
 
 use super::histogram::Histogram;
-use crate::described::services;
+use crate::descriptors::services;
 
 /// The number of status codes in gRPC.
 const CODES: usize = 17;

@@ -10,9 +10,9 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Response;
 
 use super::link::{cause, connect};
+use crate::net::Certificates;
+use crate::net::stubs::quoratepb::peer_client::PeerClient;
 use crate::options::{Founder, Url};
-use crate::stubs::quoratepb::peer_client::PeerClient;
-use crate::tls::Certificates;
 
 /// How long one member may take to answer.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(2);

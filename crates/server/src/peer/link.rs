@@ -19,8 +19,6 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Code;
-#[cfg(not(madsim))]
-use tonic::transport::Uri;
 use tonic::transport::{self, Channel, Endpoint};
 use tracing::{info, warn};
 
@@ -28,9 +26,9 @@ use super::wire;
 use crate::faults::Faults;
 use crate::metrics::{Metrics, PeerCounts};
 use crate::names::Names;
+use crate::net::stubs::quoratepb::peer_client::PeerClient;
+use crate::net::{self, Certificates, Spawner};
 use crate::options::{Founder, Url};
-use crate::stubs::quoratepb::peer_client::PeerClient;
-use crate::tls::Certificates;
 
 /// How many messages of consensus may wait for one peer.
 const QUEUE: usize = 4_096;
@@ -72,8 +70,7 @@ pub(crate) struct Links {
     /// Set once a peer reports that this member was removed from the cluster.
     expelled: Arc<AtomicBool>,
     /// The runtime of the connections, apart from the member's own thread.
-    #[cfg(not(madsim))]
-    runtime: tokio::runtime::Handle,
+    runtime: Spawner,
 }
 
 #[derive(Debug)]
@@ -130,8 +127,7 @@ impl Links {
             faults: faults.clone(),
             open: BTreeMap::new(),
             expelled: Arc::default(),
-            #[cfg(not(madsim))]
-            runtime: tokio::runtime::Handle::current(),
+            runtime: Spawner::current(),
         };
         links.update(members.iter().map(|member| (member.id, member.peer_urls.clone())).collect());
         links
@@ -162,10 +158,7 @@ impl Links {
             certificates: self.certificates.clone(),
             expelled: Arc::clone(&self.expelled),
         };
-        #[cfg(not(madsim))]
         self.runtime.spawn(peer.run(queued));
-        #[cfg(madsim)]
-        tokio::spawn(peer.run(queued));
         Link { urls, queue, counts }
     }
 
@@ -349,19 +342,7 @@ pub(super) async fn connect(
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true);
-    #[cfg(not(madsim))]
-    if url.is_tls() {
-        let certificates = certificates.cloned();
-        let host = url.host().trim_matches(['[', ']']).to_owned();
-        let connect = tower::service_fn(move |uri: Uri| {
-            let (certificates, host) = (certificates.clone(), host.clone());
-            async move { crate::transport::connect_encrypted(&uri, host, certificates).await }
-        });
-        return endpoint.connect_with_connector(connect).await;
-    }
-    #[cfg(madsim)]
-    let _ = certificates;
-    endpoint.connect().await
+    net::dial(endpoint, url, certificates).await
 }
 
 /// The innermost cause of an error: the outer ones only name what failed because of it.

@@ -17,11 +17,11 @@ use tracing::warn;
 
 use super::link::EXPELLED;
 use super::wire;
+use crate::driver::handle::MemberHandle;
 use crate::faults::Faults;
-use crate::handle::MemberHandle;
 use crate::metrics::Metrics;
 use crate::names::Names;
-use crate::stubs::quoratepb::peer_server::Peer;
+use crate::net::stubs::quoratepb::peer_server::Peer;
 
 /// The service at one member.
 #[derive(Clone, Debug)]

@@ -10,9 +10,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
 use super::*;
+use crate::net::stubs::etcdserverpb::kv_client::KvClient;
+use crate::net::stubs::quoratepb::peer_client::PeerClient;
 use crate::options::Timing;
-use crate::stubs::etcdserverpb::kv_client::KvClient;
-use crate::stubs::quoratepb::peer_client::PeerClient;
 
 /// Longer than several elections.
 const PATIENCE: Duration = Duration::from_secs(20);

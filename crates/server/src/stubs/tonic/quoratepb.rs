@@ -110,7 +110,7 @@ pub mod peer_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::Codec::default();
+            let codec = crate::net::Codec::default();
             let path = http::uri::PathAndQuery::from_static("/quoratepb.Peer/Deliver");
             let mut req = request.into_streaming_request();
             req.extensions_mut().insert(GrpcMethod::new("quoratepb.Peer", "Deliver"));
@@ -132,7 +132,7 @@ pub mod peer_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::Codec::default();
+            let codec = crate::net::Codec::default();
             let path = http::uri::PathAndQuery::from_static("/quoratepb.Peer/Introduce");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("quoratepb.Peer", "Introduce"));
@@ -281,7 +281,7 @@ pub mod peer_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DeliverSvc(inner);
-                        let codec = crate::codec::Codec::default();
+                        let codec = crate::net::Codec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -329,7 +329,7 @@ pub mod peer_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = IntroduceSvc(inner);
-                        let codec = crate::codec::Codec::default();
+                        let codec = crate::net::Codec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,

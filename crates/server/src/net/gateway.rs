@@ -24,10 +24,10 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 use tower::ServiceExt;
 
+use super::codec::{PREFIX, framed};
 use crate::api::UNREAD;
-use crate::codec::{PREFIX, framed};
-use crate::described;
-use crate::turns::ConnectionId;
+use crate::descriptors;
+use crate::driver::turns::ConnectionId;
 
 /// The paths below `/v3/`, each with the service and the method that answer there.
 const METHODS: &[(&str, &str, &str)] = &[
@@ -92,7 +92,7 @@ struct Called {
 /// All paths of the gateway to these services.
 pub(crate) fn to(services: &Router) -> Router {
     METHODS.iter().fold(Router::new(), |routes, (path, service, method)| {
-        let service = described::services().get_service_by_name(service).expect("it is described");
+        let service = descriptors::services().get_service_by_name(service).expect("it is described");
         let method = service.methods().find(|found| found.name() == *method);
         let method = method.expect("the service has the method");
         let called = Arc::new(Called { services: services.clone(), method });

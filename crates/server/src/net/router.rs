@@ -12,24 +12,24 @@ use tonic::codegen::http::{Request, Response};
 use tonic::codegen::{BoxFuture, Service};
 use tonic::service::Routes;
 
+use super::direct::Direct;
+use super::http;
+use super::login::Peer;
+use super::stubs::etcdserverpb::kv_server;
+use super::stubs::etcdserverpb::watch_server::{self, WatchServer};
 use crate::api::watch::WatchService;
-use crate::direct::Direct;
-use crate::http;
-use crate::login::Peer;
+use crate::driver::turns::ConnectionId;
 use crate::metrics::Metrics;
-use crate::stubs::etcdserverpb::kv_server;
-use crate::stubs::etcdserverpb::watch_server::{self, WatchServer};
-use crate::turns::ConnectionId;
 
 /// All services of an address.
-pub(crate) struct Front {
+pub(crate) struct ClientRouter {
     pub(crate) routes: Routes,
     /// The services for keys and watches, unless callers are identified on the way to them.
     pub(crate) frequent: Option<(Direct, WatchServer<WatchService>)>,
     pub(crate) metrics: Metrics,
 }
 
-impl Front {
+impl ClientRouter {
     /// Answers a request that came on this connection, from this peer.
     pub(crate) fn answer(
         &self,

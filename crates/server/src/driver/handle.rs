@@ -12,10 +12,10 @@ use quorate_mvcc::{HistoryReader, Part, StreamId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use crate::courier::{self, Back, Batch};
-use crate::mailbox::{self, Letter};
+use crate::driver::courier::{self, Back, Batch};
+use crate::driver::mailbox::{self, Letter};
+use crate::driver::turns::ConnectionId;
 use crate::member_status::MemberStatus;
-use crate::turns::ConnectionId;
 
 /// How many messages of peers and completions of the disk may wait. When the queue is full, their
 /// senders wait.
@@ -176,7 +176,6 @@ impl Inbox {
 
 impl MemberHandle {
     /// The same for the tasks of the runtime in which this is called.
-    #[cfg(not(madsim))]
     pub(crate) fn for_this_thread(&self) -> MemberHandle {
         let (requests, back) = courier::start(self.batches.clone());
         MemberHandle { requests, back, open: Arc::default(), ..self.clone() }

@@ -3,6 +3,9 @@
 //! The recipes of [`quorate_member`] decide which requests to send and what to wait for; this
 //! module does both.
 
+pub(crate) mod elections;
+pub(crate) mod locks;
+
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,8 +18,8 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 use tonic::Status;
 
 use super::{Api, Caller, wrong_kind};
-use crate::handle::{Ended, Refusal};
-use crate::turns::ConnectionId;
+use crate::driver::handle::{Ended, Refusal};
+use crate::driver::turns::ConnectionId;
 
 /// How long to wait before a request is repeated that the member refused for the moment.
 const RETRY: Duration = Duration::from_millis(100);

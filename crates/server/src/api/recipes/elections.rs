@@ -10,9 +10,9 @@ use quorate_proto::v3electionpb as pb;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::recipes::{Waiting, from_recipe};
-use super::{Api, Caller, translate, wrong_kind};
-use crate::stubs::v3electionpb::election_server::Election;
+use super::{Waiting, from_recipe};
+use crate::api::{Api, Caller, translate, wrong_kind};
+use crate::net::stubs::v3electionpb::election_server::Election;
 
 /// The service at one member.
 #[derive(Clone, Debug)]

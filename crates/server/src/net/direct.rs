@@ -24,11 +24,11 @@ use tonic::codegen::{BoxFuture, Service};
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
+use super::codec::{PREFIX, framed};
+use super::http;
+use super::stubs::etcdserverpb::kv_server::KvServer;
 use crate::api::kv::{KvService, Unary};
-use crate::codec::{PREFIX, framed};
-use crate::http;
 use crate::metrics::Method;
-use crate::stubs::etcdserverpb::kv_server::KvServer;
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 

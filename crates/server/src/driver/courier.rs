@@ -4,15 +4,15 @@
 //! while their thread is busy travel together, and so do the answers to them: either side is woken
 //! once for many.
 //!
-//! Streams of watches are woken in [turns](crate::turns), between requests and answers.
+//! Streams of watches are woken in [turns](crate::driver::turns), between requests and answers.
 
 use std::task::Waker;
 
 use quorate_member::{Error, Response};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::handle::QueuedRequest;
-use crate::turns::{ConnectionId, Turns};
+use crate::driver::handle::QueuedRequest;
+use crate::driver::turns::{ConnectionId, Turns};
 
 /// How many requests travel together. The member handles no other events meanwhile.
 const MOST_TOGETHER: usize = 64;

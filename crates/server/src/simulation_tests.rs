@@ -21,9 +21,9 @@ use tokio_stream::StreamExt as _;
 use tonic::Code;
 use tonic::transport::Channel;
 
-use crate::stubs::etcdserverpb::kv_client::KvClient;
-use crate::stubs::etcdserverpb::lease_client::LeaseClient;
-use crate::stubs::etcdserverpb::watch_client::WatchClient;
+use crate::net::stubs::etcdserverpb::kv_client::KvClient;
+use crate::net::stubs::etcdserverpb::lease_client::LeaseClient;
+use crate::net::stubs::etcdserverpb::watch_client::WatchClient;
 use crate::{InitialCluster, Options, Server, Url};
 
 const MEMBERS: usize = 3;

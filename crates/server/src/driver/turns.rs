@@ -3,7 +3,7 @@
 //! One change may concern thousands of watchers. Their streams take turns, a few connections at a time, and
 //! requests and answers go in between. So a writer does not wait until all watchers have heard of its last
 //! write. A round of turns begins at once unless the last one was large and has only just begun. Meanwhile
-//! changes gather in the [mailboxes](crate::mailbox), and cost each stream one message together.
+//! changes gather in the [mailboxes](crate::driver::mailbox), and cost each stream one message together.
 
 use std::collections::BTreeMap;
 use std::task::Waker;

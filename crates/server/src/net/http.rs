@@ -18,9 +18,9 @@ use tokio::time::Instant;
 use tonic::service::Routes;
 use tonic::{Code, Status};
 
+use super::gateway;
+use super::login::{self, Signer};
 use crate::api::{Api, VERSION};
-use crate::gateway;
-use crate::login::{self, Signer};
 use crate::metrics::{Method, Metrics};
 
 /// Whether callers are identified by certificates, or by signed tokens.

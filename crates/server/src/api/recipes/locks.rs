@@ -5,9 +5,9 @@ use quorate_member::{Error, Response as Answer};
 use quorate_proto::v3lockpb as pb;
 use tonic::{Request, Response, Status};
 
-use super::recipes::{Recipe, Waiting, from_recipe};
-use super::{Api, Caller};
-use crate::stubs::v3lockpb::lock_server::Lock;
+use super::{Recipe, Waiting, from_recipe};
+use crate::api::{Api, Caller};
+use crate::net::stubs::v3lockpb::lock_server::Lock;
 
 /// The service at one member.
 #[derive(Clone, Debug)]

@@ -2,84 +2,54 @@
 
 use std::io;
 use std::net::SocketAddr;
-#[cfg(not(madsim))]
 use std::pin::Pin;
 use std::sync::Arc;
-#[cfg(not(madsim))]
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-#[cfg(not(madsim))]
 use std::time::Duration;
 
-#[cfg(not(madsim))]
-use hyper_util::rt::TokioIo;
-#[cfg(not(madsim))]
 use tokio::io::{AsyncRead, AsyncWrite};
-#[cfg(not(madsim))]
 use tokio::net::TcpStream;
-#[cfg(not(madsim))]
 use tokio::sync::mpsc;
 use tokio::sync::watch;
-#[cfg(not(madsim))]
 use tokio::task::JoinSet;
-#[cfg(not(madsim))]
-use tokio_rustls::rustls::pki_types::ServerName;
-#[cfg(not(madsim))]
-use tokio_rustls::{TlsAcceptor, TlsConnector, server::TlsStream};
-#[cfg(not(madsim))]
+use tokio_rustls::{TlsAcceptor, server::TlsStream};
 use tokio_stream::wrappers::{ReceiverStream, UnboundedReceiverStream};
-#[cfg(not(madsim))]
 use tokio_stream::{Stream, StreamExt};
 use tonic::transport::server::Router;
-#[cfg(not(madsim))]
 use tonic::transport::server::{Connected, TcpIncoming};
 
-#[cfg(not(madsim))]
-use crate::connection;
-#[cfg(not(madsim))]
-use crate::front::Front;
-#[cfg(not(madsim))]
-use crate::gathered::Gathered;
-#[cfg(not(madsim))]
-use crate::login::Peer;
-#[cfg(not(madsim))]
-use crate::metrics::{Counted, Traffic};
+use super::connection;
+use super::counted::Counted;
+use super::login::Peer;
+use super::router::ClientRouter;
+use super::tls::Certificates;
+use crate::driver::turns::ConnectionId;
+use crate::metrics::Traffic;
 use crate::options::Url;
-use crate::tls::Certificates;
-#[cfg(not(madsim))]
-use crate::turns::ConnectionId;
 
-#[cfg(not(madsim))]
 const TCP_KEEPALIVE: Duration = Duration::from_secs(30);
 
 /// Streams whose connection is not known share the number 0.
-#[cfg(not(madsim))]
 static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
 
 /// A socket that listens at an address.
 #[derive(Debug)]
 pub(crate) struct Listener {
-    #[cfg(not(madsim))]
     listener: tokio::net::TcpListener,
     /// The certificates, if the address uses TLS.
-    #[cfg(not(madsim))]
     certificates: Option<Arc<Certificates>>,
     /// The counter for the bytes of its connections.
-    #[cfg(not(madsim))]
     traffic: Traffic,
     address: SocketAddr,
 }
 
 /// How many connections may wait after their TLS handshake.
-#[cfg(not(madsim))]
 const SHAKEN: usize = 64;
 /// The pause after a connection that could not be accepted.
-#[cfg(not(madsim))]
 const BETWEEN_ACCEPTS: Duration = Duration::from_millis(5);
 /// How long a handshake may take.
-#[cfg(not(madsim))]
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-#[cfg(not(madsim))]
 impl Listener {
     pub(crate) async fn bind(
         address: SocketAddr,
@@ -136,17 +106,15 @@ impl Listener {
 }
 
 /// The connections of a listener that one thread serves.
-#[cfg(not(madsim))]
 pub(crate) struct Share {
     connections: mpsc::UnboundedReceiver<std::net::TcpStream>,
     certificates: Option<Arc<Certificates>>,
     traffic: Traffic,
 }
 
-#[cfg(not(madsim))]
 impl Share {
     /// Serves until `stop` is set, and then until the current requests are done.
-    pub(crate) async fn serve(self, front: Arc<Front>, stop: watch::Receiver<bool>) {
+    pub(crate) async fn serve(self, front: Arc<ClientRouter>, stop: watch::Receiver<bool>) {
         let incoming = UnboundedReceiverStream::new(self.connections).map(TcpStream::from_std);
         let mut connections = connections(incoming, self.certificates, self.traffic);
         let mut open = JoinSet::new();
@@ -167,14 +135,12 @@ impl Share {
     }
 }
 
-#[cfg(not(madsim))]
 fn tuned(listener: tokio::net::TcpListener) -> TcpIncoming {
     let incoming = TcpIncoming::from(listener);
     incoming.with_nodelay(Some(true)).with_keepalive(Some(TCP_KEEPALIVE))
 }
 
 /// The next connection that can be accepted, unless there will be none any more.
-#[cfg(not(madsim))]
 async fn next(
     incoming: &mut (impl Stream<Item = io::Result<TcpStream>> + Unpin),
 ) -> Option<TcpStream> {
@@ -188,24 +154,19 @@ async fn next(
 }
 
 /// A connection with or without TLS.
-#[cfg(not(madsim))]
 trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
-#[cfg(not(madsim))]
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 
-#[cfg(not(madsim))]
-type Connection = Counted<Gathered<Box<dyn Socket>>>;
+type Connection = Counted<Box<dyn Socket>>;
 
 /// The connections as the HTTP server takes them.
-#[cfg(not(madsim))]
 fn connections(
     incoming: impl Stream<Item = io::Result<TcpStream>> + Send + Unpin + 'static,
     certificates: Option<Arc<Certificates>>,
     traffic: Traffic,
 ) -> Pin<Box<dyn Stream<Item = io::Result<Connection>> + Send>> {
-    let connection = move |socket: Box<dyn Socket>, peer| {
-        Counted::new(Gathered::new(socket), peer, traffic.clone())
-    };
+    let connection =
+        move |socket: Box<dyn Socket>, peer| Counted::new(socket, peer, traffic.clone());
     let Some(certificates) = certificates else {
         return Box::pin(
             incoming.map(move |taken| {
@@ -224,7 +185,6 @@ fn connections(
 
 /// The connections whose TLS handshake is done. Handshakes run concurrently, and a failed one only
 /// concerns its client.
-#[cfg(not(madsim))]
 fn encrypted(
     mut incoming: impl Stream<Item = io::Result<TcpStream>> + Send + Unpin + 'static,
     certificates: Arc<Certificates>,
@@ -246,49 +206,6 @@ fn encrypted(
         }
     });
     ReceiverStream::new(connections)
-}
-
-/// Connects to a member that uses TLS. Without certificates of its own, a member does not know
-/// which authority to trust.
-#[cfg(not(madsim))]
-pub(crate) async fn connect_encrypted(
-    uri: &tonic::transport::Uri,
-    host: String,
-    certificates: Option<Arc<Certificates>>,
-) -> io::Result<TokioIo<tokio_rustls::client::TlsStream<TcpStream>>> {
-    let certificates = certificates.ok_or_else(|| {
-        io::Error::other(
-            "it speaks TLS, for which this member has no certificate (--peer-cert-file)",
-        )
-    })?;
-    let name = ServerName::try_from(host.clone()).map_err(io::Error::other)?;
-    let connection = TcpStream::connect((host, uri.port_u16().unwrap_or(443))).await?;
-    connection.set_nodelay(true)?;
-    let connector = TlsConnector::from(certificates.client());
-    connector.connect(name, connection).await.map(TokioIo::new)
-}
-
-/// The simulated network binds and serves at once.
-#[cfg(madsim)]
-impl Listener {
-    pub(crate) async fn bind(
-        address: SocketAddr,
-        _: Option<Arc<Certificates>>,
-    ) -> io::Result<Listener> {
-        Ok(Listener { address })
-    }
-
-    pub(crate) fn url(&self) -> Url {
-        Url::of(self.address)
-    }
-
-    pub(crate) async fn serve(
-        self,
-        router: Router,
-        stop: watch::Receiver<bool>,
-    ) -> Result<(), tonic::transport::Error> {
-        router.serve_with_shutdown(self.address, stopped(stop)).await
-    }
 }
 
 async fn stopped(mut stop: watch::Receiver<bool>) {

@@ -4,6 +4,12 @@
 //! outputs in order. It never waits for a disk, a peer or a client: their results come back as
 //! inputs.
 
+pub(crate) mod courier;
+pub(crate) mod handle;
+pub(crate) mod mailbox;
+pub(crate) mod timers;
+pub(crate) mod turns;
+
 use std::collections::BTreeMap;
 
 use quorate_member::{
@@ -14,16 +20,16 @@ use quorate_vfs::Disk;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use crate::clock::Clock;
-use crate::courier::{self, Delivery, Outbox, Place};
+use self::courier::{Delivery, Outbox, Place};
+use self::handle::{Arrival, Event, Inbox, Listener, QueuedRequest};
+use self::timers::Timers;
 use crate::disk::{Batch, Batches};
 use crate::faults::Faults;
-use crate::handle::{Arrival, Event, Inbox, Listener, QueuedRequest};
 use crate::member_status::MemberStatus;
+use crate::net::Clock;
 use crate::observer::Observer;
 use crate::peer::Links;
 use crate::roster::Roster;
-use crate::timers::Timers;
 
 /// How many bytes of history one step of a backup reads. Other requests wait during the step.
 const HISTORY_STEP: usize = 1 << 20;

@@ -13,10 +13,10 @@ use hyper_util::server::conn::auto::Builder;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tonic::Status;
 
-use crate::corked::Corked;
-use crate::front::Front;
-use crate::login::Peer;
-use crate::turns::ConnectionId;
+use super::buffered::Buffered;
+use super::login::Peer;
+use super::router::ClientRouter;
+use crate::driver::turns::ConnectionId;
 
 /// How many requests a client may cancel at once before the connection counts as an attack. etcd
 /// has no limit. A client that gives up a burst of requests reaches h2's own limit of 20, and would
@@ -30,7 +30,7 @@ const QUIET: (Duration, Duration) = (Duration::from_secs(2 * 60 * 60), Duration:
 pub(crate) async fn serve(
     socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     (id, peer): (ConnectionId, Peer),
-    front: Arc<Front>,
+    front: Arc<ClientRouter>,
     stopped: impl Future<Output = ()>,
 ) {
     let service = service_fn(move |request: Request<Incoming>| {
@@ -54,7 +54,7 @@ pub(crate) async fn serve(
         .max_pending_accept_reset_streams(CANCELLED_AT_ONCE)
         .keep_alive_interval(QUIET.0)
         .keep_alive_timeout(QUIET.1);
-    let socket = Corked::new(socket);
+    let socket = Buffered::new(socket);
     let connection = builder.serve_connection(TokioIo::new(socket.share()), service);
     let work = async {
         let mut connection = std::pin::pin!(connection);

@@ -1,0 +1,40 @@
+//! Makes the services for clients.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::Api;
+use super::auth::AuthService;
+use super::kv::KvService;
+use super::maintenance::MaintenanceService;
+use crate::metrics::Metrics;
+use crate::net::Signer;
+
+/// Everything that the services for clients need.
+#[derive(Clone)]
+pub(crate) struct Services {
+    pub(crate) api: Api,
+    pub(crate) metrics: Metrics,
+    pub(crate) signer: Option<Arc<Signer>>,
+    /// Whether clients show certificates.
+    pub(crate) knows_clients: bool,
+    pub(crate) data_dir: PathBuf,
+    pub(crate) quota_bytes: Option<u64>,
+    pub(crate) max_message: usize,
+    pub(crate) max_operations: usize,
+}
+
+impl Services {
+    pub(crate) fn kv(&self) -> KvService {
+        KvService { api: self.api.clone(), max_operations: self.max_operations }
+    }
+
+    pub(crate) fn auth(&self) -> AuthService {
+        AuthService { api: self.api.clone(), signer: self.signer.clone() }
+    }
+
+    pub(crate) fn maintenance(&self) -> MaintenanceService {
+        let (quota_bytes, data_dir) = (self.quota_bytes, self.data_dir.clone());
+        MaintenanceService { api: self.api.clone(), quota_bytes, data_dir }
+    }
+}

@@ -1,0 +1,208 @@
+//! A connection that gathers small writes, and sends them when its task has nothing more to do.
+//!
+//! The HTTP/2 library writes the head and the content of a larger answer separately, and flushes behind every
+//! message of a kilobyte or more. So a dozen watchers on one connection would cost two dozen system calls for
+//! what fits into one.
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
+
+use bytes::{Buf, BytesMut};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+/// More bytes than these are not copied.
+const MAX_HELD_BYTES: usize = 64 << 10;
+
+/// The library has one of these, and the task that drives the library another.
+#[derive(Debug)]
+pub(crate) struct Buffered<C>(Arc<Mutex<Inner<C>>>);
+
+impl<C: AsyncWrite + Unpin> Buffered<C> {
+    pub(crate) fn new(connection: C) -> Buffered<C> {
+        Buffered(Arc::new(Mutex::new(Inner { connection, held: BytesMut::new() })))
+    }
+
+    pub(crate) fn share(&self) -> Buffered<C> {
+        Buffered(Arc::clone(&self.0))
+    }
+
+    /// Polls the work that writes to the connection, and flushes each time. It ends when the work has ended and
+    /// its last bytes have left, or if the connection fails.
+    pub(crate) async fn drive(&self, work: impl Future) {
+        let (mut work, mut is_done) = (std::pin::pin!(work), false);
+        std::future::poll_fn(|context| {
+            is_done = is_done || work.as_mut().poll(context).is_ready();
+            // The library takes its answer for sent, and may give up a slow client as idle.
+            match Pin::new(&mut *self.lock()).poll_flush(context) {
+                Poll::Ready(Ok(())) if !is_done => Poll::Pending,
+                flushed => flushed.map(drop),
+            }
+        })
+        .await;
+    }
+}
+
+impl<C> Buffered<C> {
+    fn lock(&self) -> MutexGuard<'_, Inner<C>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<C: AsyncRead + Unpin> AsyncRead for Buffered<C> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        into: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.lock().connection).poll_read(context, into)
+    }
+}
+
+impl<C: AsyncWrite + Unpin> AsyncWrite for Buffered<C> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut *self.lock()).poll_write(context, bytes)
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.lock()).poll_shutdown(context)
+    }
+}
+
+/// The connection itself, and the bytes that wait for its next flush.
+#[derive(Debug)]
+struct Inner<C> {
+    connection: C,
+    /// Nothing, unless a flush is due: idle connections need no memory for it.
+    held: BytesMut,
+}
+
+impl<C: AsyncWrite + Unpin> Inner<C> {
+    fn poll_release(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.held.is_empty() {
+            match ready!(Pin::new(&mut self.connection).poll_write(context, &self.held))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                written => self.held.advance(written),
+            }
+        }
+        self.held = BytesMut::new();
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<C: AsyncWrite + Unpin> AsyncWrite for Inner<C> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let Inner { connection, held } = &mut *self;
+        if held.len() + bytes.len() <= MAX_HELD_BYTES {
+            held.extend_from_slice(bytes);
+            return Poll::Ready(Ok(bytes.len()));
+        }
+        loop {
+            let both = [IoSlice::new(held), IoSlice::new(bytes)];
+            match ready!(Pin::new(&mut *connection).poll_write_vectored(context, &both))? {
+                0 => return Poll::Ready(Ok(0)),
+                written if written <= held.len() => held.advance(written),
+                written => {
+                    let of_held = std::mem::take(held).len();
+                    return Poll::Ready(Ok(written - of_held));
+                }
+            }
+        }
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_release(context))?;
+        Pin::new(&mut self.connection).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_release(context))?;
+        Pin::new(&mut self.connection).poll_shutdown(context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn bytes_leave_when_the_work_waits_and_when_it_shuts_down_even_if_the_reader_is_slow() {
+        let (near, mut far) = tokio::io::duplex(4);
+        let buffered = Buffered::new(near);
+        let mut socket = buffered.share();
+        let work = async {
+            for word in [b"ping", b"ping"] {
+                socket.write_all(word).await.expect("it is held");
+                // A real flush would wait here, since nobody reads yet.
+                let context = &mut Context::from_waker(std::task::Waker::noop());
+                assert!(Pin::new(&mut socket).poll_flush(context).is_ready());
+            }
+            assert_eq!(socket.read_u8().await.expect("the other side answers"), b'!');
+            socket.write_all(b"good bye").await.expect("it is held");
+            socket.shutdown().await.expect("the other side reads");
+        };
+        let other_side = async {
+            let mut read = [0; 8];
+            far.read_exact(&mut read).await.expect("the work waits");
+            assert_eq!(&read, b"pingping");
+            far.write_u8(b'!').await.expect("there is room");
+            far.read_exact(&mut read).await.expect("the work has ended");
+            assert_eq!(&read, b"good bye");
+        };
+        tokio::join!(buffered.drive(work), other_side);
+    }
+
+    #[tokio::test]
+    async fn a_slow_reader_gets_the_last_bytes_of_work_that_ends_without_a_shutdown() {
+        let (near, mut far) = tokio::io::duplex(4);
+        let server = async {
+            let buffered = Buffered::new(near);
+            buffered.drive(buffered.share().write_all(b"a long answer")).await;
+        };
+        let mut read = Vec::new();
+        let (_, all) = tokio::join!(server, far.read_to_end(&mut read));
+        all.expect("the connection ends");
+        assert_eq!(read, b"a long answer");
+    }
+
+    #[tokio::test]
+    async fn small_writes_wait_for_the_flush_and_large_ones_take_them_along() {
+        let (near, mut far) = tokio::io::duplex(MAX_HELD_BYTES);
+        let mut inner = Inner { connection: near, held: BytesMut::new() };
+        inner.write_all(b"head").await.expect("it is held");
+        inner.write_all(b"more").await.expect("it is held");
+        assert_eq!(inner.held, b"headmore"[..]);
+        inner.flush().await.expect("there is room");
+        let mut read = [0; 8];
+        far.read_exact(&mut read).await.expect("it was flushed");
+        assert_eq!(&read, b"headmore");
+
+        // The connection takes it in several pieces.
+        let large: Vec<u8> = (0..3 * MAX_HELD_BYTES).map(|at| at as u8).collect();
+        let write = async {
+            inner.write_all(b"head").await.expect("it is held");
+            inner.write_all(&large).await.expect("it is read");
+            inner.flush().await.expect("it is read");
+            drop(inner);
+        };
+        let mut read = Vec::new();
+        let (_, all) = tokio::join!(write, far.read_to_end(&mut read));
+        assert_eq!(all.expect("it is written"), 4 + large.len());
+        assert_eq!((&read[..4], &read[4..]), (&b"head"[..], &large[..]));
+    }
+}

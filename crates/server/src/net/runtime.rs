@@ -1,0 +1,93 @@
+//! Real threads and the real clock. The member, its disk and its clients have threads of their own, so that
+//! none of them waits for the others' work.
+
+use std::future::Future;
+use std::io;
+
+use quorate_member::Time;
+use tokio::sync::oneshot;
+pub(crate) use tokio::task::spawn_blocking;
+
+use crate::threads::Thread;
+
+/// Starts a thread that lives until its future ends. It has no sockets.
+///
+/// # Errors
+/// If the operating system refuses.
+pub(crate) fn spawn<F>(name: &str, future: F) -> io::Result<Thread<F::Output>>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    // Without sockets it sleeps on a lock, which others pass for free while it is awake.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+    let (end, ended) = oneshot::channel();
+    let run = move || {
+        // The receiver may be gone.
+        let _ = end.send(runtime.block_on(future));
+    };
+    std::thread::Builder::new().name(name.to_owned()).spawn(run)?;
+    Ok(Thread(ended))
+}
+
+/// Starts a thread with sockets. It lives until its future ends or [`Thread`] is dropped, and its
+/// connections end with it.
+///
+/// # Errors
+/// If the operating system refuses.
+pub(crate) fn spawn_with_sockets<F>(name: &str, future: F) -> io::Result<Thread<F::Output>>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let (mut end, ended) = oneshot::channel();
+    let run = move || {
+        let result = runtime.block_on(async {
+            tokio::select! {
+                result = future => Some(result),
+                () = end.closed() => None,
+            }
+        });
+        drop(runtime);
+        // The receiver may be gone.
+        let _ = result.map(|result| end.send(result));
+    };
+    std::thread::Builder::new().name(name.to_owned()).spawn(run)?;
+    Ok(Thread(ended))
+}
+
+/// Starts tasks from any thread, in the runtime in which it was made.
+#[derive(Debug)]
+pub(crate) struct Spawner(tokio::runtime::Handle);
+
+impl Spawner {
+    pub(crate) fn current() -> Spawner {
+        Spawner(tokio::runtime::Handle::current())
+    }
+
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.0.spawn(task);
+    }
+}
+
+/// A monotonic clock that also counts the time during which the machine is suspended, as leases
+/// need it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Clock;
+
+impl Clock {
+    pub(crate) fn start() -> Clock {
+        Clock
+    }
+
+    pub(crate) fn now(self) -> Time {
+        #[cfg(any(target_os = "linux", target_os = "android"))]
+        const CLOCK: rustix::time::ClockId = rustix::time::ClockId::Boottime;
+        // On other systems the monotonic clock counts suspension, or no clock does.
+        #[cfg(not(any(target_os = "linux", target_os = "android")))]
+        const CLOCK: rustix::time::ClockId = rustix::time::ClockId::Monotonic;
+        let time = rustix::time::clock_gettime(CLOCK);
+        let seconds = u64::try_from(time.tv_sec).expect("a monotonic clock counts from a start");
+        let nanos = u64::try_from(time.tv_nsec).expect("nanoseconds are not negative");
+        Time(seconds * 1_000_000_000 + nanos)
+    }
+}

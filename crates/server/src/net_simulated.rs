@@ -1,0 +1,178 @@
+//! Takes the place of `net/` in madsim's simulation, which has one thread, a clock of its own, and a network
+//! that passes messages without encoding them. There is no TLS, no plain HTTP and no signed token.
+
+use std::future::Future;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use quorate_auth::AuthRevision;
+use quorate_member::Time;
+use tokio::sync::watch;
+use tonic::Status;
+use tonic::metadata::MetadataMap;
+use tonic::transport::server::Router;
+use tonic::transport::{self, Channel, Endpoint, Server};
+
+use self::stubs::etcdserverpb::auth_server::AuthServer;
+use self::stubs::etcdserverpb::cluster_server::ClusterServer;
+use self::stubs::etcdserverpb::kv_server::KvServer;
+use self::stubs::etcdserverpb::lease_server::LeaseServer;
+use self::stubs::etcdserverpb::maintenance_server::MaintenanceServer;
+use self::stubs::etcdserverpb::watch_server::WatchServer;
+use crate::api::Services;
+use crate::api::lease::LeaseService;
+use crate::api::members::ClusterService;
+use crate::api::watch::WatchService;
+use crate::options::{LoginTokens, Tls, Url};
+use crate::server::Serving;
+use crate::threads::{self, Thread};
+
+#[allow(missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+pub(crate) mod stubs {
+    pub(crate) mod etcdserverpb {
+        include!("stubs/madsim/etcdserverpb.rs");
+    }
+
+    pub(crate) mod quoratepb {
+        include!("stubs/madsim/quoratepb.rs");
+    }
+}
+
+/// An address. The simulated network binds and serves at once.
+#[derive(Debug)]
+pub(crate) struct Listener(SocketAddr);
+
+impl Listener {
+    pub(crate) async fn bind(
+        address: SocketAddr,
+        _: Option<Arc<Certificates>>,
+    ) -> io::Result<Listener> {
+        Ok(Listener(address))
+    }
+
+    pub(crate) fn url(&self) -> Url {
+        Url::of(self.0)
+    }
+
+    pub(crate) async fn serve(
+        self,
+        router: Router,
+        mut stop: watch::Receiver<bool>,
+    ) -> Result<(), transport::Error> {
+        // If the sender is gone, the server stops as well.
+        let stopped = async move { drop(stop.wait_for(|stop| *stop).await) };
+        router.serve_with_shutdown(self.0, stopped).await
+    }
+}
+
+pub(crate) async fn dial(
+    endpoint: Endpoint,
+    _: &Url,
+    _: Option<&Arc<Certificates>>,
+) -> Result<Channel, transport::Error> {
+    endpoint.connect().await
+}
+
+impl Services {
+    /// Serves clients. The simulation has one thread, and no limits for messages.
+    pub(crate) fn serve(
+        &self,
+        listeners: Vec<Listener>,
+        stop: &watch::Receiver<bool>,
+    ) -> io::Result<Vec<Serving>> {
+        let serve = |listener: Listener| {
+            let router = Server::builder()
+                .add_service(KvServer::new(self.kv()))
+                .add_service(WatchServer::new(WatchService(self.api.clone())))
+                .add_service(LeaseServer::new(LeaseService(self.api.clone())))
+                .add_service(MaintenanceServer::new(self.maintenance()))
+                .add_service(AuthServer::new(self.auth()))
+                .add_service(ClusterServer::new(ClusterService(self.api.clone())));
+            threads::spawn_task(listener.serve(router, stop.clone()))
+        };
+        Ok(listeners.into_iter().map(serve).collect())
+    }
+
+    pub(crate) fn serve_metrics(
+        &self,
+        _: Vec<Listener>,
+        _: &watch::Receiver<bool>,
+    ) -> Vec<Serving> {
+        Vec::new()
+    }
+}
+
+#[derive(Debug)]
+pub(crate) enum Certificates {}
+
+/// No error can occur.
+#[derive(Debug, thiserror::Error)]
+pub enum TlsError {}
+
+impl Certificates {
+    pub(crate) fn open(_: &Tls, _: &[IpAddr]) -> Result<Option<Arc<Certificates>>, TlsError> {
+        Ok(None)
+    }
+}
+
+pub(crate) enum Signer {}
+
+/// No error can occur.
+#[derive(Debug, thiserror::Error)]
+pub enum LoginError {}
+
+impl Signer {
+    pub(crate) fn open(_: &LoginTokens) -> Result<Option<Signer>, LoginError> {
+        Ok(None)
+    }
+
+    pub(crate) fn sign(&self, _: &str, _: AuthRevision) -> Result<String, Status> {
+        match *self {}
+    }
+}
+
+pub(crate) fn statement(_: &MetadataMap) -> Option<String> {
+    None
+}
+
+/// Starts a task instead of a thread.
+pub(crate) fn spawn<F>(_name: &str, future: F) -> io::Result<Thread<F::Output>>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    Ok(threads::spawn_task(future))
+}
+
+/// Does the work at once. The clock stands still meanwhile.
+pub(crate) async fn spawn_blocking<T>(work: impl FnOnce() -> T) -> io::Result<T> {
+    Ok(work())
+}
+
+#[derive(Debug)]
+pub(crate) struct Spawner;
+
+impl Spawner {
+    pub(crate) fn current() -> Spawner {
+        Spawner
+    }
+
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        tokio::spawn(task);
+    }
+}
+
+/// The simulation's clock.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Clock(tokio::time::Instant);
+
+impl Clock {
+    pub(crate) fn start() -> Clock {
+        Clock(tokio::time::Instant::now())
+    }
+
+    pub(crate) fn now(self) -> Time {
+        let passed = tokio::time::Instant::now().duration_since(self.0);
+        Time(u64::try_from(passed.as_nanos()).expect("no process runs for 584 years"))
+    }
+}

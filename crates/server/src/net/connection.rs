@@ -5,13 +5,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::body::Incoming;
 use hyper::service::service_fn;
-use hyper::{HeaderMap, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tonic::Status;
 
 use super::buffered::Buffered;
 use super::login::Peer;
@@ -33,15 +30,7 @@ pub(crate) async fn serve(
     front: Arc<ClientRouter>,
     stopped: impl Future<Output = ()>,
 ) {
-    let service = service_fn(move |request: Request<Incoming>| {
-        let patience = patience(request.headers());
-        let answer = front.answer(request, (id, &peer));
-        let Some(patience) = patience else { return answer };
-        Box::pin(async move {
-            let late = |_| Ok(Status::deadline_exceeded("context deadline exceeded").into_http());
-            tokio::time::timeout(patience, answer).await.unwrap_or_else(late)
-        })
-    });
+    let service = service_fn(move |request| front.answer(request, (id, &peer)));
     let mut builder = Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new());
     builder
@@ -67,41 +56,4 @@ pub(crate) async fn serve(
         let _ = connection.await;
     };
     socket.drive(work).await;
-}
-
-/// How long the client waits for an answer, if it says so: up to eight digits and a unit.
-fn patience(headers: &HeaderMap) -> Option<Duration> {
-    let (unit, digits) = headers.get("grpc-timeout")?.as_bytes().split_last()?;
-    let count: u32 =
-        str::from_utf8(digits).ok().filter(|digits| digits.len() <= 8)?.parse().ok()?;
-    let unit = match unit {
-        b'H' => Duration::from_secs(3_600),
-        b'M' => Duration::from_secs(60),
-        b'S' => Duration::from_secs(1),
-        b'm' => Duration::from_millis(1),
-        b'u' => Duration::from_micros(1),
-        b'n' => Duration::from_nanos(1),
-        _ => return None,
-    };
-    Some(unit * count)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_timeout_is_read_as_grpc_writes_it_and_any_other_text_is_none() {
-        let read = |text: &str| {
-            let mut headers = HeaderMap::new();
-            headers.insert("grpc-timeout", text.parse().expect("it can stand in a header"));
-            patience(&headers)
-        };
-        assert_eq!(read("4999870u"), Some(Duration::from_micros(4_999_870)));
-        assert_eq!(read("2M"), Some(Duration::from_secs(120)));
-        assert_eq!(read("99999999H"), Some(Duration::from_secs(99_999_999 * 3_600)));
-        for text in ["", "S", "5", "5s", "-1S", "123456789n"] {
-            assert_eq!(read(text), None, "{text}");
-        }
-    }
 }

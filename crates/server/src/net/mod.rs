@@ -10,6 +10,7 @@ mod buffered;
 mod codec;
 mod connection;
 mod counted;
+mod deadline;
 mod dial;
 mod direct;
 mod gateway;

@@ -12,6 +12,7 @@ use tonic::codegen::http::{Request, Response};
 use tonic::codegen::{BoxFuture, Service};
 use tonic::service::Routes;
 
+use super::deadline;
 use super::direct::Direct;
 use super::http;
 use super::login::Peer;
@@ -32,6 +33,14 @@ pub(crate) struct ClientRouter {
 impl ClientRouter {
     /// Answers a request that came on this connection, from this peer.
     pub(crate) fn answer(
+        &self,
+        request: Request<Incoming>,
+        client: (ConnectionId, &Peer),
+    ) -> BoxFuture<Response<Body>, Infallible> {
+        deadline::within(deadline::timeout(request.headers()), self.route(request, client))
+    }
+
+    fn route(
         &self,
         mut request: Request<Incoming>,
         (connection, peer): (ConnectionId, &Peer),

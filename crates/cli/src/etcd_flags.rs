@@ -13,7 +13,9 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::error::Error;
-use meaning::Meaning::{self, Idle, IdleSwitch, Ours, Refused, RefusedSwitch, Switch};
+use meaning::Meaning::{
+    self, DefaultSwitch, Idle, IdleSwitch, Ours, Refused, RefusedSwitch, Switch,
+};
 
 /// Under this name the program behaves like `etcd`: it is a server without any command.
 const SECOND_NAME: &str = "etcd";
@@ -188,7 +190,10 @@ impl ServeCommand {
                 self.words.push(word);
             }
             Switch if is_set == Some(true) => self.words.push(format!("--{ours}").into()),
-            Switch => {}
+            DefaultSwitch if is_set == Some(false) => {
+                self.words.push(format!("--{ours}=false").into())
+            }
+            Switch | DefaultSwitch => {}
             Idle(usual, _) if usual.contains(&&value[..]) => {}
             IdleSwitch(usual, _) | RefusedSwitch(usual, _) if asks(usual) => {}
             Refused(usual, _) if usual.contains(&&value[..]) => {}
@@ -303,9 +308,7 @@ mod tests {
 
     #[test]
     fn flags_that_would_break_a_guarantee_are_refused_and_defaults_cause_no_warning() {
-        for refused in
-            ["--unsafe-no-fsync", "--strict-reconfig-check=false", "--peer-cert-allowed-cn=a"]
-        {
+        for refused in ["--unsafe-no-fsync", "--peer-cert-allowed-cn=a"] {
             assert!(read(command(refused), []).is_err(), "{refused}");
         }
         for usual in ["--unsafe-no-fsync=false", "--pre-vote", "--logger=zap", "--metrics basic"] {

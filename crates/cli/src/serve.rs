@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use clap::{Args, Command, FromArgMatches as _, ValueEnum};
+use clap::{ArgAction, Args, Command, FromArgMatches as _, ValueEnum};
 use quorate_server::{
     About, InitialCluster, InitialState, Limits, LoginTokens, Options, OptionsError, Retention,
-    RunError, ServeError, Timing, Tls, Url,
+    RunError, ServeError, Settings, Timing, Tls, Url,
 };
 use serde_json::json;
 
@@ -206,6 +206,12 @@ pub(crate) struct ServeArgs {
     /// other members are not verified
     #[arg(long)]
     peer_auto_tls: bool,
+    /// Refuse a change of the members that may leave the cluster without a quorum
+    #[arg(long, value_name = "BOOL", default_value = "true", action = ArgAction::Set)]
+    strict_reconfig_check: bool,
+    /// Make this member the only one of its cluster, after a majority is lost for good
+    #[arg(long)]
+    force_new_cluster: bool,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -222,11 +228,11 @@ enum State {
 
 /// Serves until the process gets a signal to stop.
 pub(crate) fn run(args: &ServeArgs, output: &Output) -> Result<Exit, Error> {
-    let options = to_options(args)?;
+    let settings = to_settings(args)?;
     events::show(args.log_level, args.log_format);
     let started = |about: &About| warn(about, output);
-    let ready = |about: &About| announce(about, &options, output);
-    match quorate_server::serve(&options, started, ready) {
+    let ready = |about: &About| announce(about, &settings.options, output);
+    match quorate_server::serve_with(&settings, started, ready) {
         Ok(()) => Ok(Exit::Well),
         // The member was removed from its cluster, as its operator wanted.
         Err(ServeError::Run(error @ RunError::Removed)) => {
@@ -278,6 +284,14 @@ fn retention(args: &ServeArgs) -> Result<Option<Retention>, Error> {
             Retention::Time(u64::try_from(length.as_nanos()).unwrap_or(u64::MAX / 4))
         }
     }))
+}
+
+/// Turns the flags into the server's settings.
+fn to_settings(args: &ServeArgs) -> Result<Settings, Error> {
+    let mut settings = Settings::new(to_options(args)?);
+    settings.strict_reconfig_check = args.strict_reconfig_check;
+    settings.force_new_cluster = args.force_new_cluster;
+    Ok(settings)
 }
 
 /// Turns the flags into the server's options.

@@ -56,6 +56,7 @@ mod remedy;
 mod restore;
 mod roster;
 mod server;
+mod settings;
 #[cfg(all(test, madsim))]
 mod simulation_tests;
 mod threads;
@@ -71,9 +72,10 @@ pub use options::{
 };
 pub use peer::JoinError;
 #[cfg(not(madsim))]
-pub use process::{ServeError, serve};
+pub use process::{ServeError, serve, serve_with};
 pub use restore::{RestoreError, Restored, restore};
 pub use server::{About, RunError, Server, StartError};
+pub use settings::Settings;
 
 /// The version of etcd whose API a server has. Clients decide by it what a server can do.
 pub const ETCD_VERSION: &str = api::VERSION;

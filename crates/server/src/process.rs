@@ -11,6 +11,7 @@ use tracing::{info, warn};
 
 use crate::options::Options;
 use crate::server::{About, RunError, Server, StartError};
+use crate::settings::Settings;
 
 /// How often a process restarts its member. After each restart fewer snapshots are left to start
 /// from, and further restarts would only hide a problem that needs a person.
@@ -51,6 +52,18 @@ pub fn serve(
     started: impl Fn(&About),
     ready: impl Fn(&About),
 ) -> Result<(), ServeError> {
+    serve_with(&Settings::new(options.clone()), started, ready)
+}
+
+/// Like [`serve`], with all settings.
+///
+/// # Errors
+/// If the server does not start, or fails.
+pub fn serve_with(
+    settings: &Settings,
+    started: impl Fn(&About),
+    ready: impl Fn(&About),
+) -> Result<(), ServeError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(StartError::System)?;
     let served = runtime.block_on(async {
@@ -58,7 +71,7 @@ pub fn serve(
         let mut stopped = pin!(stop.received());
         let mut new_starts = 0;
         loop {
-            let served = serve_once(options, stopped.as_mut(), &started, &ready).await;
+            let served = serve_once(settings, stopped.as_mut(), &started, &ready).await;
             let Err(ServeError::Run(RunError::Halted {
                 reason: reason @ HaltReason::Unrepairable(_),
                 ..
@@ -80,12 +93,12 @@ pub fn serve(
 
 /// Runs the member until it stops or fails.
 async fn serve_once(
-    options: &Options,
+    settings: &Settings,
     stopped: Pin<&mut impl Future<Output = ()>>,
     started: impl Fn(&About),
     ready: impl Fn(&About),
 ) -> Result<(), ServeError> {
-    let server = Server::start(options).await?;
+    let server = Server::start_with(settings).await?;
     let about = server.about().clone();
     started(&about);
     let is_ready = server.ready();

@@ -31,6 +31,7 @@ use crate::observer::Observer;
 use crate::options::{Addresses, Founder, Identity, Options, OptionsError, Url};
 use crate::peer::{JoinError, KnownCluster, Links, PeerService, introduce};
 use crate::roster::Roster;
+use crate::settings::Settings;
 use crate::threads::{self, Thread};
 
 /// How much larger a client's message may be than the request in it. As in etcd, a request that is
@@ -194,6 +195,15 @@ impl Server {
     /// # Errors
     /// If the options are invalid, an address is taken, or the directory cannot be used.
     pub async fn start(options: &Options) -> Result<Server, StartError> {
+        Server::start_with(&Settings::new(options.clone())).await
+    }
+
+    /// Like [`Server::start`], with all settings.
+    ///
+    /// # Errors
+    /// Like [`Server::start`].
+    pub async fn start_with(settings: &Settings) -> Result<Server, StartError> {
+        let options = &settings.options;
         // Mistakes that show without the directory are reported before it is created.
         let addresses = options.addresses()?;
         if !options.has_data() {
@@ -203,7 +213,7 @@ impl Server {
         let mut disk = quorate_disk::FsDisk::open(&options.data_dir)?;
         let reader = disk.reader()?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
-        assemble(options, &identity, listeners, disk, reader)
+        assemble(settings, &identity, listeners, disk, reader)
     }
 
     /// Starts a member on any disk, of which `reader` is a second handle for reading.
@@ -213,12 +223,25 @@ impl Server {
     /// Like [`Server::start`].
     pub async fn start_on(
         options: &Options,
+        disk: impl Disk + Send + 'static,
+        reader: impl AsRef<dyn Disk> + Send + 'static,
+    ) -> Result<Server, StartError> {
+        Server::start_on_with(&Settings::new(options.clone()), disk, reader).await
+    }
+
+    /// Like [`Server::start_on`], with all settings.
+    ///
+    /// # Errors
+    /// Like [`Server::start`].
+    pub async fn start_on_with(
+        settings: &Settings,
         mut disk: impl Disk + Send + 'static,
         reader: impl AsRef<dyn Disk> + Send + 'static,
     ) -> Result<Server, StartError> {
+        let options = &settings.options;
         let listeners = Listeners::bind(options, &options.addresses()?).await?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
-        assemble(options, &identity, listeners, disk, reader)
+        assemble(settings, &identity, listeners, disk, reader)
     }
 
     /// Facts about the server.
@@ -392,12 +415,14 @@ fn advertised_urls(identity: &Identity, member: &Member) -> Vec<Url> {
 
 /// Recovers the member and starts everything around it.
 fn assemble(
-    options: &Options,
+    settings: &Settings,
     identity: &Identity,
     Listeners { clients, peers, metrics: about_itself, certificates }: Listeners,
     mut disk: impl Disk + Send + 'static,
     reader: impl AsRef<dyn Disk> + Send + 'static,
 ) -> Result<Server, StartError> {
+    let options = &settings.options;
+    settings.warnings().for_each(|warning| tracing::warn!("{warning}"));
     let signer = Signer::open(&options.limits.login_tokens)?.map(Arc::new);
     let clock = Clock::start();
     let config = options.member_config(identity, first_request_id());

@@ -9,6 +9,8 @@ pub(super) enum Meaning {
     Ours,
     /// `quorate serve` has the flag as a switch: `true` sets it.
     Switch,
+    /// The same for a switch that is on unless it is set to `false`.
+    DefaultSwitch,
     /// The flag has no effect, for the reason given; these values cause no warning.
     Idle(&'static [&'static str], &'static str),
     /// The same for a switch.
@@ -18,7 +20,7 @@ pub(super) enum Meaning {
     RefusedSwitch(&'static str, &'static str),
 }
 
-use Meaning::{Idle, IdleSwitch, Ours, Refused, RefusedSwitch, Switch};
+use Meaning::{DefaultSwitch, Idle, IdleSwitch, Ours, Refused, RefusedSwitch, Switch};
 
 const NO_BBOLT: &str = "the store has files of its own, which it keeps in order by itself";
 const NO_DISCOVERY: &str = "there is no discovery service: name the members in --initial-cluster";
@@ -80,13 +82,7 @@ const FLAGS: &[(&str, Meaning)] = &[
     ("discovery-password", Idle(&[""], NO_DISCOVERY)),
     ("discovery-fallback", Idle(&["exit", ""], NO_DISCOVERY)),
     ("discovery-proxy", Idle(&[""], NO_DISCOVERY)),
-    (
-        "strict-reconfig-check",
-        RefusedSwitch(
-            "true",
-            "without it a change of the members may leave a cluster without a quorum",
-        ),
-    ),
+    ("strict-reconfig-check", DefaultSwitch),
     ("pre-vote", IdleSwitch("true", "members always ask before they stand for election")),
     ("auto-compaction-retention", Ours),
     ("auto-compaction-mode", Ours),
@@ -151,13 +147,7 @@ const FLAGS: &[(&str, Meaning)] = &[
     ("max-learners", Ours),
     ("downgrade-check-time", Idle(&["5s"], "clusters do not go back to an older version")),
     ("snapshot-catchup-entries", Ours),
-    (
-        "force-new-cluster",
-        RefusedSwitch(
-            "false",
-            "the others would go on without knowing; 'quorate restore' makes a new cluster of its data directory",
-        ),
-    ),
+    ("force-new-cluster", Switch),
     ("unsafe-no-fsync", RefusedSwitch("false", "a loss of power would take what was promised")),
 ];
 

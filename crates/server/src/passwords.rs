@@ -1,45 +1,61 @@
 //! Hashes passwords by bcrypt, as etcd does, so that users keep theirs when a store moves from one
 //! to the other.
 
-use quorate_auth::passwords::{self, Cost};
+use tonic::Status;
 
 /// The number of bytes that bcrypt reads; it ignores the rest of a longer password.
 const BCRYPT_BYTES: usize = 72;
 /// etcd's default.
 const BCRYPT_COST: u32 = 10;
 
-/// The hash of a password. One that is too long for bcrypt gets a hash of our own kind.
-pub(crate) fn hash(password: &str, salt: [u8; 16]) -> String {
-    let hashed = (password.len() <= BCRYPT_BYTES)
-        .then(|| bcrypt::hash_with_salt(password, BCRYPT_COST, salt).ok())
-        .flatten();
-    match hashed {
-        Some(hashed) => hashed.format_for_version(bcrypt::Version::TwoA),
-        None => passwords::hash(password, &salt, Cost::RECOMMENDED),
+/// The hash of a new password. One that bcrypt would cut short is refused, with etcd's code and text.
+pub(crate) fn hash(password: &str, salt: [u8; 16]) -> Result<String, Status> {
+    if password.len() > BCRYPT_BYTES {
+        return Err(Status::unknown("bcrypt: password length exceeds 72 bytes"));
     }
+    let hashed = bcrypt::hash_with_salt(password, BCRYPT_COST, salt).expect("the cost is valid");
+    Ok(hashed.format_for_version(bcrypt::Version::TwoA))
 }
 
-/// Whether a hash belongs to this password. Both kinds of hashes are accepted.
+/// Whether a hash belongs to this password. As in etcd, only the first 72 bytes count for bcrypt: older
+/// etcds took longer passwords, and cut them short. A store may also hold hashes by Argon2, which quorate
+/// 0.1.0 made of long passwords.
 pub(crate) fn verify(password: &str, hash: &str) -> bool {
     if hash.starts_with("$2") {
-        return password.len() <= BCRYPT_BYTES && bcrypt::verify(password, hash).unwrap_or(false);
+        return bcrypt::verify(password, hash).unwrap_or(false);
     }
-    passwords::verify(password, hash)
+    quorate_auth::passwords::verify(password, hash)
 }
 
 #[cfg(test)]
 mod tests {
+    use quorate_auth::passwords::Cost;
+
     use super::*;
 
     #[test]
     fn a_password_fits_its_own_hash_alone() {
-        let long = "x".repeat(73);
-        for (password, kind) in [("secret", "$2a$10$"), ("", "$2a$10$"), (&long, "$argon2id$")] {
-            let hash = hash(password, [7; 16]);
-            assert!(hash.starts_with(kind), "{hash}");
+        for password in ["secret", ""] {
+            let hash = hash(password, [7; 16]).expect("it is short");
+            assert!(hash.starts_with("$2a$10$"), "{hash}");
             assert!(verify(password, &hash));
             assert!(!verify("secre", &hash) && !verify(&format!("{password}x"), &hash));
         }
         assert!(!verify("secret", "") && !verify("secret", "$2a$10$"));
+    }
+
+    #[test]
+    fn a_long_password_cannot_be_set_and_logs_in_by_its_first_72_bytes() {
+        let long = "x".repeat(80);
+        assert!(hash(&long[..73], [7; 16]).is_err());
+        let of_72 = hash(&long[..72], [7; 16]).expect("bcrypt reads all of it");
+        assert!(verify(&long, &of_72) && !verify(&long[..71], &of_72));
+    }
+
+    #[test]
+    fn a_stored_hash_by_argon2_still_counts_in_full() {
+        let long = "x".repeat(80);
+        let stored = quorate_auth::passwords::hash(&long, &[7; 16], Cost::RECOMMENDED);
+        assert!(verify(&long, &stored) && !verify(&long[..72], &stored));
     }
 }

@@ -84,7 +84,7 @@ async fn hash(password: String, hashed: String, has_none: bool) -> Result<Option
         return Ok(Some(hashed));
     }
     let salt: [u8; 16] = rand::random();
-    run_blocking(move || passwords::hash(&password, salt)).await.map(Some)
+    run_blocking(move || passwords::hash(&password, salt)).await?.map(Some)
 }
 
 #[tonic::async_trait]

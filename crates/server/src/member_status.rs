@@ -2,7 +2,7 @@
 
 use quorate_member::{Alarm, KnownMember, Member};
 use quorate_mvcc::Revision;
-use quorate_raft::{LogIndex, NodeId, Term};
+use quorate_raft::{LogIndex, NodeId, Role, Term};
 
 /// A member's place in its cluster, and the state of its store.
 #[derive(Clone, Debug)]
@@ -15,6 +15,11 @@ pub(crate) struct MemberStatus {
     pub(crate) commit: LogIndex,
     pub(crate) applied: LogIndex,
     pub(crate) is_learner: bool,
+    pub(crate) role: Role,
+    /// Whether it has caught up with a leader since its start, and so answers reads.
+    pub(crate) is_caught_up: bool,
+    /// Whether authentication is enabled.
+    pub(crate) has_auth: bool,
     /// The number of writes that wait to be committed.
     pub(crate) proposals: usize,
     /// The size of the store on disk in bytes, and the part of it that belongs to readable keys.
@@ -39,6 +44,9 @@ impl MemberStatus {
             commit: view.commit,
             applied: member.applied(),
             is_learner: !view.configuration.is_voter(view.id),
+            role: view.role,
+            is_caught_up: member.is_caught_up(),
+            has_auth: member.cluster_state().auth().is_enabled(),
             proposals: member.proposals(),
             bytes: segments.iter().map(|segment| segment.data_bytes + segment.keys_bytes).sum(),
             live_bytes: segments.iter().map(|segment| segment.live_bytes).sum(),

@@ -78,10 +78,15 @@ struct Caller {
 impl Caller {
     fn of(metadata: &MetadataMap) -> Caller {
         let text = |name| metadata.get(name).and_then(|value| value.to_str().ok());
-        let token = || text("token").or_else(|| text("authorization")).map(str::to_owned);
-        let token = crate::net::statement(metadata).or_else(token);
+        let token = || text("token").or_else(|| text("authorization")).map(without_scheme);
+        let token = crate::net::statement(metadata).or_else(|| token().map(str::to_owned));
         Caller { token, needs_leader: text("hasleader") == Some("true") }
     }
+}
+
+/// A client may write its token as HTTP's `Authorization` has it.
+pub(crate) fn without_scheme(token: &str) -> &str {
+    token.strip_prefix("Bearer ").unwrap_or(token)
 }
 
 impl Api {
@@ -234,7 +239,7 @@ impl Api {
     }
 
     /// Checks whether the member can read its store, and returns what is wrong if not. A refusal
-    /// because of a missing login also shows that it can.
+    /// because of a missing login or an alarm also shows that it can, and a learner can as well.
     pub(crate) async fn can_read(&self, serializable: bool) -> Result<(), String> {
         let range = RangeRequest {
             key: Bytes::from_static(b"health"),
@@ -242,9 +247,16 @@ impl Api {
             serializable,
             ..RangeRequest::default()
         };
-        let caller = Caller { needs_leader: !serializable, ..Caller::default() };
-        match self.ask_for(&caller, Request::Range(range)).await {
-            Ok(_) | Err(Refusal::Member(Error::Auth(AuthError::UserEmpty))) => Ok(()),
+        let read = async {
+            if !serializable && !*self.led.borrow() {
+                return Err(Refusal::Member(Error::NoLeader));
+            }
+            self.member.send(None, Request::Range(range))?.answer().await
+        };
+        match read.await {
+            Ok(_) | Err(Refusal::Member(Error::Auth(AuthError::UserEmpty) | Error::Corrupt)) => {
+                Ok(())
+            }
             Err(refusal) => Err(Status::from(refusal).message().to_owned()),
         }
     }

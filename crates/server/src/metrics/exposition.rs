@@ -1,31 +1,26 @@
 //! Renders all counters and the member's state under etcd's names. The help texts are our own, and say
 //! what quorate measures under each name.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::process::Process;
-use super::requests::Method;
+use super::process;
 use super::text::Text;
 use super::{Counts, Metrics};
 use crate::api::VERSION;
 use crate::member_status::MemberStatus;
 
 impl Metrics {
-    /// The counters for the method at a path, if it exists.
-    pub(crate) fn of_method(&self, path: &str) -> Option<Arc<Method>> {
-        self.0.requests.get(path).cloned()
-    }
-
     /// All metrics in the format of Prometheus.
     pub(crate) fn render(&self, status: &MemberStatus, quota_bytes: Option<u64>) -> String {
         let mut text = Text::default();
         of_member(status, quota_bytes, &mut text);
         of_consensus(&self.0, &mut text);
         of_disk(&self.0, &mut text);
-        of_requests(&self.0, &mut text);
+        self.0.requests.render(&mut text);
+        self.0.health.render(&mut text);
+        of_clients(&self.0, &mut text);
         of_peers(&self.0, &mut text);
-        of_process(&Process::read(), &mut text);
+        process::render(&mut text);
         text.finish()
     }
 }
@@ -109,25 +104,7 @@ fn of_disk(counts: &Counts, text: &mut Text) {
         .buckets("", &counts.store_syncs);
 }
 
-fn of_requests(counts: &Counts, text: &mut Text) {
-    let labels = |method: &Method| {
-        let Method { service, name, kind, .. } = method;
-        format!("grpc_method=\"{name}\",grpc_service=\"{service}\",grpc_type=\"{kind}\"")
-    };
-    let asked = || counts.requests.all().filter(|method| method.started.load(Relaxed) > 0);
-    let help = "Calls that have arrived, by method.";
-    let mut started = text.counter("grpc_server_started_total", help);
-    asked().for_each(|method| started.labeled_value(labels(method), method.started.load(Relaxed)));
-    let help = "Calls that have ended, by method and status code.";
-    let mut handled = text.counter("grpc_server_handled_total", help);
-    for method in asked() {
-        for (code, count) in method.outcomes() {
-            handled.labeled_value(format!("grpc_code=\"{code}\",{}", labels(method)), count);
-        }
-    }
-    let help = "Seconds from the arrival of a call to its end, by method.";
-    let mut took = text.histogram("grpc_server_handling_seconds", help);
-    asked().for_each(|method| took.buckets(&labels(method), &method.took));
+fn of_clients(counts: &Counts, text: &mut Text) {
     let help = "Bytes that this member has read from its clients' connections.";
     let received = counts.clients.received();
     text.counter("etcd_network_client_grpc_received_bytes_total", help).value(received);
@@ -157,15 +134,4 @@ fn of_peers(counts: &Counts, text: &mut Text) {
     for (id, peer) in &peers {
         took.buckets(&format!("To=\"{:x}\"", id.0), &peer.round_trips);
     }
-}
-
-fn of_process(process: &Process, text: &mut Text) {
-    let help = "Seconds that this process has run on a processor, the kernel's share included.";
-    text.counter("process_cpu_seconds_total", help).value(process.cpu_seconds);
-    let help = "Files, sockets and pipes that this process holds open.";
-    text.gauge("process_open_fds", help).value(process.open_files);
-    let help = "Bytes of physical memory that this process occupies.";
-    text.gauge("process_resident_memory_bytes", help).value(process.resident_bytes);
-    let help = "Bytes of address space that this process has mapped.";
-    text.gauge("process_virtual_memory_bytes", help).value(process.virtual_bytes);
 }

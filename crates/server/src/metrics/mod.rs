@@ -5,6 +5,7 @@
 //! them.
 
 mod exposition;
+mod health;
 mod histogram;
 mod peers;
 mod process;
@@ -18,9 +19,11 @@ use std::time::Duration;
 
 use quorate_raft::NodeId;
 
+pub(crate) use health::HealthCounts;
 use histogram::Histogram;
 pub(crate) use peers::PeerCounts;
-pub(crate) use requests::Method;
+pub(crate) use process::max_open_files;
+pub(crate) use requests::{Call, Method};
 pub(crate) use traffic::Traffic;
 
 /// The counters, shared by all code that reports to them.
@@ -36,6 +39,7 @@ struct Counts {
     peers: peers::Peers,
     clients: Traffic,
     requests: requests::Requests,
+    health: HealthCounts,
 }
 
 impl Default for Counts {
@@ -49,6 +53,7 @@ impl Default for Counts {
             peers: peers::Peers::default(),
             clients: Traffic::default(),
             requests: requests::Requests::default(),
+            health: HealthCounts::default(),
         }
     }
 }
@@ -71,6 +76,16 @@ impl Metrics {
     /// Counts a write of which the client was told that its outcome is unknown.
     pub(crate) fn proposal_failed(&self) {
         self.0.failed_proposals.fetch_add(1, Relaxed);
+    }
+
+    /// The counters for the method at a path, if it exists.
+    pub(crate) fn of_method(&self, path: &str) -> Option<&Arc<Method>> {
+        self.0.requests.get(path)
+    }
+
+    /// The counters for health probes.
+    pub(crate) fn health(&self) -> &HealthCounts {
+        &self.0.health
     }
 
     /// The counters for one peer.

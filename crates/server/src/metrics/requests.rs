@@ -1,4 +1,4 @@
-//! Counts requests by method and outcome, and how long their answers took.
+//! Counts calls by method and outcome, and how long their answers took.
 //!
 //! Only the methods of the services are counted, so that requests for invented ones fill no table.
 
@@ -7,13 +7,26 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+use tokio::time::Instant;
 use tonic::Code;
 
 use super::histogram::Histogram;
+use super::text::Text;
 use crate::descriptors::services;
 
 /// The number of status codes in gRPC.
 const CODES: usize = 17;
+
+/// The versions that clients may name in `client-api-version`. Any other one counts as the first.
+const CLIENT_VERSIONS: [&str; 6] = ["unknown", "3.4", "3.5", "3.6", "3.7", "3.8"];
+
+/// etcd's names for the durations of some methods of the Maintenance service, with help texts.
+const MAINTENANCE: [(&str, &str, &str); 4] = [
+    ("Snapshot", "etcd_disk_backend_snapshot_duration_seconds", "Seconds that a backup took."),
+    ("Defragment", "etcd_disk_backend_defrag_duration_seconds", "Seconds that Defragment took."),
+    ("Hash", "etcd_mvcc_hash_duration_seconds", "Seconds that Hash took."),
+    ("HashKV", "etcd_mvcc_hash_rev_duration_seconds", "Seconds that HashKV took."),
+];
 
 /// The counters for each method, by its path.
 #[derive(Debug)]
@@ -22,13 +35,99 @@ pub(super) struct Requests(BTreeMap<String, Arc<Method>>);
 /// The counters for one method.
 #[derive(Debug)]
 pub(crate) struct Method {
-    pub(super) service: String,
-    pub(super) name: String,
-    /// gRPC's name for its kind: one message on each side, or a stream.
-    pub(super) kind: &'static str,
-    pub(super) started: AtomicU64,
+    service: String,
+    name: String,
+    takes_stream: bool,
+    is_stream: bool,
+    started: [AtomicU64; CLIENT_VERSIONS.len()],
     by_code: [AtomicU64; CODES],
-    pub(super) took: Histogram,
+    /// The messages of streams. Those of other calls follow from the counts of the calls.
+    received: AtomicU64,
+    sent: AtomicU64,
+    took: Histogram,
+}
+
+/// A call that is under way. It counts as handled when it is dropped.
+pub(crate) struct Call {
+    method: Arc<Method>,
+    begun: Instant,
+    code: Code,
+}
+
+impl Call {
+    /// Counts a call that has arrived from a client of this version.
+    pub(crate) fn begin(method: Arc<Method>, version: Option<&[u8]>) -> Call {
+        let known = CLIENT_VERSIONS.iter().position(|known| Some(known.as_bytes()) == version);
+        method.started[known.unwrap_or(0)].fetch_add(1, Relaxed);
+        Call { method, begun: Instant::now(), code: Code::Cancelled }
+    }
+
+    pub(crate) fn method(&self) -> &Method {
+        &self.method
+    }
+
+    /// Sets the call's status. A call without one was cancelled by its client.
+    pub(crate) fn ends_with(&mut self, code: Code) {
+        self.code = code;
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        self.method.by_code[self.code as usize].fetch_add(1, Relaxed);
+        self.method.took.add(self.begun.elapsed());
+    }
+}
+
+impl Method {
+    /// Its name within its service.
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Whether it belongs to the service of this full name.
+    pub(crate) fn is_of(&self, service: &str) -> bool {
+        self.service == service
+    }
+
+    /// Whether its request is a stream.
+    pub(crate) fn takes_stream(&self) -> bool {
+        self.takes_stream
+    }
+
+    /// Whether its answer is a stream.
+    pub(crate) fn is_stream(&self) -> bool {
+        self.is_stream
+    }
+
+    /// Counts a message of a client's stream.
+    pub(crate) fn received(&self) {
+        self.received.fetch_add(1, Relaxed);
+    }
+
+    /// Counts messages of a stream to a client.
+    pub(crate) fn sent(&self, messages: u64) {
+        self.sent.fetch_add(messages, Relaxed);
+    }
+
+    fn started(&self) -> u64 {
+        sum(&self.started)
+    }
+
+    fn succeeded(&self) -> u64 {
+        self.by_code[Code::Ok as usize].load(Relaxed)
+    }
+
+    fn labels(&self) -> String {
+        let kind = match (self.takes_stream, self.is_stream) {
+            (false, false) => "unary",
+            (false, true) => "server_stream",
+            (true, false) => "client_stream",
+            (true, true) => "bidi_stream",
+        };
+        let Method { service, name, .. } = self;
+        format!("grpc_method=\"{name}\",grpc_service=\"{service}\",grpc_type=\"{kind}\"")
+    }
 }
 
 impl Default for Requests {
@@ -36,20 +135,16 @@ impl Default for Requests {
         let services = services().services();
         let methods = services.flat_map(|service| service.methods().collect::<Vec<_>>());
         let rows = methods.map(|method| {
-            let kind = match (method.is_client_streaming(), method.is_server_streaming()) {
-                (false, false) => "unary",
-                (false, true) => "server_stream",
-                (true, false) => "client_stream",
-                (true, true) => "bidi_stream",
-            };
-            let service = method.parent_service().full_name().to_owned();
             let row = Method {
+                service: method.parent_service().full_name().to_owned(),
                 name: method.name().to_owned(),
-                kind,
-                started: AtomicU64::default(),
+                takes_stream: method.is_client_streaming(),
+                is_stream: method.is_server_streaming(),
+                started: Default::default(),
                 by_code: Default::default(),
+                received: AtomicU64::default(),
+                sent: AtomicU64::default(),
                 took: Histogram::from(Duration::from_millis(1)),
-                service,
             };
             (format!("/{}/{}", row.service, row.name), Arc::new(row))
         });
@@ -62,48 +157,76 @@ impl Requests {
         self.0.get(path)
     }
 
-    pub(super) fn all(&self) -> impl Iterator<Item = &Method> {
-        self.0.values().map(|method| &**method)
+    pub(super) fn render(&self, text: &mut Text) {
+        self.render_grpc(text);
+        self.render_clients(text);
+        let of = |path: &str| &self.0[&format!("/etcdserverpb.{path}")];
+        for (method, name, help) in MAINTENANCE {
+            text.histogram(name, help).buckets("", &of(&format!("Maintenance/{method}")).took);
+        }
+        let defragment = of("Maintenance/Defragment");
+        let is_under_way = sum(&defragment.by_code) < defragment.started();
+        let help = "1 while a call of Defragment is under way, else 0.";
+        text.gauge("etcd_disk_defrag_inflight", help).value(u8::from(is_under_way));
+        let help = "Learners that clients have promoted through this member.";
+        text.counter("etcd_server_learner_promote_successes", help)
+            .value(of("Cluster/MemberPromote").succeeded());
+    }
+
+    /// Each counter is there from the start: dashboards subtract one from another, and a series that is
+    /// missing would empty the result.
+    fn render_grpc(&self, text: &mut Text) {
+        let mut by_method = |name, help, count: fn(&Method) -> u64| {
+            let mut counter = text.counter(name, help);
+            self.0
+                .values()
+                .for_each(|method| counter.labeled_value(method.labels(), count(method)));
+        };
+        by_method("grpc_server_started_total", "Calls that have arrived.", Method::started);
+        by_method("grpc_server_msg_received_total", "Messages from clients.", |method| {
+            if method.takes_stream { method.received.load(Relaxed) } else { method.started() }
+        });
+        by_method("grpc_server_msg_sent_total", "Messages to clients.", |method| {
+            if method.is_stream { method.sent.load(Relaxed) } else { method.succeeded() }
+        });
+        let help = "Calls that have ended, by status code.";
+        let mut handled = text.counter("grpc_server_handled_total", help);
+        for method in self.0.values() {
+            let labels = method.labels();
+            for (code, count) in (0..).map(Code::from).zip(&method.by_code) {
+                let labels = format!("grpc_code=\"{}\",{labels}", code_name(code));
+                handled.labeled_value(labels, count.load(Relaxed));
+            }
+        }
+        let help = "Seconds from the arrival of a call to its end.";
+        let mut took = text.histogram("grpc_server_handling_seconds", help);
+        for method in self.0.values().filter(|method| method.started() > 0) {
+            took.buckets(&method.labels(), &method.took);
+        }
+    }
+
+    fn render_clients(&self, text: &mut Text) {
+        let help = "Calls that have arrived, by the version that their clients name.";
+        let mut calls = text.counter("etcd_server_client_requests_total", help);
+        for (at, version) in CLIENT_VERSIONS.iter().enumerate() {
+            for (kind, is_stream) in [("stream", true), ("unary", false)] {
+                let methods = self.0.values().filter(|method| method.is_stream == is_stream);
+                let labels = format!("client_api_version=\"{version}\",type=\"{kind}\"");
+                calls.labeled_value(labels, sum(methods.map(|method| &method.started[at])));
+            }
+        }
     }
 }
 
-impl Method {
-    /// Counts a request that has arrived.
-    pub(crate) fn started(&self) {
-        self.started.fetch_add(1, Relaxed);
-    }
+fn sum<'a>(counts: impl IntoIterator<Item = &'a AtomicU64>) -> u64 {
+    counts.into_iter().map(|count| count.load(Relaxed)).sum()
+}
 
-    /// Counts a request that was answered completely, and how long that took.
-    pub(crate) fn handled(&self, code: Code, took: Duration) {
-        self.by_code[code as usize].fetch_add(1, Relaxed);
-        self.took.add(took);
-    }
-
-    /// Its name within its service.
-    pub(crate) fn name(&self) -> &str {
-        &self.name
-    }
-
-    /// Whether it belongs to the service of this full name.
-    pub(crate) fn is_of(&self, service: &str) -> bool {
-        self.service == service
-    }
-
-    /// Whether its answer is a stream.
-    pub(crate) fn is_stream(&self) -> bool {
-        self.kind != "unary"
-    }
-
-    /// The outcomes that have occurred, by gRPC's names, and how often.
-    pub(super) fn outcomes(&self) -> impl Iterator<Item = (String, u64)> {
-        let counts = self.by_code.iter().map(|count| count.load(Relaxed)).enumerate();
-        counts.filter(|(_, count)| *count > 0).map(|(code, count)| {
-            let name = match Code::from(code as i32) {
-                Code::Ok => "OK".to_owned(),
-                Code::Cancelled => "Canceled".to_owned(),
-                code => format!("{code:?}"),
-            };
-            (name, count)
-        })
+/// The name that a code has in Go.
+fn code_name(code: Code) -> String {
+    match code {
+        Code::Ok => "OK".to_owned(),
+        Code::Cancelled => "Canceled".to_owned(),
+        code => format!("{code:?}"),
     }
 }

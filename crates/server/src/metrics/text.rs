@@ -42,6 +42,11 @@ impl Metric<'_> {
         let _ = writeln!(self.text, "{} {value}", self.name);
     }
 
+    /// Adds the only value, if there is one.
+    pub(super) fn value_if_known(&mut self, value: Option<impl Display>) {
+        value.into_iter().for_each(|value| self.value(value));
+    }
+
     /// Adds one of several values, with the labels that identify it.
     pub(super) fn labeled_value(&mut self, labels: impl Display, value: impl Display) {
         let _ = writeln!(self.text, "{}{{{labels}}} {value}", self.name);

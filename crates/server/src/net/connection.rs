@@ -11,8 +11,9 @@ use hyper_util::server::conn::auto::Builder;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::buffered::Buffered;
+use super::gateway::Upgrade;
 use super::login::Peer;
-use super::router::ClientRouter;
+use super::router::{Client, ClientRouter};
 use crate::driver::turns::ConnectionId;
 
 /// How many requests a client may cancel at once before the connection counts as an attack. etcd
@@ -30,7 +31,9 @@ pub(crate) async fn serve(
     front: Arc<ClientRouter>,
     stopped: impl Future<Output = ()>,
 ) {
-    let service = service_fn(move |request| front.answer(request, (id, &peer)));
+    let upgrade = Upgrade::default();
+    let client = Client { connection: id, peer, upgrade: upgrade.clone() };
+    let service = service_fn(move |request| front.answer(request, &client));
     let mut builder = Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new());
     builder
@@ -44,13 +47,13 @@ pub(crate) async fn serve(
         .keep_alive_interval(QUIET.0)
         .keep_alive_timeout(QUIET.1);
     let socket = Buffered::new(socket);
-    let connection = builder.serve_connection(TokioIo::new(socket.share()), service);
+    let connection = builder.serve_connection_with_upgrades(TokioIo::new(socket.share()), service);
     let work = async {
         let mut connection = std::pin::pin!(connection);
         // An error concerns this client alone.
         tokio::select! {
             biased;
-            _ = &mut connection => return,
+            _ = &mut connection => return upgrade.serve().await,
             () = stopped => connection.as_mut().graceful_shutdown(),
         }
         let _ = connection.await;

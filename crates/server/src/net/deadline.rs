@@ -1,29 +1,31 @@
 //! Ends a gRPC call at the deadline that its client has set.
 
-use std::convert::Infallible;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use hyper::{HeaderMap, Response};
+use bytes::Bytes;
+use hyper::HeaderMap;
+use hyper::body::{Body as HttpBody, Frame};
+use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
 use tonic::Status;
 use tonic::body::Body;
-use tonic::codegen::BoxFuture;
 
-type Answer = BoxFuture<Response<Body>, Infallible>;
-
-/// Replaces an answer that does not begin within the timeout by gRPC's refusal.
-pub(super) fn within(timeout: Option<Duration>, answer: Answer) -> Answer {
-    let Some(timeout) = timeout else { return answer };
-    Box::pin(async move {
-        let late = |_| Ok(Status::deadline_exceeded("context deadline exceeded").into_http());
-        tokio::time::timeout(timeout, answer).await.unwrap_or_else(late)
-    })
+/// How long the client waits for an answer, if it says so. The error is a text that is no timeout.
+pub(super) fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, String> {
+    let Some(text) = headers.get("grpc-timeout").map(|text| text.as_bytes()) else {
+        return Ok(None);
+    };
+    parse(text).map(Some).ok_or_else(|| String::from_utf8_lossy(text).into_owned())
 }
 
-/// How long the client waits for an answer, if it says so: up to eight digits and a unit.
-pub(super) fn timeout(headers: &HeaderMap) -> Option<Duration> {
-    let (unit, digits) = headers.get("grpc-timeout")?.as_bytes().split_last()?;
-    let count: u32 =
-        str::from_utf8(digits).ok().filter(|digits| digits.len() <= 8)?.parse().ok()?;
+/// Reads up to eight digits and a unit.
+fn parse(text: &[u8]) -> Option<Duration> {
+    let (unit, digits) = text.split_last()?;
+    if digits.len() > 8 || !digits.iter().all(u8::is_ascii_digit) {
+        return None;
+    }
+    let count: u32 = str::from_utf8(digits).ok()?.parse().ok()?;
     let unit = match unit {
         b'H' => Duration::from_secs(3_600),
         b'M' => Duration::from_secs(60),
@@ -36,22 +38,69 @@ pub(super) fn timeout(headers: &HeaderMap) -> Option<Duration> {
     Some(unit * count)
 }
 
+pub(super) fn exceeded() -> Status {
+    Status::deadline_exceeded("context deadline exceeded")
+}
+
+/// Gives up work that is not done by the deadline.
+pub(super) async fn within<F: Future>(
+    deadline: Option<Instant>,
+    work: F,
+) -> Result<F::Output, Status> {
+    match deadline {
+        Some(deadline) => timeout_at(deadline, work).await.map_err(|_| exceeded()),
+        None => Ok(work.await),
+    }
+}
+
+/// A stream of answers that ends at the deadline.
+pub(super) struct Limited {
+    /// `None` once the deadline has ended it.
+    answers: Option<Body>,
+    deadline: Option<Pin<Box<Sleep>>>,
+}
+
+impl Limited {
+    pub(super) fn new(answers: Body, deadline: Option<Instant>) -> Limited {
+        Limited { answers: Some(answers), deadline: deadline.map(sleep_until).map(Box::pin) }
+    }
+}
+
+impl HttpBody for Limited {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let Limited { answers: Some(answers), deadline } = &mut *self else {
+            return Poll::Ready(None);
+        };
+        if !deadline.as_mut().is_some_and(|deadline| deadline.as_mut().poll(context).is_ready()) {
+            return Pin::new(answers).poll_frame(context);
+        }
+        self.answers = None;
+        let mut trailers = HeaderMap::new();
+        Poll::Ready(Some(exceeded().add_header(&mut trailers).map(|()| Frame::trailers(trailers))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.answers.as_ref().is_none_or(Body::is_end_stream)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_timeout_is_read_as_grpc_writes_it_and_any_other_text_is_none() {
-        let read = |text: &str| {
-            let mut headers = HeaderMap::new();
-            headers.insert("grpc-timeout", text.parse().expect("it can stand in a header"));
-            timeout(&headers)
-        };
-        assert_eq!(read("4999870u"), Some(Duration::from_micros(4_999_870)));
-        assert_eq!(read("2M"), Some(Duration::from_secs(120)));
-        assert_eq!(read("99999999H"), Some(Duration::from_secs(99_999_999 * 3_600)));
-        for text in ["", "S", "5", "5s", "-1S", "123456789n"] {
-            assert_eq!(read(text), None, "{text}");
+        assert_eq!(parse(b"4999870u"), Some(Duration::from_micros(4_999_870)));
+        assert_eq!(parse(b"2M"), Some(Duration::from_secs(120)));
+        assert_eq!(parse(b"99999999H"), Some(Duration::from_secs(99_999_999 * 3_600)));
+        for text in ["", "S", "5", "5s", "-1S", "+1S", "123456789n"] {
+            assert_eq!(parse(text.as_bytes()), None, "{text}");
         }
     }
 }

@@ -5,117 +5,68 @@
 //! tonic treats each call as a pair of streams, which costs more than the member's work on a put. It still gets
 //! every other call, and so refuses whatever is wrong with a message in its own words.
 
-use std::convert::Infallible;
-use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
-
 use bytes::Bytes;
-use http_body_util::{BodyStream, StreamBody};
-use hyper::body::{Body as _, Frame, Incoming};
+use http_body_util::StreamBody;
+use hyper::body::{Body as HttpBody, Frame};
 use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Request, Response};
 use prost::Message;
 use quorate_proto::etcdserverpb as pb;
-use tokio::time::Instant;
 use tokio_stream::StreamExt;
+use tonic::Status;
 use tonic::body::Body;
-use tonic::codegen::{BoxFuture, Service};
+use tonic::codegen::{Service, StdError};
 use tonic::metadata::MetadataMap;
-use tonic::{Code, Status};
 
-use super::codec::{PREFIX, framed};
-use super::http;
+use super::codec::framed;
+use super::messages::Messages;
+use super::router::Answer;
 use super::stubs::etcdserverpb::kv_server::KvServer;
 use crate::api::kv::{KvService, Unary};
-use crate::metrics::Method;
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
-
-type Answer = BoxFuture<Response<Body>, Infallible>;
-type Piece = Result<Frame<Bytes>, hyper::Error>;
 
 /// The service for keys, and tonic's server around it.
 pub(crate) struct Direct {
     pub(crate) service: KvService,
     pub(crate) server: KvServer<KvService>,
-    /// The size of the largest message that the server takes.
-    pub(crate) max_message: usize,
 }
 
 impl Direct {
-    /// Answers and counts a call of a method that has one answer.
-    pub(crate) fn answer(&self, method: Arc<Method>, request: Request<Incoming>) -> Answer {
-        match method.name() {
-            _ if request.headers().contains_key(ENCODING) => {
-                self.by_tonic(method, request.map(Body::new))
-            }
-            "Range" => self.call::<pb::RangeRequest>(method, request),
-            "Put" => self.call::<pb::PutRequest>(method, request),
-            "Txn" => self.call::<pb::TxnRequest>(method, request),
-            "DeleteRange" => self.call::<pb::DeleteRangeRequest>(method, request),
-            _ => self.by_tonic(method, request.map(Body::new)),
-        }
+    /// Answers a call of one of the service's methods.
+    pub(super) fn answer<B>(&self, method: &str, mut request: Request<Messages<B>>) -> Answer
+    where
+        B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
+    {
+        let is_plain = !request.headers().contains_key(ENCODING);
+        let message = is_plain.then(|| request.body_mut().peek()).flatten();
+        let headers = request.headers_mut();
+        let answer = message.and_then(|message| match method {
+            "Range" => self.call::<pb::RangeRequest>(headers, message),
+            "Put" => self.call::<pb::PutRequest>(headers, message),
+            "Txn" => self.call::<pb::TxnRequest>(headers, message),
+            "DeleteRange" => self.call::<pb::DeleteRangeRequest>(headers, message),
+            _ => None,
+        });
+        answer.unwrap_or_else(|| self.server.clone().call(request.map(Body::new)))
     }
 
-    fn by_tonic(&self, method: Arc<Method>, request: Request<Body>) -> Answer {
-        Box::pin(http::count_answer(method, self.server.clone().call(request)))
-    }
-
-    fn call<U>(&self, method: Arc<Method>, mut request: Request<Incoming>) -> Answer
+    /// Takes the headers and answers, unless the message cannot be decoded.
+    fn call<U>(&self, headers: &mut HeaderMap, message: Bytes) -> Option<Answer>
     where
         U: Unary<Answer: Message> + Message + Default + 'static,
     {
-        let arrived = [(); 2].map(|()| arrived_piece(request.body_mut()));
-        let message = match &arrived {
-            [Poll::Ready(Some(whole)), Poll::Ready(None)] => self.decode::<U>(whole),
-            _ => None,
-        };
-        let Some(message) = message else {
-            let taken = arrived.into_iter().filter_map(|piece| match piece {
-                Poll::Ready(piece) => piece,
-                Poll::Pending => None,
-            });
-            let whole =
-                |rest| StreamBody::new(tokio_stream::iter(taken).chain(BodyStream::new(rest)));
-            return self.by_tonic(method, request.map(whole).map(Body::new));
-        };
-        let begun = Instant::now();
-        method.started();
-        let metadata = MetadataMap::from_headers(std::mem::take(request.headers_mut()));
+        let message = U::decode(message).ok()?;
+        let metadata = MetadataMap::from_headers(std::mem::take(headers));
         let asked = self.service.send(&metadata, message);
-        Box::pin(async move {
+        Some(Box::pin(async move {
             let answer = match asked {
                 Ok(asked) => asked.answer().await.map_err(Status::from),
                 Err(refusal) => Err(refusal),
             };
             let answer = answer.and_then(|(header, body)| framed(&U::to_client(header, body)));
-            method
-                .handled(answer.as_ref().map_or_else(Status::code, |_| Code::Ok), begun.elapsed());
             Ok(answer.map_or_else(Status::into_http, respond))
-        })
-    }
-
-    /// The message, if this piece of a request is exactly one that is plain and sound.
-    fn decode<M: Message + Default>(&self, piece: &Piece) -> Option<M> {
-        let bytes = piece.as_ref().ok()?.data_ref()?;
-        let ([0, length @ ..], message) = bytes.split_first_chunk::<PREFIX>()? else { return None };
-        let is_whole = u32::from_be_bytes(*length) as usize == message.len();
-        if !is_whole || message.len() > self.max_message {
-            return None;
-        }
-        M::decode(bytes.slice(PREFIX..)).ok()
-    }
-}
-
-/// The next piece of a request, if it has arrived. Some clients end a request with an empty one, which is
-/// passed over.
-fn arrived_piece(body: &mut Incoming) -> Poll<Option<Piece>> {
-    loop {
-        match Pin::new(&mut *body).poll_frame(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(Some(Ok(frame))) if frame.data_ref().is_some_and(Bytes::is_empty) => {}
-            piece => return piece,
-        }
+        }))
     }
 }
 

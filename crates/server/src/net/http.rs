@@ -1,292 +1,134 @@
-//! Answers plain HTTP on the same port as gRPC: the member's health, its version, and its metrics.
-//! Paths, answers and names are etcd's.
+//! Answers plain HTTP on the same port as gRPC: the gateway, the member's health, its version, and its
+//! metrics. Paths, answers and names are etcd's.
 
-use std::convert::Infallible;
-use std::sync::Arc;
-
-use axum::Router;
-use axum::body::{Bytes, HttpBody};
-use axum::extract::{RawQuery, Request, State};
-use axum::http::header::CONTENT_TYPE;
-use axum::http::{HeaderMap, StatusCode, Uri};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::body::Body;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
-use http_body_util::BodyExt as _;
-use quorate_member::{Alarm, AlarmKind};
-use tokio::time::Instant;
-use tonic::service::Routes;
-use tonic::{Code, Status};
+use hyper::body::Incoming;
+use hyper::header::{ALLOW, CONTENT_TYPE, DATE};
+use hyper::{Method, Request, StatusCode};
+use quorate_raft::{NodeId, Role};
+use serde_json::json;
 
-use super::gateway;
-use super::login::{self, Signer};
+use super::gateway::{self, Gateway};
+use super::health::Probe;
+use super::router::Client;
 use crate::api::{Api, VERSION};
-use crate::metrics::{Method, Metrics};
+use crate::metrics::{self, Metrics};
 
-/// Whether callers are identified by certificates, or by signed tokens.
-type Logins = (bool, Option<Arc<Signer>>);
-
-/// Whether requests are identified here. Only members with certificates or signed tokens do so, since
-/// it costs each request time.
-pub(crate) fn identifies((knows_clients, signer): &Logins) -> bool {
-    *knows_clients || signer.is_some()
+/// The plain HTTP of an address.
+pub(crate) struct Http {
+    pub(crate) api: Api,
+    pub(crate) metrics: Metrics,
+    pub(crate) quota_bytes: Option<u64>,
+    /// The gateway, unless the address serves only health and metrics.
+    pub(crate) gateway: Option<Gateway>,
+    /// Whether the names in clients' certificates identify users.
+    pub(crate) knows_clients: bool,
 }
 
-/// Adds plain HTTP to the gRPC services, and an answer for unknown paths.
-pub(crate) fn with_plain_http(
-    services: Routes,
-    (api, metrics): (Api, Metrics),
-    logins: Logins,
-    quota_bytes: Option<u64>,
-) -> Routes {
-    let counted = from_fn_with_state(metrics.clone(), count);
-    let mut services = services.into_axum_router();
-    if identifies(&logins) {
-        services = services.layer(from_fn_with_state(logins.1, login::identify));
+/// A page that tells of the member.
+enum Page {
+    Probe(Probe),
+    Metrics,
+    Version,
+    Variables,
+}
+
+impl Http {
+    pub(super) async fn answer(&self, request: Request<Incoming>, client: &Client) -> Response {
+        dated(self.route(request, client).await)
     }
-    let services = services.layer(counted);
-    let gateway = gateway::to(&services);
-    services.merge(plain((api, metrics), quota_bytes)).merge(gateway).fallback(unknown).into()
-}
 
-/// The routes for an address that serves only health and metrics.
-pub(crate) fn metrics_only(about: (Api, Metrics), quota_bytes: Option<u64>) -> Routes {
-    plain(about, quota_bytes).fallback(unknown).into()
-}
-
-fn plain((api, metrics): (Api, Metrics), quota_bytes: Option<u64>) -> Router {
-    Router::new()
-        .route("/health", get(health))
-        .route("/livez", get(livez))
-        .route("/readyz", get(readyz))
-        .route("/version", get(version))
-        .route("/metrics", get(move |State(api): State<Api>| scrape(api, metrics, quota_bytes)))
-        .with_state(api)
-}
-
-/// Counts requests and their answers.
-async fn count(State(metrics): State<Metrics>, request: Request, next: Next) -> Response {
-    let method = metrics.of_method(request.uri().path());
-    let answer = async { Ok(next.run(request).await) };
-    let counted = match method {
-        Some(method) if method.is_stream() => {
-            count_stream(method, answer).await.map(IntoResponse::into_response)
-        }
-        Some(method) => count_answer(method, answer).await,
-        None => answer.await.map(in_etcds_words),
-    };
-    counted.unwrap_or_else(|never| match never {})
-}
-
-/// Counts a request whose answer is a stream. It counts as answered when the stream has ended.
-pub(crate) async fn count_stream<B>(
-    method: Arc<Method>,
-    answer: impl Future<Output = Result<axum::http::Response<B>, Infallible>>,
-) -> Result<axum::http::Response<tonic::body::Body>, Infallible>
-where
-    B: HttpBody<Data = Bytes, Error: Into<axum::BoxError>> + Default + Send + 'static,
-{
-    let begun = Instant::now();
-    method.started();
-    let response = in_etcds_words(answer.await?);
-    // A stream that is refused at once has the status in its headers.
-    if let Some(refusal) = Status::from_header_map(response.headers()) {
-        method.handled(refusal.code(), begun.elapsed());
-        return Ok(response.map(tonic::body::Body::new));
-    }
-    let stream = Stream { method, begun, code: Code::Cancelled };
-    Ok(response.map(|body| tonic::body::Body::new(stream.until_its_end(body))))
-}
-
-/// Counts a request that has one answer.
-pub(crate) async fn count_answer<B: Default>(
-    method: Arc<Method>,
-    answer: impl Future<Output = Result<axum::http::Response<B>, Infallible>>,
-) -> Result<axum::http::Response<B>, Infallible> {
-    let begun = Instant::now();
-    method.started();
-    let response = in_etcds_words(answer.await?);
-    // A refusal has the status in its headers.
-    let refusal = Status::from_header_map(response.headers());
-    method.handled(refusal.map_or(Code::Ok, |refusal| refusal.code()), begun.elapsed());
-    Ok(response)
-}
-
-/// Counts a stream when it ends. Without a status at its end, the client has cancelled it.
-struct Stream {
-    method: Arc<Method>,
-    begun: Instant,
-    code: Code,
-}
-
-impl Stream {
-    fn until_its_end<B: HttpBody>(
-        mut self,
-        body: B,
-    ) -> impl HttpBody<Data = B::Data, Error = B::Error> {
-        body.map_frame(move |frame| {
-            let stream = &mut self;
-            if let Some(trailers) = frame.trailers_ref() {
-                let status = Status::from_header_map(trailers);
-                stream.code = status.map_or(Code::Ok, |status| status.code());
+    async fn route(&self, request: Request<Incoming>, client: &Client) -> Response {
+        let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
+        if let Some(gateway) =
+            self.gateway.as_ref().filter(|_| gateway::method_path(path).is_some())
+        {
+            if self.expects_login_by_certificate(client).await {
+                let what = "the gateway does not log in by a certificate's CommonName: use gRPC, or \
+                            a certificate without one and a token\n";
+                return (StatusCode::BAD_REQUEST, what).into_response();
             }
-            frame
-        })
-    }
-}
-
-impl Drop for Stream {
-    fn drop(&mut self) {
-        self.method.handled(self.code, self.begun.elapsed());
-    }
-}
-
-/// Translates tonic's refusal of a message that is too large. tonic refuses it before any service
-/// sees it.
-fn in_etcds_words<B: Default>(response: axum::http::Response<B>) -> axum::http::Response<B> {
-    let refusal = response.extensions().get::<Status>();
-    let sizes = refusal.and_then(|refusal| {
-        let sizes = refusal.message().split_once("too large: found ")?.1;
-        let (found, limit) = sizes.strip_suffix(" bytes")?.split_once(" bytes, the limit is: ")?;
-        Some(format!("grpc: received message larger than max ({found} vs. {limit})"))
-    });
-    match sizes {
-        Some(sizes) => Status::resource_exhausted(sizes).into_http(),
-        None => response,
-    }
-}
-
-/// Whether a request or an answer is one of gRPC.
-pub(crate) fn is_grpc(headers: &HeaderMap) -> bool {
-    headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
-}
-
-async fn unknown(headers: HeaderMap, uri: Uri) -> Response {
-    if !is_grpc(&headers) {
-        return (StatusCode::NOT_FOUND, "404 page not found\n").into_response();
-    }
-    let service = uri.path().trim_start_matches('/').split('/').next().unwrap_or_default();
-    Status::unimplemented(format!("unknown service {service}")).into_http()
-}
-
-/// A check of the member's health.
-#[derive(Clone, Copy)]
-enum Check {
-    DataCorruption,
-    SerializableRead,
-    LinearizableRead,
-}
-
-impl Check {
-    const LIVE: &[Check] = &[Check::SerializableRead];
-    const READY: &[Check] =
-        &[Check::DataCorruption, Check::SerializableRead, Check::LinearizableRead];
-
-    const fn name(self) -> &'static str {
-        match self {
-            Check::DataCorruption => "data_corruption",
-            Check::SerializableRead => "serializable_read",
-            Check::LinearizableRead => "linearizable_read",
+            return gateway.answer(request.map(Body::new), client).await;
         }
+        let page = match path {
+            "/metrics" => Page::Metrics,
+            "/version" => Page::Version,
+            "/debug/vars" => Page::Variables,
+            path => match Probe::at(path) {
+                Some(probe) => Page::Probe(probe),
+                None => return (StatusCode::NOT_FOUND, "404 page not found\n").into_response(),
+            },
+        };
+        if ![Method::GET, Method::HEAD].contains(request.method()) {
+            let refusal =
+                (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, "GET")], "Method Not Allowed\n");
+            return refusal.into_response();
+        }
+        let answer = match page {
+            Page::Probe(probe) => Some(probe.answer(&self.api, &self.metrics, query).await),
+            Page::Metrics => self.scrape().await,
+            Page::Version => Some(version()),
+            Page::Variables => self.variables().await,
+        };
+        let stopped = (StatusCode::SERVICE_UNAVAILABLE, "the member has stopped\n");
+        answer.unwrap_or_else(|| stopped.into_response())
     }
 
-    /// The problem that the check has found, if there is one.
-    async fn run(self, api: &Api) -> Result<(), String> {
-        match self {
-            Check::DataCorruption => {
-                let (_, status) = api
-                    .member_status()
-                    .await
-                    .map_err(|refusal| Status::from(refusal).message().to_owned())?;
-                let is_corrupt = |alarm: &Alarm| alarm.kind == AlarmKind::Corrupt;
-                match status.alarms.iter().any(is_corrupt) {
-                    true => Err("alarm activated: CORRUPT".to_owned()),
-                    false => Ok(()),
-                }
-            }
-            Check::SerializableRead => api.can_read(true).await,
-            Check::LinearizableRead => api.can_read(false).await,
-        }
+    /// Whether the client's certificate would log it in over gRPC. As etcd does, the gateway refuses such a
+    /// client rather than take it for somebody else.
+    async fn expects_login_by_certificate(&self, client: &Client) -> bool {
+        self.knows_clients
+            && client.peer.0.is_some()
+            && self.api.member_status().await.is_ok_and(|(_, status)| status.has_auth)
+    }
+
+    async fn scrape(&self) -> Option<Response> {
+        let (_, status) = self.api.member_status().await.ok()?;
+        let kind = [(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
+        Some((kind, self.metrics.render(&status, self.quota_bytes)).into_response())
+    }
+
+    /// Those of etcd's variables that do not describe Go's runtime or the command line.
+    async fn variables(&self) -> Option<Response> {
+        let (_, status) = self.api.member_status().await.ok()?;
+        let id = |id: Option<NodeId>| format!("{:x}", id.map_or(0, |id| id.0));
+        let state = match status.role {
+            Role::Leader => "StateLeader",
+            Role::Candidate => "StateCandidate",
+            Role::PreCandidate => "StatePreCandidate",
+            Role::Follower => "StateFollower",
+        };
+        let variables = json!({
+            "file_descriptor_limit": metrics::max_open_files(),
+            "raft.status": {
+                "id": id(Some(status.member)),
+                "term": status.term.0,
+                "commit": status.commit.0,
+                "lead": id(status.leader),
+                "raftState": state,
+                "applied": status.applied.0,
+            },
+        });
+        Some(in_json(StatusCode::OK, format!("{variables}\n")))
     }
 }
 
-/// Whether a query contains this part.
-fn asks(query: Option<&str>, part: &str) -> bool {
-    query.is_some_and(|query| query.split('&').any(|other| other == part))
-}
-
-async fn livez(State(api): State<Api>, RawQuery(query): RawQuery) -> Response {
-    run_checks(&api, Check::LIVE, query.as_deref()).await
-}
-
-async fn readyz(State(api): State<Api>, RawQuery(query): RawQuery) -> Response {
-    run_checks(&api, Check::READY, query.as_deref()).await
-}
-
-/// Runs all checks that are not excluded. The answer lists each result if a check fails, or if the
-/// query asks for it.
-async fn run_checks(api: &Api, checks: &[Check], query: Option<&str>) -> Response {
-    let (mut report, mut are_well) = (String::new(), true);
-    for check in checks.iter().filter(|check| !asks(query, &format!("exclude={}", check.name()))) {
-        match check.run(api).await {
-            Ok(()) => report += &format!("[+]{} ok\n", check.name()),
-            Err(wrong) => {
-                are_well = false;
-                report += &format!("[-]{} failed: {wrong}\n", check.name());
-            }
-        }
-    }
-    match are_well {
-        true if ["verbose", "verbose=", "verbose=true"].iter().any(|part| asks(query, part)) => {
-            (StatusCode::OK, report + "ok\n")
-        }
-        true => (StatusCode::OK, "ok\n".to_owned()),
-        false => (StatusCode::SERVICE_UNAVAILABLE, report),
-    }
-    .into_response()
-}
-
-async fn health(State(api): State<Api>, RawQuery(query): RawQuery) -> Response {
-    let asked = |part: &str| asks(query.as_deref(), part);
-    let wrong = match api.member_status().await {
-        Err(_) => Some("SERVER STOPPED".to_owned()),
-        Ok((_, status)) => {
-            let names = status.alarms.iter().map(|alarm| match alarm.kind {
-                AlarmKind::NoSpace => "NOSPACE",
-                AlarmKind::Corrupt => "CORRUPT",
-            });
-            let alarm = names.into_iter().find(|name| !asked(&format!("exclude={name}")));
-            let is_serializable = asked("serializable=true");
-            match alarm {
-                Some(name) => Some(format!("ALARM {name}")),
-                None if status.leader.is_none() && !is_serializable => {
-                    Some("RAFT NO LEADER".to_owned())
-                }
-                None => api
-                    .can_read(is_serializable)
-                    .await
-                    .err()
-                    .map(|why| format!("RANGE ERROR:{why}")),
-            }
-        }
-    };
-    let code = if wrong.is_some() { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK };
-    let (is_well, reason) = (wrong.is_none(), wrong.unwrap_or_default().replace(['"', '\\'], "'"));
-    let body = format!("{{\"health\":\"{is_well}\",\"reason\":\"{reason}\"}}");
-    (code, [(CONTENT_TYPE, "application/json")], body).into_response()
-}
-
-async fn version() -> Response {
+fn version() -> Response {
     let body = format!(
         "{{\"etcdserver\":\"{VERSION}\",\"etcdcluster\":\"{VERSION}\",\"storage\":\"{VERSION}\"}}"
     );
-    ([(CONTENT_TYPE, "application/json")], body).into_response()
+    in_json(StatusCode::OK, body)
 }
 
-async fn scrape(api: Api, metrics: Metrics, quota_bytes: Option<u64>) -> Response {
-    let Ok((_, status)) = api.member_status().await else {
-        return StatusCode::SERVICE_UNAVAILABLE.into_response();
-    };
-    let kind = "text/plain; version=0.0.4; charset=utf-8";
-    ([(CONTENT_TYPE, kind)], metrics.render(&status, quota_bytes)).into_response()
+pub(super) fn in_json(code: StatusCode, body: impl Into<Body>) -> Response {
+    (code, [(CONTENT_TYPE, "application/json")], body.into()).into_response()
+}
+
+/// Answers of plain HTTP have a date. Those of gRPC have none, as in etcd.
+fn dated(mut response: Response) -> Response {
+    #[expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "it is the real date")]
+    let now = httpdate::fmt_http_date(std::time::SystemTime::now());
+    response.headers_mut().insert(DATE, now.parse().expect("a date can stand in a header"));
+    response
 }

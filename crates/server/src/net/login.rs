@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use tonic::Status;
 use tonic::metadata::{BinaryMetadataValue, MetadataMap};
 
+use crate::api::without_scheme;
 use crate::options::{LoginTokens, SignedTokens};
 
 /// gRPC transmits binary headers in base64.
@@ -192,7 +193,9 @@ pub(crate) async fn identify(
     let headers = request.headers();
     let shown = headers.get("token").or_else(|| headers.get(AUTHORIZATION));
     let says = match (shown, &signer) {
-        (Some(token), Some(signer)) => token.to_str().ok().and_then(|token| signer.verify(token)),
+        (Some(token), Some(signer)) => {
+            token.to_str().ok().and_then(|token| signer.verify(without_scheme(token)))
+        }
         (Some(_), None) => None,
         // As in etcd, a certificate needs no revision: the owner of its key is the user.
         (None, _) => {

@@ -3,8 +3,9 @@
 //! This is the server's one seam. With `--cfg madsim`, `net_simulated.rs` takes this module's place, and offers
 //! the same names.
 //!
-//! A request comes through [`listener`], [`connection`] and [`router`] to [`direct`] if it is a plain call for
-//! keys, and otherwise to [`http`], which has the [`gateway`] for JSON and tonic's [`services`].
+//! A request comes through [`listener`], [`connection`] and [`router`]. A gRPC call goes on to [`grpc`], and from
+//! there to [`direct`] if it is a plain call for keys, and otherwise to tonic's [`services`]. Any other request
+//! goes to [`http`], which has the [`gateway`] for JSON and the probes of [`health`].
 
 mod buffered;
 mod codec;
@@ -14,9 +15,12 @@ mod deadline;
 mod dial;
 mod direct;
 mod gateway;
+mod grpc;
+mod health;
 mod http;
 mod listener;
 mod login;
+mod messages;
 mod router;
 mod runtime;
 mod services;

@@ -4,15 +4,20 @@ use std::io;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use axum::middleware::from_fn_with_state;
 use tokio::sync::watch;
 use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
 use super::direct::Direct;
-use super::http;
+use super::gateway::Gateway;
+use super::grpc::Grpc;
+use super::http::Http;
 use super::listener::Listener;
 use super::listener::Share;
+use super::login;
+use super::messages::Limits;
 use super::router::ClientRouter;
 use super::stubs::etcdserverpb::auth_server::AuthServer;
 use super::stubs::etcdserverpb::cluster_server::ClusterServer;
@@ -98,12 +103,28 @@ impl Services {
             .add_service(ElectionServer::new(ElectionService(api.clone())))
             .add_service(HealthServer::new(HealthService(api.clone())))
             .add_service(described());
-        let about = (api.clone(), self.metrics.clone());
-        let logins = (self.knows_clients, self.signer.clone());
-        let direct = Direct { service: self.kv(), server: kv, max_message: self.max_message };
-        let frequent = (!http::identifies(&logins)).then_some((direct, watch));
-        let routes = http::with_plain_http(services, about, logins, self.quota_bytes);
-        ClientRouter { routes, frequent, metrics: self.metrics.clone() }
+        let identifies = self.knows_clients || self.signer.is_some();
+        let mut routes = services.into_axum_router();
+        if identifies {
+            routes = routes.layer(from_fn_with_state(self.signer.clone(), login::identify));
+        }
+        let grpc = Arc::new(Grpc {
+            routes: Routes::from(routes).prepare(),
+            frequent: (!identifies).then_some((Direct { service: self.kv(), server: kv }, watch)),
+            limits: Limits::new(self.max_message),
+            metrics: self.metrics.clone(),
+        });
+        ClientRouter { http: self.http(Some(Gateway(Arc::clone(&grpc)))), grpc: Some(grpc) }
+    }
+
+    fn http(&self, gateway: Option<Gateway>) -> Arc<Http> {
+        Arc::new(Http {
+            api: self.api.clone(),
+            metrics: self.metrics.clone(),
+            quota_bytes: self.quota_bytes,
+            gateway,
+            knows_clients: self.knows_clients,
+        })
     }
 
     /// Serves only health checks and metrics.
@@ -112,10 +133,7 @@ impl Services {
         listeners: Vec<Listener>,
         stop: &watch::Receiver<bool>,
     ) -> impl Iterator<Item = Serving> {
-        let about = (self.api.clone(), self.metrics.clone());
-        let routes = http::metrics_only(about, self.quota_bytes);
-        let front =
-            Arc::new(ClientRouter { routes, frequent: None, metrics: self.metrics.clone() });
+        let front = Arc::new(ClientRouter { grpc: None, http: self.http(None) });
         let shares = listeners.into_iter().flat_map(|listener| listener.share_out(1, stop.clone()));
         shares.map(move |share| {
             let serving = share.serve(front.clone(), stop.clone());

@@ -18,7 +18,7 @@ use tonic::transport::{Channel, Endpoint};
 use crate::support::{Running, alone, get, put};
 use crate::transport::ask;
 
-fn framed(message: &impl Message) -> Vec<u8> {
+pub(crate) fn framed(message: &impl Message) -> Vec<u8> {
     let length = message.encoded_len() as u32;
     [&[0][..], &length.to_be_bytes(), &message.encode_to_vec()].concat()
 }

@@ -63,6 +63,7 @@ async fn a_signed_token_is_good_at_once_and_until_the_password_changes() {
     };
     let mut client = server.client();
     client.range_with(with(&token)).await.expect("root may read it");
+    client.range_with(with(&format!("Bearer {token}"))).await.expect("it is the same token");
     let forged = format!("{}x", &token[..token.len() - 1]);
     let (_, refused) = refusal(client.range_with(with(&forged)).await);
     assert!(refused.contains("invalid auth token"), "{refused}");

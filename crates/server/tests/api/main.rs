@@ -2,9 +2,12 @@
 //! etcd's own client.
 #![cfg(not(madsim))]
 
+mod calls;
 mod cluster;
 mod framing;
 mod gateway;
+mod health;
+mod http;
 mod kv;
 mod leases;
 mod locks;

@@ -47,6 +47,21 @@ async fn scrape(server: &Running) -> BTreeMap<String, f64> {
     values.collect()
 }
 
+/// Waits until the series that begin with a text add up to a value.
+pub(crate) async fn until_metric(server: &Running, series: &str, value: f64) {
+    let begun = tokio::time::Instant::now();
+    loop {
+        let all = scrape(server).await;
+        let values = all.iter().filter(|(name, _)| name.starts_with(series));
+        let sum = values.map(|(_, value)| *value).reduce(|sum, value| sum + value);
+        if sum == Some(value) {
+            return;
+        }
+        assert!(begun.elapsed() < PATIENCE, "{series} is {sum:?}, not {value}");
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    }
+}
+
 #[tokio::test]
 async fn etcds_dashboard_and_alerts_find_what_they_ask_for() {
     let folder = TempDir::new().expect("a folder");
@@ -96,14 +111,9 @@ async fn etcds_dashboard_and_alerts_find_what_they_ask_for() {
         "grpc_method=\"Watch\",grpc_service=\"etcdserverpb.Watch\",grpc_type=\"bidi_stream\"";
     assert_eq!(of("grpc_server_started_total", labels), Some(1.0));
     let handled = format!("grpc_server_handled_total{{grpc_code=\"Canceled\",{labels}}}");
-    assert_eq!(found.get(&handled), None);
+    assert_eq!(found.get(&handled), Some(&0.0));
     drop(watching);
-    let ended = async {
-        while !scrape(server).await.contains_key(&handled) {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, ended).await.expect("it is noticed that the client has left");
+    until_metric(server, &handled, 1.0).await;
     for server in servers {
         server.stop().await;
     }

@@ -1,0 +1,150 @@
+//! etcd's gateway: every method as JSON over plain HTTP or a WebSocket, on the same port as gRPC.
+//!
+//! It turns a request into a gRPC call of the same services, so it decides nothing about permissions.
+//! [`requests`] cuts a body into JSON objects, [`json`] turns each into a protobuf message, and [`answers`]
+//! turns the service's messages and its status back into JSON.
+
+mod answers;
+mod json;
+mod paths;
+mod requests;
+mod websocket;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::response::Response;
+use futures_util::{StreamExt as _, stream};
+use hyper::header::{AUTHORIZATION, HeaderName, WWW_AUTHENTICATE};
+use hyper::{HeaderMap, Method, Request, StatusCode};
+use prost_reflect::MethodDescriptor;
+use tokio::time::Instant;
+use tonic::Status;
+
+use self::answers::Answers;
+use self::requests::Requests;
+pub(crate) use self::websocket::{Upgrade, is_websocket};
+use super::deadline;
+use super::grpc::Grpc;
+use super::http::in_json;
+use super::messages::Limits;
+use super::router::Client;
+use crate::driver::turns::ConnectionId;
+
+/// The gateway to the services of one thread.
+#[derive(Clone)]
+pub(crate) struct Gateway(pub(crate) Arc<Grpc>);
+
+/// The part of a path that names a method, if the path is one of the gateway's.
+pub(super) fn method_path(path: &str) -> Option<&str> {
+    path.strip_prefix("/v3/").or_else(|| path.strip_prefix("/v3beta/"))
+}
+
+impl Gateway {
+    /// Answers a request for one of the gateway's paths.
+    pub(super) async fn answer(&self, request: Request<Body>, client: &Client) -> Response {
+        let path = method_path(request.uri().path()).unwrap_or_default();
+        let method = match paths::method_at(path) {
+            Some(method) => method,
+            None if path == "maintenance/downgrade" => {
+                return refusal(&Status::unimplemented("quorate cannot downgrade a cluster"));
+            }
+            None => return refusal(&Status::not_found("Not Found")),
+        };
+        if is_websocket(request.headers()) {
+            return websocket::accept(self.clone(), method, request, client);
+        }
+        if request.method() != Method::POST {
+            return refusal(&Status::unimplemented("Method Not Allowed"));
+        }
+        let (head, body) = request.into_parts();
+        let mut answers = self.call(&method, &head.headers, body, client.connection).await;
+        // The status of HTTP is that of the first answer.
+        let first = answers.next().await;
+        if !method.is_server_streaming() {
+            return match first {
+                Some(Ok(answer)) => success(answer),
+                Some(Err(status)) => refusal(&status),
+                None => refusal(&Status::internal("the method has answered nothing")),
+            };
+        }
+        let code = first.as_ref().and_then(|first| first.as_ref().err()).map(answers::http_status);
+        let lines = stream::iter(first).chain(answers).map(|answer| {
+            let mut line = answers::in_stream(answer);
+            line.push('\n');
+            Ok::<_, Infallible>(line)
+        });
+        let lines = Body::from_stream(lines);
+        match code {
+            Some(code) => in_json(code, lines),
+            None => success(lines),
+        }
+    }
+
+    /// The limits for one message in JSON, which is larger than in protobuf: base64 adds a third, and fields
+    /// have names.
+    fn limits(&self) -> Limits {
+        Limits { max_bytes: self.0.limits.max_bytes.saturating_mul(2), ..self.0.limits }
+    }
+
+    /// Calls a method with the messages in a body.
+    async fn call(
+        &self,
+        method: &MethodDescriptor,
+        headers: &HeaderMap,
+        body: Body,
+        connection: ConnectionId,
+    ) -> Answers {
+        let called = async {
+            let timeout = deadline::timeout(headers).map_err(|text| {
+                Status::invalid_argument(format!("invalid grpc-timeout: {text}"))
+            })?;
+            // In etcd's gateway, zero stands for no timeout.
+            let timeout = timeout.filter(|timeout| !timeout.is_zero());
+            let deadline = timeout.map(|timeout| Instant::now() + timeout);
+            let requests = Requests::new(body, method.input(), self.limits());
+            let messages = match method.is_client_streaming() {
+                true => requests.all(),
+                false => deadline::within(deadline, requests.only()).await??,
+            };
+            let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
+            let mut request = Request::post(path).body(messages).expect("the path is valid");
+            *request.headers_mut() = metadata(headers);
+            // As in etcd, the name in a client's certificate identifies nobody here.
+            let Ok(response) = self.0.call(request, deadline, connection, None).await;
+            Ok(response)
+        };
+        answers::of(method.output(), called.await)
+    }
+}
+
+/// The metadata of the call: `Authorization`, and each `Grpc-Metadata-…` whose name gRPC does not reserve.
+fn metadata(headers: &HeaderMap) -> HeaderMap {
+    let passed_on = headers.iter().filter_map(|(name, value)| {
+        let name = match name.as_str().strip_prefix("grpc-metadata-") {
+            Some(name) if !name.starts_with("grpc-") => HeaderName::try_from(name).ok()?,
+            _ if name == AUTHORIZATION => AUTHORIZATION,
+            _ => return None,
+        };
+        Some((name, value.clone()))
+    });
+    passed_on.collect()
+}
+
+fn success(body: impl Into<Body>) -> Response {
+    let mut response = in_json(StatusCode::OK, body);
+    let kind = "application/grpc".parse().expect("it can stand in a header");
+    response.headers_mut().insert("grpc-metadata-content-type", kind);
+    response
+}
+
+fn refusal(status: &Status) -> Response {
+    let mut response = in_json(answers::http_status(status), answers::error(status));
+    if response.status() == StatusCode::UNAUTHORIZED
+        && let Ok(challenge) = status.message().parse()
+    {
+        response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+    }
+    response
+}

@@ -1,10 +1,14 @@
-//! Logs the events of a running server: a line on standard error for each, with its time.
+//! Logs the events of a running server: a line on standard error for each, with its time. It also owns the
+//! form of a line in JSON, which is etcd's.
 
-use std::fmt::{self, Debug};
-use std::io;
+use std::backtrace::{Backtrace, BacktraceStatus};
+use std::ffi::OsString;
+use std::fmt::{self, Debug, Display};
+use std::io::{self, Write as _};
+use std::panic::{self, Location};
 
 use clap::ValueEnum;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -27,10 +31,25 @@ pub(crate) enum LogLevel {
 }
 
 /// The format of the log.
-#[derive(Clone, Copy, Debug, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum LogFormat {
     Console,
     Json,
+}
+
+impl LogFormat {
+    /// The format that a command line names last. It is needed before the line is parsed, since the line's own
+    /// mistakes go into the log.
+    pub(crate) fn named_in(line: &[OsString]) -> Option<LogFormat> {
+        line.iter().enumerate().rev().find_map(|(at, word)| {
+            let flag = word.to_str()?.strip_prefix('-')?.trim_start_matches('-');
+            let name = match flag.strip_prefix("log-format")? {
+                "" => line.get(at + 1)?.to_str()?,
+                joined => joined.strip_prefix('=')?,
+            };
+            LogFormat::from_str(name, false).ok()
+        })
+    }
 }
 
 /// Starts to log the events of our own crates; those of libraries are left out.
@@ -55,7 +74,61 @@ pub(crate) fn show(level: LogLevel, format: LogFormat) {
     }
 }
 
-/// Writes events as etcd does: a JSON object per line, with its level, its time and its message.
+/// Makes each panic a line of JSON.
+pub(crate) fn log_panics_in_json() {
+    panic::set_hook(Box::new(|panic| {
+        let payload = panic.payload();
+        let text = payload.downcast_ref::<String>().map(String::as_str);
+        let text = text.or(payload.downcast_ref::<&str>().copied()).unwrap_or("panicked");
+        let mut line = JsonLine::at("panic", panic.location().unwrap_or(Location::caller()));
+        line.add("msg", text);
+        let backtrace = Backtrace::capture();
+        if backtrace.status() == BacktraceStatus::Captured {
+            line.add("stacktrace", backtrace.to_string());
+        }
+        line.write();
+    }));
+}
+
+/// A line of the log in JSON. As in etcd, it begins with `level`, `ts` and `caller`.
+pub(crate) struct JsonLine(Vec<(&'static str, Value)>);
+
+impl JsonLine {
+    pub(crate) fn at(level: &str, location: &Location<'_>) -> JsonLine {
+        JsonLine::new(level, location.file(), location.line())
+    }
+
+    fn new(level: &str, file: &str, line: u32) -> JsonLine {
+        let mut time = String::new();
+        SystemTime.format_time(&mut Writer::new(&mut time)).expect("a string takes it");
+        // The crate's folder and the path below its `src`, without the path of the machine that built it.
+        let caller = match file.rsplit_once("/src/") {
+            Some((folder, path)) => format!("{}/{path}", folder.rsplit('/').next().unwrap_or("")),
+            None => file.to_owned(),
+        };
+        let caller = format!("{caller}:{line}");
+        JsonLine(vec![("level", json!(level)), ("ts", json!(time)), ("caller", json!(caller))])
+    }
+
+    pub(crate) fn add(&mut self, name: &'static str, value: impl Into<Value>) {
+        self.0.push((if name == "message" { "msg" } else { name }, value.into()));
+    }
+
+    /// Writes it in one piece, so that no other thread's line gets into it.
+    pub(crate) fn write(&self) {
+        // If standard error is gone, there is nowhere left to report that.
+        let _ = io::stderr().write_all(format!("{self}\n").as_bytes());
+    }
+}
+
+impl Display for JsonLine {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let fields = self.0.iter().map(|(name, value)| format!("{}:{value}", json!(name)));
+        write!(formatter, "{{{}}}", fields.collect::<Vec<_>>().join(","))
+    }
+}
+
+/// Writes each event as a [`JsonLine`].
 struct InJson;
 
 impl<S, N> FormatEvent<S, N> for InJson
@@ -69,50 +142,66 @@ where
         mut writer: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
-        let mut time = String::new();
-        SystemTime.format_time(&mut Writer::new(&mut time))?;
-        let level = match *event.metadata().level() {
+        let about = event.metadata();
+        let level = match *about.level() {
             Level::ERROR => "error",
             Level::WARN => "warn",
             Level::INFO => "info",
             _ => "debug",
         };
-        let mut fields = Fields(Map::new());
-        event.record(&mut fields);
-        let mut line =
-            Map::from_iter([("level".to_owned(), json!(level)), ("ts".to_owned(), json!(time))]);
-        line.extend(fields.0);
-        writeln!(writer, "{}", Value::Object(line))
+        let file = about.file().unwrap_or(about.target());
+        let mut line = JsonLine::new(level, file, about.line().unwrap_or(0));
+        event.record(&mut line);
+        writeln!(writer, "{line}")
     }
 }
 
-struct Fields(Map<String, Value>);
-
-impl Fields {
-    fn add(&mut self, field: &Field, value: Value) {
-        let name = if field.name() == "message" { "msg" } else { field.name() };
-        self.0.insert(name.to_owned(), value);
-    }
-}
-
-impl Visit for Fields {
+impl Visit for JsonLine {
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-        self.add(field, json!(format!("{value:?}")));
+        self.add(field.name(), format!("{value:?}"));
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.add(field, json!(value));
+        self.add(field.name(), value);
     }
 
     fn record_u64(&mut self, field: &Field, value: u64) {
-        self.add(field, json!(value));
+        self.add(field.name(), value);
     }
 
     fn record_i64(&mut self, field: &Field, value: i64) {
-        self.add(field, json!(value));
+        self.add(field.name(), value);
     }
 
     fn record_bool(&mut self, field: &Field, value: bool) {
-        self.add(field, json!(value));
+        self.add(field.name(), value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::env;
+    use std::process::Command;
+
+    use super::*;
+
+    /// The hook belongs to the whole process, so the test runs itself once more to panic.
+    #[test]
+    fn a_panic_is_one_line_of_json() {
+        const TO_PANIC: &str = "QUORATE_TEST_PANICS";
+        if env::var_os(TO_PANIC).is_some() {
+            log_panics_in_json();
+            panic!("two\n{}", "lines".to_owned());
+        }
+        let again = Command::new(env::current_exe().expect("the test is a program"))
+            .args(["events::tests::a_panic", "--nocapture"])
+            .envs([(TO_PANIC, "1"), ("RUST_BACKTRACE", "1")])
+            .output();
+        let said = String::from_utf8(again.expect("it starts").stderr).expect("it is UTF-8");
+        assert_eq!(said.lines().count(), 1, "{said}");
+        let line: Value = serde_json::from_str(&said).expect(&said);
+        assert_eq!((&line["level"], &line["msg"]), (&json!("panic"), &json!("two\nlines")));
+        assert!(line["caller"].to_string().starts_with("\"cli/events.rs:"), "{line}");
+        assert!(line["stacktrace"].is_string());
     }
 }

@@ -52,10 +52,12 @@ use std::ffi::OsString;
 use std::panic::{self, AssertUnwindSafe};
 use std::process::ExitCode;
 
-use clap::{ColorChoice, CommandFactory, FromArgMatches};
+use clap::{ColorChoice, CommandFactory, FromArgMatches, ValueEnum as _};
 
 use args::{Cli, Command, CompletionsArgs};
 use error::Error;
+use etcd_flags::ServeCommand;
+use events::LogFormat;
 use exit::Exit;
 use output::{ColorWhen, Format, Output};
 
@@ -70,18 +72,27 @@ fn main() -> ExitCode {
         Output::new(Format::default(), ColorWhen::default()).data(version);
         return Exit::Well.into();
     }
-    let asked = match etcd_flags::read_all(line, env::vars_os()) {
-        Ok(asked) => asked,
+    let asked = etcd_flags::read_all(line.clone(), env::vars_os());
+    let log_format = match &asked {
+        Ok(asked) => LogFormat::named_in(&asked.words),
+        Err(_) => LogFormat::named_in(&line)
+            .or_else(|| LogFormat::from_str(env::var_os("ETCD_LOG_FORMAT")?.to_str()?, false).ok()),
+    };
+    let log_format = log_format.unwrap_or(LogFormat::Console);
+    let output = Output::new(Format::default(), ColorWhen::default()).with_log_format(log_format);
+    if output.logs_json() {
+        events::log_panics_in_json();
+    }
+    let (cli, warnings) = match asked.and_then(|asked| parse(grammar, asked, &output)) {
+        Ok(parsed) => parsed,
         Err(error) => {
-            Output::new(Format::default(), ColorWhen::default()).error(&error);
+            output.error(&error);
             return Exit::Bad.into();
         }
     };
-    let matches = grammar.get_matches_from(asked.words);
-    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-    let output = Output::new(cli.global.format, cli.global.color);
-    for warning in asked.warnings {
-        output.message(format_args!("warning: {warning}"));
+    let output = Output::new(cli.global.format, cli.global.color).with_log_format(log_format);
+    for warning in warnings {
+        output.warning(warning);
     }
     // A panic here is a bug of ours; it has an exit code of its own (`docs/formats.md`).
     let outcome = panic::catch_unwind(AssertUnwindSafe(|| run(&cli.command, &output)));
@@ -103,6 +114,25 @@ fn main() -> ExitCode {
             output.error(&error);
             exit.and(Exit::Bad).into()
         }
+    }
+}
+
+/// Parses the command line, and returns it with its warnings. clap itself prints the help and the mistakes,
+/// and ends the process, unless a mistake has to be logged as JSON.
+fn parse(
+    grammar: clap::Command,
+    asked: ServeCommand,
+    output: &Output,
+) -> Result<(Cli, Vec<String>), Error> {
+    let matches = grammar.try_get_matches_from(asked.words);
+    match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
+        Ok(cli) => Ok((cli, asked.warnings)),
+        Err(error) if error.use_stderr() && output.logs_json() => {
+            let text = error.to_string();
+            let (what, rest) = text.split_once("\n\n").unwrap_or((&text, "try '--help'"));
+            Err(Error::with_remedy(what.trim_start_matches("error: ").trim(), rest.trim()))
+        }
+        Err(error) => error.exit(),
     }
 }
 

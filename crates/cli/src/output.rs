@@ -5,6 +5,7 @@
 use std::env;
 use std::fmt;
 use std::io::{self, ErrorKind, IsTerminal, Write};
+use std::panic::Location;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -12,6 +13,7 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 use crate::error::Error;
+use crate::events::{JsonLine, LogFormat};
 
 /// When to use colors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -33,6 +35,8 @@ pub(crate) enum Format {
 /// Standard output and standard error.
 pub(crate) struct Output {
     format: Format,
+    /// The format of standard error.
+    log_format: LogFormat,
     data: Paint,
     messages: Paint,
     /// The reader of standard output is gone (`quorate … | head`).
@@ -45,11 +49,22 @@ impl Output {
     pub(crate) fn new(format: Format, color: ColorWhen) -> Self {
         Self {
             format,
+            log_format: LogFormat::Console,
             data: Paint(colored(color, &io::stdout())),
             messages: Paint(colored(color, &io::stderr())),
             reader_gone: AtomicBool::new(false),
             failed: Mutex::new(None),
         }
+    }
+
+    /// The same for a server, whose standard error is its log.
+    pub(crate) fn with_log_format(self, log_format: LogFormat) -> Self {
+        Self { log_format, ..self }
+    }
+
+    /// Whether each message is a line of JSON.
+    pub(crate) fn logs_json(&self) -> bool {
+        self.log_format == LogFormat::Json
     }
 
     /// Whether data is one JSON object a line.
@@ -100,20 +115,45 @@ impl Output {
     }
 
     /// Writes a message for people.
+    #[track_caller]
     pub(crate) fn message(&self, line: impl fmt::Display) {
+        self.log("info", "", line);
+    }
+
+    /// Writes a warning.
+    #[track_caller]
+    pub(crate) fn warning(&self, line: impl fmt::Display) {
+        self.log("warn", "warning: ", line);
+    }
+
+    #[track_caller]
+    fn log(&self, level: &str, prefix: &str, line: impl fmt::Display) {
+        if self.logs_json() {
+            let mut json = JsonLine::at(level, Location::caller());
+            json.add("msg", line.to_string());
+            return json.write();
+        }
         // If standard error is gone, there is nowhere left to report that.
-        let _ = writeln!(io::stderr().lock(), "{line}");
+        let _ = writeln!(io::stderr().lock(), "{prefix}{line}");
     }
 
     /// Writes an error with its remedy.
+    #[track_caller]
     pub(crate) fn error(&self, error: &Error) {
         let paint = self.messages;
-        self.message(format_args!("{} {}", paint.bold_red("error:"), error.what));
-        if let Some(excerpt) = &error.excerpt {
-            self.message(excerpt);
-        }
-        if let Some(remedy) = &error.remedy {
-            self.message(format_args!("{}  {remedy}", paint.bold("help:")));
+        if self.logs_json() {
+            let mut json = JsonLine::at("fatal", Location::caller());
+            json.add("msg", error.what.as_str());
+            error.remedy.iter().for_each(|remedy| json.add("help", remedy.as_str()));
+            json.write();
+        } else {
+            self.message(format_args!("{} {}", paint.bold_red("error:"), error.what));
+            if let Some(excerpt) = &error.excerpt {
+                self.message(excerpt);
+            }
+            if let Some(remedy) = &error.remedy {
+                self.message(format_args!("{}  {remedy}", paint.bold("help:")));
+            }
         }
         error.others.iter().for_each(|other| self.error(other));
     }

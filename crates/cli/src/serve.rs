@@ -377,22 +377,22 @@ pub(crate) fn founding_options(founding: &FoundingArgs) -> Result<Options, Error
 /// Warns of addresses without a listener, and of damage that recovery found on the disk.
 fn warn(about: &About, output: &Output) {
     for url in &about.unheard_peer_urls {
-        output.message(format_args!(
-            "warning: the others reach this member at {url}, where it does not listen \
+        output.warning(format_args!(
+            "the others reach this member at {url}, where it does not listen \
              (--listen-peer-urls): right only if something passes connections on from there"
         ));
     }
     let recovery = &about.recovery;
     if let Some(tail) = &recovery.torn_tail {
-        output.message(format_args!(
-            "warning: {} ended in {} half-written bytes at offset {}, which a loss of power leaves; \
+        output.warning(format_args!(
+            "{} ended in {} half-written bytes at offset {}, which a loss of power leaves; \
              they are cut off",
             tail.segment, tail.bytes, tail.offset
         ));
     }
     for bit in &recovery.flipped_bits {
-        output.message(format_args!(
-            "warning: {}: a bit had flipped in byte {}; it is set right, and nothing is lost",
+        output.warning(format_args!(
+            "{}: a bit had flipped in byte {}; it is set right, and nothing is lost",
             bit.segment, bit.offset
         ));
     }
@@ -403,36 +403,36 @@ fn warn(about: &About, output: &Output) {
     };
     if let Some((last, others)) = recovery.log_damage.split_last() {
         for damage in others {
-            output.message(format_args!("warning: {damage}"));
+            output.warning(damage);
         }
-        output.message(format_args!("warning: {last}; {meaning}"));
+        output.warning(format_args!("{last}; {meaning}"));
     }
     for (index, error) in &recovery.damaged_stores {
         let from = match recovery.snapshot {
             Some(older) => format!("an older snapshot, as of entry {older}, and its log"),
             None => "its log alone".to_owned(),
         };
-        output.message(format_args!(
-            "warning: the store as of entry {index} cannot be opened: {error}; the member goes on \
+        output.warning(format_args!(
+            "the store as of entry {index} cannot be opened: {error}; the member goes on \
              from {from}"
         ));
     }
     if let Some(why) = &recovery.started_over {
-        output.message(format_args!(
-            "warning: {why}; the member has started over: it gets everything from the others, and \
+        output.warning(format_args!(
+            "{why}; the member has started over: it gets everything from the others, and \
              takes no part in elections until then"
         ));
     } else {
         for damaged in &recovery.damaged_snapshots {
-            output.message(format_args!("warning: {damaged}"));
+            output.warning(damaged);
         }
     }
     for file in &recovery.set_aside {
         output.message(format_args!("set aside: {file}"));
     }
     for segment in &recovery.store.rebuilt {
-        output.message(format_args!(
-            "warning: segment {segment} of the store: its keys' file was damaged, and is written \
+        output.warning(format_args!(
+            "segment {segment} of the store: its keys' file was damaged, and is written \
              anew from its data"
         ));
     }
@@ -442,6 +442,20 @@ fn warn(about: &About, output: &Output) {
 fn announce(about: &About, options: &Options, output: &Output) {
     let urls = |urls: &[Url]| urls.iter().map(Url::to_string).collect::<Vec<_>>();
     let (clients, peers) = (urls(&about.client_urls), urls(&about.peer_urls));
+    if output.logs_json() {
+        // The names of the fields are etcd's.
+        tracing::info!(
+            "local-member-id" = format!("{:x}", about.member_id),
+            "cluster-id" = format!("{:x}", about.cluster_id),
+            "name" = about.name,
+            "listen-client-urls" = clients.join(","),
+            "listen-peer-urls" = peers.join(","),
+            "data-dir" = options.data_dir.display().to_string(),
+            "ready: member {:x} ({})",
+            about.member_id,
+            about.name,
+        );
+    }
     if output.is_json() {
         output.json(&json!({
             "ready": true,

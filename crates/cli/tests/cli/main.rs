@@ -8,6 +8,7 @@ mod convert;
 mod explain;
 mod formats;
 mod generate;
+mod logs;
 mod model;
 mod porcupine;
 mod released;

@@ -22,6 +22,7 @@
 //! Locks and elections, which take clients several requests, are in [`recipes`].
 
 mod actions;
+mod activity;
 pub mod alarms;
 mod announcements;
 mod apply_queue;
@@ -72,6 +73,7 @@ pub mod for_leader {
     pub use crate::leader_request_codec::{from_refusal, to_refusal};
 }
 
+pub use activity::Activity;
 pub use alarms::{Alarm, AlarmKind, AlarmRequest};
 pub use backup::{BackupStart, write_out};
 pub use cluster_state::ClusterState;

@@ -17,6 +17,7 @@ use quorate_raft::{Event, LogIndex, NodeId, Raft, TimerKind};
 use quorate_vfs::Disk;
 
 use crate::actions::{Action, Actions};
+use crate::activity::Activity;
 use crate::announcements::Announcements;
 use crate::auto_compaction::AutoCompaction;
 use crate::cluster_state::ClusterState;
@@ -60,6 +61,7 @@ pub struct Member {
     auto_compaction: AutoCompaction,
     silences: Silences,
     announcements: Announcements,
+    activity: Activity,
     /// Empty whenever no feature is at work.
     actions: Actions,
     pub(crate) outputs: VecDeque<Output>,
@@ -104,6 +106,7 @@ impl Member {
             auto_compaction: AutoCompaction::default(),
             silences: Silences::default(),
             announcements: Announcements::default(),
+            activity: Activity::default(),
             core: Core {
                 config,
                 now: Time(0),

@@ -32,6 +32,11 @@ const SNAPSHOT_DIRECTORY: &str = "snap";
 /// Where the store is, beside them.
 const STORE_DIRECTORY: &str = "store";
 
+fn is_in(directory: &str, path: &DiskPath) -> bool {
+    let mut names = path.as_str().split('/').filter(|name| !name.is_empty());
+    names.next() == Some(DATA_DIRECTORY) && names.next() == Some(directory)
+}
+
 /// The state in which a member found its disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovery {
@@ -166,8 +171,19 @@ impl Member {
     /// Whether the store's files are at a path or below it, and not those of the log or of snapshots.
     #[must_use]
     pub fn is_of_store(path: &DiskPath) -> bool {
-        let mut names = path.as_str().split('/').filter(|name| !name.is_empty());
-        names.next() == Some(DATA_DIRECTORY) && names.next() == Some(STORE_DIRECTORY)
+        is_in(STORE_DIRECTORY, path)
+    }
+
+    /// Whether the log's files are at a path or below it.
+    #[must_use]
+    pub fn is_of_log(path: &DiskPath) -> bool {
+        is_in(WAL_DIRECTORY, path)
+    }
+
+    /// Whether the files of snapshots are at a path or below it.
+    #[must_use]
+    pub fn is_of_snapshots(path: &DiskPath) -> bool {
+        is_in(SNAPSHOT_DIRECTORY, path)
     }
 
     /// A member as it comes up, at `now` on its clock, and what it found on its disk.

@@ -74,6 +74,10 @@ impl Snapshots {
         Snapshots { kept, ..Snapshots::default() }
     }
 
+    pub(crate) fn is_receiving(&self) -> bool {
+        self.arriving.is_some() || self.being_installed.is_some()
+    }
+
     /// Takes a snapshot if enough was applied since the last one.
     pub(crate) fn take_if_due(&mut self, core: &mut Core, actions: &mut Actions) {
         let (raft, journal) = (&core.consensus.raft, &core.consensus.journal);

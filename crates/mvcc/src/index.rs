@@ -122,6 +122,11 @@ impl Index {
         self.get(key)?.life()
     }
 
+    /// How many keys exist now.
+    pub(crate) fn living_keys(&self) -> u64 {
+        self.living.before(self.chunks.len())
+    }
+
     /// How many keys of a range exist at a revision. In logarithmic time where nothing in the
     /// range has changed since; else chunks that have are walked.
     pub(crate) fn count(&self, range: KeyRange<'_>, revision: Revision) -> u64 {

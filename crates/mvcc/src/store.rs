@@ -95,6 +95,11 @@ impl Store {
         self.compacted
     }
 
+    /// How many keys exist at the current revision.
+    pub fn key_count(&self) -> u64 {
+        self.index.living_keys()
+    }
+
     /// The leases.
     #[must_use]
     pub fn leases(&self) -> &Leases {

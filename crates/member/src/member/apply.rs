@@ -65,6 +65,7 @@ impl Member {
             }
             self.watches.follow_store(&self.core, &mut self.actions, disk);
             self.carry_out_actions();
+            self.activity.count(&request, &result, header.requester == self.core.config.id);
             if header.requester == self.core.config.id
                 && let Some(token) = self.requests.proposals.take(header.id)
             {

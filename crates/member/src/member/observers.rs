@@ -5,6 +5,7 @@ use quorate_raft::{LogIndex, ProtocolView};
 use quorate_wal::Rot;
 
 use super::Member;
+use crate::activity::Activity;
 use crate::cluster_state::ClusterState;
 use crate::config::Time;
 use crate::health::Health;
@@ -151,6 +152,18 @@ impl Member {
             snapshots_rewritten,
             ..self.upkeep.health()
         }
+    }
+
+    /// How much work it has done since its start.
+    #[must_use]
+    pub fn activity(&self) -> Activity {
+        self.activity
+    }
+
+    /// Whether it fetches or installs another member's snapshot.
+    #[must_use]
+    pub fn is_receiving_snapshot(&self) -> bool {
+        self.snapshots.is_receiving()
     }
 
     /// The manifests of all snapshots whose segments have to stay.

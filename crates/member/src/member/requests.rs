@@ -257,6 +257,7 @@ impl Member {
             }
             _ => unreachable!("only reads are answered without the log"),
         };
+        self.activity.count(request, &result, true);
         self.reply(asked.token, result);
         Ok(())
     }
@@ -266,7 +267,9 @@ impl Member {
         self.housekeeping = false;
         let now = self.core.now;
         let mut expired = self.requests.proposals.expire(now);
-        expired.extend(self.requests.reads.expire(now));
+        let reads = self.requests.reads.expire(now);
+        self.activity.failed_reads += reads.len() as u64;
+        expired.extend(reads);
         expired.extend(self.leases.expire(now));
         for token in self.requests.transfers.expire(now) {
             self.reply(token, Err(Error::TransferTimedOut));
@@ -279,6 +282,7 @@ impl Member {
         let before = now.0.checked_sub(self.core.config.read_retry_ns);
         let late = before.and_then(|before| self.requests.reads.retry(now, Time(before)));
         if let Some(id) = late {
+            self.activity.slow_read_indexes += 1;
             self.ask_for_read_index(id);
         }
     }

@@ -152,6 +152,18 @@ impl Watches {
         self.responses.pop_front()
     }
 
+    /// How many streams are open.
+    #[must_use]
+    pub fn stream_count(&self) -> usize {
+        self.streams.len()
+    }
+
+    /// How many watches are behind the store: they catch up, or wait until their clients read.
+    #[must_use]
+    pub fn behind_count(&self) -> usize {
+        self.streams.values().map(|stream| stream.behind).sum()
+    }
+
     /// How many watches there are.
     #[must_use]
     pub fn len(&self) -> usize {

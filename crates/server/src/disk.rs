@@ -4,7 +4,7 @@
 //! It decides nothing. Requests that arrive during a batch form the member's next one: that is
 //! group commit.
 
-use quorate_member::{BatchId, Input, Member};
+use quorate_member::{BatchId, Input};
 use quorate_vfs::{Disk, DiskError, DiskOp};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -34,8 +34,7 @@ pub(crate) async fn serve(
     while let Some(Batch { batch, operations }) = batches.recv().await {
         let begun = Instant::now();
         let result = DiskOp::execute_all(&operations, &mut disk);
-        let has_store = operations.iter().any(|operation| Member::is_of_store(operation.path()));
-        metrics.synced(begun.elapsed(), has_store);
+        metrics.synced(&operations, begun.elapsed());
         let failed = result.clone().err();
         let notified = member.notify(Input::Disk { batch, result }).await;
         if failed.is_some() || notified.is_err() {

@@ -1,6 +1,7 @@
 //! A snapshot of a member's state, for status requests and metrics.
 
-use quorate_member::{Alarm, KnownMember, Member};
+use quorate_auth::AuthRevision;
+use quorate_member::{Activity, Alarm, Health, KnownMember, Member, Version};
 use quorate_mvcc::Revision;
 use quorate_raft::{LogIndex, NodeId, Role, Term};
 
@@ -30,6 +31,27 @@ pub(crate) struct MemberStatus {
     pub(crate) members: Vec<KnownMember>,
     /// The member that joins the cluster as soon as it runs.
     pub(crate) newcomer: Option<KnownMember>,
+    pub(crate) statistics: Statistics,
+}
+
+/// The part of a member's state that only metrics show.
+#[derive(Clone, Debug)]
+pub(crate) struct Statistics {
+    pub(crate) cluster_version: Option<Version>,
+    pub(crate) auth_revision: AuthRevision,
+    pub(crate) compact_revision: Revision,
+    /// The size of the store as its quota counts it.
+    pub(crate) taken_bytes: u64,
+    pub(crate) keys: u64,
+    pub(crate) leases: usize,
+    pub(crate) watch_streams: usize,
+    pub(crate) watches: usize,
+    pub(crate) slow_watches: usize,
+    pub(crate) is_receiving_snapshot: bool,
+    /// The number of damaged places in the store that are not repaired yet.
+    pub(crate) damage: usize,
+    pub(crate) health: Health,
+    pub(crate) activity: Activity,
 }
 
 impl MemberStatus {
@@ -53,6 +75,28 @@ impl MemberStatus {
             alarms: member.cluster_state().alarms().list(None).collect(),
             members: member.cluster_state().members().cloned().collect(),
             newcomer: member.newcomer(),
+            statistics: Statistics::of(member),
+        }
+    }
+}
+
+impl Statistics {
+    fn of(member: &Member) -> Statistics {
+        let (store, watches) = (member.store(), member.watches());
+        Statistics {
+            cluster_version: member.cluster_version(),
+            auth_revision: member.cluster_state().auth().revision(),
+            compact_revision: store.compact_revision(),
+            taken_bytes: store.taken_bytes(),
+            keys: store.key_count(),
+            leases: store.leases().len(),
+            watch_streams: watches.stream_count(),
+            watches: watches.len(),
+            slow_watches: watches.behind_count(),
+            is_receiving_snapshot: member.is_receiving_snapshot(),
+            damage: member.damage().count(),
+            health: member.health(),
+            activity: member.activity(),
         }
     }
 }

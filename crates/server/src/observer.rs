@@ -102,6 +102,10 @@ impl Observer {
         }
     }
 
+    pub(crate) fn metrics(&self) -> &Metrics {
+        &self.metrics
+    }
+
     /// Compares the member with its last state, and logs the changes.
     pub(crate) fn observe(&mut self, member: &Member, now: Instant) {
         self.log_leader(member);
@@ -207,8 +211,10 @@ impl Observer {
         if index > self.snapshot {
             // A snapshot of its own never goes beyond the entries that it had applied.
             if index > self.applied {
+                self.metrics.snapshot_received();
                 info!("received a snapshot, as of entry {index}");
             } else {
+                self.metrics.snapshot_taken();
                 info!("took a snapshot, as of entry {index}");
             }
             self.snapshot = index;

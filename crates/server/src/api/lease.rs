@@ -40,7 +40,10 @@ impl LeaseService {
         let (header, ttl) = match LeaseId::from_wire(asked) {
             None => (self.0.member_status().await?.0, 0),
             Some(id) => match self.ask(caller, LeaseRequest::KeepAlive(id)).await {
-                Ok((header, LeaseResponse::KeptAlive { ttl, .. })) => (header, ttl.to_wire()),
+                Ok((header, LeaseResponse::KeptAlive { ttl, .. })) => {
+                    self.0.metrics.lease_renewed();
+                    (header, ttl.to_wire())
+                }
                 Ok((_, other)) => unreachable!("a renewal is answered with {other:?}"),
                 Err(GONE) => (self.0.member_status().await?.0, 0),
                 Err(refusal) => return Err(refusal),

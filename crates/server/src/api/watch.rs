@@ -174,6 +174,7 @@ fn from_response(api: &Api, response: StreamResponse) -> pb::WatchResponse {
     match news {
         WatchNews::Created => response.created = true,
         WatchNews::Events { events, is_fragment } => {
+            api.metrics.events_sent(events.len());
             response.fragment = is_fragment;
             response.events = events.iter().map(|event| from_event(event)).collect();
         }

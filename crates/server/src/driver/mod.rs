@@ -102,7 +102,11 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 _ = stop.wait_for(|stop| *stop) => return End::Stopped,
                 () = self.faults.wait_while_paused() => {}
             }
-            let done = match self.timers.take_due(Instant::now()) {
+            let mut begun = Instant::now();
+            if self.timers.heartbeat_is_late(begun) {
+                self.observer.metrics().heartbeat_was_late();
+            }
+            let done = match self.timers.take_due(begun) {
                 Some(timer) => {
                     if timer == Timer::Upkeep && self.roster.update(&self.member, &mut self.links) {
                         return End::Removed;
@@ -114,12 +118,14 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                         Some(arrival) => Some(arrival),
                         None => {
                             let next = self.timers.next();
-                            tokio::select! {
+                            let arrival = tokio::select! {
                                 biased;
                                 _ = stop.wait_for(|stop| *stop) => return End::Stopped,
                                 () = until(next) => continue,
                                 arrival = inbox.next() => arrival,
-                            }
+                            };
+                            begun = Instant::now();
+                            arrival
                         }
                     };
                     match arrival {
@@ -129,7 +135,9 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                     }
                 }
             };
-            self.observer.observe(&self.member, Instant::now());
+            let now = Instant::now();
+            self.observer.metrics().stepped(now.duration_since(begun));
+            self.observer.observe(&self.member, now);
             self.outbox.send();
             if let Err(reason) = done {
                 return End::Halted(reason);

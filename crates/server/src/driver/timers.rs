@@ -62,6 +62,12 @@ impl Timers {
             .find(|timer| self.deadline(*timer).take_if(|deadline| *deadline <= now).is_some())
     }
 
+    /// Whether heartbeats have been due for more than their interval.
+    pub(crate) fn heartbeat_is_late(&mut self, now: Instant) -> bool {
+        let interval = self.timing.heartbeat_interval;
+        self.deadline(Timer::Heartbeat).is_some_and(|due| due + interval < now)
+    }
+
     /// When the next one is due.
     pub(crate) fn next(&self) -> Option<Instant> {
         self.deadlines.iter().flatten().min().copied()

@@ -8,6 +8,8 @@ use std::time::Duration;
 use quorate_raft::NodeId;
 
 use super::histogram::Histogram;
+use super::text::Text;
+use crate::member_status::MemberStatus;
 
 #[derive(Debug, Default)]
 pub(super) struct Peers(Mutex<BTreeMap<NodeId, Arc<PeerCounts>>>);
@@ -15,10 +17,13 @@ pub(super) struct Peers(Mutex<BTreeMap<NodeId, Arc<PeerCounts>>>);
 /// The counters for one peer, in messages and bytes.
 #[derive(Debug)]
 pub(crate) struct PeerCounts {
-    pub(super) sent: AtomicU64,
-    pub(super) received: AtomicU64,
-    pub(super) lost: AtomicU64,
-    pub(super) round_trips: Histogram,
+    sent: AtomicU64,
+    received: AtomicU64,
+    lost: AtomicU64,
+    round_trips: Histogram,
+    /// The number of connections to it that are open, and of those that have ended.
+    connections: AtomicU64,
+    disconnections: AtomicU64,
 }
 
 impl Peers {
@@ -30,16 +35,62 @@ impl Peers {
                 received: AtomicU64::default(),
                 lost: AtomicU64::default(),
                 round_trips: Histogram::from(Duration::from_micros(100)),
+                connections: AtomicU64::default(),
+                disconnections: AtomicU64::default(),
             })
         }))
     }
 
-    pub(super) fn all(&self) -> BTreeMap<NodeId, Arc<PeerCounts>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub(super) fn render(&self, status: &MemberStatus, text: &mut Text) {
+        let peers = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let pair = format!("Local=\"{:x}\",Remote", status.member.0);
+        let mut by_peer = |name, help, label: &str, count: fn(&PeerCounts) -> &AtomicU64| {
+            let mut counter = text.counter(name, help);
+            for (id, peer) in &peers {
+                counter.labeled_value(format!("{label}=\"{:x}\"", id.0), count(peer).load(Relaxed));
+            }
+        };
+        let help = "Size of the messages that went to each other member, in bytes.";
+        by_peer("etcd_network_peer_sent_bytes_total", help, "To", |peer| &peer.sent);
+        let help = "Size of the messages that came from each other member, in bytes.";
+        by_peer("etcd_network_peer_received_bytes_total", help, "From", |peer| &peer.received);
+        let help = "Messages for each other member that were dropped before they were sent.";
+        by_peer("etcd_network_peer_sent_failures_total", help, "To", |peer| &peer.lost);
+        let help = "Connections to each other member that have ended.";
+        by_peer("etcd_network_disconnected_peers_total", help, &pair, |peer| &peer.disconnections);
+        let help = "1 while this member has a connection to the other one, else 0.";
+        let mut active = text.gauge("etcd_network_active_peers", help);
+        // A member that was removed is not missing.
+        let is_member = |id: NodeId| status.members.iter().any(|member| member.id == id);
+        for (id, peer) in peers.iter().filter(|(id, _)| is_member(**id)) {
+            let is_active = peer.connections.load(Relaxed) > 0;
+            active.labeled_value(format!("{pair}=\"{:x}\"", id.0), u8::from(is_active));
+        }
+        let help = "Seconds that each other member took to answer a probe.";
+        let mut took = text.histogram("etcd_network_peer_round_trip_time_seconds", help);
+        for (id, peer) in &peers {
+            took.buckets(&format!("To=\"{:x}\"", id.0), &peer.round_trips);
+        }
+    }
+}
+
+/// A connection to a peer. It counts as open until it is dropped.
+pub(crate) struct OpenConnection<'a>(&'a PeerCounts);
+
+impl Drop for OpenConnection<'_> {
+    fn drop(&mut self) {
+        self.0.connections.fetch_sub(1, Relaxed);
+        self.0.disconnections.fetch_add(1, Relaxed);
     }
 }
 
 impl PeerCounts {
+    /// Counts a connection that the peer has accepted.
+    pub(crate) fn connected(&self) -> OpenConnection<'_> {
+        self.connections.fetch_add(1, Relaxed);
+        OpenConnection(self)
+    }
+
     /// Counts a message of this size that was sent.
     pub(crate) fn sent(&self, bytes: usize) {
         self.sent.fetch_add(bytes as u64, Relaxed);

@@ -291,13 +291,13 @@ impl Peer {
         let mut client = PeerClient::new(channel);
         let mut measured = Box::pin(measure(client.clone(), &self.counts));
         let mut call = Box::pin(client.deliver(ReceiverStream::new(stream)));
-        let (settles, mut settled) = (Instant::now() + SETTLED, false);
+        let (settles, mut settled) = (Instant::now() + SETTLED, None);
         loop {
             let message = tokio::select! {
                 ended = &mut call => return self.ending(ended),
-                () = sleep_until(settles), if !settled => {
+                () = sleep_until(settles), if settled.is_none() => {
                     contact.connected(&self.name);
-                    settled = true;
+                    settled = Some(self.counts.connected());
                     continue;
                 }
                 never = &mut measured => match never {},

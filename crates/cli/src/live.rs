@@ -140,12 +140,15 @@ impl<'a> Live<'a> {
     fn announce_further_runs(&mut self, report: &Report) {
         for (batch, scenario) in report.scenarios.iter().enumerate() {
             if scenario.runs.seeds > self.campaign.options.share(batch)
-                && !scenario.unreached.is_empty()
+                && scenario.falls_short()
                 && self.announced.insert(batch)
             {
-                let (name, marks) = (&scenario.name, scenario.unreached.join(", "));
+                let (name, why) = match &scenario.unreached[..] {
+                    [] => (&scenario.name, "since many runs were empty".to_owned()),
+                    marks => (&scenario.name, format!("to reach {}", marks.join(", "))),
+                };
                 self.progress.aside(|| {
-                    self.output.message(format_args!("{name}: more seeds, to reach {marks}"));
+                    self.output.message(format_args!("{name}: more seeds, {why}"));
                 });
             }
         }

@@ -50,7 +50,7 @@ pub struct Batch {
     /// The scenario.
     pub scenario: Arc<Scenario>,
     /// How many seeds; `u64::MAX` for no end. From 200 on, more are run while the scenario misses a mark that
-    /// it has to reach, up to [`MAX_RUNS_FOR_MARKS`].
+    /// it has to reach or has too many empty runs, up to [`MAX_RUNS_FOR_MARKS`].
     pub seeds: u64,
 }
 
@@ -82,8 +82,8 @@ impl CampaignOptions {
         self.shard.share(self.batches[scenario].seeds)
     }
 
-    /// The runs that come next: those of the batches, and then further ones of the first scenario that misses
-    /// a mark.
+    /// The runs that come next: those of the batches, and then further ones of the first scenario that falls
+    /// short.
     fn queue(&self, report: &Report) -> Queue {
         let done = || report.scenarios.iter().map(|scenario| scenario.runs.seeds);
         let is_endless = self.batches.iter().any(|batch| batch.seeds == u64::MAX);
@@ -96,21 +96,21 @@ impl CampaignOptions {
         let queue = |batches: &[Batch]| Queue::new(batches, self.from, self.shard, order, done());
         let mut batches = self.batches.clone();
         if queue(&batches).left() == Some(0)
-            && let Some(batch) = (0..batches.len()).find(|batch| self.seeks_marks(*batch, report))
+            && let Some(batch) = (0..batches.len()).find(|batch| self.goes_on(*batch, report))
         {
             batches[batch].seeds = MAX_RUNS_FOR_MARKS;
         }
         queue(&batches)
     }
 
-    /// Whether a campaign that has not failed misses a mark, perhaps by chance. A shard does not know what the
+    /// Whether a campaign that has not failed falls short, perhaps by chance. A shard does not know what the
     /// others have reached, so it runs its part of the further seeds until it has reached the mark itself.
-    fn seeks_marks(&self, batch: usize, report: &Report) -> bool {
-        let ScenarioReport { runs, unreached, .. } = &report.scenarios[batch];
-        !unreached.is_empty()
+    fn goes_on(&self, batch: usize, report: &Report) -> bool {
+        let scenario = &report.scenarios[batch];
+        scenario.falls_short()
             && report.failures.is_empty()
             && self.batches[batch].seeds >= MIN_SEEDS_FOR_MARKS
-            && runs.seeds < self.shard.share(MAX_RUNS_FOR_MARKS)
+            && scenario.runs.seeds < self.shard.share(MAX_RUNS_FOR_MARKS)
     }
 }
 
@@ -169,7 +169,7 @@ pub fn resume(
             }
             observer(&mut report, failed);
             let is_further = report.scenarios[task.batch].runs.seeds > options.share(task.batch);
-            if is_further && !options.seeks_marks(task.batch, &report) {
+            if is_further && !options.goes_on(task.batch, &report) {
                 break;
             }
         }

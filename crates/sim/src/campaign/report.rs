@@ -182,6 +182,19 @@ fn too_many_empty(empty: u64, seeds: u64) -> bool {
     excess.saturating_mul(excess) > 9 * variance
 }
 
+impl ScenarioReport {
+    /// Whether the scenario misses a mark, or has too many empty runs. More runs tell whether that is chance.
+    #[must_use]
+    pub fn falls_short(&self) -> bool {
+        !self.unreached.is_empty() || self.has_too_many_empty()
+    }
+
+    fn has_too_many_empty(&self) -> bool {
+        let seeds = self.runs.seeds;
+        seeds >= ENOUGH_TO_JUDGE_EMPTY && too_many_empty(self.runs.empty_runs(), seeds)
+    }
+}
+
 impl Report {
     /// The report of a campaign that has yet to begin.
     pub fn new(options: &CampaignOptions) -> Report {
@@ -270,9 +283,9 @@ impl Report {
         if nothing_run && self.ended != Ended::Stopped {
             found.push(Shortcoming::NothingRun);
         }
-        for ScenarioReport { name, runs, unreached, .. } in &self.scenarios {
+        for report @ ScenarioReport { name, runs, unreached, .. } in &self.scenarios {
             let (seeds, empty) = (runs.seeds, runs.empty_runs());
-            if seeds >= ENOUGH_TO_JUDGE_EMPTY && too_many_empty(empty, seeds) {
+            if report.has_too_many_empty() {
                 let (scenario, floors) = (name.clone(), runs.empty.clone());
                 found.push(Shortcoming::TooManyEmpty { scenario, empty, seeds, floors });
             }

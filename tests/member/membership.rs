@@ -129,10 +129,12 @@ fn leadership_is_transferred() {
     let token = group.ask(2, Request::TransferLeadership(NodeId(2)));
     group.messages.clear();
     let write = group.ask(2, put("a", "1"));
-    assert_eq!(group.answer(write).unwrap_err(), Error::NoLeader, "meanwhile it takes nothing");
+    assert!(!group.replies.contains_key(&write), "meanwhile a write waits for the successor");
+    assert_eq!(group.members[2].view().log.last_index(), group.members[2].applied());
     group.now.0 += 60_000_000_000;
     group.fire(2, Timer::Housekeeping);
     assert_eq!(group.answer(token).unwrap_err(), Error::TransferTimedOut);
+    assert_eq!(group.answer(write).unwrap_err(), Error::TimedOut);
 }
 
 #[test]

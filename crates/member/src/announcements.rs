@@ -27,6 +27,12 @@ impl Announcements {
     }
 }
 
+/// Whether the member has applied its own announcement, with the attributes of this life.
+pub(crate) fn is_published(core: &Core) -> bool {
+    let is_listed = core.state.cluster.members.get(core.config.id).is_some();
+    is_listed && !matches!(announcement(core), Some(MembersRequest::Publish { .. }))
+}
+
 fn announcement(core: &Core) -> Option<MembersRequest> {
     let (id, members) = (core.config.id, &core.state.cluster.members);
     let known = &members.get(id)?.attributes;

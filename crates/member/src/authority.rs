@@ -160,6 +160,11 @@ impl Reach<'_> {
             LeaseRequest::TimeToLive { id, keys: true } => {
                 self.keys(*id, |key| self.access.read(key, &[]))
             }
+            // As in etcd, only a user who may read the keys of all leases sees their ids.
+            LeaseRequest::List if !self.access.is_unlimited() => {
+                let mut keys = self.leases.after(None).flat_map(|(id, _)| self.leases.keys(id));
+                keys.try_for_each(|key| self.access.read(key, &[]))
+            }
             LeaseRequest::Grant { .. }
             | LeaseRequest::TimeToLive { .. }
             | LeaseRequest::List

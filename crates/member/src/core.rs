@@ -13,6 +13,8 @@ pub(crate) struct Core {
     pub(crate) config: Config,
     /// Time since the start.
     pub(crate) now: Time,
+    /// Whether changes of the members are refused if they may leave no quorum.
+    pub(crate) is_reconfiguration_strict: bool,
     pub(crate) consensus: Consensus,
     pub(crate) state: AppliedState,
 }

@@ -145,7 +145,8 @@ pub enum PeerMessage {
         /// The message itself.
         message: LeaseMessage,
     },
-    /// A follower passes on what only its leader can do.
+    /// A follower passes on what only its leader can do. In term 0, which has no leader, it is a
+    /// [`FirstStartMessage`](crate::FirstStartMessage).
     Ask {
         /// The follower.
         from: NodeId,
@@ -228,6 +229,13 @@ pub enum HaltReason {
          data directory from a backup"
     )]
     NoCopy(Damage),
+    /// The member's log is empty, though this other member knows that it has run before.
+    #[error(
+        "this member has already been bootstrapped, as member {:x} knows, but its data are gone: it \
+         has forgotten its votes and the writes that it acknowledged",
+        .0.0
+    )]
+    AlreadyStarted(NodeId),
 }
 
 /// The timers that a driver keeps for a member. Setting one again replaces it, even if it has fired

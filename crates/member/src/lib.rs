@@ -36,6 +36,7 @@ mod config;
 mod consensus;
 mod core;
 mod error;
+mod first_start;
 mod forwards;
 mod hashes;
 mod health;
@@ -79,6 +80,7 @@ pub use backup::{BackupStart, write_out};
 pub use cluster_state::ClusterState;
 pub use config::{Config, Retention, Time};
 pub use error::Error;
+pub use first_start::FirstStartMessage;
 pub use forwards::Ticket;
 pub use health::Health;
 pub use io::{

@@ -24,6 +24,7 @@ use crate::cluster_state::ClusterState;
 use crate::config::{Config, Elapsed, Time};
 use crate::consensus::{Consensus, snapshot_of};
 use crate::core::{AppliedState, Core};
+use crate::first_start::{FirstStart, FirstStartMessage};
 use crate::hashes::Hashes;
 use crate::io::{BatchId, HaltReason, Input, Output, PeerMessage, Timer};
 use crate::journal::{Journal, StoredSnapshot};
@@ -62,6 +63,7 @@ pub struct Member {
     silences: Silences,
     announcements: Announcements,
     activity: Activity,
+    first_start: FirstStart,
     /// Empty whenever no feature is at work.
     actions: Actions,
     pub(crate) outputs: VecDeque<Output>,
@@ -107,9 +109,11 @@ impl Member {
             silences: Silences::default(),
             announcements: Announcements::default(),
             activity: Activity::default(),
+            first_start: FirstStart::default(),
             core: Core {
                 config,
                 now: Time(0),
+                is_reconfiguration_strict: true,
                 consensus: Consensus::new(raft, journal, read_lease),
                 state: AppliedState {
                     store,
@@ -160,7 +164,14 @@ impl Member {
         match input {
             // The sender of a message for somebody else knows an earlier member at this address.
             Input::Peer(message) if message.to() != self.core.config.id => {}
-            Input::Peer(message) => self.handle_peer(message, disk),
+            Input::Peer(PeerMessage::Raft { message, .. })
+                if !self.first_start.admits(&message, &self.core, &mut self.actions) => {}
+            Input::Peer(message) => match FirstStartMessage::of(&message) {
+                Some(said) => {
+                    self.first_start.handle(message.from(), said, &self.core, &mut self.actions);
+                }
+                None => self.handle_peer(message, disk),
+            },
             Input::Request { token, credential, request } => {
                 let deadline = Time(self.core.now.0 + self.core.config.request_timeout_ns);
                 self.handle_request(ClientRequest { token, credential, request, deadline });
@@ -181,6 +192,19 @@ impl Member {
         if !self.halted {
             self.finish(disk);
         }
+    }
+
+    /// Sets whether the member, as the leader, refuses changes of the members after which there may be no
+    /// quorum (etcd's `--strict-reconfig-check`). It does unless it is told otherwise.
+    pub fn set_strict_reconfiguration(&mut self, is_strict: bool) {
+        self.core.is_reconfiguration_strict = is_strict;
+    }
+
+    /// Begins to free the space that compactions have left in the store's files, also where that takes more
+    /// writing than it is usually worth. [`Store::is_defragmenting`] tells when it is done.
+    pub fn defragment(&mut self) {
+        self.core.state.store.defragment();
+        self.outputs.push_back(Output::SetTimer(Timer::Compaction));
     }
 
     /// Hands one output out. The order is the order in which they are to be begun.
@@ -365,7 +389,13 @@ impl Member {
     }
 
     fn apply_and_answer(&mut self, disk: &dyn Disk) {
+        let before = self.core.state.applied;
         self.apply_committed(disk);
+        let (log, applied) = (self.core.consensus.raft.log(), self.core.state.applied);
+        if applied != before && log.term(applied) != log.term(before) {
+            self.repeat_lost_writes();
+            self.apply_committed(disk);
+        }
         self.answer_confirmed_reads(disk);
     }
 

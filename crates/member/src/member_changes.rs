@@ -69,7 +69,9 @@ impl Silences {
             other => unreachable!("{other:?} changes no membership"),
         };
         check_promotions(&change, core)?;
-        self.check_health(&change, core)?;
+        if core.is_reconfiguration_strict {
+            self.check_health(&change, core)?;
+        }
         Ok((change, joining))
     }
 
@@ -151,7 +153,8 @@ fn change_of(
         return Err(Error::Change(ChangeError::Pending(latest)));
     }
     let (members, configuration) = (&core.state.cluster.members, raft.view().configuration);
-    let change = members.check_change(request, configuration, core.config.max_learners)?;
+    let (max_learners, is_strict) = (core.config.max_learners, core.is_reconfiguration_strict);
+    let change = members.check_change(request, configuration, max_learners, is_strict)?;
     let joining = match request {
         MembersRequest::Add { id, peer_urls, is_learner } => Some(KnownMember {
             id: *id,

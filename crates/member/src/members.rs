@@ -216,10 +216,11 @@ impl Members {
         request: &MembersRequest,
         configuration: &Configuration,
         max_learners: usize,
+        is_strict: bool,
     ) -> Result<Change, Error> {
         let voters = &configuration.voters;
         let if_quorum = |started: usize, voters: usize, change: Change| {
-            if started > voters / 2 { Ok(change) } else { Err(Error::NotEnoughStarted) }
+            (started > voters / 2 || !is_strict).then_some(change).ok_or(Error::NotEnoughStarted)
         };
         match request {
             MembersRequest::Add { id, peer_urls, is_learner } => {

@@ -1,6 +1,13 @@
 //! Writes on their way through the log, and who waits for each.
+//!
+//! A write goes to the leader of one term, and no other leader appends it. So once a member has applied an entry
+//! of a later term and not the write, the write is lost for certain, and the member proposes it again. A change of
+//! leaders then costs a client no time-out.
 
 use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use quorate_raft::Term;
 
 use crate::config::Time;
 use crate::request::RequestToken;
@@ -13,7 +20,28 @@ pub(crate) struct RequestId(pub(crate) u64);
 #[derive(Debug)]
 pub(crate) struct Proposals {
     next_id: u64,
-    waiting: BTreeMap<RequestId, (RequestToken, Time)>,
+    waiting: BTreeMap<RequestId, Waiting>,
+}
+
+/// A write whose client waits.
+#[derive(Debug)]
+pub(crate) struct Waiting {
+    pub(crate) token: RequestToken,
+    pub(crate) deadline: Time,
+    /// The encoded write.
+    pub(crate) payload: Bytes,
+    attempt: Attempt,
+}
+
+/// What is known of the last attempt to get a write into the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Attempt {
+    /// The write went to the leader of this term.
+    Sent(Term),
+    /// The leader did not take it, since it hands its leadership over.
+    Refused,
+    /// The write may have taken effect unseen, or is of a kind that is not repeated.
+    Final,
 }
 
 impl Proposals {
@@ -32,7 +60,37 @@ impl Proposals {
     }
 
     pub(crate) fn wait(&mut self, id: RequestId, token: RequestToken, deadline: Time) {
-        self.waiting.insert(id, (token, deadline));
+        let waiting = Waiting { token, deadline, payload: Bytes::new(), attempt: Attempt::Final };
+        self.waiting.insert(id, waiting);
+    }
+
+    /// Notes that a write goes to the leader of this term, so that it can be repeated if it is lost.
+    pub(crate) fn sent(&mut self, id: RequestId, term: Term, payload: Bytes) {
+        if let Some(waiting) = self.waiting.get_mut(&id) {
+            (waiting.attempt, waiting.payload) = (Attempt::Sent(term), payload);
+        }
+    }
+
+    /// Notes that the leader has not taken a write. Returns whether the write will be repeated.
+    pub(crate) fn refused(&mut self, id: RequestId) -> bool {
+        let waiting = self.waiting.get_mut(&id).filter(|waiting| waiting.attempt != Attempt::Final);
+        waiting.map(|waiting| waiting.attempt = Attempt::Refused).is_some()
+    }
+
+    /// A snapshot has taken the place of entries, among which any write that was sent may have been.
+    pub(crate) fn skipped_entries(&mut self) {
+        for waiting in self.waiting.values_mut().filter(|it| it.attempt != Attempt::Refused) {
+            waiting.attempt = Attempt::Final;
+        }
+    }
+
+    /// Takes out the writes that will never be applied, now that an entry of this term was.
+    pub(crate) fn take_lost(&mut self, applied: Term) -> Vec<Waiting> {
+        self.take_all(|waiting| match waiting.attempt {
+            Attempt::Sent(term) => term < applied,
+            Attempt::Refused => true,
+            Attempt::Final => false,
+        })
     }
 
     /// Whether somebody waits for this request, and it is one of ours.
@@ -42,20 +100,18 @@ impl Proposals {
 
     /// Who waits for this request, if it is one of ours and not given up yet.
     pub(crate) fn take(&mut self, id: RequestId) -> Option<RequestToken> {
-        self.waiting.remove(&id).map(|(token, _)| token)
+        self.waiting.remove(&id).map(|waiting| waiting.token)
     }
 
     /// Gives up what has waited until `now`.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
-        let expired: Vec<_> = self
-            .waiting
-            .iter()
-            .filter(|(_, (_, deadline))| *deadline <= now)
-            .map(|(&id, &(token, _))| (id, token))
-            .collect();
-        for (id, _) in &expired {
-            self.waiting.remove(id);
-        }
-        expired.into_iter().map(|(_, token)| token).collect()
+        let expired = self.take_all(|waiting| waiting.deadline <= now);
+        expired.into_iter().map(|waiting| waiting.token).collect()
+    }
+
+    fn take_all(&mut self, is_taken: impl Fn(&Waiting) -> bool) -> Vec<Waiting> {
+        let taken = self.waiting.iter().filter(|(_, waiting)| is_taken(waiting));
+        let ids: Vec<RequestId> = taken.map(|(id, _)| *id).collect();
+        ids.iter().filter_map(|id| self.waiting.remove(id)).collect()
     }
 }

@@ -76,6 +76,7 @@ impl Store {
         }
         let progress = self.merge(disk, budget);
         self.maintenance.merges_first &= !progress.is_idle;
+        self.maintenance.is_defragmenting &= !progress.is_idle || self.maintenance.sweep.is_some();
         Progress { is_idle: progress.is_idle && self.maintenance.sweep.is_none(), ..progress }
     }
 
@@ -132,9 +133,20 @@ impl Store {
         self.maintenance.is_thrifty = is_short;
     }
 
+    /// Merges segments as if space were short, until [`work`](Store::work) has nothing left to do.
+    pub fn defragment(&mut self) {
+        (self.maintenance.is_defragmenting, self.maintenance.has_candidates) = (true, true);
+    }
+
+    /// Whether work is left since the last call of [`defragment`](Store::defragment).
+    #[must_use]
+    pub fn is_defragmenting(&self) -> bool {
+        self.maintenance.is_defragmenting
+    }
+
     fn is_worth_merging(&self, segment: &Segment) -> bool {
         let is_partly_dead = segment.dead_bytes * LEAST_DEAD_PART >= u64::from(segment.end);
-        segment.is_mostly_dead() || (self.maintenance.is_thrifty && is_partly_dead)
+        segment.is_mostly_dead() || (self.maintenance.is_space_wanted() && is_partly_dead)
     }
 
     /// Resumes the merges: a damaged record is being repaired, or the store was just opened and had
@@ -214,7 +226,8 @@ impl Store {
         let Some(place) = &self.log.place else { return };
         let tail = self.log.segment(self.log.tail_slot());
         let is_much = tail.dead_bytes * LEAST_DEAD_PART >= u64::from(place.options.segment_bytes);
-        if is_much && self.is_worth_merging(tail) {
+        let is_wanted = tail.dead_bytes > 0 && self.maintenance.is_space_wanted();
+        if (is_much || is_wanted) && self.is_worth_merging(tail) {
             self.log.end_tail();
         }
     }

@@ -25,8 +25,17 @@ pub(crate) struct Maintenance {
     pub(crate) has_candidates: bool,
     /// Space is short: segments are merged for less.
     pub(crate) is_thrifty: bool,
+    /// An operator has asked for all space that can be freed: the same holds until no work is left.
+    pub(crate) is_defragmenting: bool,
     /// A damaged record stands in the way.
     pub(crate) is_blocked: bool,
+}
+
+impl Maintenance {
+    /// Whether segments are merged for less than usual.
+    pub(crate) fn is_space_wanted(&self) -> bool {
+        self.is_thrifty || self.is_defragmenting
+    }
 }
 
 /// Segments that are being merged into one.

@@ -94,6 +94,10 @@ impl Member {
 
     /// The leader has refused what was passed on to it, so that it has no effect.
     pub(super) fn handle_refusal(&mut self, number: u64, error: Error) {
+        // The leader is handing over, and its successor gets the write.
+        if error == Error::NoLeader && self.requests.proposals.refused(RequestId(number)) {
+            return;
+        }
         if let Some(token) = self.requests.proposals.take(RequestId(number)) {
             self.reply(token, Err(error));
         }

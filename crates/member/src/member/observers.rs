@@ -62,11 +62,24 @@ impl Member {
     #[must_use]
     pub fn newcomer(&self) -> Option<KnownMember> {
         let view = self.view();
+        self.joining().filter(|_| view.membership.at(view.commit).1.voters == [view.id])
+    }
+
+    /// The member that the log's last change adds, while that change is on the disk and not committed. The
+    /// quorum that commits it may need the new member.
+    #[must_use]
+    pub fn joining(&self) -> Option<KnownMember> {
+        let view = self.view();
         let index = view.membership.current_index();
         let is_pending = view.commit < index && index <= view.durable_index;
-        let was_alone = is_pending && view.membership.at(view.commit).1.voters == [view.id];
-        let entry = self.entry(index).filter(|_| was_alone)?;
+        let entry = self.entry(index).filter(|_| is_pending)?;
         membership::context(&entry.payload).joining
+    }
+
+    /// Whether the list of members has this one's name and addresses as they are now.
+    #[must_use]
+    pub fn is_published(&self) -> bool {
+        crate::announcements::is_published(&self.core)
     }
 
     /// How many writes wait to be agreed on.

@@ -16,11 +16,33 @@ use crate::forwards::Ticket;
 use crate::io::{Output, PeerMessage};
 use crate::lease_requests::{LeaseRequest, LeaseResponse};
 use crate::leases;
-use crate::proposals::RequestId;
+use crate::proposals::{RequestId, Waiting};
 use crate::reads::{ClientRequest, Read};
 use crate::request::{Request, RequestToken, ResponseBody};
 
 impl Member {
+    /// Checks by the applied state that the holder of a token is logged in, and has the role root if that is
+    /// needed. It is for requests that a driver answers itself, also without a quorum. `None`: the entry that
+    /// made the token is not applied yet.
+    pub fn authorize(
+        &mut self,
+        token: Option<&str>,
+        needs_root: bool,
+    ) -> Option<Result<(), Error>> {
+        let state = &self.core.state;
+        if made_at(token) > state.applied && state.cluster.auth.is_enabled() {
+            return None;
+        }
+        let auth = &state.cluster.auth;
+        let judged = identify(&mut self.requests.tokens, token, &self.core).and_then(|identity| {
+            match needs_root {
+                true => auth.administrate(identity.as_ref()),
+                false => auth.access(identity.as_ref()).map(drop),
+            }
+        });
+        Some(judged.map_err(Error::from))
+    }
+
     pub(super) fn handle_request(&mut self, asked: ClientRequest) {
         let token = asked.token;
         if let Err(error) = self.accept(asked) {
@@ -96,12 +118,40 @@ impl Member {
             return Err(Error::TooLarge);
         }
         requests.proposals.wait(id, token, deadline);
-        let proposed = self.propose_or_forward(id, payload);
-        if proposed.is_err() {
-            // It has no effect.
-            self.requests.proposals.take(id);
+        self.propose_for_client(id, payload)
+    }
+
+    /// Hands a write for which a client waits to the leader. If the leader is handing over, the write waits
+    /// for its successor.
+    fn propose_for_client(&mut self, id: RequestId, payload: Bytes) -> Result<(), Error> {
+        let raft = &self.core.consensus.raft;
+        let is_led = raft.leader().is_some();
+        self.requests.proposals.sent(id, raft.term(), payload.clone());
+        match self.propose_or_forward(id, payload) {
+            Err(Error::NoLeader) if is_led && self.requests.proposals.refused(id) => Ok(()),
+            Err(error) => {
+                // It has no effect.
+                self.requests.proposals.take(id);
+                Err(error)
+            }
+            Ok(()) => Ok(()),
         }
-        proposed
+    }
+
+    /// Proposes the writes again that are lost for certain, each under a new id.
+    pub(super) fn repeat_lost_writes(&mut self) {
+        let raft = &self.core.consensus.raft;
+        let applied = raft.log().term(self.core.state.applied);
+        let (Some(applied), Some(_)) = (applied, raft.leader()) else { return };
+        for Waiting { token, deadline, payload, .. } in self.requests.proposals.take_lost(applied) {
+            let (header, request) = codec::decode(&payload).expect("this member has encoded it");
+            let id = self.requests.proposals.next_id();
+            self.requests.proposals.wait(id, token, deadline);
+            let payload = codec::encode(Header { id, ..header }, &request);
+            if let Err(error) = self.propose_for_client(id, payload) {
+                self.reply(token, Err(error));
+            }
+        }
     }
 
     /// Has something of this member's own agreed on. Nobody waits for it, and it may be lost: a feature
@@ -277,6 +327,7 @@ impl Member {
         for token in expired {
             self.reply(token, Err(Error::TimedOut));
         }
+        self.repeat_lost_writes();
         self.leases.ask_again(&self.core, &mut self.requests.reads, &mut self.actions);
         self.carry_out_actions();
         let before = now.0.checked_sub(self.core.config.read_retry_ns);

@@ -64,6 +64,7 @@ impl Member {
         }
         state.cluster = ClusterState::of(&replacement.manifest);
         state.applied = replacement.snapshot.index;
+        self.requests.proposals.skipped_entries();
         self.leases.stop_counting();
         self.upkeep.store_was_replaced(&self.core);
         self.watches.recheck(&self.core, &mut self.requests.tokens, &mut self.actions);

@@ -62,6 +62,8 @@ pub(crate) struct Page {
     pub(crate) damage: Option<Damage>,
     /// The disk was damaged once, whether the member has made up for that or not.
     pub(crate) was_damaged: bool,
+    /// The machine has taken the place of another one with the same id.
+    pub(crate) was_replaced: bool,
     /// The files of its snapshots were damaged once, whether the member has made up for that or not.
     pub(crate) had_damaged_snapshots: bool,
     /// The logs that it held durably before its disk lost them, one for each loss, while it is in doubt
@@ -320,6 +322,7 @@ impl Page {
             unsubmitted: None,
             damage: None,
             was_damaged: false,
+            was_replaced: false,
             had_damaged_snapshots: false,
             lost: Vec::new(),
             doubtful: LogIndex::ZERO,
@@ -528,7 +531,7 @@ impl Books {
         let longest = self.logs().map(<[Slot]>::len).max();
         self.forgotten[member] = LogIndex(longest.unwrap_or(0) as u64);
         let node = self.pages[member].node;
-        self.pages[member] = Page::blank(node);
+        self.pages[member] = Page { was_replaced: true, ..Page::blank(node) };
     }
 
     /// Reads what a member that has just started found on its disk.

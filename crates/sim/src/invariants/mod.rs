@@ -45,6 +45,7 @@
 //! | — | PromotedInStep | `promoted_in_step` |
 //! | — | ReadsConfirmed | `reads_confirmed` |
 //! | — | Refusals | `nodes/refusals` |
+//! | — | RefusesLostDisk | `lost_disk` |
 //! | — | RepairsAlone | `repairs_alone` |
 //! | — | RotRepaired | `rot_repaired` |
 //! | — | Specification | `specification` |
@@ -72,6 +73,7 @@ mod group;
 mod keeps_history;
 mod keeps_quorum;
 mod lease_exclusion;
+mod lost_disk;
 mod message_term;
 mod monotonic_match;
 mod more_up_to_date;
@@ -121,6 +123,7 @@ use books::{Books, Change, Recovered, ballot};
 /// The names of all invariants, and the statement of each.
 const STATEMENTS: &[(&str, &str)] = &[
     (election_safety::NAME, "at most one leader a term"),
+    (lost_disk::NAME, "a member that has run before refuses an empty disk, and another member's"),
     (leader_append_only::NAME, "a leader never truncates or overwrites its log"),
     (log_matching::NAME, "equal index and term imply equal prefixes"),
     (leader_completeness::NAME, "what was committed in a term is in every leader of a later term"),
@@ -281,6 +284,7 @@ pub(crate) struct Invariants {
     attached_keys: attached_keys::AttachedKeys,
     renewed_logs: rot_repaired::RenewedLogs,
     drills: drills::Drills,
+    lost_disk: lost_disk::LostDisk,
     schedule: Arc<Schedule>,
 }
 
@@ -311,6 +315,7 @@ impl Invariants {
             attached_keys: attached_keys::AttachedKeys::new(members),
             renewed_logs: rot_repaired::RenewedLogs::new(members),
             drills: drills::Drills::new(members, schedule.phases.drills, seed),
+            lost_disk: lost_disk::LostDisk::new(seed),
             schedule,
         }
     }
@@ -462,6 +467,12 @@ impl Invariants {
         if self.drills.is_due(&change, matches!(step.cause, Cause::Disk { .. })) {
             let config = settings::config(&self.schedule, step.node, false, 1 << 32);
             self.drills.hold(&mut self.books, step.node, &config, disk)?;
+        }
+        if matches!(step.cause, Cause::Disk { .. })
+            && node.activity.halted.is_none()
+            && self.books.pages[member].damage.is_none()
+        {
+            self.lost_disk.check(&self.schedule, &node.member, disk)?;
         }
         Ok(())
     }

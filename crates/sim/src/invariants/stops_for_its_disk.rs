@@ -1,4 +1,4 @@
-//! StopsForItsDisk: a member stops only because its disk failed or is damaged, never because the member
+//! StopsForItsDisk: a member stops only because its disk failed, is damaged or was replaced, never because the member
 //! asked the disk for an impossible operation.
 
 use quorate_member::HaltReason;
@@ -15,6 +15,8 @@ pub(super) fn check(books: &Books, member: usize, reason: &HaltReason) -> Result
         HaltReason::Disk(error) => {
             matches!(error, DiskError::Io { .. } | DiskError::NoSpace { .. })
         }
+        // A member that has not heard of its removal yet may tell a replaced machine that it has run.
+        HaltReason::AlreadyStarted(_) => books.pages[member].was_replaced,
         _ => books.pages[member].damage.is_some(),
     };
     ensure(is_disks, NAME, || {

@@ -39,6 +39,7 @@ mod descriptors;
 mod disk;
 mod driver;
 mod faults;
+mod handover;
 mod identity;
 mod member_status;
 mod metrics;
@@ -59,6 +60,7 @@ mod server;
 mod settings;
 #[cfg(all(test, madsim))]
 mod simulation_tests;
+mod systemd;
 mod threads;
 
 pub use quorate_member::Retention;

@@ -31,6 +31,11 @@ pub(crate) struct MemberStatus {
     pub(crate) members: Vec<KnownMember>,
     /// The member that joins the cluster as soon as it runs.
     pub(crate) newcomer: Option<KnownMember>,
+    /// The member that a change adds which is not committed yet.
+    pub(crate) joining: Option<KnownMember>,
+    /// If this member leads, the voter that can take over soonest.
+    pub(crate) successor: Option<NodeId>,
+    pub(crate) is_defragmenting: bool,
     pub(crate) statistics: Statistics,
 }
 
@@ -75,6 +80,12 @@ impl MemberStatus {
             alarms: member.cluster_state().alarms().list(None).collect(),
             members: member.cluster_state().members().cloned().collect(),
             newcomer: member.newcomer(),
+            joining: member.joining(),
+            successor: (view.progress.iter())
+                .filter(|peer| peer.id != view.id && view.configuration.is_voter(peer.id))
+                .max_by_key(|peer| (peer.confirmed_round, peer.matched))
+                .map(|peer| peer.id),
+            is_defragmenting: member.store().is_defragmenting(),
             statistics: Statistics::of(member),
         }
     }

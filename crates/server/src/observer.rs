@@ -182,7 +182,7 @@ impl Observer {
         if *self.ready.borrow() {
             return;
         }
-        if member.is_caught_up() {
+        if member.is_caught_up() && member.is_published() {
             self.ready.send_replace(true);
             return;
         }

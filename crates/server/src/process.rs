@@ -12,6 +12,7 @@ use tracing::{info, warn};
 use crate::options::Options;
 use crate::server::{About, RunError, Server, StartError};
 use crate::settings::Settings;
+use crate::systemd;
 
 /// How often a process restarts its member. After each restart fewer snapshots are left to start
 /// from, and further restarts would only hide a problem that needs a person.
@@ -98,6 +99,7 @@ async fn serve_once(
     started: impl Fn(&About),
     ready: impl Fn(&About),
 ) -> Result<(), ServeError> {
+    let had_data = settings.options.has_data();
     let server = Server::start_with(settings).await?;
     let about = server.about().clone();
     started(&about);
@@ -107,12 +109,25 @@ async fn serve_once(
         // Tools that start an etcd wait for this text.
         info!("ready to serve client requests");
         ready(&about);
+        systemd::notify("READY=1");
         std::future::pending().await
     };
-    tokio::select! {
-        ran = server.run(stopped) => Ok(ran?),
+    let stopped = async {
+        stopped.await;
+        systemd::notify("STOPPING=1");
+    };
+    let ran = tokio::select! {
+        ran = server.run(stopped) => ran,
         never = announce => never,
+    };
+    if !had_data
+        && matches!(ran, Err(RunError::Halted { reason: HaltReason::AlreadyStarted(_), .. }))
+    {
+        // The directory is as empty again as it was, so that the member can join from it under a new id.
+        #[expect(clippy::disallowed_methods, reason = "the process owns the data directory")]
+        let _ = std::fs::remove_dir_all(settings.options.data_dir.join("member"));
     }
+    Ok(ran?)
 }
 
 struct Stop {

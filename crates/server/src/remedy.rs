@@ -93,6 +93,10 @@ fn of_halt(reason: &HaltReason) -> Option<&'static str> {
         HaltReason::Unrepairable(_) => Some(
             "start it again: it goes on from an older snapshot, or with what another member has",
         ),
+        HaltReason::AlreadyStarted(_) => Some(
+            "name its own --data-dir; if that is lost, remove the member ('etcdctl member remove'), \
+             add it anew ('etcdctl member add'), and start it with --initial-cluster-state existing",
+        ),
         // The other messages name the remedy themselves.
         _ => None,
     }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use quorate_member::Member;
+use quorate_member::{KnownMember, Member};
 use quorate_raft::{LogIndex, NodeId};
 
 use crate::names::Names;
-use crate::options::Url;
+use crate::options::{Founder, Url};
 use crate::peer::Links;
 
 /// A removed member stops only after this many updates, so that its last messages reach the others.
@@ -16,6 +16,8 @@ const FAREWELL: u32 = 5;
 #[derive(Debug)]
 pub(crate) struct Roster {
     names: Names,
+    /// The members that this one knew at its first start.
+    first: Vec<Founder>,
     /// The URLs of each member at the last update.
     urls: BTreeMap<NodeId, Vec<Url>>,
     /// Whether the member has belonged to the cluster. If so, a configuration without it means that
@@ -26,8 +28,19 @@ pub(crate) struct Roster {
 }
 
 impl Roster {
-    pub(crate) fn new(names: Names) -> Roster {
-        Roster { names, urls: BTreeMap::new(), belonged: false, gone_for: 0 }
+    pub(crate) fn new(names: Names, first: Vec<Founder>) -> Roster {
+        Roster { names, first, urls: BTreeMap::new(), belonged: false, gone_for: 0 }
+    }
+
+    /// Fills in the names and URLs of founders that have not published them yet. A member that joins
+    /// meanwhile could not reach them otherwise.
+    pub(crate) fn complete(&self, members: &mut [KnownMember]) {
+        for member in members.iter_mut().filter(|member| member.attributes.peer_urls.is_empty()) {
+            if let Some(first) = self.first.iter().find(|first| first.id == member.id) {
+                member.attributes.name.clone_from(&first.name);
+                member.attributes.peer_urls = first.peer_urls.iter().map(Url::to_string).collect();
+            }
+        }
     }
 
     /// Updates the members and their links. Returns whether this member was removed for good.
@@ -42,7 +55,7 @@ impl Roster {
             return self.gone_for > FAREWELL || links.is_expelled();
         }
         (self.belonged, self.gone_for) = (true, 0);
-        let newcomer = member.newcomer();
+        let newcomer = member.joining();
         let known: BTreeMap<_, _> = member
             .cluster_state()
             .members()

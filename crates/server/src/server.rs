@@ -59,6 +59,8 @@ pub struct Server {
     faults: Faults,
     /// The data directory's path for messages.
     data_dir: String,
+    member: handle::MemberHandle,
+    election_timeout: Duration,
     ready: watch::Receiver<bool>,
     stop: watch::Sender<bool>,
     driver: Thread<End>,
@@ -256,8 +258,8 @@ impl Server {
         &self.faults
     }
 
-    /// Waits until the member serves clients: it has to learn from the leader, which it may be
-    /// itself, how far to catch up, and to get there. Never ends if the server ends before.
+    /// Waits until the member serves clients: it has caught up with the leader, which it may be
+    /// itself, and the list of members has its name and URLs. Never ends if the server ends before.
     pub fn ready(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut ready = self.ready.clone();
         async move {
@@ -267,8 +269,9 @@ impl Server {
         }
     }
 
-    /// Serves until `shutdown` is ready, or something fails. Then waiting clients learn that the
-    /// server has stopped, connections are closed, and the disk finishes its current batch.
+    /// Serves until `shutdown` is ready, or something fails. After `shutdown` a leader hands over.
+    /// Then waiting clients learn that the server has stopped, connections are closed, and the disk
+    /// finishes its current batch.
     ///
     /// # Errors
     /// The failure.
@@ -277,7 +280,10 @@ impl Server {
         let halted = |reason| RunError::Halted { data_dir: self.data_dir.clone(), reason };
         let result = tokio::select! {
             biased;
-            () = shutdown => Ok(()),
+            () = shutdown => {
+                crate::handover::hand_over(&self.member, self.election_timeout).await;
+                Ok(())
+            }
             end = self.driver.ended() => {
                 ended.driver = true;
                 of_driver(end, halted)
@@ -432,8 +438,9 @@ fn assemble(
     let request_timeout = Duration::from_nanos(config.request_timeout_ns);
     let (handle, inbox) = handle::channel(&config);
     let data_dir = options.data_dir.display().to_string();
-    let (member, recovery) = Member::start(config, &mut disk, clock.now())
+    let (mut member, recovery) = Member::start(config, &mut disk, clock.now())
         .map_err(|error| StartError::Recovery { data_dir: data_dir.clone(), error })?;
+    member.set_strict_reconfiguration(settings.strict_reconfig_check);
     check_name(options, identity, &member)?;
     let in_doubt = member.view().abstains;
     let unheard_peer_urls = options.unheard_of(advertised_urls(identity, &member));
@@ -456,11 +463,11 @@ fn assemble(
         member,
         reader,
         clock,
-        timers: Timers::new(options.timing),
+        timers: Timers::new(options.timing, options.limits.watch_progress),
         links: Links::open(
             (identity.cluster_id, identity.id),
             &identity.members,
-            (&names, &metrics, &faults),
+            (&handle, &names, &metrics, &faults),
             certificates.as_ref(),
         ),
         disk: batches,
@@ -468,7 +475,7 @@ fn assemble(
         streams: BTreeMap::new(),
         outbox: Outbox::default(),
         observer,
-        roster: Roster::new(names.clone()),
+        roster: Roster::new(names.clone(), identity.members.clone()),
         faults: faults.clone(),
     };
     let driver = net::spawn("member", driver.run(inbox, stopping.clone()))?;
@@ -498,9 +505,21 @@ fn assemble(
     let mut listeners = services.serve(clients, &stopping)?;
     listeners.extend(services.serve_metrics(about_itself, &stopping));
     let own = (identity.cluster_id, identity.id);
+    let member = handle.clone();
     let service = PeerService::new((handle, metrics, faults.clone()), own, names, stopping.clone());
     listeners.extend(serve_peers(peers, service, max_frame, &stopping));
-    Ok(Server { about, faults, data_dir, ready, stop, driver, disk, listeners })
+    Ok(Server {
+        about,
+        faults,
+        data_dir,
+        member,
+        election_timeout,
+        ready,
+        stop,
+        driver,
+        disk,
+        listeners,
+    })
 }
 
 /// The size of the largest frame that a member with this configuration sends: a full append with

@@ -2,7 +2,8 @@
 //!
 //! The servers are the real binary, the clients the crate `etcd-client`, the judge `quorate check`.
 //! `QUORATE_KILLS` sets how often servers are killed, `QUORATE_SEED` what clients ask and when
-//! that happens (as far as real time lets it).
+//! that happens (as far as real time lets it). `QUORATE_RELEASED` names the program from which a cluster
+//! is upgraded; without it the upgrade is a rolling restart of this one.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -50,6 +51,15 @@ enum Befalls {
     Kills,
     /// One after the other is removed for good and another one let in, with kills between.
     Changes,
+    /// One after the other begins to run this program: the first as a new member, the others after SIGTERM.
+    Upgrade,
+}
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
+
+#[test]
+fn a_cluster_stays_linearizable_during_an_upgrade_member_by_member() {
+    survives(3, Befalls::Upgrade);
 }
 
 #[test]
@@ -86,7 +96,11 @@ fn survives(members: usize, befalls: Befalls) {
     let counts = record.counts();
     println!("{counts:?}");
     assert!(counts.ok >= u64::from(kills) * 20, "there was load all the time: {counts:?}");
-    assert!(counts.unknown > 0, "servers were killed while clients waited: {counts:?}");
+    let were_killed = befalls != Befalls::Upgrade;
+    assert!(
+        counts.unknown > 0 || !were_killed,
+        "servers were killed while clients waited: {counts:?}"
+    );
     judge(&record, &folder);
     std::fs::remove_dir_all(&folder).expect("it can be removed");
 }
@@ -99,7 +113,9 @@ async fn campaign(
     seed: u64,
 ) -> Arc<Record> {
     let record = Arc::new(Record::new(json!({ "kill_nine": members, "seed": seed })));
-    let mut group = Group::start(folder, members).await;
+    let released = env::var_os("QUORATE_RELEASED").filter(|_| befalls == Befalls::Upgrade);
+    let first_program = released.map_or(PathBuf::from(PROGRAM), PathBuf::from);
+    let mut group = Group::start(folder, members, &first_program).await;
     let mut clients = Vec::new();
     for number in 0..CLIENTS {
         let client = Client::new(number, seed, group.client_urls(), Arc::clone(&record));
@@ -114,6 +130,19 @@ async fn campaign(
     let mut chance = ChaCha8Rng::seed_from_u64(seed);
     for number in 0..kills as usize {
         sleep(Duration::from_millis(chance.random_range(200..700))).await;
+        if befalls == Befalls::Upgrade {
+            let member = number % members;
+            record.fault(json!({ "kind": "upgrade", "member": member }));
+            group.install(member, Path::new(PROGRAM));
+            if number == 0 {
+                group.replace(member).await;
+            } else {
+                group.stop(member..member + 1).await;
+                group.restart(&[member]).await;
+            }
+            record.successes(AFTERWARDS).await;
+            continue;
+        }
         if befalls == Befalls::Changes {
             let replaced = number % members;
             record.fault(json!({ "kind": "replacement", "member": replaced }));
@@ -138,7 +167,7 @@ async fn campaign(
     for (number, url) in (CLIENTS..).zip(group.client_urls()) {
         Client::new(number, seed, vec![url], Arc::clone(&record)).read_everything().await;
     }
-    group.stop().await;
+    group.stop(0..members).await;
     record
 }
 
@@ -157,7 +186,7 @@ fn victims(chance: &mut impl Rng, members: usize) -> Vec<usize> {
 fn judge(record: &Record, folder: &Path) {
     let file: PathBuf = folder.join("history.jsonl");
     record.write(&file);
-    let judged = Command::new(env!("CARGO_BIN_EXE_quorate"))
+    let judged = Command::new(PROGRAM)
         .args(["check", "--model", "etcd", "--timeout", "2m"])
         .arg(&file)
         .output()

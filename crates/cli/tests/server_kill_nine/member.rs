@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::net::TcpListener;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -23,6 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 pub(crate) struct Group(Vec<Member>);
 
 struct Member {
+    program: PathBuf,
     folder: PathBuf,
     name: String,
     client_url: String,
@@ -34,8 +36,8 @@ struct Member {
 }
 
 impl Group {
-    /// Starts a new cluster and waits until its members serve.
-    pub(crate) async fn start(folder: &Path, members: usize) -> Group {
+    /// Starts a new cluster of this program, and waits until its members serve.
+    pub(crate) async fn start(folder: &Path, members: usize, program: &Path) -> Group {
         let urls = free_urls(2 * members);
         let (client_urls, peer_urls) = urls.split_at(members);
         let names: Vec<String> = (1..=members).map(|number| format!("m{number}")).collect();
@@ -43,6 +45,7 @@ impl Group {
             names.iter().zip(peer_urls).map(|(name, url)| format!("{name}={url}")).collect();
         let cluster = cluster.join(",");
         let member = |((name, client_url), peer_url): ((&String, &String), &String)| Member {
+            program: program.to_owned(),
             folder: folder.to_owned(),
             name: name.clone(),
             client_url: client_url.clone(),
@@ -126,14 +129,19 @@ impl Group {
         member.is_ready(output).await;
     }
 
-    /// Asks all to stop, as an operator would.
-    pub(crate) async fn stop(mut self) {
-        for member in &self.0 {
+    /// The member runs this program from its next start on.
+    pub(crate) fn install(&mut self, member: usize, program: &Path) {
+        program.clone_into(&mut self.0[member].program);
+    }
+
+    /// Asks members to stop, as an operator would.
+    pub(crate) async fn stop(&mut self, members: Range<usize>) {
+        for member in &self.0[members.clone()] {
             let pid = member.process.as_ref().and_then(Child::id).expect("it runs");
             let pid = Pid::from_raw(pid.cast_signed()).expect("it is no group of processes");
             kill_process(pid, Signal::TERM).expect("it can be told");
         }
-        for member in &mut self.0 {
+        for member in &mut self.0[members] {
             let mut process = member.process.take().expect("it runs");
             let ended = timeout(PATIENCE, process.wait()).await.expect("it stops in time");
             let status = ended.expect("it can be waited for");
@@ -163,7 +171,7 @@ impl Member {
 
     fn command(&self) -> Command {
         let errors = File::options().create(true).append(true).open(self.errors());
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let mut command = Command::new(&self.program);
         command
             .args(["serve", "--format", "json", "--name", &self.name])
             .args(["--listen-client-urls", &self.client_url])

@@ -2,6 +2,7 @@
 //! leadership.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use quorate_member::{AlarmRequest, Error, Request as MemberRequest, ResponseBody, alarms};
 use quorate_mvcc::Revision;
@@ -10,8 +11,13 @@ use quorate_raft::NodeId;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{Api, Caller, VERSION, backup, status, wrong_kind};
+use super::{Api, Caller, Needs, VERSION, backup, status, wrong_kind};
+use crate::driver::handle::{Ended, Refusal};
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
+
+/// The block that the store's directory takes. So no store has the size 0, by which etcdctl would divide.
+const DIRECTORY_BYTES: u64 = 4096;
+const DEFRAGMENT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The service at one member.
 #[derive(Clone, Debug)]
@@ -65,7 +71,7 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
-        self.api.require_login(request.metadata()).await?;
+        self.api.authorize(request.metadata(), Needs::Login).await?;
         let (header, status) = self.api.member_status().await?;
         let mut errors: Vec<String> = status
             .alarms
@@ -82,8 +88,8 @@ impl Maintenance for MaintenanceService {
             header: Some(header),
             storage_version: VERSION.to_owned(),
             version: VERSION.to_owned(),
-            db_size: to_wire(status.bytes),
-            db_size_in_use: to_wire(status.live_bytes),
+            db_size: to_wire(DIRECTORY_BYTES + status.bytes),
+            db_size_in_use: to_wire(DIRECTORY_BYTES + status.live_bytes),
             db_size_quota: to_wire(self.quota_bytes.unwrap_or(0)),
             leader: status.leader.map_or(0, |leader| leader.0),
             raft_index: status.commit.0,
@@ -94,13 +100,21 @@ impl Maintenance for MaintenanceService {
         }))
     }
 
-    /// Does nothing: members free unused space by themselves.
+    /// Members free unused space by themselves, in the background. This frees the rest as well, and answers
+    /// once the space is free, so that an alarm which is disarmed next stays away.
     async fn defragment(
         &self,
-        _: Request<pb::DefragmentRequest>,
+        request: Request<pb::DefragmentRequest>,
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
-        let (header, _) = self.api.member_status().await?;
-        Ok(Response::new(pb::DefragmentResponse { header: Some(header) }))
+        self.api.authorize(request.metadata(), Needs::Root).await?;
+        // Another member may have answered the compaction that this one has yet to apply. Without a leader
+        // there is nothing to wait for.
+        let _ = self.api.can_read(false).await;
+        self.api.member.defragment().await.map_err(|Ended| Refusal::Stopped)?;
+        while self.api.member_status().await?.1.is_defragmenting {
+            tokio::time::sleep(DEFRAGMENT_POLL_INTERVAL).await;
+        }
+        Ok(Response::new(pb::DefragmentResponse::default()))
     }
 
     async fn hash(

@@ -8,7 +8,8 @@ use quorate_raft::NodeId;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
-use super::{Api, wrong_kind};
+use super::{Api, Needs, wrong_kind};
+use crate::driver::handle::Refusal;
 use crate::net::stubs::etcdserverpb::cluster_server::Cluster;
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
@@ -52,13 +53,20 @@ impl ClusterService {
 
 #[tonic::async_trait]
 impl Cluster for ClusterService {
-    /// Always linearizable: an outdated list of members is of little use.
+    /// Unless the list has to be linearizable, the member answers by itself: an operator needs the list most
+    /// when there is no quorum.
     async fn member_list(
         &self,
         request: Request<pb::MemberListRequest>,
     ) -> Result<Response<pb::MemberListResponse>, Status> {
-        let (header, members) = self.ask(request.metadata(), MembersRequest::List).await?;
-        Ok(Response::new(pb::MemberListResponse { header, members }))
+        match request.get_ref().linearizable {
+            true => drop(self.ask(request.metadata(), MembersRequest::List).await?),
+            false if *self.0.learns.borrow() => return Err(Refusal::Learner.into()),
+            false => self.0.authorize(request.metadata(), Needs::Login).await?,
+        }
+        let (header, status) = self.0.member_status().await?;
+        let members = status.members.into_iter().chain(status.newcomer).map(to_wire).collect();
+        Ok(Response::new(pb::MemberListResponse { header: Some(header), members }))
     }
 
     async fn member_add(

@@ -75,6 +75,13 @@ struct Caller {
     needs_leader: bool,
 }
 
+/// What a caller needs for a request, if authentication is on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Needs {
+    Login,
+    Root,
+}
+
 impl Caller {
     fn of(metadata: &MetadataMap) -> Caller {
         let text = |name| metadata.get(name).and_then(|value| value.to_str().ok());
@@ -192,9 +199,11 @@ impl Api {
     {
         let (answers, stream) = mpsc::channel(UNREAD);
         let (api, served) = (self.clone(), serve(answers.clone()));
+        let is_refused = needs_leader && !*self.led.borrow();
         tokio::spawn(async move {
             let ended = tokio::select! {
-                ended = served => ended,
+                () = async {}, if is_refused => Err(Refusal::Member(Error::NoLeader).into()),
+                ended = served, if !is_refused => ended,
                 () = api.leaderless(), if needs_leader => {
                     Err(Refusal::Member(Error::NoLeader).into())
                 }
@@ -218,24 +227,23 @@ impl Api {
         self.member.open_stream(connection).await.map_err(|Ended| Refusal::Stopped)
     }
 
-    /// Refuses a caller who has to be logged in and is not, even at a member without a leader.
-    async fn require_login(&self, metadata: &MetadataMap) -> Result<(), Refusal> {
-        let caller = Caller { needs_leader: false, ..Caller::of(metadata) };
-        // A user who is logged in may get another refusal, which does not matter here.
-        let range = RangeRequest {
-            key: Bytes::from_static(b"health"),
-            count_only: true,
-            serializable: true,
-            ..RangeRequest::default()
-        };
-        match self.ask_for(&caller, Request::Range(range)).await {
-            Err(
-                refusal @ Refusal::Member(Error::Auth(
-                    AuthError::UserEmpty | AuthError::InvalidToken,
-                )),
-            ) => Err(refusal),
-            _ => Ok(()),
+    /// Refuses a caller who lacks what a request needs that the server answers itself. It takes no quorum.
+    async fn authorize(&self, metadata: &MetadataMap, needs: Needs) -> Result<(), Refusal> {
+        let caller = Caller::of(metadata);
+        if caller.needs_leader && !*self.led.borrow() {
+            return Err(Refusal::Member(Error::NoLeader));
         }
+        let judge = || async {
+            let judged = self.member.authorize(caller.token.clone(), needs == Needs::Root).await;
+            judged.map_err(|Ended| Refusal::Stopped)
+        };
+        let mut judged = judge().await?;
+        if judged.is_none() {
+            // The token's entry is not applied here. After a linearizable read it is, if it exists.
+            let _ = self.can_read(false).await;
+            judged = judge().await?;
+        }
+        judged.unwrap_or(Err(Error::Auth(AuthError::InvalidToken))).map_err(Refusal::Member)
     }
 
     /// Checks whether the member can read its store, and returns what is wrong if not. A refusal

@@ -20,7 +20,9 @@ fn from_refusal(refusal: Refusal) -> Status {
         Refusal::Member(error) => Status::new(code(error), error.to_string()),
         Refusal::Overloaded => from_refusal(Refusal::Member(Error::TooManyRequests)),
         Refusal::Stopped => Status::unavailable("etcdserver: server stopped"),
-        Refusal::Learner => Status::unavailable("etcdserver: rpc not supported for learner"),
+        Refusal::Learner => {
+            Status::failed_precondition("etcdserver: rpc not supported for learner")
+        }
     }
 }
 

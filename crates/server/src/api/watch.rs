@@ -44,6 +44,9 @@ impl Watch for WatchService {
         request: Request<Streaming<pb::WatchRequest>>,
     ) -> Result<Response<Responses>, Status> {
         let caller = Caller::of(request.metadata());
+        if caller.needs_leader && !*self.0.led.borrow() {
+            return Err(Refusal::Member(Error::NoLeader).into());
+        }
         let (api, stopped) = (self.0.clone(), |Ended| Refusal::Stopped);
         let connection = request.extensions().get::<ConnectionId>().copied();
         let stream = api.open_stream(connection.unwrap_or_default()).await?;

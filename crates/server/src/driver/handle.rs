@@ -58,6 +58,10 @@ pub(crate) enum Event {
     Opened(StreamId, Listener, Back),
     /// A caller asks for the member's state.
     Status(oneshot::Sender<MemberStatus>),
+    /// A caller with this token has to be logged in, and to have the role root if that is set.
+    Authorize(Option<String>, bool, oneshot::Sender<Option<Result<(), Error>>>),
+    /// An operator wants the store's unused space freed.
+    Defragment,
     /// A caller with this token begins a backup.
     BeginBackup(Option<String>, oneshot::Sender<Result<BackupStart, Error>>),
     /// A backup reads more of its changes.
@@ -216,6 +220,22 @@ impl MemberHandle {
         let (answer, answered) = oneshot::channel();
         self.events.send(Event::Status(answer)).await.map_err(|_| Ended)?;
         answered.await.map_err(|_| Ended)
+    }
+
+    /// See [`Member::authorize`](quorate_member::Member::authorize).
+    pub(crate) async fn authorize(
+        &self,
+        token: Option<String>,
+        needs_root: bool,
+    ) -> Result<Option<Result<(), Error>>, Ended> {
+        let (answer, answered) = oneshot::channel();
+        self.events.send(Event::Authorize(token, needs_root, answer)).await.map_err(|_| Ended)?;
+        answered.await.map_err(|_| Ended)
+    }
+
+    /// Begins to free the store's unused space. The member's status tells when that is done.
+    pub(crate) async fn defragment(&self) -> Result<(), Ended> {
+        self.events.send(Event::Defragment).await.map_err(|_| Ended)
     }
 
     /// Begins a backup for a caller with this token.

@@ -56,6 +56,8 @@ pub(crate) struct Driver<R> {
 /// Clients that wait for an answer.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
+    /// Writes that were on their way to the member when it lost its leader. Later ones wait in the API.
+    for_leader: Vec<(QueuedRequest, Place)>,
     last: u64,
     clients: BTreeMap<RequestToken, (oneshot::Sender<Result<Response, Error>>, Place)>,
 }
@@ -137,6 +139,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             };
             let now = Instant::now();
             self.observer.metrics().stepped(now.duration_since(begun));
+            let done = done.and_then(|()| self.release_writes());
             self.observer.observe(&self.member, now);
             self.outbox.send();
             if let Err(reason) = done {
@@ -159,7 +162,16 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             }
             Event::Status(answer) => {
                 // The receiver may be gone.
-                let _ = answer.send(MemberStatus::of(&self.member));
+                let mut status = MemberStatus::of(&self.member);
+                self.roster.complete(&mut status.members);
+                let _ = answer.send(status);
+            }
+            Event::Authorize(token, needs_root, answer) => {
+                let _ = answer.send(self.member.authorize(token.as_deref(), needs_root));
+            }
+            Event::Defragment => {
+                self.member.defragment();
+                return self.perform_outputs();
             }
             Event::BeginBackup(shown, answer) => {
                 let _ = answer.send(self.member.begin_backup(shown.as_deref()));
@@ -175,17 +187,38 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
 
     fn handle_requests(&mut self, batch: courier::Batch) -> Result<(), HaltReason> {
         let place = self.outbox.place_of(&batch.back);
-        for QueuedRequest { credential, request, answer } in batch.requests {
-            if !answer.is_closed() {
-                let token = self.waiting.add(answer, place);
-                self.step(Input::Request { token, credential, request })?;
-            }
+        batch.requests.into_iter().try_for_each(|request| self.handle_request(request, place))
+    }
+
+    fn handle_request(&mut self, queued: QueuedRequest, place: Place) -> Result<(), HaltReason> {
+        if queued.answer.is_closed() {
+            return Ok(());
         }
-        Ok(())
+        if self.member.view().leader.is_none() && !queued.request.is_read_only() {
+            self.waiting.for_leader.push((queued, place));
+            return Ok(());
+        }
+        let QueuedRequest { credential, request, answer } = queued;
+        let token = self.waiting.add(answer, place);
+        self.step(Input::Request { token, credential, request })
+    }
+
+    /// Hands the member the writes that have waited for a leader, if there is one.
+    fn release_writes(&mut self) -> Result<(), HaltReason> {
+        if self.waiting.for_leader.is_empty() || self.member.view().leader.is_none() {
+            return Ok(());
+        }
+        let writes = std::mem::take(&mut self.waiting.for_leader);
+        writes.into_iter().try_for_each(|(write, place)| self.handle_request(write, place))
     }
 
     fn step(&mut self, input: Input) -> Result<(), HaltReason> {
+        let was_caught_up = self.member.is_caught_up();
         self.member.handle(self.clock.now(), input, self.reader.as_ref());
+        if !was_caught_up && self.member.is_caught_up() {
+            // The member publishes itself in its next round of upkeep, and is ready only then.
+            self.member.handle(self.clock.now(), Input::Timer(Timer::Upkeep), self.reader.as_ref());
+        }
         self.perform_outputs()
     }
 

@@ -21,8 +21,10 @@ const TIMERS: [Timer; 7] = [
 /// How often the member checks its waiting requests.
 const HOUSEKEEPING: Duration = Duration::from_millis(100);
 
-/// How often the member maintains its store.
+/// The longest time between two rounds in which the member maintains its store.
 const UPKEEP: Duration = Duration::from_millis(200);
+/// The shortest such time, however often watches want to hear of their progress.
+const MIN_UPKEEP: Duration = Duration::from_millis(50);
 
 /// The pause between two steps of a compaction, in which the member handles requests.
 const COMPACTION: Duration = Duration::from_millis(10);
@@ -33,12 +35,17 @@ const WATCHES: Duration = Duration::from_millis(1);
 #[derive(Debug)]
 pub(crate) struct Timers {
     timing: Timing,
+    upkeep: Duration,
     deadlines: [Option<Instant>; TIMERS.len()],
 }
 
 impl Timers {
-    pub(crate) fn new(timing: Timing) -> Timers {
-        Timers { timing, deadlines: [None; TIMERS.len()] }
+    /// Watches are told their progress in a round of upkeep, so a whole number of rounds makes up the
+    /// interval `watch_progress`.
+    pub(crate) fn new(timing: Timing, watch_progress: Duration) -> Timers {
+        let rounds = watch_progress.as_nanos().div_ceil(UPKEEP.as_nanos()).max(1);
+        let upkeep = u32::try_from(rounds).map_or(UPKEEP, |rounds| watch_progress / rounds);
+        Timers { timing, upkeep: upkeep.max(MIN_UPKEEP), deadlines: [None; TIMERS.len()] }
     }
 
     /// Starts a timer, or restarts it with a new deadline.
@@ -48,7 +55,7 @@ impl Timers {
             Timer::Jitter => random_part(self.timing.election_timeout),
             Timer::Heartbeat => self.timing.heartbeat_interval,
             Timer::Housekeeping => HOUSEKEEPING,
-            Timer::Upkeep => UPKEEP,
+            Timer::Upkeep => self.upkeep,
             Timer::Compaction => COMPACTION,
             Timer::Watches => WATCHES,
         };
@@ -89,10 +96,7 @@ mod tests {
     use super::*;
 
     fn timers() -> Timers {
-        Timers::new(Timing {
-            heartbeat_interval: Duration::from_millis(100),
-            election_timeout: Duration::from_millis(1_000),
-        })
+        Timers::new(Timing::default(), Duration::from_secs(600))
     }
 
     #[test]

@@ -12,8 +12,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use prost::Message as _;
-use quorate_member::PeerMessage;
-use quorate_proto::quoratepb::{Frame, Hello, Introduction, frame};
+use quorate_member::{FirstStartMessage, Input, PeerMessage};
+use quorate_proto::quoratepb::{Frame, Hello, Introduced, Introduction, frame};
 use quorate_raft::NodeId;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -22,7 +22,9 @@ use tonic::Code;
 use tonic::transport::{self, Channel, Endpoint};
 use tracing::{info, warn};
 
+use super::protocol::Versions;
 use super::wire;
+use crate::driver::handle::MemberHandle;
 use crate::faults::Faults;
 use crate::metrics::{Metrics, PeerCounts};
 use crate::names::Names;
@@ -63,6 +65,7 @@ pub(crate) struct Links {
     /// The cluster's id, and this member's.
     own: (u64, NodeId),
     certificates: Option<Arc<Certificates>>,
+    member: MemberHandle,
     names: Names,
     metrics: Metrics,
     faults: Faults,
@@ -98,6 +101,7 @@ struct Peer {
     name: String,
     urls: Vec<Url>,
     hello: Hello,
+    member: MemberHandle,
     counts: Arc<PeerCounts>,
     certificates: Option<Arc<Certificates>>,
     expelled: Arc<AtomicBool>,
@@ -116,12 +120,13 @@ impl Links {
     pub(crate) fn open(
         own: (u64, NodeId),
         members: &[Founder],
-        (names, metrics, faults): (&Names, &Metrics, &Faults),
+        (member, names, metrics, faults): (&MemberHandle, &Names, &Metrics, &Faults),
         certificates: Option<&Arc<Certificates>>,
     ) -> Links {
         let mut links = Links {
             own,
             certificates: certificates.cloned(),
+            member: member.clone(),
             names: names.clone(),
             metrics: metrics.clone(),
             faults: faults.clone(),
@@ -154,6 +159,7 @@ impl Links {
             name: self.names.name(to).to_string(),
             urls: urls.clone(),
             hello: Hello { cluster_id, from: own.0, to: to.0 },
+            member: self.member.clone(),
             counts: Arc::clone(&counts),
             certificates: self.certificates.clone(),
             expelled: Arc::clone(&self.expelled),
@@ -289,8 +295,10 @@ impl Peer {
         let hello = Frame { frame: Some(frame::Frame::Hello(self.hello)) };
         frames.try_send(hello).expect("a new queue has room");
         let mut client = PeerClient::new(channel);
-        let mut measured = Box::pin(measure(client.clone(), &self.counts));
-        let mut call = Box::pin(client.deliver(ReceiverStream::new(stream)));
+        let mut measured = Box::pin(self.probe(client.clone()));
+        let mut request = tonic::Request::new(ReceiverStream::new(stream));
+        Versions::tell(request.metadata_mut());
+        let mut call = Box::pin(client.deliver(request));
         let (settles, mut settled) = (Instant::now() + SETTLED, None);
         loop {
             let message = tokio::select! {
@@ -316,16 +324,37 @@ impl Peer {
             }
         }
     }
-}
 
-/// Measures the round-trip time to a peer at regular intervals.
-async fn measure(mut client: PeerClient<Channel>, counts: &PeerCounts) -> Infallible {
-    loop {
-        let begun = Instant::now();
-        if client.introduce(Introduction {}).await.is_ok() {
-            counts.answered(begun.elapsed());
+    /// Measures the round-trip time to the peer at regular intervals, and learns its versions.
+    async fn probe(&self, mut client: PeerClient<Channel>) -> Infallible {
+        let mut logged = Versions::OURS;
+        loop {
+            let begun = Instant::now();
+            if let Ok(answer) = client.introduce(Introduction {}).await {
+                self.counts.answered(begun.elapsed());
+                let versions = Versions::of(answer.metadata());
+                if std::mem::replace(&mut logged, versions) != versions {
+                    info!("{} speaks {versions}, and this one {}", self.name, Versions::OURS);
+                }
+                if !versions.answers_first_starts() {
+                    self.answer_first_start(answer.get_ref()).await;
+                }
+            }
+            sleep(BETWEEN_MEASURES).await;
         }
-        sleep(BETWEEN_MEASURES).await;
+    }
+
+    /// Tells the member whether it has started before, for a peer that does not know that question. Such a
+    /// peer lists a member with a name only if that member has published it.
+    async fn answer_first_start(&self, introduced: &Introduced) {
+        let Hello { cluster_id, from: own, to: peer } = self.hello;
+        if introduced.cluster_id == cluster_id {
+            let has_started =
+                introduced.members.iter().any(|it| it.id == own && !it.name.is_empty());
+            let answer = FirstStartMessage::answer(has_started).between(NodeId(peer), NodeId(own));
+            // The member may have ended.
+            let _ = self.member.notify(Input::Peer(answer)).await;
+        }
     }
 }
 
@@ -376,10 +405,12 @@ mod tests {
     #[tokio::test]
     async fn store_messages_neither_displace_nor_precede_consensus() {
         let (queue, mut queued) = queue();
+        let config = quorate_member::Config::new(NodeId(1), 1, None, 0);
+        let (member, _) = crate::driver::handle::channel(&config);
         let mut links = Links::open(
             (1, NodeId(1)),
             &[],
-            (&Names::of(&[]), &Metrics::default(), &Faults::none()),
+            (&member, &Names::of(&[]), &Metrics::default(), &Faults::none()),
             None,
         );
         let counts = Metrics::default().of_peer(NodeId(2));

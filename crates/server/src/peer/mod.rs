@@ -5,6 +5,7 @@
 
 mod introduction;
 mod link;
+mod protocol;
 mod service;
 mod wire;
 

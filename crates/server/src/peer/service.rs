@@ -16,6 +16,7 @@ use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::warn;
 
 use super::link::EXPELLED;
+use super::protocol::Versions;
 use super::wire;
 use crate::driver::handle::MemberHandle;
 use crate::faults::Faults;
@@ -145,11 +146,13 @@ impl Peer for PeerService {
         &self,
         request: Request<Streaming<Frame>>,
     ) -> Result<Response<Delivered>, Status> {
+        let versions = Versions::of(request.metadata());
         let mut frames = request.into_inner();
         let mut stop = self.stop.clone();
         let mut peer = None;
         let listen = async {
             let greeted = *peer.insert(self.check_greeting(frames.message().await?)?);
+            versions.check()?;
             let counts = self.metrics.of_peer(greeted);
             while let Some(frame) = frames.message().await? {
                 counts.received(frame.encoded_len());
@@ -173,12 +176,15 @@ impl Peer for PeerService {
     async fn introduce(&self, _: Request<Introduction>) -> Result<Response<Introduced>, Status> {
         let status = self.member.status().await;
         let status = status.map_err(|_| Status::unavailable("etcdserver: server stopped"))?;
-        let members = status.members.into_iter().chain(status.newcomer);
+        let members = status.members.into_iter().chain(status.joining);
         let members = members.map(|member| Acquaintance {
             id: member.id.0,
             name: member.attributes.name,
             peer_urls: member.attributes.peer_urls,
         });
-        Ok(Response::new(Introduced { cluster_id: self.cluster_id, members: members.collect() }))
+        let introduced = Introduced { cluster_id: self.cluster_id, members: members.collect() };
+        let mut response = Response::new(introduced);
+        Versions::tell(response.metadata_mut());
+        Ok(response)
     }
 }

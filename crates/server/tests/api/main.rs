@@ -15,6 +15,7 @@ mod logins;
 mod maintenance;
 mod membership;
 mod metrics;
+mod routine;
 mod support;
 mod transport;
 mod users;

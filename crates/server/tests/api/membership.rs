@@ -15,7 +15,7 @@ use tonic::transport::Channel;
 use crate::support::{self, PATIENCE, Running, alone, free_urls, refusal, timing, until_ok};
 
 /// The options of a member with this number, which knows the others as an operator would name them.
-fn options(folder: &TempDir, own: usize, urls: &[Url], state: InitialState) -> Options {
+pub(crate) fn options(folder: &TempDir, own: usize, urls: &[Url], state: InitialState) -> Options {
     let members = urls.iter().enumerate().map(|(number, url)| format!("m{number}={url}"));
     let cluster: InitialCluster = members.collect::<Vec<_>>().join(",").parse().expect("a cluster");
     Options {
@@ -29,7 +29,7 @@ fn options(folder: &TempDir, own: usize, urls: &[Url], state: InitialState) -> O
     }
 }
 
-fn members_of(server: &Running) -> ClusterClient<Channel> {
+pub(crate) fn members_of(server: &Running) -> ClusterClient<Channel> {
     let channel = client::connect(&server.client_url.to_string(), PATIENCE).expect("a URL");
     ClusterClient::new(channel)
 }
@@ -72,7 +72,7 @@ async fn a_cluster_grows_is_led_by_a_newcomer_and_shrinks_again() {
     let mut learner = third_server.client();
     let read = learner.range(support::get("from")).await;
     let unsupported = "etcdserver: rpc not supported for learner".to_owned();
-    assert_eq!(refusal(read), (Code::Unavailable, unsupported));
+    assert_eq!(refusal(read), (Code::FailedPrecondition, unsupported));
     until_ok(|| {
         let mut members = members_of(&first);
         async move { members.member_promote(MemberPromoteRequest { id: third }).await }
@@ -150,7 +150,7 @@ async fn members_know_themselves_and_each_other_from_their_data_directories() {
         assert_eq!(servers[0].member_id, member);
         let mut expected: Vec<String> = urls.iter().map(Url::to_string).collect();
         expected.sort();
-        // Each member publishes its URLs a moment after it is ready.
+        // The first member may apply the others' announcements a moment after they are ready.
         let are_listed = async {
             loop {
                 let mut client = members_of(&servers[0]);

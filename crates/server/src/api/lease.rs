@@ -7,7 +7,7 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Api, Caller, wrong_kind};
+use super::{Api, Caller, Needs, wrong_kind};
 use crate::driver::handle::Refusal;
 use crate::net::stubs::etcdserverpb::lease_server::Lease;
 
@@ -30,6 +30,16 @@ impl LeaseService {
         }
     }
 
+    /// The lease that a request names. No lease has the id 0, which the member is never asked about; so the
+    /// caller's login is checked here.
+    async fn named(&self, caller: &Caller, id: i64) -> Result<Option<LeaseId>, Refusal> {
+        let id = LeaseId::from_wire(id);
+        if id.is_none() {
+            self.0.authorize(caller, Needs::Login).await?;
+        }
+        Ok(id)
+    }
+
     /// Renews a lease to its full time. The answer for a missing lease is a time of zero, not an
     /// error.
     async fn renew(
@@ -37,7 +47,7 @@ impl LeaseService {
         caller: &Caller,
         asked: i64,
     ) -> Result<pb::LeaseKeepAliveResponse, Refusal> {
-        let (header, ttl) = match LeaseId::from_wire(asked) {
+        let (header, ttl) = match self.named(caller, asked).await? {
             None => (self.0.member_status().await?.0, 0),
             Some(id) => match self.ask(caller, LeaseRequest::KeepAlive(id)).await {
                 Ok((header, LeaseResponse::KeptAlive { ttl, .. })) => {
@@ -79,11 +89,12 @@ impl Lease for LeaseService {
         request: Request<pb::LeaseRevokeRequest>,
     ) -> Result<Response<pb::LeaseRevokeResponse>, Status> {
         let (metadata, _, revoke) = request.into_parts();
-        let Some(id) = LeaseId::from_wire(revoke.id) else {
+        let caller = Caller::of(&metadata);
+        let Some(id) = self.named(&caller, revoke.id).await? else {
             return Err(GONE.into());
         };
         let revoke = LeaseRequest::Revoke(LeaseRevokeRequest { id, grant: None });
-        let (header, _) = self.ask(&Caller::of(&metadata), revoke).await?;
+        let (header, _) = self.ask(&caller, revoke).await?;
         Ok(Response::new(pb::LeaseRevokeResponse { header: Some(header) }))
     }
 
@@ -111,11 +122,12 @@ impl Lease for LeaseService {
         request: Request<pb::LeaseTimeToLiveRequest>,
     ) -> Result<Response<pb::LeaseTimeToLiveResponse>, Status> {
         let (metadata, _, asked) = request.into_parts();
-        let answer = match LeaseId::from_wire(asked.id) {
+        let caller = Caller::of(&metadata);
+        let answer = match self.named(&caller, asked.id).await? {
             None => None,
             Some(id) => {
                 let question = LeaseRequest::TimeToLive { id, keys: asked.keys };
-                match self.ask(&Caller::of(&metadata), question).await {
+                match self.ask(&caller, question).await {
                     Err(GONE) => None,
                     answer => Some(answer?),
                 }

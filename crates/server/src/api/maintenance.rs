@@ -52,6 +52,9 @@ impl Maintenance for MaintenanceService {
         // As in etcd, a request for the alarm NONE is answered, and has no effect.
         let is_about_none = asked.alarm() == pb::AlarmType::None
             && asked.action() != pb::alarm_request::AlarmAction::Get;
+        if is_about_none {
+            self.api.authorize(&Caller::of(&metadata), Needs::Root).await?;
+        }
         let asked = match is_about_none {
             true => AlarmRequest::List(None),
             false => alarms::to_request(&asked).map_err(status::from_malformed)?,
@@ -71,7 +74,7 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
-        self.api.authorize(request.metadata(), Needs::Login).await?;
+        self.api.authorize(&Caller::of(request.metadata()), Needs::Login).await?;
         let (header, status) = self.api.member_status().await?;
         let mut errors: Vec<String> = status
             .alarms
@@ -106,7 +109,7 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::DefragmentRequest>,
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
-        self.api.authorize(request.metadata(), Needs::Root).await?;
+        self.api.authorize(&Caller::of(request.metadata()), Needs::Root).await?;
         // Another member may have answered the compaction that this one has yet to apply. Without a leader
         // there is nothing to wait for.
         let _ = self.api.can_read(false).await;

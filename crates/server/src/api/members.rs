@@ -8,7 +8,7 @@ use quorate_raft::NodeId;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
-use super::{Api, Needs, wrong_kind};
+use super::{Api, Caller, Needs, wrong_kind};
 use crate::driver::handle::Refusal;
 use crate::net::stubs::etcdserverpb::cluster_server::Cluster;
 
@@ -62,7 +62,7 @@ impl Cluster for ClusterService {
         match request.get_ref().linearizable {
             true => drop(self.ask(request.metadata(), MembersRequest::List).await?),
             false if *self.0.learns.borrow() => return Err(Refusal::Learner.into()),
-            false => self.0.authorize(request.metadata(), Needs::Login).await?,
+            false => self.0.authorize(&Caller::of(request.metadata()), Needs::Login).await?,
         }
         let (header, status) = self.0.member_status().await?;
         let members = status.members.into_iter().chain(status.newcomer).map(to_wire).collect();

@@ -228,8 +228,7 @@ impl Api {
     }
 
     /// Refuses a caller who lacks what a request needs that the server answers itself. It takes no quorum.
-    async fn authorize(&self, metadata: &MetadataMap, needs: Needs) -> Result<(), Refusal> {
-        let caller = Caller::of(metadata);
+    async fn authorize(&self, caller: &Caller, needs: Needs) -> Result<(), Refusal> {
         if caller.needs_leader && !*self.led.borrow() {
             return Err(Refusal::Member(Error::NoLeader));
         }

@@ -9,9 +9,6 @@ use tonic::body::Body;
 use tonic::codec::{DecodeBuf, Decoder};
 use tonic::{Code, Status, Streaming};
 
-/// etcd leaves the header out of these answers, and scripts match on how they begin.
-const WITHOUT_HEADER: &[&str] = &["DefragmentResponse", "SnapshotResponse"];
-
 /// Each message of an answer in JSON, and then the error that has ended the call, if there is one.
 pub(super) type Answers = BoxStream<'static, Result<String, Status>>;
 
@@ -39,7 +36,8 @@ impl Decoder for ToJson {
     fn decode(&mut self, bytes: &mut DecodeBuf<'_>) -> Result<Option<String>, Status> {
         let message = DynamicMessage::decode(self.0.clone(), bytes);
         let mut message = message.map_err(|error| Status::internal(error.to_string()))?;
-        if WITHOUT_HEADER.contains(&self.0.name()) {
+        // etcd's parts of a backup have no header, and scripts match on how they begin.
+        if self.0.name() == "SnapshotResponse" {
             message.clear_field_by_name("header");
         }
         let mut json = serde_json::Serializer::new(Vec::new());

@@ -119,8 +119,11 @@ impl MembersRequest {
     }
 }
 
-/// Whether it is the URL of a host and a port, and says no more.
+/// Whether it is the URL of a Unix socket, or that of a host and a port which says no more.
 fn is_url(url: &str) -> bool {
+    if let Some(path) = url.strip_prefix("unix:").or_else(|| url.strip_prefix("unixs:")) {
+        return !path.trim_start_matches('/').is_empty();
+    }
     let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
     let Some((host, port)) = rest.and_then(|rest| rest.rsplit_once(':')) else { return false };
     !host.is_empty() && !host.contains(['/', '?', '#', ' ']) && port.parse::<u16>().is_ok()

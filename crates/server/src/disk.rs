@@ -30,8 +30,12 @@ pub(crate) async fn serve(
     mut batches: mpsc::UnboundedReceiver<Batch>,
     member: MemberHandle,
     metrics: Metrics,
+    skips_syncs: bool,
 ) -> Option<DiskError> {
-    while let Some(Batch { batch, operations }) = batches.recv().await {
+    while let Some(Batch { batch, mut operations }) = batches.recv().await {
+        if skips_syncs {
+            operations.retain(|operation| !operation.is_sync());
+        }
         let begun = Instant::now();
         let result = DiskOp::execute_all(&operations, &mut disk);
         metrics.synced(&operations, begun.elapsed());
@@ -42,4 +46,28 @@ pub(crate) async fn serve(
         }
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_member::Config;
+    use quorate_raft::NodeId;
+    use quorate_vfs::{DiskPath, MemDisk};
+
+    use super::*;
+    use crate::driver::handle;
+
+    #[tokio::test]
+    async fn syncs_reach_the_disk_unless_they_are_to_be_skipped() {
+        for skips_syncs in [false, true] {
+            let (member, _inbox) = handle::channel(&Config::new(NodeId(1), 1, None, 0));
+            let (batches, submitted) = mpsc::unbounded_channel();
+            // The disk shows by an error that it has been asked, since there is no such file.
+            let operations = vec![DiskOp::Sync { file: DiskPath::root().join("missing") }];
+            batches.send(Batch { batch: BatchId(1), operations }).expect("the receiver is there");
+            drop(batches);
+            let failed = serve(MemDisk::new(), submitted, member, Metrics::default(), skips_syncs);
+            assert_eq!(failed.await.is_none(), skips_syncs);
+        }
+    }
 }

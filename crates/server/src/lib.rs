@@ -77,7 +77,7 @@ pub use peer::JoinError;
 pub use process::{ServeError, serve, serve_with};
 pub use restore::{RestoreError, Restored, restore};
 pub use server::{About, RunError, Server, StartError};
-pub use settings::Settings;
+pub use settings::{CertificateRules, Connections, Settings, TlsProtocol, TlsVersion};
 
 /// The version of etcd whose API a server has. Clients decide by it what a server can do.
 pub const ETCD_VERSION: &str = api::VERSION;

@@ -3,8 +3,9 @@
 
 use std::future::Future;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_auth::AuthRevision;
 use quorate_member::Time;
@@ -20,12 +21,15 @@ use self::stubs::etcdserverpb::kv_server::KvServer;
 use self::stubs::etcdserverpb::lease_server::LeaseServer;
 use self::stubs::etcdserverpb::maintenance_server::MaintenanceServer;
 use self::stubs::etcdserverpb::watch_server::WatchServer;
+use self::stubs::quoratepb::peer_server::PeerServer;
 use crate::api::Services;
 use crate::api::lease::LeaseService;
 use crate::api::members::ClusterService;
 use crate::api::watch::WatchService;
-use crate::options::{LoginTokens, Tls, Url};
-use crate::server::Serving;
+use crate::options::{LoginTokens, SocketAddress, Url};
+use crate::peer::PeerService;
+use crate::server::{Serving, StartError};
+use crate::settings::{ListenAddress, Serves, Settings};
 use crate::threads::{self, Thread};
 
 #[allow(missing_docs, unreachable_pub, clippy::all, reason = "generated")]
@@ -43,19 +47,38 @@ pub(crate) mod stubs {
 #[derive(Debug)]
 pub(crate) struct Listener(SocketAddr);
 
-impl Listener {
+pub(crate) struct Listeners {
+    pub(crate) clients: Vec<Listener>,
+    pub(crate) peers: Vec<Listener>,
+    pub(crate) metrics: Vec<Listener>,
+    pub(crate) certificates: Option<Arc<Certificates>>,
+}
+
+impl Listeners {
     pub(crate) async fn bind(
-        address: SocketAddr,
-        _: Option<Arc<Certificates>>,
-    ) -> io::Result<Listener> {
-        Ok(Listener(address))
+        _: &Settings,
+        addresses: &[ListenAddress],
+    ) -> Result<Listeners, StartError> {
+        let those = |serves| {
+            let those = addresses.iter().filter(|address| address.serves == serves);
+            those
+                .map(|address| match address.socket {
+                    SocketAddress::Tcp(address) => Listener(address),
+                    SocketAddress::Unix(_) => panic!("the simulation has no Unix sockets"),
+                })
+                .collect()
+        };
+        let (clients, peers) = (those(Serves::GrpcAndHttp), those(Serves::Peers));
+        Ok(Listeners { clients, peers, metrics: Vec::new(), certificates: None })
+    }
+}
+
+impl Listener {
+    pub(crate) fn urls(&self) -> Vec<Url> {
+        vec![Url::of(self.0)]
     }
 
-    pub(crate) fn url(&self) -> Url {
-        Url::of(self.0)
-    }
-
-    pub(crate) async fn serve(
+    async fn serve(
         self,
         router: Router,
         mut stop: watch::Receiver<bool>,
@@ -71,7 +94,20 @@ pub(crate) async fn dial(
     _: &Url,
     _: Option<&Arc<Certificates>>,
 ) -> Result<Channel, transport::Error> {
-    endpoint.connect().await
+    endpoint.connect_timeout(Duration::from_secs(1)).connect().await
+}
+
+pub(crate) fn serve_peers(
+    listeners: Vec<Listener>,
+    service: PeerService,
+    _max_frame: usize,
+    stop: &watch::Receiver<bool>,
+) -> Vec<Serving> {
+    let serve = |listener: Listener| {
+        let router = Server::builder().add_service(PeerServer::new(service.clone()));
+        threads::spawn_task(listener.serve(router, stop.clone()))
+    };
+    listeners.into_iter().map(serve).collect()
 }
 
 impl Services {
@@ -109,12 +145,6 @@ pub(crate) enum Certificates {}
 /// No error can occur.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {}
-
-impl Certificates {
-    pub(crate) fn open(_: &Tls, _: &[IpAddr]) -> Result<Option<Arc<Certificates>>, TlsError> {
-        Ok(None)
-    }
-}
 
 pub(crate) enum Signer {}
 

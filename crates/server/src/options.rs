@@ -1,10 +1,10 @@
 //! The options of a server, and the checks that refuse impossible ones.
 
 mod tokens;
+mod url;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -14,6 +14,8 @@ use quorate_raft::NodeId;
 
 use crate::identity;
 pub use tokens::{LoginTokens, SignedTokens};
+pub(crate) use url::SocketAddress;
+pub use url::Url;
 
 /// A server's identity, addresses and limits.
 #[derive(Clone, Debug)]
@@ -111,12 +113,12 @@ pub struct Tls {
 
 impl Tls {
     /// Checks that `https` URLs have a certificate.
-    fn check(&self, urls: &[Url]) -> Result<(), OptionsError> {
+    pub(crate) fn check(&self, urls: &[Url]) -> Result<(), OptionsError> {
         if self.cert_file.is_some() != self.key_file.is_some() {
             return Err(OptionsError::HalfACertificate);
         }
         let has_one = self.cert_file.is_some() || self.auto;
-        match urls.iter().find(|url| url.is_tls && !has_one) {
+        match urls.iter().find(|url| url.is_tls() && !has_one) {
             Some(url) => Err(OptionsError::NoCertificate(url.clone())),
             None => Ok(()),
         }
@@ -144,14 +146,6 @@ pub enum InitialState {
     New,
     /// The cluster exists, and has added this member.
     Existing,
-}
-
-/// A URL, `http://HOST:PORT` or `https://HOST:PORT`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Url {
-    is_tls: bool,
-    host: String,
-    port: u16,
 }
 
 /// The founders of a cluster, by name, with the peer URLs of each.
@@ -207,6 +201,15 @@ pub enum OptionsError {
     /// A limit is zero.
     #[error("{0} has to be at least 1")]
     Zero(&'static str),
+    /// Two lists of URLs to listen at name the same socket.
+    #[error("{0} is in two lists of URLs to listen at")]
+    SharedSocket(Url),
+    /// No cipher suite has this name.
+    #[error("'{0}' is no cipher suite")]
+    CipherSuite(String),
+    /// The versions and the cipher suites exclude each other.
+    #[error("--tls-min-version, --tls-max-version and --cipher-suites leave no version of TLS")]
+    NoTlsVersion,
 }
 
 impl OptionsError {
@@ -214,7 +217,10 @@ impl OptionsError {
     #[must_use]
     pub fn remedy(&self) -> Option<String> {
         Some(match self {
-            OptionsError::Url(_) => "write http://HOST:PORT or https://HOST:PORT".to_owned(),
+            OptionsError::Url(_) => {
+                "write http://HOST:PORT or https://HOST:PORT, or unix://PATH or unixs://PATH"
+                    .to_owned()
+            }
             OptionsError::NoCertificate(_) => {
                 "name it and its key, or have one made (--auto-tls, --peer-auto-tls)".to_owned()
             }
@@ -233,6 +239,13 @@ impl OptionsError {
             OptionsError::Timing { least, .. } => format!("make it at least {least:?}"),
             OptionsError::LongElection(_) => {
                 format!("make it at most {LONGEST_ELECTION_TIMEOUT:?}")
+            }
+            OptionsError::SharedSocket(_) => "give each list its own ports".to_owned(),
+            OptionsError::CipherSuite(_) => {
+                "write names like TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256".to_owned()
+            }
+            OptionsError::NoTlsVersion => {
+                "allow TLS1.3, or TLS1.2 and a suite with ECDHE and GCM or ChaCha20".to_owned()
             }
             OptionsError::Zero(_) => return None,
         })
@@ -256,14 +269,6 @@ pub(crate) struct Identity {
     pub(crate) members: Vec<Founder>,
     /// Whether the member joins the cluster, instead of founding it.
     pub(crate) joins: bool,
-}
-
-/// The addresses to listen at, each with whether TLS is used there.
-#[derive(Clone, Debug)]
-pub(crate) struct Addresses {
-    pub(crate) clients: Vec<(SocketAddr, bool)>,
-    pub(crate) peers: Vec<(SocketAddr, bool)>,
-    pub(crate) metrics: Vec<(SocketAddr, bool)>,
 }
 
 impl Options {
@@ -298,7 +303,7 @@ impl Options {
     }
 
     /// Checks the options that have a meaning at every start.
-    pub(crate) fn addresses(&self) -> Result<Addresses, OptionsError> {
+    pub(crate) fn check(&self) -> Result<(), OptionsError> {
         self.timing.check()?;
         if self.snapshot_count == 0 {
             return Err(OptionsError::Zero("the number of entries between two snapshots"));
@@ -306,14 +311,14 @@ impl Options {
         self.client_tls.check(&self.listen_client_urls)?;
         self.client_tls.check(&self.listen_metrics_urls)?;
         self.peer_tls.check(&self.listen_peer_urls)?;
-        Ok(Addresses {
-            clients: addresses(&self.listen_client_urls, "clients")?,
-            peers: addresses(&self.listen_peer_urls, "peers")?,
-            metrics: match &self.listen_metrics_urls[..] {
-                [] => Vec::new(),
-                urls => addresses(urls, "metrics")?,
-            },
-        })
+        for (urls, whom) in
+            [(&self.listen_client_urls, "clients"), (&self.listen_peer_urls, "peers")]
+        {
+            if urls.is_empty() {
+                return Err(OptionsError::NoAddress(whom));
+            }
+        }
+        Ok(())
     }
 
     /// Whether the member has run before, so that it knows from [`Options::data_dir`] which one it
@@ -441,87 +446,6 @@ fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 4)
 }
 
-fn addresses(urls: &[Url], whom: &'static str) -> Result<Vec<(SocketAddr, bool)>, OptionsError> {
-    if urls.is_empty() {
-        return Err(OptionsError::NoAddress(whom));
-    }
-    urls.iter().map(|url| Ok((url.listen_address()?, url.is_tls))).collect()
-}
-
-impl Url {
-    /// The plaintext URL of an address.
-    #[must_use]
-    pub fn of(address: SocketAddr) -> Url {
-        let host = match address.ip() {
-            IpAddr::V4(ip) => ip.to_string(),
-            IpAddr::V6(ip) => format!("[{ip}]"),
-        };
-        Url { is_tls: false, host, port: address.port() }
-    }
-
-    /// The same URL with TLS, or without.
-    pub(crate) fn with_tls(self, is_tls: bool) -> Url {
-        Url { is_tls, ..self }
-    }
-
-    pub(crate) fn is_tls(&self) -> bool {
-        self.is_tls
-    }
-
-    pub(crate) fn host(&self) -> &str {
-        &self.host
-    }
-
-    /// Whether this URL and another one may lead to the same listener. They do not if their ports
-    /// or their addresses differ. A host name may stand for any address.
-    fn covers(&self, other: &Url) -> bool {
-        let address = |url: &Url| url.listen_address().ok().map(|address| address.ip());
-        let same_host = match (address(self), address(other)) {
-            (Some(own), Some(other)) => own.is_unspecified() || own == other,
-            _ => true,
-        };
-        self.port == other.port && same_host
-    }
-
-    /// As in etcd, a server listens at an address, not at a name whose address may change.
-    fn listen_address(&self) -> Result<SocketAddr, OptionsError> {
-        if self.host == "localhost" {
-            return Ok(SocketAddr::from((Ipv4Addr::LOCALHOST, self.port)));
-        }
-        format!("{}:{}", self.host, self.port)
-            .parse()
-            .map_err(|_| OptionsError::ListenHost(self.clone()))
-    }
-}
-
-impl FromStr for Url {
-    type Err = OptionsError;
-
-    fn from_str(text: &str) -> Result<Url, OptionsError> {
-        let wrong = || OptionsError::Url(text.to_owned());
-        let (is_tls, rest) = match text.split_once("://") {
-            Some(("http", rest)) => (false, rest),
-            Some(("https", rest)) => (true, rest),
-            _ => return Err(wrong()),
-        };
-        let (host, port) = rest.rsplit_once(':').ok_or_else(wrong)?;
-        let port = port.parse().map_err(|_| wrong())?;
-        let is_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
-        let named = !host.is_empty() && host.chars().all(is_name);
-        if !named && format!("{host}:{port}").parse::<SocketAddr>().is_err() {
-            return Err(wrong());
-        }
-        Ok(Url { is_tls, host: host.to_owned(), port })
-    }
-}
-
-impl fmt::Display for Url {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let scheme = if self.is_tls { "https" } else { "http" };
-        write!(f, "{scheme}://{}:{}", self.host, self.port)
-    }
-}
-
 impl InitialCluster {
     /// A cluster of one member.
     #[must_use]
@@ -553,12 +477,16 @@ impl FromStr for InitialCluster {
     /// URL of the same member.
     fn from_str(text: &str) -> Result<InitialCluster, OptionsError> {
         let mut members: BTreeMap<String, Vec<Url>> = BTreeMap::new();
-        for member in text.split(',') {
+        // Scripts that build the list often leave a comma at its end.
+        for member in text.split(',').map(str::trim).filter(|member| !member.is_empty()) {
             let (name, url) = member
                 .split_once('=')
                 .filter(|(name, _)| !name.is_empty())
                 .ok_or_else(|| OptionsError::InitialCluster(text.to_owned()))?;
             members.entry(name.to_owned()).or_default().push(url.parse()?);
+        }
+        if members.is_empty() {
+            return Err(OptionsError::InitialCluster(text.to_owned()));
         }
         Ok(InitialCluster(members))
     }
@@ -592,6 +520,8 @@ mod tests {
             ("http://0.0.0.0:2380", "http://10.0.0.1:2480", false),
             ("http://127.0.0.1:2380", "http://10.0.0.1:2380", false),
             ("http://10.0.0.1:2380", "http://one.example:2480", false),
+            ("unix:///run/one", "unix:/run/one", true),
+            ("unix:///run/one", "unix:///run/two", false),
         ] {
             let mut options = options("a", "a=http://10.0.0.1:2380");
             options.listen_peer_urls = vec![listens.parse().expect("a URL")];
@@ -602,27 +532,9 @@ mod tests {
     }
 
     #[test]
-    fn urls_are_read_as_they_are_written() {
-        for text in ["http://127.0.0.1:2379", "http://[::1]:80", "https://node-1.example:2380"] {
-            assert_eq!(text.parse::<Url>().expect("a URL").to_string(), text);
-        }
-        for (text, error) in [
-            ("127.0.0.1:2379", "write http://HOST:PORT"),
-            ("http://127.0.0.1", "write http://HOST:PORT"),
-            ("http://127.0.0.1:2379/", "write http://HOST:PORT"),
-            ("http://:2379", "write http://HOST:PORT"),
-            ("http://a b:2379", "write http://HOST:PORT"),
-            ("http://::1:2379", "write http://HOST:PORT"),
-        ] {
-            let message = words(&text.parse::<Url>().expect_err(text));
-            assert!(message.contains(error), "{text}: {message}");
-        }
-    }
-
-    #[test]
     fn all_members_derive_the_same_cluster() {
         let cluster = "a=http://127.0.0.1:1,b=http://127.0.0.1:2,c=http://127.0.0.1:3";
-        let turned = "c=http://127.0.0.1:3,a=http://127.0.0.1:1,b=http://127.0.0.1:2";
+        let turned = "c=http://127.0.0.1:3, a=http://127.0.0.1:1,,b=http://127.0.0.1:2,";
         let identity = |name, cluster| options(name, cluster).first_identity().expect("a member");
         let (a, b) = (identity("a", cluster), identity("b", turned));
         assert_eq!((a.cluster_id, &a.members), (b.cluster_id, &b.members));
@@ -633,7 +545,9 @@ mod tests {
     #[test]
     fn options_that_do_not_go_together_are_refused() {
         let good = || options("a", "a=http://127.0.0.1:1,b=http://127.0.0.1:2");
-        let check = |options: &Options| options.addresses().and(options.first_identity());
+        let check = |options: &Options| {
+            crate::Settings::new(options.clone()).addresses().and(options.first_identity())
+        };
         assert!(check(&good()).is_ok());
         let refused = |change: &dyn Fn(&mut Options)| {
             let mut options = good();
@@ -663,7 +577,7 @@ mod tests {
         assert!(message.contains("name both"), "{message}");
         let message = refused(&|options| options.snapshot_count = 0);
         assert!(message.contains("at least 1"), "{message}");
-        for text in ["", "a", "=http://h:1", "a=http://h:1,"] {
+        for text in ["", "a", "=http://h:1", ","] {
             text.parse::<InitialCluster>().expect_err(text);
         }
     }

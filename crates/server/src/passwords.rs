@@ -5,15 +5,13 @@ use tonic::Status;
 
 /// The number of bytes that bcrypt reads; it ignores the rest of a longer password.
 const BCRYPT_BYTES: usize = 72;
-/// etcd's default.
-const BCRYPT_COST: u32 = 10;
 
 /// The hash of a new password. One that bcrypt would cut short is refused, with etcd's code and text.
-pub(crate) fn hash(password: &str, salt: [u8; 16]) -> Result<String, Status> {
+pub(crate) fn hash(password: &str, salt: [u8; 16], cost: u32) -> Result<String, Status> {
     if password.len() > BCRYPT_BYTES {
         return Err(Status::unknown("bcrypt: password length exceeds 72 bytes"));
     }
-    let hashed = bcrypt::hash_with_salt(password, BCRYPT_COST, salt).expect("the cost is valid");
+    let hashed = bcrypt::hash_with_salt(password, cost, salt).expect("the cost is valid");
     Ok(hashed.format_for_version(bcrypt::Version::TwoA))
 }
 
@@ -36,8 +34,8 @@ mod tests {
     #[test]
     fn a_password_fits_its_own_hash_alone() {
         for password in ["secret", ""] {
-            let hash = hash(password, [7; 16]).expect("it is short");
-            assert!(hash.starts_with("$2a$10$"), "{hash}");
+            let hash = hash(password, [7; 16], 5).expect("it is short");
+            assert!(hash.starts_with("$2a$05$"), "{hash}");
             assert!(verify(password, &hash));
             assert!(!verify("secre", &hash) && !verify(&format!("{password}x"), &hash));
         }
@@ -47,8 +45,8 @@ mod tests {
     #[test]
     fn a_long_password_cannot_be_set_and_logs_in_by_its_first_72_bytes() {
         let long = "x".repeat(80);
-        assert!(hash(&long[..73], [7; 16]).is_err());
-        let of_72 = hash(&long[..72], [7; 16]).expect("bcrypt reads all of it");
+        assert!(hash(&long[..73], [7; 16], 5).is_err());
+        let of_72 = hash(&long[..72], [7; 16], 5).expect("bcrypt reads all of it");
         assert!(verify(&long, &of_72) && !verify(&long[..71], &of_72));
     }
 

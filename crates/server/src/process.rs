@@ -65,6 +65,7 @@ pub fn serve_with(
     started: impl Fn(&About),
     ready: impl Fn(&About),
 ) -> Result<(), ServeError> {
+    crate::net::raise_file_limit();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(StartError::System)?;
     let served = runtime.block_on(async {

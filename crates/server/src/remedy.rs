@@ -22,7 +22,7 @@ impl StartError {
     pub fn remedy(&self) -> Option<String> {
         match self {
             StartError::Options(error) => error.remedy(),
-            StartError::Listen { source, .. } if source.kind() == io::ErrorKind::AddrInUse => {
+            StartError::Listen { source, .. } | StartError::ListenUnix { source, .. } if source.kind() == io::ErrorKind::AddrInUse => {
                 Some("stop what listens there, or choose another address".to_owned())
             }
             StartError::Tls(_) => Some(
@@ -39,7 +39,7 @@ impl StartError {
             StartError::OtherMember { owner, name, .. } => Some(format!(
                 "name the --data-dir of '{name}', or start the member with --name '{owner}'"
             )),
-            StartError::Listen { .. } | StartError::System(_) => None,
+            StartError::Listen { .. } | StartError::ListenUnix { .. } | StartError::System(_) => None,
             StartError::Login(_) => None,
             StartError::DataDir(error) => error.remedy().map(str::to_owned),
             StartError::Recovery { error, .. } => of_recovery(error).map(str::to_owned),

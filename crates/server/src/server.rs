@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::future::Future;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,6 @@ use quorate_member::{Config, HaltReason, Member, Recovery, RecoveryError};
 use quorate_raft::NodeId;
 use quorate_vfs::{Disk, DiskError};
 use tokio::sync::{mpsc, watch};
-use tonic::transport::Server as Transport;
 
 use crate::api::{Api, Services};
 use crate::cluster_file;
@@ -25,10 +25,9 @@ use crate::faults::Faults;
 use crate::identity;
 use crate::metrics::Metrics;
 use crate::names::Names;
-use crate::net::stubs::quoratepb::peer_server::PeerServer;
-use crate::net::{self, Certificates, Clock, Listener, LoginError, Signer, TlsError};
+use crate::net::{self, Certificates, Clock, Listener, Listeners, LoginError, Signer, TlsError};
 use crate::observer::Observer;
-use crate::options::{Addresses, Founder, Identity, Options, OptionsError, Url};
+use crate::options::{Founder, Identity, Options, OptionsError, Url};
 use crate::peer::{JoinError, KnownCluster, Links, PeerService, introduce};
 use crate::roster::Roster;
 use crate::settings::Settings;
@@ -44,9 +43,6 @@ const ENTRY_OVERHEAD: usize = 64;
 /// segment, which makes 16 MB for 200,000 segments with terabytes of data, and about 12 bytes for
 /// each lease, so that there is room for four million leases.
 const MAX_MANIFEST: usize = 64 << 20;
-/// How many bytes a peer may send before the first ones are processed: a full append, so that a
-/// message does not take a round trip for each 64 KiB.
-const PEER_WINDOW: u32 = 4 << 20;
 /// A stream that needs a leader ends after this many election timeouts without one.
 const LEADERLESS: u32 = 3;
 /// How long stopping may take: time to answer the current requests, and for the disk to finish.
@@ -105,6 +101,14 @@ pub enum StartError {
     Listen {
         /// The address.
         address: SocketAddr,
+        /// The operating system's error.
+        source: io::Error,
+    },
+    /// The server cannot listen at a Unix socket.
+    #[error("cannot listen at {}: {source}", path.display())]
+    ListenUnix {
+        /// The socket's file.
+        path: PathBuf,
         /// The operating system's error.
         source: io::Error,
     },
@@ -207,11 +211,11 @@ impl Server {
     pub async fn start_with(settings: &Settings) -> Result<Server, StartError> {
         let options = &settings.options;
         // Mistakes that show without the directory are reported before it is created.
-        let addresses = options.addresses()?;
+        let addresses = settings.addresses()?;
         if !options.has_data() {
             options.first_identity()?;
         }
-        let listeners = Listeners::bind(options, &addresses).await?;
+        let listeners = Listeners::bind(settings, &addresses).await?;
         let mut disk = quorate_disk::FsDisk::open(&options.data_dir)?;
         let reader = disk.reader()?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
@@ -241,7 +245,7 @@ impl Server {
         reader: impl AsRef<dyn Disk> + Send + 'static,
     ) -> Result<Server, StartError> {
         let options = &settings.options;
-        let listeners = Listeners::bind(options, &options.addresses()?).await?;
+        let listeners = Listeners::bind(settings, &settings.addresses()?).await?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
         assemble(settings, &identity, listeners, disk, reader)
     }
@@ -320,30 +324,6 @@ impl Server {
                 let _ = listener.ended().await;
             }
         }
-    }
-}
-
-/// The addresses that a server listens at.
-struct Listeners {
-    clients: Vec<Listener>,
-    peers: Vec<Listener>,
-    metrics: Vec<Listener>,
-    /// The certificates by which members identify each other, if they have any.
-    certificates: Option<Arc<Certificates>>,
-}
-
-impl Listeners {
-    async fn bind(options: &Options, to: &Addresses) -> Result<Listeners, StartError> {
-        let open = |tls, addresses: &[(SocketAddr, bool)]| {
-            let ips: Vec<IpAddr> = addresses.iter().map(|(address, _)| address.ip()).collect();
-            Certificates::open(tls, &ips)
-        };
-        let clients = open(&options.client_tls, &to.clients)?;
-        let metrics = bind(&to.metrics, clients.as_ref()).await?;
-        let clients = bind(&to.clients, clients.as_ref()).await?;
-        let certificates = open(&options.peer_tls, &to.peers)?;
-        let peers = bind(&to.peers, certificates.as_ref()).await?;
-        Ok(Listeners { clients, peers, metrics, certificates })
     }
 }
 
@@ -458,7 +438,9 @@ fn assemble(
         Api::new((handle.clone(), metrics.clone()), identity.cluster_id, (led, learns), waits);
     let (stop, stopping) = watch::channel(false);
     let (batches, submitted) = mpsc::unbounded_channel();
-    let disk = net::spawn("disk", disk::serve(disk, submitted, handle.clone(), metrics.clone()))?;
+    let disk =
+        disk::serve(disk, submitted, handle.clone(), metrics.clone(), settings.unsafe_no_fsync);
+    let disk = net::spawn("disk", disk)?;
     let driver = Driver {
         member,
         reader,
@@ -479,7 +461,7 @@ fn assemble(
         faults: faults.clone(),
     };
     let driver = net::spawn("member", driver.run(inbox, stopping.clone()))?;
-    let urls = |listeners: &[Listener]| listeners.iter().map(Listener::url).collect();
+    let urls = |listeners: &[Listener]| listeners.iter().flat_map(Listener::urls).collect();
     let about = About {
         name: options.name.clone(),
         member_id: identity.id.0,
@@ -496,7 +478,8 @@ fn assemble(
         api,
         metrics: metrics.clone(),
         signer,
-        knows_clients: options.client_tls.trusted_ca_file.is_some(),
+        knows_clients: settings.client_certificates.client_cert_auth,
+        bcrypt_cost: settings.valid_bcrypt_cost(),
         data_dir: options.data_dir.clone(),
         quota_bytes,
         max_message,
@@ -507,7 +490,7 @@ fn assemble(
     let own = (identity.cluster_id, identity.id);
     let member = handle.clone();
     let service = PeerService::new((handle, metrics, faults.clone()), own, names, stopping.clone());
-    listeners.extend(serve_peers(peers, service, max_frame, &stopping));
+    listeners.extend(net::serve_peers(peers, service, max_frame, &stopping));
     Ok(Server {
         about,
         faults,
@@ -544,36 +527,7 @@ fn first_request_id() -> u64 {
     u64::from(rand::random::<u32>()) << 32
 }
 
-async fn bind(
-    addresses: &[(SocketAddr, bool)],
-    certificates: Option<&Arc<Certificates>>,
-) -> Result<Vec<Listener>, StartError> {
-    let mut listeners = Vec::with_capacity(addresses.len());
-    for &(address, is_tls) in addresses {
-        let bound = Listener::bind(address, certificates.filter(|_| is_tls).cloned()).await;
-        listeners.push(bound.map_err(|source| StartError::Listen { address, source })?);
-    }
-    Ok(listeners)
-}
-
 pub(crate) type Serving = Thread<Result<(), tonic::transport::Error>>;
-
-fn serve_peers(
-    listeners: Vec<Listener>,
-    service: PeerService,
-    max_frame: usize,
-    stop: &watch::Receiver<bool>,
-) -> Vec<Serving> {
-    let peer = PeerServer::new(service).max_decoding_message_size(max_frame);
-    let serve = |listener: Listener| {
-        let router = Transport::builder()
-            .initial_stream_window_size(PEER_WINDOW)
-            .initial_connection_window_size(PEER_WINDOW)
-            .add_service(peer.clone());
-        threads::spawn_task(listener.serve(router, stop.clone()))
-    };
-    listeners.into_iter().map(serve).collect()
-}
 
 /// The reason why the member's thread has ended without being asked to.
 fn of_driver(

@@ -1,6 +1,19 @@
 //! All that can be set for a server: its [`Options`], and the settings beyond them.
 
-use crate::options::Options;
+mod addresses;
+mod tls;
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::options::{Options, Url};
+pub(crate) use addresses::{ListenAddress, Serves};
+pub(crate) use tls::TlsSettings;
+pub use tls::{CertificateRules, TlsProtocol, TlsVersion};
+
+/// etcd's default.
+const DEFAULT_BCRYPT_COST: u32 = 10;
 
 /// A server's settings. Begin with [`Settings::new`], and change fields from there.
 #[derive(Clone, Debug)]
@@ -13,17 +26,104 @@ pub struct Settings {
     pub strict_reconfig_check: bool,
     /// Whether the member, as it starts, makes itself the only member of its cluster.
     pub force_new_cluster: bool,
+    /// Whether the member acknowledges writes without waiting for its disk to hold them.
+    pub unsafe_no_fsync: bool,
+    /// The cost of the hashes of new passwords, from 4 to 31. As in etcd, any other stands for 10.
+    pub bcrypt_cost: u32,
+    /// The URLs that serve the JSON gateway, health and metrics. If there are any,
+    /// [`Options::listen_client_urls`] serve only gRPC.
+    pub listen_client_http_urls: Vec<Url>,
+    /// Whether the member serves the JSON gateway.
+    pub enable_grpc_gateway: bool,
+    /// The hosts that a request of plain HTTP without TLS may name; if there are none, any.
+    pub host_whitelist: Vec<String>,
+    /// The limits and times of connections.
+    pub connections: Connections,
+    /// The versions and cipher suites of TLS.
+    pub tls_protocol: TlsProtocol,
+    /// What the certificates of clients need.
+    pub client_certificates: CertificateRules,
+    /// What the certificates of other members need.
+    pub peer_certificates: CertificateRules,
+    /// The certificate that the member shows when it dials others, in the place of that of
+    /// [`Options::peer_tls`].
+    pub peer_client_cert_file: Option<PathBuf>,
+    /// The private key of that certificate.
+    pub peer_client_key_file: Option<PathBuf>,
+    /// Whether a peer may connect from an address that its certificate does not name.
+    pub peer_skip_client_san_verification: bool,
+    /// The address from which the member dials others; without one, the system chooses.
+    pub peer_local_address: Option<IpAddr>,
+}
+
+/// The limits and times of connections.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Connections {
+    /// How many connections clients may have, if the process may open enough files.
+    pub max_client_connections: u32,
+    /// How many calls one connection of a client may have under way.
+    pub max_concurrent_streams: u32,
+    /// How long a new connection may take for its TLS handshake and its first words of HTTP.
+    pub handshake_timeout: Duration,
+    /// After this long without a word from a client, the member sends it a ping. It closes a
+    /// connection of HTTP/1.1, which has no pings.
+    pub keepalive_interval: Duration,
+    /// How long a client may take to answer that ping.
+    pub keepalive_timeout: Duration,
+    /// Whether other sockets may listen at the same ports (`SO_REUSEPORT`).
+    pub reuse_port: bool,
+}
+
+impl Default for Connections {
+    /// The times of pings are etcd's.
+    fn default() -> Connections {
+        Connections {
+            max_client_connections: 65_536,
+            max_concurrent_streams: 65_536,
+            handshake_timeout: Duration::from_secs(10),
+            keepalive_interval: Duration::from_secs(2 * 60 * 60),
+            keepalive_timeout: Duration::from_secs(20),
+            reuse_port: false,
+        }
+    }
 }
 
 impl Settings {
-    /// These options, and etcd's defaults for the rest.
+    /// These options, and etcd's defaults for the rest, with one exception: if the options name
+    /// authorities for clients, [`CertificateRules::client_cert_auth`] is on for clients.
     #[must_use]
     pub fn new(options: Options) -> Settings {
-        Settings { options, strict_reconfig_check: true, force_new_cluster: false }
+        let client_cert_auth = options.client_tls.trusted_ca_file.is_some();
+        Settings {
+            options,
+            strict_reconfig_check: true,
+            force_new_cluster: false,
+            unsafe_no_fsync: false,
+            bcrypt_cost: DEFAULT_BCRYPT_COST,
+            listen_client_http_urls: Vec::new(),
+            enable_grpc_gateway: true,
+            host_whitelist: Vec::new(),
+            connections: Connections::default(),
+            tls_protocol: TlsProtocol::default(),
+            client_certificates: CertificateRules {
+                client_cert_auth,
+                ..CertificateRules::default()
+            },
+            peer_certificates: CertificateRules::default(),
+            peer_client_cert_file: None,
+            peer_client_key_file: None,
+            peer_skip_client_san_verification: false,
+            peer_local_address: None,
+        }
+    }
+
+    pub(crate) fn valid_bcrypt_cost(&self) -> u32 {
+        Some(self.bcrypt_cost).filter(|cost| (4..=31).contains(cost)).unwrap_or(DEFAULT_BCRYPT_COST)
     }
 
     /// A warning for each setting that gives up one of the cluster's guarantees.
-    pub(crate) fn warnings(&self) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         let risks = [
             (
                 !self.strict_reconfig_check,
@@ -36,7 +136,17 @@ impl Settings {
                  that only the others have are lost; keep them stopped, and leave the flag out at \
                  the next start",
             ),
+            (
+                self.unsafe_no_fsync,
+                "--unsafe-no-fsync: if the machine crashes or loses power, acknowledged writes are \
+                 lost, and the data directory may be damaged",
+            ),
+            (
+                self.bcrypt_cost != self.valid_bcrypt_cost(),
+                "--bcrypt-cost is not from 4 to 31, so the cost is 10",
+            ),
         ];
-        risks.into_iter().filter_map(|(is_set, warning)| is_set.then_some(warning))
+        let risks = risks.into_iter().filter(|(is_set, _)| *is_set);
+        risks.map(|(_, warning)| warning.to_owned()).chain(self.tls_warnings())
     }
 }

@@ -27,6 +27,7 @@ pub(crate) struct AuthService {
     pub(crate) api: Api,
     /// Signs tokens, if the members do not issue tokens of their own.
     pub(crate) signer: Option<Arc<Signer>>,
+    pub(crate) bcrypt_cost: u32,
 }
 
 impl AuthService {
@@ -76,7 +77,12 @@ async fn run_blocking<T: Send + 'static>(
 
 /// The hash of a password. `None` if the user has no password; a hash that the client sends is used
 /// as it is.
-async fn hash(password: String, hashed: String, has_none: bool) -> Result<Option<String>, Status> {
+async fn hash(
+    password: String,
+    hashed: String,
+    has_none: bool,
+    cost: u32,
+) -> Result<Option<String>, Status> {
     if has_none {
         return Ok(None);
     }
@@ -84,7 +90,7 @@ async fn hash(password: String, hashed: String, has_none: bool) -> Result<Option
         return Ok(Some(hashed));
     }
     let salt: [u8; 16] = rand::random();
-    run_blocking(move || passwords::hash(&password, salt)).await?.map(Some)
+    run_blocking(move || passwords::hash(&password, salt, cost)).await?.map(Some)
 }
 
 #[tonic::async_trait]
@@ -146,7 +152,7 @@ impl Auth for AuthService {
         let pb::AuthUserAddRequest { name, password, options, hashed_password } =
             request.into_inner();
         let has_none = options.is_some_and(|options| options.no_password);
-        let password = hash(password, hashed_password, has_none).await?;
+        let password = hash(password, hashed_password, has_none, self.bcrypt_cost).await?;
         let (header, _) = self.ask_for(&caller, AuthRequest::UserAdd { name, password }).await?;
         Ok(Response::new(pb::AuthUserAddResponse { header: Some(header) }))
     }
@@ -158,7 +164,8 @@ impl Auth for AuthService {
         let caller = Caller::of(request.metadata());
         let pb::AuthUserChangePasswordRequest { name, password, hashed_password } =
             request.into_inner();
-        let password = hash(password, hashed_password, false).await?.unwrap_or_default();
+        let password =
+            hash(password, hashed_password, false, self.bcrypt_cost).await?.unwrap_or_default();
         let change = AuthRequest::UserChangePassword { name, password };
         let (header, _) = self.ask_for(&caller, change).await?;
         Ok(Response::new(pb::AuthUserChangePasswordResponse { header: Some(header) }))

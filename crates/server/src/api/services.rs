@@ -16,8 +16,9 @@ pub(crate) struct Services {
     pub(crate) api: Api,
     pub(crate) metrics: Metrics,
     pub(crate) signer: Option<Arc<Signer>>,
-    /// Whether clients show certificates.
+    /// Whether the names in clients' certificates are logins.
     pub(crate) knows_clients: bool,
+    pub(crate) bcrypt_cost: u32,
     pub(crate) data_dir: PathBuf,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) max_message: usize,
@@ -30,7 +31,11 @@ impl Services {
     }
 
     pub(crate) fn auth(&self) -> AuthService {
-        AuthService { api: self.api.clone(), signer: self.signer.clone() }
+        AuthService {
+            api: self.api.clone(),
+            signer: self.signer.clone(),
+            bcrypt_cost: self.bcrypt_cost,
+        }
     }
 
     pub(crate) fn maintenance(&self) -> MaintenanceService {

@@ -1,62 +1,184 @@
-//! Speaks HTTP/2 and HTTP/1.1 on one client's connection, with etcd's limits.
+//! Speaks HTTP/2 or HTTP/1.1 on one connection, within limits.
 //!
 //! tonic's own server would copy and wrap the services anew for each request, so hyper calls them directly.
 
+use std::convert::Infallible;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use hyper::service::service_fn;
+use hyper::body::Incoming;
+use hyper::header::{CONNECTION, HeaderValue};
+use hyper::server::conn::{http1, http2};
+use hyper::service::Service;
+use hyper::{Request, Response, StatusCode, Version};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto::Builder;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::oneshot;
+use tonic::Code;
+use tonic::body::Body;
 
+use super::access;
+use super::authority_header::ValidAuthority;
 use super::buffered::Buffered;
 use super::gateway::Upgrade;
-use super::login::Peer;
-use super::router::{Client, ClientRouter};
+use super::handshake::Opened;
+use super::listener::Port;
+use super::router::{Answer, Client};
 use crate::driver::turns::ConnectionId;
+use crate::settings::Serves;
 
 /// How many requests a client may cancel at once before the connection counts as an attack. etcd
 /// has no limit. A client that gives up a burst of requests reaches h2's own limit of 20, and would
 /// lose all its other requests with the connection.
 const CANCELLED_AT_ONCE: usize = 10_000;
-/// An idle connection is checked after the first time, and closed if it does not answer within the
-/// second: etcd's times.
-const QUIET: (Duration, Duration) = (Duration::from_secs(2 * 60 * 60), Duration::from_secs(20));
+/// The size of all headers of a request, which are a call's metadata.
+const MAX_HEADER_BYTES: u32 = 256 << 10;
+/// How many calls a connection for peers or metrics may have under way. A peer needs two.
+const MAX_OTHER_STREAMS: u32 = 64;
+/// How many bytes a peer may send before the first ones are processed: a full append, so that a
+/// message does not take a round trip for each 64 KiB.
+const PEER_WINDOW: u32 = 4 << 20;
+/// A silent peer gets a ping after this long, and has as long to answer. On a slow link the answer
+/// waits behind a whole window.
+const PEER_KEEPALIVE: Duration = Duration::from_secs(60);
+
+/// Streams whose connection is not known share the number 0.
+static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
+
+/// Answers the requests at a port.
+pub(super) trait Handler: Send + Sync {
+    fn answer(&self, request: Request<Incoming>, client: &Client) -> Answer;
+}
+
+/// Refuses every request for this reason, so that clients turn to another member.
+pub(super) struct Unavailable(pub(super) String);
+
+impl Handler for Unavailable {
+    fn answer(&self, request: Request<Incoming>, _: &Client) -> Answer {
+        let codes = (StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable);
+        let mut refusal = access::refuse(&request, codes, &self.0);
+        if request.version() != Version::HTTP_2 {
+            refusal.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        Box::pin(async { Ok(refusal) })
+    }
+}
+
+/// Takes the requests of one connection.
+struct ConnectionService {
+    port: Arc<Port>,
+    handler: Arc<dyn Handler>,
+    client: Client,
+    is_tls: bool,
+    /// Set by the first request.
+    is_used: Arc<AtomicBool>,
+}
+
+impl Service<Request<Incoming>> for ConnectionService {
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = Answer;
+
+    fn call(&self, request: Request<Incoming>) -> Answer {
+        self.is_used.store(true, Relaxed);
+        match self.port.access.refusal(&request, self.is_tls) {
+            None => self.handler.answer(request, &self.client),
+            Some(refusal) => Box::pin(async { Ok(refusal) }),
+        }
+    }
+}
 
 /// Serves until the client is gone, or until `stopped` has come and the current requests are done.
-pub(crate) async fn serve(
-    socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    (id, peer): (ConnectionId, Peer),
-    front: Arc<ClientRouter>,
+pub(super) async fn serve(
+    Opened { socket, peer, is_tls, is_http2 }: Opened,
+    port: Arc<Port>,
+    handler: Arc<dyn Handler>,
     stopped: impl Future<Output = ()>,
 ) {
-    let upgrade = Upgrade::default();
-    let client = Client { connection: id, peer, upgrade: upgrade.clone() };
-    let service = service_fn(move |request| front.answer(request, &client));
-    let mut builder = Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new());
+    let connection = ConnectionId(NEXT_CONNECTION.fetch_add(1, Relaxed));
+    let client = Client { connection, peer, upgrade: Upgrade::default() };
+    let (upgrade, is_used) = (client.upgrade.clone(), Arc::new(AtomicBool::new(false)));
+    let service = ConnectionService {
+        port: Arc::clone(&port),
+        handler,
+        client,
+        is_tls,
+        is_used: Arc::clone(&is_used),
+    };
+    let stopped = async {
+        stopped.await;
+        is_used.load(Relaxed)
+    };
+    let idle_timeout = port.connections.keepalive_interval;
+    if !is_http2 {
+        let mut builder = http1::Builder::new();
+        // This time also runs while the connection is idle.
+        builder.timer(TokioTimer::new()).header_read_timeout(idle_timeout);
+        let connection = builder.serve_connection(TokioIo::new(socket), service).with_upgrades();
+        until_closed(connection, stopped, |it| it.graceful_shutdown()).await;
+        return upgrade.serve().await;
+    }
+    let socket = Buffered::new(socket);
+    let halves = tokio::io::join(ValidAuthority::new(socket.share()), socket.share());
+    let connection = http2_builder(&port).serve_connection(TokioIo::new(halves), service);
+    let (working, ended) = oneshot::channel::<()>();
+    let work = async {
+        until_closed(connection, stopped, |it| it.graceful_shutdown()).await;
+        drop(working);
+    };
+    let last_bytes_unread = async {
+        let _ = ended.await;
+        tokio::time::sleep(idle_timeout).await;
+    };
+    tokio::select! {
+        biased;
+        () = socket.drive(work) => {}
+        () = last_bytes_unread => {}
+    }
+}
+
+fn http2_builder(port: &Port) -> http2::Builder<TokioExecutor> {
+    let mut builder = http2::Builder::new(TokioExecutor::new());
     builder
-        .http2()
         .timer(TokioTimer::new())
-        // The front adds it where it belongs.
+        // The router adds it where it belongs.
         .auto_date_header(false)
-        .max_concurrent_streams(None)
+        .max_header_list_size(MAX_HEADER_BYTES)
+        .max_concurrent_streams(port.connections.max_concurrent_streams)
         .max_local_error_reset_streams(None)
         .max_pending_accept_reset_streams(CANCELLED_AT_ONCE)
-        .keep_alive_interval(QUIET.0)
-        .keep_alive_timeout(QUIET.1);
-    let socket = Buffered::new(socket);
-    let connection = builder.serve_connection_with_upgrades(TokioIo::new(socket.share()), service);
-    let work = async {
-        let mut connection = std::pin::pin!(connection);
-        // An error concerns this client alone.
-        tokio::select! {
-            biased;
-            _ = &mut connection => return upgrade.serve().await,
-            () = stopped => connection.as_mut().graceful_shutdown(),
-        }
-        let _ = connection.await;
+        .keep_alive_interval(port.connections.keepalive_interval)
+        .keep_alive_timeout(port.connections.keepalive_timeout);
+    match port.access.serves {
+        Serves::GrpcAndHttp | Serves::Grpc | Serves::Http => &mut builder,
+        Serves::Metrics => builder.max_concurrent_streams(MAX_OTHER_STREAMS),
+        Serves::Peers => builder
+            .max_concurrent_streams(MAX_OTHER_STREAMS)
+            .initial_stream_window_size(PEER_WINDOW)
+            .initial_connection_window_size(PEER_WINDOW)
+            .keep_alive_interval(PEER_KEEPALIVE)
+            .keep_alive_timeout(PEER_KEEPALIVE),
     };
-    socket.drive(work).await;
+    builder
+}
+
+/// Runs a connection to its end. `stopped` tells whether it has had a request: if not, no answer is
+/// owed, and nothing is awaited from the other side.
+async fn until_closed<C: Future>(
+    connection: C,
+    stopped: impl Future<Output = bool>,
+    shut_down: impl FnOnce(Pin<&mut C>),
+) {
+    let mut connection = pin!(connection);
+    // An error concerns this client alone.
+    let is_used = tokio::select! {
+        biased;
+        _ = &mut connection => return,
+        is_used = stopped => is_used,
+    };
+    if is_used {
+        shut_down(connection.as_mut());
+        connection.await;
+    }
 }

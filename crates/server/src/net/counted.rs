@@ -1,50 +1,58 @@
-//! A connection that counts its bytes, and knows who is at its other end.
+//! A connection that counts: against the limit of connections, and its bytes for the metrics.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tonic::transport::server::Connected;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 
-use super::login::Peer;
+use super::limits::Permit;
+use super::socket::Socket;
 use crate::metrics::Traffic;
 
-#[derive(Debug)]
-pub(crate) struct Counted<C> {
-    connection: C,
-    peer: Peer,
+pub(super) struct Counted {
+    connection: Box<dyn Socket>,
+    /// The first bytes, which have been peeked at, and are yet to be read.
+    peeked: Vec<u8>,
     traffic: Traffic,
+    _permit: Permit,
 }
 
-impl<C> Counted<C> {
-    pub(crate) fn new(connection: C, peer: Peer, traffic: Traffic) -> Counted<C> {
-        Counted { connection, peer, traffic }
+impl Counted {
+    pub(super) fn new(connection: Box<dyn Socket>, permit: Permit, traffic: Traffic) -> Counted {
+        Counted { connection, peeked: Vec::new(), traffic, _permit: permit }
+    }
+
+    /// Waits for more bytes, and returns all that have come, which reads will return again.
+    pub(super) async fn peek_further(&mut self) -> io::Result<&[u8]> {
+        self.peeked.reserve(1 << 10);
+        match self.connection.read_buf(&mut self.peeked).await? {
+            0 => Err(io::ErrorKind::UnexpectedEof.into()),
+            _ => Ok(&self.peeked),
+        }
     }
 }
 
-impl<C> Connected for Counted<C> {
-    type ConnectInfo = Peer;
-
-    fn connect_info(&self) -> Peer {
-        self.peer.clone()
-    }
-}
-
-impl<C: AsyncRead + Unpin> AsyncRead for Counted<C> {
+impl AsyncRead for Counted {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = into.filled().len();
-        let read = ready!(Pin::new(&mut self.connection).poll_read(context, into));
+        if self.peeked.is_empty() {
+            ready!(Pin::new(&mut self.connection).poll_read(context, into))?;
+        } else {
+            let (read, rest) = self.peeked.split_at(self.peeked.len().min(into.remaining()));
+            into.put_slice(read);
+            self.peeked = rest.to_vec();
+        }
         self.traffic.add_received(into.filled().len() - before);
-        Poll::Ready(read)
+        Poll::Ready(Ok(()))
     }
 }
 
-impl<C: AsyncWrite + Unpin> AsyncWrite for Counted<C> {
+impl AsyncWrite for Counted {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

@@ -1,16 +1,28 @@
 //! Connects to other members.
+//!
+//! Each step has its own time, so that a slow resolver or a slow handshake keeps no members apart,
+//! while an address that does not answer is soon tried again.
 
 use std::io;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream, UnixStream, lookup_host};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tonic::transport::{self, Channel, Endpoint, Uri};
+use tonic::transport::{self, Channel, Endpoint};
 
-use super::tls::Certificates;
+use super::socket::Socket;
+use super::tls::{self, Certificates};
 use crate::options::Url;
+
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time for each address of a host: etcd's default.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// etcd's time.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Connects to the endpoint, with or without TLS as its URL says.
 pub(crate) async fn dial(
@@ -18,33 +30,60 @@ pub(crate) async fn dial(
     url: &Url,
     certificates: Option<&Arc<Certificates>>,
 ) -> Result<Channel, transport::Error> {
-    if !url.is_tls() {
-        return endpoint.connect().await;
-    }
-    let certificates = certificates.cloned();
-    let host = url.host().trim_matches(['[', ']']).to_owned();
-    let connect = tower::service_fn(move |uri: Uri| {
-        let (certificates, host) = (certificates.clone(), host.clone());
-        async move { connect_encrypted(&uri, host, certificates).await }
+    let (url, certificates) = (url.clone(), certificates.cloned());
+    let connector = tower::service_fn(move |_| {
+        let (url, certificates) = (url.clone(), certificates.clone());
+        async move { connect(&url, certificates.as_deref()).await.map(TokioIo::new) }
     });
-    endpoint.connect_with_connector(connect).await
+    endpoint.connect_with_connector(connector).await
 }
 
-/// Connects to a member that uses TLS. Without certificates of its own, a member does not know
-/// which authority to trust.
-async fn connect_encrypted(
-    uri: &Uri,
-    host: String,
-    certificates: Option<Arc<Certificates>>,
-) -> io::Result<TokioIo<tokio_rustls::client::TlsStream<TcpStream>>> {
-    let certificates = certificates.ok_or_else(|| {
-        io::Error::other(
-            "it speaks TLS, for which this member has no certificate (--peer-cert-file)",
-        )
-    })?;
-    let name = ServerName::try_from(host.clone()).map_err(io::Error::other)?;
-    let connection = TcpStream::connect((host, uri.port_u16().unwrap_or(443))).await?;
-    connection.set_nodelay(true)?;
-    let connector = TlsConnector::from(certificates.client());
-    connector.connect(name, connection).await.map(TokioIo::new)
+async fn connect(url: &Url, certificates: Option<&Certificates>) -> io::Result<Box<dyn Socket>> {
+    let socket: Box<dyn Socket> = match url.path() {
+        Some(path) => Box::new(UnixStream::connect(path).await?),
+        None => {
+            let local = certificates.and_then(|it| it.peer_addresses.local);
+            Box::new(connect_to_host(url.host(), url.port().unwrap_or_default(), local).await?)
+        }
+    };
+    if !url.is_tls() {
+        return Ok(socket);
+    }
+    let certificates = certificates.ok_or_else(|| io::Error::other("TLS is not set up"))?;
+    certificates.peer_addresses.add_dialled(url.host());
+    let name = ServerName::try_from(url.host().to_owned()).map_err(io::Error::other)?;
+    let handshake = TlsConnector::from(certificates.client()).connect(name, socket);
+    match within(HANDSHAKE_TIMEOUT, "the TLS handshake", handshake).await {
+        Ok(socket) => Ok(Box::new(socket)),
+        Err(error) => Err(io::Error::other(tls::reason(&error))),
+    }
+}
+
+async fn connect_to_host(host: &str, port: u16, local: Option<IpAddr>) -> io::Result<TcpStream> {
+    let mut failure = io::Error::other(format!("{host} has no address"));
+    for address in within(RESOLVE_TIMEOUT, "resolving the name", lookup_host((host, port))).await? {
+        match within(CONNECT_TIMEOUT, "connecting", connect_to(address, local)).await {
+            Ok(socket) => return Ok(socket),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
+}
+
+async fn connect_to(address: SocketAddr, local: Option<IpAddr>) -> io::Result<TcpStream> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    if let Some(local) = local.filter(|local| local.is_ipv4() == address.is_ipv4()) {
+        socket.bind(SocketAddr::new(local, 0))?;
+    }
+    socket.set_nodelay(true)?;
+    socket.connect(address).await
+}
+
+async fn within<T>(
+    limit: Duration,
+    what: &str,
+    step: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
+    let late = |_| io::Error::new(io::ErrorKind::TimedOut, format!("{what} takes over {limit:?}"));
+    tokio::time::timeout(limit, step).await.map_err(late)?
 }

@@ -79,7 +79,7 @@ impl Http {
     /// client rather than take it for somebody else.
     async fn expects_login_by_certificate(&self, client: &Client) -> bool {
         self.knows_clients
-            && client.peer.0.is_some()
+            && client.peer.is_named()
             && self.api.member_status().await.is_ok_and(|(_, status)| status.has_auth)
     }
 

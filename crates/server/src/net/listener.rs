@@ -1,211 +1,243 @@
-//! Listens at addresses, and serves a router there.
+//! Listens at the member's addresses, and hands each connection to a thread.
 
-use std::io;
-use std::net::SocketAddr;
-use std::pin::Pin;
+use std::net::IpAddr;
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio::sync::mpsc;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
-use tokio_rustls::{TlsAcceptor, server::TlsStream};
-use tokio_stream::wrappers::{ReceiverStream, UnboundedReceiverStream};
-use tokio_stream::{Stream, StreamExt};
-use tonic::transport::server::Router;
-use tonic::transport::server::{Connected, TcpIncoming};
+use tokio::time::{sleep, timeout};
 
-use super::connection;
-use super::counted::Counted;
-use super::login::Peer;
-use super::router::ClientRouter;
+use super::access::Access;
+use super::connection::{self, Handler, Unavailable};
+use super::handshake;
+use super::limits::{self, ConnectionLimit, Permit};
+use super::refusals::RefusalLog;
+use super::socket::{Accepted, ListeningSocket};
 use super::tls::Certificates;
-use crate::driver::turns::ConnectionId;
 use crate::metrics::Traffic;
-use crate::options::Url;
+use crate::options::{SocketAddress, Url};
+use crate::server::{Serving, StartError};
+use crate::settings::{Connections, ListenAddress, Serves, Settings};
+use crate::threads;
 
-const TCP_KEEPALIVE: Duration = Duration::from_secs(30);
-
-/// Streams whose connection is not known share the number 0.
-static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
-
-/// A socket that listens at an address.
-#[derive(Debug)]
-pub(crate) struct Listener {
-    listener: tokio::net::TcpListener,
-    /// The certificates, if the address uses TLS.
-    certificates: Option<Arc<Certificates>>,
-    /// The counter for the bytes of its connections.
-    traffic: Traffic,
-    address: SocketAddr,
-}
-
-/// How many connections may wait after their TLS handshake.
-const SHAKEN: usize = 64;
 /// The pause after a connection that could not be accepted.
 const BETWEEN_ACCEPTS: Duration = Duration::from_millis(5);
-/// How long a handshake may take.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a connection stays open after the member has stopped, for its last answers.
+const LINGER: Duration = Duration::from_secs(1);
+/// How long a connection beyond the limit stays open, to be told so.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// All sockets at which a server listens.
+pub(crate) struct Listeners {
+    pub(crate) clients: Vec<Listener>,
+    pub(crate) peers: Vec<Listener>,
+    pub(crate) metrics: Vec<Listener>,
+    /// What the member needs to dial others with TLS.
+    pub(crate) certificates: Option<Arc<Certificates>>,
+}
+
+/// A socket that listens at an address.
+pub(crate) struct Listener {
+    socket: ListeningSocket,
+    port: Port,
+}
+
+/// How the connections of one listener are treated.
+pub(super) struct Port {
+    /// The URLs, with the real port: one with TLS, one without, or both.
+    pub(super) urls: Vec<Url>,
+    pub(super) access: Access,
+    pub(super) connections: Connections,
+    pub(super) certificates: Arc<Certificates>,
+    /// Whether a caller's certificate has to name the address that it comes from.
+    pub(super) checks_address: bool,
+    pub(super) traffic: Traffic,
+    pub(super) limit: Arc<ConnectionLimit>,
+    refusals: Arc<RefusalLog>,
+}
+
+impl Listeners {
+    pub(crate) async fn bind(
+        settings: &Settings,
+        addresses: &[ListenAddress],
+    ) -> Result<Listeners, StartError> {
+        let ips = |of_peers: bool| -> Vec<IpAddr> {
+            let own = addresses.iter().filter(|it| (it.serves == Serves::Peers) == of_peers);
+            let ips = own.filter_map(|address| match address.socket {
+                SocketAddress::Tcp(address) => Some(address.ip()),
+                SocketAddress::Unix(_) => None,
+            });
+            ips.collect()
+        };
+        let of_clients = Certificates::open(settings.client_tls(), &ips(false), None)?;
+        let of_peers =
+            Certificates::open(settings.peer_tls(), &ips(true), settings.peer_local_address)?;
+        let limits = limits::of_process(settings.connections.max_client_connections).map(Arc::new);
+        let refusals = ["client", "peer", "metrics"].map(RefusalLog::new).map(Arc::new);
+        let mut listeners = [Vec::new(), Vec::new(), Vec::new()];
+        for ListenAddress { socket, urls, serves } in addresses {
+            let (kind, certificates) = match serves {
+                Serves::GrpcAndHttp | Serves::Grpc | Serves::Http => (0, &of_clients),
+                Serves::Peers => (1, &of_peers),
+                Serves::Metrics => (2, &of_clients),
+            };
+            let socket = ListeningSocket::bind(socket, settings.connections.reuse_port).await?;
+            let bound =
+                |url: &Url| socket.address().map_or(url.clone(), Url::of).with_tls(url.is_tls());
+            let port = Port {
+                urls: urls.iter().map(bound).collect(),
+                access: Access::new(*serves, settings),
+                connections: settings.connections.clone(),
+                certificates: Arc::clone(certificates),
+                checks_address: *serves == Serves::Peers
+                    && !settings.peer_skip_client_san_verification,
+                traffic: Traffic::default(),
+                limit: Arc::clone(&limits[kind]),
+                refusals: Arc::clone(&refusals[kind]),
+            };
+            listeners[kind].push(Listener { socket, port });
+        }
+        let [clients, peers, metrics] = listeners;
+        Ok(Listeners { clients, peers, metrics, certificates: Some(of_peers) })
+    }
+}
 
 impl Listener {
-    pub(crate) async fn bind(
-        address: SocketAddr,
-        certificates: Option<Arc<Certificates>>,
-    ) -> io::Result<Listener> {
-        let listener = tokio::net::TcpListener::bind(address).await?;
-        let address = listener.local_addr()?;
-        Ok(Listener { listener, certificates, traffic: Traffic::default(), address })
+    /// Its URLs, unless it serves only the plain HTTP of clients.
+    pub(crate) fn urls(&self) -> Vec<Url> {
+        if self.port.access.serves == Serves::Http { Vec::new() } else { self.port.urls.clone() }
     }
 
     /// Sets the counter for the bytes of its connections.
-    pub(crate) fn counted_in(self, traffic: Traffic) -> Listener {
-        Listener { traffic, ..self }
+    pub(super) fn counted_in(mut self, traffic: Traffic) -> Listener {
+        self.port.traffic = traffic;
+        self
     }
 
-    /// Serves until `stop` is set, and then until the current requests are done.
-    pub(crate) async fn serve(
-        self,
-        router: Router,
-        stop: watch::Receiver<bool>,
-    ) -> Result<(), tonic::transport::Error> {
-        let connections = connections(tuned(self.listener), self.certificates, self.traffic);
-        router.serve_with_incoming_shutdown(connections, stopped(stop)).await
+    /// Serves in the current runtime until `stop` is set, and then until the current requests are done.
+    pub(super) fn serve(self, handler: Arc<dyn Handler>, stop: &watch::Receiver<bool>) -> Serving {
+        let mut shares = self.share_out(1, stop.clone());
+        let serving = shares.remove(0).serve(handler, stop.clone());
+        threads::spawn_task(async {
+            serving.await;
+            Ok(())
+        })
     }
 
     /// Shares out its connections to several threads in turns, until `stop` is set.
-    pub(crate) fn share_out(self, among: usize, mut stop: watch::Receiver<bool>) -> Vec<Share> {
-        let Listener { listener, certificates, traffic, .. } = self;
+    pub(super) fn share_out(self, among: usize, stop: watch::Receiver<bool>) -> Vec<Share> {
+        let (socket, port) = (self.socket, Arc::new(self.port));
+        // The limit of connections bounds these queues.
         let (givers, takers): (Vec<_>, Vec<_>) =
             (0..among).map(|_| mpsc::unbounded_channel()).unzip();
+        let share = |connections| Share { connections, port: Arc::clone(&port) };
+        let shares = takers.into_iter().map(share).collect();
         tokio::spawn(async move {
-            let mut incoming = tuned(listener);
             for giver in givers.iter().cycle() {
-                let connection = tokio::select! {
-                    _ = stop.wait_for(|stop| *stop) => None,
-                    connection = next(&mut incoming) => connection,
-                };
-                let Some(connection) = connection else { return };
-                // The thread has ended, or the connection has.
-                let _ = connection.into_std().map(|connection| giver.send(connection));
+                tokio::select! {
+                    () = stopped(stop.clone()) => break,
+                    // The thread may have ended.
+                    admitted = port.next(&socket) => drop(giver.send(admitted)),
+                }
             }
+            // The shares end when the givers are gone. By then the address has to be free.
+            drop(socket);
         });
-        let share = |connections| Share {
-            connections,
-            certificates: certificates.clone(),
-            traffic: traffic.clone(),
-        };
-        takers.into_iter().map(share).collect()
+        shares
+    }
+}
+
+impl Port {
+    async fn next(&self, socket: &ListeningSocket) -> (Accepted, Permit) {
+        loop {
+            match socket.accept().await {
+                Ok(accepted) => match self.limit.admit() {
+                    Some(permit) => return (accepted, permit),
+                    None => self.refusals.add(accepted.remote_address(), &self.too_many()),
+                },
+                // This happens with too many open files, for instance, and would happen again at once.
+                Err(_) => sleep(BETWEEN_ACCEPTS).await,
+            }
+        }
     }
 
-    pub(crate) fn url(&self) -> Url {
-        Url::of(self.address).with_tls(self.certificates.is_some())
+    fn too_many(&self) -> String {
+        let max = self.limit.max;
+        match self.access.serves {
+            Serves::Peers | Serves::Metrics => {
+                format!("too many connections: this port takes {max}")
+            }
+            _ => format!(
+                "too many connections: this member takes {max} of clients; close some, or raise \
+                 --max-client-connections and the limit of open files"
+            ),
+        }
+    }
+
+    /// Serves one connection, from its first byte to its end.
+    async fn serve(
+        self: Arc<Port>,
+        (accepted, permit): (Accepted, Permit),
+        handler: Arc<dyn Handler>,
+        stop: watch::Receiver<bool>,
+    ) {
+        let from = accepted.remote_address();
+        let permit = self.limit.reconsider(permit).await;
+        let is_refused = permit.is_refused;
+        let handler = if is_refused { Arc::new(Unavailable(self.too_many())) } else { handler };
+        let serving = pin!(Arc::clone(&self).open_and_serve((accepted, permit), handler, stop));
+        if is_refused {
+            self.refusals.add(from, &self.too_many());
+            let _ = timeout(REFUSAL_TIMEOUT, serving).await;
+        } else {
+            serving.await;
+        }
+    }
+
+    async fn open_and_serve(
+        self: Arc<Port>,
+        (accepted, permit): (Accepted, Permit),
+        handler: Arc<dyn Handler>,
+        stop: watch::Receiver<bool>,
+    ) {
+        let from = accepted.remote_address();
+        let opened = tokio::select! {
+            // Boxed, so that an open connection does not keep the memory of its handshake.
+            opened = Box::pin(handshake::open(accepted, permit, &self)) => opened,
+            () = stopped(stop.clone()) => return,
+        };
+        match opened {
+            Ok(Some(opened)) => connection::serve(opened, self, handler, stopped(stop)).await,
+            Ok(None) => {}
+            Err(why) => self.refusals.add(from, &why),
+        }
     }
 }
 
 /// The connections of a listener that one thread serves.
-pub(crate) struct Share {
-    connections: mpsc::UnboundedReceiver<std::net::TcpStream>,
-    certificates: Option<Arc<Certificates>>,
-    traffic: Traffic,
+pub(super) struct Share {
+    connections: mpsc::UnboundedReceiver<(Accepted, Permit)>,
+    port: Arc<Port>,
 }
 
 impl Share {
     /// Serves until `stop` is set, and then until the current requests are done.
-    pub(crate) async fn serve(self, front: Arc<ClientRouter>, stop: watch::Receiver<bool>) {
-        let incoming = UnboundedReceiverStream::new(self.connections).map(TcpStream::from_std);
-        let mut connections = connections(incoming, self.certificates, self.traffic);
+    pub(super) async fn serve(mut self, handler: Arc<dyn Handler>, stop: watch::Receiver<bool>) {
         let mut open = JoinSet::new();
         loop {
-            let taken = tokio::select! {
-                () = stopped(stop.clone()) => break,
+            let admitted = tokio::select! {
                 Some(_) = open.join_next() => continue,
-                taken = connections.next() => taken,
+                admitted = self.connections.recv() => admitted,
             };
-            let Some(taken) = taken else { break };
-            if let Ok(socket) = taken {
-                let client =
-                    (ConnectionId(NEXT_CONNECTION.fetch_add(1, Relaxed)), socket.connect_info());
-                open.spawn(connection::serve(socket, client, front.clone(), stopped(stop.clone())));
-            }
+            let Some(admitted) = admitted else { break };
+            open.spawn(Arc::clone(&self.port).serve(admitted, handler.clone(), stop.clone()));
         }
-        while open.join_next().await.is_some() {}
+        // A client that does not answer must not keep the member from stopping.
+        let _ = timeout(LINGER, async { while open.join_next().await.is_some() {} }).await;
+        open.shutdown().await;
     }
-}
-
-fn tuned(listener: tokio::net::TcpListener) -> TcpIncoming {
-    let incoming = TcpIncoming::from(listener);
-    incoming.with_nodelay(Some(true)).with_keepalive(Some(TCP_KEEPALIVE))
-}
-
-/// The next connection that can be accepted, unless there will be none any more.
-async fn next(
-    incoming: &mut (impl Stream<Item = io::Result<TcpStream>> + Unpin),
-) -> Option<TcpStream> {
-    loop {
-        if let Ok(connection) = incoming.next().await? {
-            return Some(connection);
-        }
-        // This happens with too many open files, for instance, and would happen again at once.
-        tokio::time::sleep(BETWEEN_ACCEPTS).await;
-    }
-}
-
-/// A connection with or without TLS.
-trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
-
-type Connection = Counted<Box<dyn Socket>>;
-
-/// The connections as the HTTP server takes them.
-fn connections(
-    incoming: impl Stream<Item = io::Result<TcpStream>> + Send + Unpin + 'static,
-    certificates: Option<Arc<Certificates>>,
-    traffic: Traffic,
-) -> Pin<Box<dyn Stream<Item = io::Result<Connection>> + Send>> {
-    let connection =
-        move |socket: Box<dyn Socket>, peer| Counted::new(socket, peer, traffic.clone());
-    let Some(certificates) = certificates else {
-        return Box::pin(
-            incoming.map(move |taken| {
-                taken.map(|socket| connection(Box::new(socket), Peer::default()))
-            }),
-        );
-    };
-    Box::pin(encrypted(incoming, certificates).map(move |taken| {
-        taken.map(|socket| {
-            let shown = socket.get_ref().1.peer_certificates().and_then(<[_]>::first);
-            let peer = shown.map_or_else(Peer::default, |shown| Peer::of(shown));
-            connection(Box::new(socket), peer)
-        })
-    }))
-}
-
-/// The connections whose TLS handshake is done. Handshakes run concurrently, and a failed one only
-/// concerns its client.
-fn encrypted(
-    mut incoming: impl Stream<Item = io::Result<TcpStream>> + Send + Unpin + 'static,
-    certificates: Arc<Certificates>,
-) -> ReceiverStream<io::Result<TlsStream<TcpStream>>> {
-    let (shaken, connections) = mpsc::channel(SHAKEN);
-    tokio::spawn(async move {
-        while let Some(connection) = tokio::select! {
-            connection = next(&mut incoming) => connection,
-            () = shaken.closed() => None,
-        } {
-            let (shaken, acceptor) = (shaken.clone(), TlsAcceptor::from(certificates.server()));
-            tokio::spawn(async move {
-                let shaking = tokio::time::timeout(HANDSHAKE_TIMEOUT, acceptor.accept(connection));
-                if let Ok(Ok(connection)) = shaking.await {
-                    // The server has stopped.
-                    let _ = shaken.send(Ok(connection)).await;
-                }
-            });
-        }
-    });
-    ReceiverStream::new(connections)
 }
 
 async fn stopped(mut stop: watch::Receiver<bool>) {

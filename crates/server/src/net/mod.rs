@@ -3,10 +3,13 @@
 //! This is the server's one seam. With `--cfg madsim`, `net_simulated.rs` takes this module's place, and offers
 //! the same names.
 //!
-//! A request comes through [`listener`], [`connection`] and [`router`]. A gRPC call goes on to [`grpc`], and from
-//! there to [`direct`] if it is a plain call for keys, and otherwise to tonic's [`services`]. Any other request
-//! goes to [`http`], which has the [`gateway`] for JSON and the probes of [`health`].
+//! A request comes through [`listener`], [`handshake`], [`connection`], [`access`] and [`router`]. A gRPC call
+//! goes on to [`grpc`], and from there to [`direct`] if it is a plain call for keys, and otherwise to tonic's
+//! [`services`]. Any other request goes to [`http`], which has the [`gateway`] for JSON and the probes of
+//! [`health`].
 
+mod access;
+mod authority_header;
 mod buffered;
 mod codec;
 mod connection;
@@ -16,22 +19,30 @@ mod dial;
 mod direct;
 mod gateway;
 mod grpc;
+mod handshake;
 mod health;
 mod http;
+mod limits;
 mod listener;
 mod login;
 mod messages;
+mod refusals;
 mod router;
 mod runtime;
 mod services;
+mod signer;
+mod socket;
 mod tls;
 
 pub(crate) use codec::Codec;
 pub(crate) use dial::dial;
-pub(crate) use listener::Listener;
-pub use login::LoginError;
-pub(crate) use login::{Signer, statement};
+pub(crate) use limits::raise_file_limit;
+pub(crate) use listener::{Listener, Listeners};
+pub(crate) use login::statement;
 pub(crate) use runtime::{Clock, Spawner, spawn, spawn_blocking};
+pub(crate) use services::serve_peers;
+pub use signer::LoginError;
+pub(crate) use signer::Signer;
 pub(crate) use tls::Certificates;
 pub use tls::TlsError;
 

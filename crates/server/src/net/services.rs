@@ -1,15 +1,19 @@
-//! Serves clients on each address at which the member listens for them.
+//! Serves clients and peers on each address at which the member listens for them.
 
 use std::io;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use axum::middleware::from_fn_with_state;
+use hyper::Request;
+use hyper::body::Incoming;
 use tokio::sync::watch;
 use tonic::codec::CompressionEncoding;
+use tonic::codegen::Service as _;
 use tonic::service::Routes;
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
+use super::connection::Handler;
 use super::direct::Direct;
 use super::gateway::Gateway;
 use super::grpc::Grpc;
@@ -18,7 +22,7 @@ use super::listener::Listener;
 use super::listener::Share;
 use super::login;
 use super::messages::Limits;
-use super::router::ClientRouter;
+use super::router::{Answer, Client, ClientRouter};
 use super::stubs::etcdserverpb::auth_server::AuthServer;
 use super::stubs::etcdserverpb::cluster_server::ClusterServer;
 use super::stubs::etcdserverpb::kv_server::KvServer;
@@ -26,6 +30,7 @@ use super::stubs::etcdserverpb::lease_server::LeaseServer;
 use super::stubs::etcdserverpb::maintenance_server::MaintenanceServer;
 use super::stubs::etcdserverpb::watch_server::WatchServer;
 use super::stubs::health::health_server::HealthServer;
+use super::stubs::quoratepb::peer_server::PeerServer;
 use super::stubs::v3electionpb::election_server::ElectionServer;
 use super::stubs::v3lockpb::lock_server::LockServer;
 use crate::api::Services;
@@ -35,6 +40,7 @@ use crate::api::members::ClusterService;
 use crate::api::recipes::elections::ElectionService;
 use crate::api::recipes::locks::LockService;
 use crate::api::watch::WatchService;
+use crate::peer::PeerService;
 use crate::server::Serving;
 use crate::threads;
 
@@ -134,14 +140,30 @@ impl Services {
         stop: &watch::Receiver<bool>,
     ) -> impl Iterator<Item = Serving> {
         let front = Arc::new(ClientRouter { grpc: None, http: self.http(None) });
-        let shares = listeners.into_iter().flat_map(|listener| listener.share_out(1, stop.clone()));
-        shares.map(move |share| {
-            let serving = share.serve(front.clone(), stop.clone());
-            threads::spawn_task(async {
-                serving.await;
-                Ok(())
-            })
-        })
+        listeners.into_iter().map(move |listener| listener.serve(front.clone(), stop))
+    }
+}
+
+/// Serves the other members, whose messages may have `max_frame` bytes.
+pub(crate) fn serve_peers(
+    listeners: Vec<Listener>,
+    service: PeerService,
+    max_frame: usize,
+    stop: &watch::Receiver<bool>,
+) -> Vec<Serving> {
+    let peers = Arc::new(PeerServer::new(service).max_decoding_message_size(max_frame));
+    listeners.into_iter().map(|listener| listener.serve(peers.clone(), stop)).collect()
+}
+
+impl Handler for PeerServer<PeerService> {
+    fn answer(&self, request: Request<Incoming>, _: &Client) -> Answer {
+        self.clone().call(request)
+    }
+}
+
+impl Handler for ClientRouter {
+    fn answer(&self, request: Request<Incoming>, client: &Client) -> Answer {
+        ClientRouter::answer(self, request, client)
     }
 }
 

@@ -4,28 +4,36 @@
 //! Each connection checks whether the files have changed, and reads them again if so. If the new
 //! files cannot be used, the old certificates stay in use, and the log reports that once.
 
+mod address;
+mod authorities;
+mod revocation;
+mod verifier;
+pub(super) mod x509;
+
 use std::io;
 use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rcgen::{CertificateParams, KeyPair};
-use tokio_rustls::rustls::client::danger::{
-    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
-};
-use tokio_rustls::rustls::crypto::{
-    CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature,
-};
+use tokio_rustls::rustls::client::Resumption;
+use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::{self, PemObject};
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::server::NoServerSessionStorage;
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{
-    self, ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme,
+    self, CertificateError, ClientConfig, ServerConfig, SupportedCipherSuite, version,
 };
 use tracing::{info, warn};
 
-use crate::options::Tls;
+use crate::settings::{TlsSettings, TlsVersion};
+use address::PeerAddresses;
+use authorities::Authorities;
+use revocation::Revocations;
+use verifier::{Trust, Verifier};
+use x509::Certificate;
 
 /// The versions of HTTP that a connection may use.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
@@ -52,7 +60,7 @@ pub enum TlsError {
         problem: String,
     },
     /// The certificate and the key do not belong together, or are refused.
-    #[error("{0}: {1}")]
+    #[error("{}: {}", .0, in_words(.1))]
     Refused(String, rustls::Error),
     /// No certificate can be made.
     #[error("no certificate can be made: {0}")]
@@ -62,59 +70,55 @@ pub enum TlsError {
 /// The certificates of a member, for one kind of connections.
 #[derive(Debug)]
 pub(crate) struct Certificates {
-    tls: Tls,
+    tls: TlsSettings,
     /// The certificate that was made at the start, if no file is named.
-    made: Option<Identity>,
+    made: Option<Arc<CertifiedKey>>,
+    revocations: Option<Arc<Revocations>>,
     current: Mutex<Current>,
+    pub(super) peer_addresses: PeerAddresses,
 }
 
 #[derive(Debug)]
 struct Current {
     /// The stamp of each file when it was read.
     read: Vec<Option<Stamp>>,
-    server: Arc<ServerConfig>,
+    /// A member without a certificate can only dial.
+    server: Option<Arc<ServerConfig>>,
     client: Arc<ClientConfig>,
 }
 
-/// A chain of certificates and the first one's key.
-#[derive(Debug)]
-struct Identity {
-    chain: Vec<CertificateDer<'static>>,
-    key: PrivateKeyDer<'static>,
-}
-
 impl Certificates {
-    /// Reads the certificates, or makes one for these addresses; `None` without TLS.
-    pub(crate) fn open(
-        tls: &Tls,
+    /// Reads the certificates, or makes one for the addresses at which the member listens. It dials
+    /// from `local_address`.
+    pub(super) fn open(
+        tls: TlsSettings,
         addresses: &[IpAddr],
-    ) -> Result<Option<Arc<Certificates>>, TlsError> {
-        let made = match (&tls.cert_file, tls.auto) {
-            (Some(_), _) => None,
-            (None, true) => Some(make(addresses)?),
-            (None, false) => return Ok(None),
-        };
-        let (server, client) = configure(tls, made.as_ref())?;
-        let current = Mutex::new(Current { read: changed(tls), server, client });
-        Ok(Some(Arc::new(Certificates { tls: tls.clone(), made, current })))
+        local_address: Option<IpAddr>,
+    ) -> Result<Arc<Certificates>, TlsError> {
+        let made = tls.is_automatic().then(|| make(addresses)).transpose()?;
+        let revocations = tls.rules.crl_file.as_deref().map(Revocations::open).transpose()?;
+        let revocations = revocations.map(Arc::new);
+        let current = Mutex::new(configure(&tls, made.as_ref(), revocations.as_ref())?);
+        let peer_addresses = PeerAddresses::new(local_address);
+        Ok(Arc::new(Certificates { tls, made, revocations, current, peer_addresses }))
     }
 
-    pub(crate) fn server(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.renewed().server)
+    pub(super) fn server(&self) -> Arc<ServerConfig> {
+        self.renewed().server.clone().expect("URLs with TLS need a certificate")
     }
 
-    pub(crate) fn client(&self) -> Arc<ClientConfig> {
+    pub(super) fn client(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.renewed().client)
     }
 
-    fn renewed(&self) -> std::sync::MutexGuard<'_, Current> {
+    fn renewed(&self) -> MutexGuard<'_, Current> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        let changed = changed(&self.tls);
-        if changed != current.read {
-            current.read = changed;
-            match configure(&self.tls, self.made.as_ref()) {
-                Ok((server, client)) => {
-                    (current.server, current.client) = (server, client);
+        let stamps = stamps(&self.tls);
+        if stamps != current.read {
+            current.read = stamps;
+            match configure(&self.tls, self.made.as_ref(), self.revocations.as_ref()) {
+                Ok(renewed) => {
+                    *current = renewed;
                     info!("took new certificates");
                 }
                 Err(error) => warn!("goes on with the certificates that it has: {error}"),
@@ -124,89 +128,130 @@ impl Certificates {
     }
 }
 
-impl Clone for Identity {
-    fn clone(&self) -> Identity {
-        Identity { chain: self.chain.clone(), key: self.key.clone_key() }
+/// Why a handshake has failed.
+pub(super) fn reason(error: &io::Error) -> String {
+    let of_tls = error.get_ref().and_then(|inner| inner.downcast_ref());
+    of_tls.map_or_else(|| error.to_string(), in_words)
+}
+
+fn in_words(error: &rustls::Error) -> String {
+    match error {
+        rustls::Error::InvalidCertificate(CertificateError::Other(ours)) => ours.to_string(),
+        rustls::Error::General(ours) => ours.clone(),
+        rustls::Error::NoCertificatesPresented => "it shows no certificate".to_owned(),
+        rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType) => {
+            "it does not speak TLS".to_owned()
+        }
+        rustls::Error::AlertReceived(alert) => format!("it ended the handshake with {alert:?}"),
+        error => error.to_string(),
     }
 }
 
 /// Other providers are written in C, and take longer to build than all of quorate's server.
 #[expect(deprecated, reason = "it has no key exchange that would withstand a quantum computer")]
-fn provider() -> CryptoProvider {
+pub(super) fn provider() -> CryptoProvider {
     ring::default_provider()
 }
 
-fn files(tls: &Tls) -> impl Iterator<Item = &Path> {
-    let files = [&tls.cert_file, &tls.key_file, &tls.trusted_ca_file];
-    files.into_iter().filter_map(|file| file.as_deref())
+/// Identifies a version of a file: by its inode, its length, and the time of its last change.
+type Stamp = (u64, u64, i64, i64);
+
+fn stamp(file: &Path) -> Option<Stamp> {
+    let found = std::fs::metadata(file).ok()?;
+    Some((found.ino(), found.len(), found.mtime(), found.mtime_nsec()))
 }
 
-/// Identifies a version of a file: by its inode, and the time of its last change.
-type Stamp = (u64, i64, i64);
-
-fn changed(tls: &Tls) -> Vec<Option<Stamp>> {
-    let stamp = |file: &Path| {
-        let found = std::fs::metadata(file).ok()?;
-        Some((found.ino(), found.mtime(), found.mtime_nsec()))
-    };
-    files(tls).map(stamp).collect()
+fn stamps(tls: &TlsSettings) -> Vec<Option<Stamp>> {
+    let files = [&tls.files.cert_file, &tls.files.key_file, &tls.files.trusted_ca_file];
+    let dialling = tls.dialling_files.iter().flat_map(|(certificate, key)| [certificate, key]);
+    files.into_iter().flatten().chain(dialling).map(|file| stamp(file)).collect()
 }
 
+/// Neither side resumes sessions, so that every connection has its certificate checked.
 fn configure(
-    tls: &Tls,
-    made: Option<&Identity>,
-) -> Result<(Arc<ServerConfig>, Arc<ClientConfig>), TlsError> {
-    let provider = Arc::new(provider());
-    let identity = match (made, &tls.cert_file, &tls.key_file) {
-        (Some(made), ..) => made.clone(),
-        (None, Some(cert), Some(key)) => {
-            Identity { chain: certificates(cert)?, key: private_key(key)? }
-        }
-        _ => unreachable!("a certificate comes with its key"),
+    tls: &TlsSettings,
+    made: Option<&Arc<CertifiedKey>>,
+    revocations: Option<&Arc<Revocations>>,
+) -> Result<Current, TlsError> {
+    let read = stamps(tls);
+    let listening = match (&tls.files.cert_file, &tls.files.key_file) {
+        (Some(certificate), Some(key)) => Some(identity(certificate, key)?),
+        _ => made.cloned(),
     };
-    let whose = tls
-        .cert_file
-        .as_ref()
-        .map_or("the certificate".to_owned(), |file| file.display().to_string());
-    let refused = |error| TlsError::Refused(whose.clone(), error);
-    let mut trusted = RootCertStore::empty();
-    if let Some(file) = &tls.trusted_ca_file {
-        for certificate in certificates(file)? {
-            trusted.add(certificate).map_err(refused)?;
-        }
-    }
-    let trusted = Arc::new(trusted);
+    let dialling = match &tls.dialling_files {
+        Some((certificate, key)) => Some(identity(certificate, key)?),
+        None => listening.clone(),
+    };
+    let trust = match &tls.files.trusted_ca_file {
+        Some(file) => Trust::Named(Authorities::read(file)?),
+        None if tls.is_automatic() => Trust::Anybody,
+        None => Trust::System,
+    };
+    let verifier = Arc::new(Verifier::new(trust, tls.rules.clone(), revocations.cloned()));
 
-    let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
-        .with_safe_default_protocol_versions()
-        .map_err(refused)?;
-    let server = if trusted.is_empty() {
-        server.with_no_client_auth()
-    } else {
-        let verifier = WebPkiClientVerifier::builder_with_provider(
-            Arc::clone(&trusted),
-            Arc::clone(&provider),
-        );
-        let verifier =
-            verifier.build().map_err(|error| refused(rustls::Error::General(error.to_string())))?;
-        server.with_client_cert_verifier(verifier)
-    };
-    let Identity { chain, key } = identity.clone();
-    let mut server = server.with_single_cert(chain, key).map_err(refused)?;
-    server.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).to_vec();
+    let mut provider = provider();
+    provider.cipher_suites.retain(|suite| {
+        matches!(suite, SupportedCipherSuite::Tls13(_))
+            || tls.protocol.allows_suite(suite.suite().into())
+    });
+    let provider = Arc::new(provider);
+    let versions = [(TlsVersion::Tls13, &version::TLS13), (TlsVersion::Tls12, &version::TLS12)];
+    let versions = versions.into_iter().filter(|(version, _)| tls.protocol.allows(*version));
+    let versions: Vec<_> = versions.map(|(_, version)| version).collect();
+    let refused = |error| TlsError::Refused("the versions of TLS".to_owned(), error);
 
-    let client = ClientConfig::builder_with_provider(Arc::clone(&provider))
-        .with_safe_default_protocol_versions()
-        .map_err(refused)?;
-    let client = if trusted.is_empty() {
-        client.dangerous().with_custom_certificate_verifier(Arc::new(Anybody(provider)))
-    } else {
-        client.with_root_certificates(trusted)
+    let server = ServerConfig::builder_with_provider(Arc::clone(&provider));
+    let server = server.with_protocol_versions(&versions).map_err(refused)?;
+    let server = match tls.requires_certificates() {
+        true => server.with_client_cert_verifier(verifier.clone()),
+        false => server.with_no_client_auth(),
     };
-    let Identity { chain, key } = identity;
-    let mut client = client.with_client_auth_cert(chain, key).map_err(refused)?;
+    let server = listening.map(|identity| {
+        let mut server = server.with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
+        server.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).to_vec();
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+        server.send_tls13_tickets = 0;
+        Arc::new(server)
+    });
+
+    let client = ClientConfig::builder_with_provider(provider);
+    let client = client.with_protocol_versions(&versions).map_err(refused)?;
+    let client = client.dangerous().with_custom_certificate_verifier(verifier);
+    let mut client = match dialling {
+        Some(identity) => {
+            client.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
+        }
+        None => client.with_no_client_auth(),
+    };
     client.alpn_protocols = vec![PROTOCOLS[0].to_vec()];
-    Ok((Arc::new(server), Arc::new(client)))
+    client.resumption = Resumption::disabled();
+    Ok(Current { read, server, client: Arc::new(client) })
+}
+
+/// Reads a chain of certificates and the first one's key. rustls would refuse a certificate of
+/// version 1 when it compares the two, so that happens here.
+fn identity(file: &Path, key_file: &Path) -> Result<Arc<CertifiedKey>, TlsError> {
+    let chain = certificates(file)?;
+    let key = PrivateKeyDer::from_pem_file(key_file).map_err(of_file(key_file, "private key"))?;
+    let own = Certificate::parse(&chain[0]).map_err(|why| refused(file, why))?;
+    let key = provider().key_provider.load_private_key(key).map_err(|_| {
+        let kind = own.kind_of_key();
+        refused(
+            key_file,
+            format!(
+                "the key cannot be used; that of the certificate is {kind}. {}",
+                x509::OWN_KEYS
+            ),
+        )
+    })?;
+    if key.public_key().is_some_and(|public| *public != *own.public_key()) {
+        return Err(refused(file, format!("{} is not its key", key_file.display())));
+    }
+    Ok(Arc::new(CertifiedKey::new(chain, key)))
+}
+
+fn refused(file: &Path, why: String) -> TlsError {
+    TlsError::Refused(file.display().to_string(), rustls::Error::General(why))
 }
 
 fn of_file(path: &Path, what: &'static str) -> impl Fn(pem::Error) -> TlsError {
@@ -226,65 +271,12 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     if found.is_empty() { Err(wrong(pem::Error::NoItemsFound)) } else { Ok(found) }
 }
 
-fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
-    PrivateKeyDer::from_pem_file(path).map_err(of_file(path, "private key"))
-}
-
 /// Makes a certificate that only names its addresses.
-fn make(addresses: &[IpAddr]) -> Result<Identity, TlsError> {
+fn make(addresses: &[IpAddr]) -> Result<Arc<CertifiedKey>, TlsError> {
     let names = addresses.iter().map(IpAddr::to_string).chain(["localhost".to_owned()]);
     let key = KeyPair::generate()?;
     let certificate = CertificateParams::new(names.collect::<Vec<_>>())?.self_signed(&key)?;
     let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-    Ok(Identity { chain: vec![certificate.der().clone()], key })
-}
-
-/// Accepts any member's certificate, since no authority is configured, as with etcd's automatic
-/// certificates. Connections are encrypted, but an attacker could answer in a member's place.
-#[derive(Debug)]
-struct Anybody(Arc<CryptoProvider>);
-
-impl ServerCertVerifier for Anybody {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(
-            message,
-            certificate,
-            signed,
-            &self.0.signature_verification_algorithms,
-        )
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(
-            message,
-            certificate,
-            signed,
-            &self.0.signature_verification_algorithms,
-        )
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
-    }
+    let made = CertifiedKey::from_der(vec![certificate.der().clone()], key, &provider());
+    made.map(Arc::new).map_err(|error| TlsError::Refused("the certificate".to_owned(), error))
 }

@@ -44,6 +44,7 @@ impl FromStr for LoginTokens {
         for part in parts {
             match part.split_once('=') {
                 Some(("sign-method", method)) => method.clone_into(&mut tokens.method),
+                Some(("priv-key" | "pub-key" | "ttl", "")) => {}
                 Some(("priv-key", file)) => tokens.private_key = Some(file.into()),
                 Some(("pub-key", file)) => tokens.public_key = Some(file.into()),
                 Some(("ttl", ttl)) => tokens.ttl = duration(ttl)?,
@@ -61,22 +62,29 @@ impl FromStr for LoginTokens {
     }
 }
 
-/// Reads hours, minutes and seconds, one of them or several: `90s`, `1h30m`.
+/// Reads a duration as Go writes it: `90s`, `1h30m`, `1.5h`.
 fn duration(text: &str) -> Result<Duration, String> {
-    let mut parts = text.split_inclusive(['h', 'm', 's']);
-    let seconds = parts.try_fold(0_u64, |sum, part| {
-        let (number, each) = match part.split_at_checked(part.len() - 1)? {
-            (number, "s") => (number, 1),
-            (number, "m") => (number, 60),
-            (number, "h") => (number, 3_600),
-            _ => return None,
-        };
-        sum.checked_add(number.parse::<u64>().ok()?.checked_mul(each)?)
-    });
-    let seconds = seconds.filter(|seconds| *seconds > 0);
-    seconds
-        .map(Duration::from_secs)
-        .ok_or_else(|| format!("'{text}' is no time; write 90s, 10m or 1h30m"))
+    let is_of_number = |c: char| c.is_ascii_digit() || c == '.';
+    let read = || {
+        let (mut rest, mut sum) = (text, Duration::ZERO);
+        while !rest.is_empty() {
+            let (number, after) = rest.split_at(rest.find(|c| !is_of_number(c))?);
+            let (unit, after) = after.split_at(after.find(is_of_number).unwrap_or(after.len()));
+            let seconds = match unit {
+                "ns" => 1e-9,
+                "us" | "µs" => 1e-6,
+                "ms" => 1e-3,
+                "s" => 1.0,
+                "m" => 60.0,
+                "h" => 3_600.0,
+                _ => return None,
+            };
+            let part = Duration::try_from_secs_f64(number.parse::<f64>().ok()? * seconds).ok()?;
+            (rest, sum) = (after, sum.checked_add(part)?);
+        }
+        Some(sum).filter(|sum| !sum.is_zero())
+    };
+    read().ok_or_else(|| format!("'{text}' is no time; write 90s, 10m or 1h30m"))
 }
 
 #[cfg(test)]
@@ -85,7 +93,14 @@ mod tests {
 
     #[test]
     fn the_life_of_a_token_is_read_as_etcd_writes_it() {
-        for (text, seconds) in [("90s", 90), ("10m", 600), ("1h30m", 5_400), ("1h0m5s", 3_605)] {
+        for (text, seconds) in [
+            ("90s", 90),
+            ("10m", 600),
+            ("1h30m", 5_400),
+            ("1h0m5s", 3_605),
+            ("1.5h", 5_400),
+            ("2000ms", 2),
+        ] {
             assert_eq!(duration(text), Ok(Duration::from_secs(seconds)), "{text}");
         }
         for text in ["", "0s", "5", "m", "1h30", "1d", "-5s", "5µ", "99999999999999999999s"] {

@@ -14,7 +14,7 @@ use crate::net::Certificates;
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
 use crate::options::{Founder, Url};
 
-/// How long one member may take to answer.
+/// How long one member may take to answer, once it is dialled.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(2);
 /// A member that was added a moment ago is not known everywhere yet.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -52,13 +52,12 @@ pub(crate) async fn introduce(
     loop {
         let mut failure = JoinError::Alone(None);
         for url in others {
-            match timeout(ANSWERS_WITHIN, ask(url, certificates)).await {
-                Err(_) => {}
-                Ok(Err(why)) if matches!(failure, JoinError::Alone(_)) => {
+            match ask(url, certificates).await {
+                Err(why) if matches!(failure, JoinError::Alone(_)) => {
                     failure = JoinError::Alone(Some(format!("{url}: {why}")));
                 }
-                Ok(Err(_)) => {}
-                Ok(Ok(introduced)) => match find(&urls, introduced) {
+                Err(_) => {}
+                Ok(introduced) => match find(&urls, introduced) {
                     Some(acquainted) => return Ok(acquainted),
                     None => failure = JoinError::Unknown(urls.join(",")),
                 },
@@ -73,7 +72,9 @@ pub(crate) async fn introduce(
 
 async fn ask(url: &Url, certificates: Option<&Arc<Certificates>>) -> Result<Introduced, String> {
     let channel = connect(url, certificates).await.map_err(|error| cause(&error))?;
-    let introduced = PeerClient::new(channel).introduce(Introduction {}).await;
+    let mut client = PeerClient::new(channel);
+    let introduced = timeout(ANSWERS_WITHIN, client.introduce(Introduction {})).await;
+    let introduced = introduced.map_err(|_| format!("it is silent for {ANSWERS_WITHIN:?}"))?;
     introduced.map(Response::into_inner).map_err(|status| status.message().to_owned())
 }
 

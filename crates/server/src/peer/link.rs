@@ -39,8 +39,6 @@ const QUEUE: usize = 4_096;
 const STORE_QUEUE: usize = 512;
 /// How many frames may wait for the connection.
 const FRAMES: usize = 64;
-/// How long connecting may take.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long to wait before the next attempt.
 const RETRY: Duration = Duration::from_millis(100);
 /// A connection without traffic for this long is checked with a ping.
@@ -363,11 +361,8 @@ pub(super) async fn connect(
     url: &Url,
     certificates: Option<&Arc<Certificates>>,
 ) -> Result<Channel, transport::Error> {
-    // tonic must not see the scheme `https`, since our own connector speaks TLS.
-    let plain = url.clone().with_tls(false).to_string();
-    let endpoint = Endpoint::from_shared(plain).expect("our URLs are URIs");
+    let endpoint = Endpoint::from_shared(url.request_uri()).expect("our URLs are URIs");
     let endpoint = endpoint
-        .connect_timeout(CONNECT_TIMEOUT)
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true);

@@ -17,7 +17,7 @@ use crate::support::{PATIENCE, Running, alone, get, put, refusal};
 use crate::transport::{Authority, channel, encrypted, files, write};
 
 /// Adds `root`, who may do everything, and `ann`, who may do nothing, and enables auth.
-async fn add_users(auth: &mut AuthClient<Channel>) {
+pub(crate) async fn add_users(auth: &mut AuthClient<Channel>) {
     for name in ["root", "ann"] {
         let (name, password) = (name.to_owned(), "secret".to_owned());
         let user = AuthUserAddRequest { name, password, ..AuthUserAddRequest::default() };

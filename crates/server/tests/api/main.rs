@@ -3,7 +3,9 @@
 #![cfg(not(madsim))]
 
 mod calls;
+mod certificates;
 mod cluster;
+mod connections;
 mod framing;
 mod gateway;
 mod health;
@@ -15,8 +17,10 @@ mod logins;
 mod maintenance;
 mod membership;
 mod metrics;
+mod pki;
 mod routine;
 mod support;
+mod tokens;
 mod transport;
 mod users;
 mod watches;

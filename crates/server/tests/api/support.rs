@@ -11,7 +11,9 @@ use quorate_proto::etcdserverpb::{
     PutResponse, RangeRequest, RangeResponse, TxnRequest, TxnResponse,
 };
 use quorate_server::client::{self, KvClient, LeaseClient, MaintenanceClient, WatchClient};
-use quorate_server::{InitialCluster, Options, RunError, Server, StartError, Timing, Url};
+use quorate_server::{
+    InitialCluster, Options, RunError, Server, Settings, StartError, Timing, Url,
+};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tonic::transport::Channel;
@@ -32,9 +34,13 @@ pub(crate) struct Running {
 
 impl Running {
     pub(crate) async fn start(options: &Options) -> Running {
+        Running::start_with(&Settings::new(options.clone())).await
+    }
+
+    pub(crate) async fn start_with(settings: &Settings) -> Running {
         let begun = tokio::time::Instant::now();
         let server = loop {
-            match Server::start(options).await {
+            match Server::start_with(settings).await {
                 Ok(server) => break server,
                 // The system may have given the port to another connection for a moment.
                 Err(StartError::Listen { .. }) if begun.elapsed() < PATIENCE => {

@@ -1,0 +1,86 @@
+//! Decides which requests a port takes, before any service sees them.
+
+use hyper::header::{CONTENT_TYPE, HOST, HeaderValue};
+use hyper::http::uri::Authority;
+use hyper::{Request, Response, StatusCode, Version};
+use tonic::body::Body;
+use tonic::{Code, Status};
+
+use super::gateway;
+use crate::settings::{Serves, Settings};
+
+/// The rules of one port.
+#[derive(Debug)]
+pub(super) struct Access {
+    pub(super) serves: Serves,
+    pub(super) logs_in_by_certificate: bool,
+    has_gateway: bool,
+    host_whitelist: Vec<String>,
+}
+
+impl Access {
+    pub(super) fn new(serves: Serves, settings: &Settings) -> Access {
+        let takes_any =
+            serves == Serves::Metrics || settings.host_whitelist.iter().any(|it| it == "*");
+        Access {
+            serves,
+            logs_in_by_certificate: settings.client_certificates.client_cert_auth,
+            has_gateway: settings.enable_grpc_gateway,
+            host_whitelist: if takes_any { Vec::new() } else { settings.host_whitelist.clone() },
+        }
+    }
+
+    /// The answer to a request that does not belong here.
+    pub(super) fn refusal<B>(&self, request: &Request<B>, is_tls: bool) -> Option<Response<Body>> {
+        let not_here =
+            |why| Some(refuse(request, (StatusCode::NOT_FOUND, Code::Unimplemented), why));
+        match (self.serves, is_for_grpc(request)) {
+            (Serves::Http, true) => not_here("gRPC is served at --listen-client-urls"),
+            (_, true) => None,
+            (Serves::Grpc, false) => not_here("HTTP is served at --listen-client-http-urls"),
+            (Serves::Peers, false) => not_here("this port is for the other members"),
+            _ if !is_tls && !self.takes_host_of(request) => {
+                // A page in a browser could otherwise reach the member by DNS rebinding.
+                let codes = (StatusCode::MISDIRECTED_REQUEST, Code::PermissionDenied);
+                Some(refuse(request, codes, "the request's host is not in --host-whitelist"))
+            }
+            _ if !self.has_gateway && gateway::method_path(request.uri().path()).is_some() => {
+                not_here("404 page not found")
+            }
+            _ => None,
+        }
+    }
+
+    fn takes_host_of<B>(&self, request: &Request<B>) -> bool {
+        if self.host_whitelist.is_empty() {
+            return true;
+        }
+        let header = || Authority::try_from(request.headers().get(HOST)?.as_bytes()).ok();
+        request.uri().authority().cloned().or_else(header).is_some_and(|named| {
+            self.host_whitelist.iter().any(|host| host == named.host().trim_matches(['[', ']']))
+        })
+    }
+}
+
+/// Whether the request is for a service of gRPC, whose name has a dot. Routes go by the path, so
+/// this does too: a header could claim anything.
+fn is_for_grpc<B>(request: &Request<B>) -> bool {
+    let mut service = request.uri().path().bytes().skip(1).take_while(|byte| *byte != b'/');
+    request.version() == Version::HTTP_2 && service.any(|byte| byte == b'.')
+}
+
+/// A refusal in the protocol of the request.
+pub(super) fn refuse<B>(
+    request: &Request<B>,
+    (status, code): (StatusCode, Code),
+    why: &str,
+) -> Response<Body> {
+    if is_for_grpc(request) {
+        return Status::new(code, why).into_http();
+    }
+    let mut response = Response::new(Body::new(format!("{why}\n")));
+    *response.status_mut() = status;
+    let text = HeaderValue::from_static("text/plain; charset=utf-8");
+    response.headers_mut().insert(CONTENT_TYPE, text);
+    response
+}

@@ -1,31 +1,32 @@
 //! Reads etcd's flags from the command line, from environment variables like `ETCD_NAME`, and from
 //! etcd's YAML file, and turns them into arguments of `quorate serve`.
-#![expect(clippy::disallowed_methods, reason = "etcd has a file of settings")]
 
+mod file;
 mod meaning;
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
-use std::fs;
+use std::iter::Peekable;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use serde_json::Value;
-
 use crate::error::Error;
 use meaning::Meaning::{
-    self, DefaultSwitch, Idle, IdleSwitch, Ours, Refused, RefusedSwitch, Switch,
+    self, DefaultSwitch, FeatureGates, Idle, IdleSwitch, Obsolete, Ours, OursUnlessZero, Refused,
+    Switch,
 };
 
 /// Under this name the program behaves like `etcd`: it is a server without any command.
 const SECOND_NAME: &str = "etcd";
 
-/// In the YAML file, a number for one of these flags is in nanoseconds.
-const DURATIONS: &[&str] = &["watch-progress-notify-interval", "compact-hash-check-time"];
-
-/// Sections of the YAML file, and the beginning of the flags that they stand for.
-const SECTIONS: &[(&str, &str)] =
-    &[("client-transport-security", ""), ("peer-transport-security", "peer-")];
+/// Whose habits a command line follows, where the two differ.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Dialect {
+    /// A repeated list of URLs adds to the first.
+    Quorate,
+    /// It replaces the first: deployers override a default that way.
+    Etcd,
+}
 
 /// A command line for `quorate serve`.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -48,7 +49,14 @@ pub(crate) fn read_all(
     };
     let environment =
         environment.into_iter().filter_map(|(name, value)| Some((name.into_string().ok()?, value)));
-    let mut asked = read(behind, environment)?;
+    if let Some(proxy) = behind.first().filter(|word| *word == "grpc-proxy" || *word == "gateway") {
+        return Err(Error::with_remedy(
+            format!("quorate has no '{}'", proxy.display()),
+            "give clients the URLs of all members, or put a TCP proxy or etcd's own in front of them",
+        ));
+    }
+    let dialect = if is_etcd(&line) { Dialect::Etcd } else { Dialect::Quorate };
+    let mut asked = read(behind, environment, dialect)?;
     before.append(&mut asked.words);
     Ok(ServeCommand { words: before, ..asked })
 }
@@ -59,7 +67,7 @@ fn is_etcd(line: &[OsString]) -> bool {
 
 /// The answer to `etcd --version`, if that is the command. Tools read its first line.
 pub(crate) fn version(line: &[OsString]) -> Option<String> {
-    let asks = is_etcd(line) && ["--version", "-version"].iter().any(|word| line[1..] == [*word]);
+    let asks = is_etcd(line) && line.iter().any(|word| word == "--version" || word == "-version");
     asks.then(|| {
         format!(
             "etcd Version: {}\nquorate Version: {}\nOS/Arch: {}/{}",
@@ -87,31 +95,23 @@ fn command(line: &[OsString]) -> Option<usize> {
 fn read(
     words: impl IntoIterator<Item = OsString>,
     environment: impl IntoIterator<Item = (String, OsString)>,
+    dialect: Dialect,
 ) -> Result<ServeCommand, Error> {
     let mut asked = ServeCommand::default();
     let mut given: BTreeMap<String, OsString> = BTreeMap::new();
-    let mut words = words.into_iter();
+    let mut words = words.into_iter().peekable();
     while let Some(word) = words.next() {
         let Some((name, value)) = split(&word).filter(|(name, _)| is_known(name)) else {
             asked.words.push(word);
             continue;
         };
-        let takes_value = Meaning::of(&name).is_none_or(Meaning::takes_value);
-        let value = match value {
-            Some(value) => value,
-            None if takes_value => match words.next() {
-                Some(value) => value,
-                // The grammar reports a missing value.
-                None => {
-                    asked.words.push(word);
-                    break;
-                }
-            },
-            None => "true".into(),
-        };
+        let value = value.map_or_else(|| value_of(&name, &mut words), Ok)?;
         match given.get_mut(&name) {
-            // Each repetition adds an address.
-            Some(urls) if name.ends_with("-urls") => {
+            // Who types this means "never", which cannot be: the grammar refuses it.
+            _ if name == "snapshot-count" && value == "0" && dialect == Dialect::Quorate => {
+                asked.set(&name, value)
+            }
+            Some(urls) if name.ends_with("-urls") && dialect == Dialect::Quorate => {
                 urls.push(",");
                 urls.push(value);
             }
@@ -134,20 +134,45 @@ fn read(
             given.entry(flag).or_insert(value);
         }
     }
-    if let Some(file) = given.remove("config-file") {
+    if let Some(file) = given.remove("config-file").filter(|file| !file.is_empty()) {
         if !given.is_empty() {
             let others: Vec<String> = given.keys().map(|name| format!("--{name}")).collect();
             asked
                 .warnings
                 .push(format!("--config-file says it all: {} count for nothing", others.join(" ")));
         }
-        let settings = from_file(Path::new(&file))?;
-        given = settings.into_iter().map(|(name, value)| (name, value.into())).collect();
+        let settings = file::read(Path::new(&file))?;
+        asked.warnings.extend(settings.warnings);
+        given = settings.given.into_iter().map(|(name, value)| (name, value.into())).collect();
     }
-    for (name, value) in given {
-        asked.add(&name, &value)?;
+    for (name, value) in &given {
+        // Of a flag's old and its new name, the new one counts.
+        if name.strip_prefix("experimental-").is_none_or(|new| !given.contains_key(new)) {
+            asked.add(name, value)?;
+        }
     }
     Ok(asked)
+}
+
+/// The value of a flag that has no `=`. The next word is never taken if it is a flag: that one would
+/// be lost, and with it perhaps a restriction.
+fn value_of(
+    name: &str,
+    words: &mut Peekable<impl Iterator<Item = OsString>>,
+) -> Result<OsString, Error> {
+    let meaning = Meaning::of(name);
+    if meaning.is_some_and(Meaning::is_switch) {
+        return Ok("true".into());
+    }
+    let is_flag = |word: &OsString| matches!(word.as_bytes(), [b'-', b'-' | b'a'..=b'z', ..]);
+    match words.next_if(|word| !is_flag(word)) {
+        Some(value) => Ok(value),
+        None if matches!(meaning, Some(Obsolete(_))) => Ok("true".into()),
+        None => Err(Error::with_remedy(
+            format!("--{name} needs a value"),
+            format!("write --{name}=VALUE, or leave it out"),
+        )),
+    }
 }
 
 fn is_known(name: &str) -> bool {
@@ -169,38 +194,27 @@ impl ServeCommand {
         let ours = name.strip_prefix("experimental-").unwrap_or(name);
         // Only a file's path may be something else than text; the grammar refuses the rest.
         let value = given.to_string_lossy();
-        let is_set = match &value[..] {
-            "true" | "1" | "t" | "T" | "TRUE" | "True" => Some(true),
-            "false" | "0" | "f" | "F" | "FALSE" | "False" => Some(false),
-            _ => None,
-        };
-        if !meaning.takes_value() && is_set.is_none() {
-            return Err(Error::with_remedy(
-                format!("--{name} is on or off, and not '{value}'"),
-                format!("write --{name}=true or --{name}=false"),
-            ));
-        }
-        let asks = |usual: &str| is_set == Some(usual == "true");
+        let is_set = meaning.is_switch() && is_on(&format!("--{name}"), &value)?;
+        let is_zero = value.starts_with('0') && !value.contains(|c| ('1'..='9').contains(&c));
         match meaning {
             // A missing setting has its default.
-            Ours if value.is_empty() => {}
-            Ours => {
-                let mut word = OsString::from(format!("--{ours}="));
-                word.push(given);
-                self.words.push(word);
+            _ if value.is_empty() => {}
+            OursUnlessZero if is_zero => {}
+            Ours if name == "auth-token" => self.add_auth_token(&value),
+            Ours if name == "log-level" => {
+                self.set(ours, value.to_lowercase().replace("dpanic", "panic"))
             }
-            Switch if is_set == Some(true) => self.words.push(format!("--{ours}").into()),
-            DefaultSwitch if is_set == Some(false) => {
-                self.words.push(format!("--{ours}=false").into())
-            }
+            Ours | OursUnlessZero => self.set(ours, given),
+            Switch if is_set => self.turn_on(ours),
+            DefaultSwitch if !is_set => self.set(ours, "false"),
             Switch | DefaultSwitch => {}
-            Idle(usual, _) if usual.contains(&&value[..]) => {}
-            IdleSwitch(usual, _) | RefusedSwitch(usual, _) if asks(usual) => {}
-            Refused(usual, _) if usual.contains(&&value[..]) => {}
-            Idle(_, why) | IdleSwitch(_, why) => {
-                self.warnings.push(format!("--{name} has no meaning here: {why}"));
+            FeatureGates => self.add_feature_gates(&value)?,
+            Idle(usual, _) | Refused(usual, _) if usual.contains(&&value[..]) => {}
+            IdleSwitch(usual, _) if is_set == (usual == "true") => {}
+            Idle(_, why) | IdleSwitch(_, why) | Obsolete(why) => {
+                self.ignore(&format!("--{name}"), why)
             }
-            Refused(_, why) | RefusedSwitch(_, why) => {
+            Refused(_, why) => {
                 return Err(Error::with_remedy(
                     format!("--{name}={value} is refused: {why}"),
                     format!("leave --{name} out"),
@@ -209,173 +223,67 @@ impl ServeCommand {
         }
         Ok(())
     }
-}
 
-/// Reads etcd's file. It has the same names, with those about certificates in sections of their
-/// own.
-fn from_file(file: &Path) -> Result<BTreeMap<String, String>, Error> {
-    let wrong = |what: String| {
-        let remedy = "write it as etcd's: 'name: value' on each line";
-        Error::with_remedy(format!("{}: {what}", file.display()), remedy)
-    };
-    let text = fs::read_to_string(file).map_err(|error| Error::unreadable(file, &error))?;
-    let read: Value = serde_yaml_ng::from_str(&text).map_err(|error| wrong(error.to_string()))?;
-    let Value::Object(read) = read else { return Err(wrong("it names no settings".to_owned())) };
-    let mut given = BTreeMap::new();
-    for (name, value) in read {
-        let section = SECTIONS.iter().find(|(section, _)| *section == name);
-        let prefix = section.map_or("", |(_, prefix)| prefix);
-        let settings = match (section, value) {
-            (Some((_, prefix)), Value::Object(inner)) => {
-                inner.into_iter().map(|(name, value)| (format!("{prefix}{name}"), value)).collect()
-            }
-            (_, value) => vec![(name, value)],
+    /// etcd passes over options of a token that it does not know.
+    fn add_auth_token(&mut self, value: &str) {
+        let is_known = |part: &&str| {
+            let key = part.split_once('=').map(|(key, _)| key);
+            key.is_none_or(|key| ["sign-method", "priv-key", "pub-key", "ttl"].contains(&key))
         };
-        for (name, value) in settings {
-            if Meaning::of(&name).is_none() {
-                let written = |name: &str| name.strip_prefix(prefix).unwrap_or(name).to_owned();
-                let what = format!("{}: there is no setting '{}'", file.display(), written(&name));
-                let remedy = match meaning::closest(&name) {
-                    Some(close) => format!("did you mean '{}'?", written(close)),
-                    None => "leave it out: the settings are etcd's flags without '--'".to_owned(),
-                };
-                return Err(Error::with_remedy(what, remedy));
+        let (known, unknown): (Vec<&str>, Vec<&str>) = value.split(',').partition(is_known);
+        for part in unknown {
+            let why = "its options are sign-method, priv-key, pub-key and ttl";
+            self.ignore(&format!("'{part}' in --auth-token"), why);
+        }
+        self.set("auth-token", known.join(","));
+    }
+
+    fn add_feature_gates(&mut self, gates: &str) -> Result<(), Error> {
+        for gate in gates.split(',').filter(|gate| !gate.trim().is_empty()) {
+            let (gate, value) = gate.split_once('=').unwrap_or((gate, ""));
+            match (gate.trim(), is_on(gate.trim(), value.trim())?) {
+                ("SetMemberLocalAddr", true) => self.turn_on("set-member-local-addr"),
+                (gate, true) => {
+                    self.ignore(
+                        &format!("the feature gate {gate}"),
+                        meaning::of_feature_gate(gate),
+                    );
+                }
+                (_, false) => {}
             }
-            let text =
-                in_words(&name, &value).ok_or_else(|| wrong(format!("'{name}' is {value}")))?;
-            given.insert(name, text);
+        }
+        Ok(())
+    }
+
+    fn set(&mut self, name: &str, value: impl AsRef<OsStr>) {
+        let mut word = OsString::from(format!("--{name}="));
+        word.push(value);
+        self.words.push(word);
+    }
+
+    fn turn_on(&mut self, name: &str) {
+        let word = OsString::from(format!("--{name}"));
+        if !self.words.contains(&word) {
+            self.words.push(word);
         }
     }
-    Ok(given)
+
+    fn ignore(&mut self, what: &str, why: &str) {
+        self.warnings.push(format!("{what} has no meaning here: {why}"));
+    }
 }
 
-fn in_words(name: &str, value: &Value) -> Option<String> {
-    Some(match value {
-        Value::Null => String::new(),
-        Value::Bool(is_set) => is_set.to_string(),
-        Value::Number(number) if DURATIONS.contains(&name) => format!("{number}ns"),
-        Value::Number(number) => number.to_string(),
-        Value::String(text) => text.clone(),
-        Value::Array(items) => {
-            let items: Option<Vec<&str>> = items.iter().map(Value::as_str).collect();
-            items?.join(",")
-        }
-        Value::Object(_) => return None,
-    })
+/// Reads the value of a switch as Go does.
+fn is_on(switch: &str, value: &str) -> Result<bool, Error> {
+    match value {
+        "true" | "1" | "t" | "T" | "TRUE" | "True" => Ok(true),
+        "false" | "0" | "f" | "F" | "FALSE" | "False" => Ok(false),
+        _ => Err(Error::with_remedy(
+            format!("{switch} is on or off, and not '{value}'"),
+            format!("write {switch}=true or {switch}=false"),
+        )),
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn words(asked: &ServeCommand) -> Vec<&str> {
-        asked.words.iter().map(|word| word.to_str().expect("text")).collect()
-    }
-
-    fn command(text: &str) -> Vec<OsString> {
-        text.split(' ').map(OsString::from).collect()
-    }
-
-    /// As kubeadm starts its etcd.
-    #[test]
-    fn the_flags_that_kubeadm_passes_to_etcd_are_understood() {
-        let asked = read(
-            command(
-                "--advertise-client-urls=https://10.0.0.1:2379 --client-cert-auth=true \
-                 --experimental-initial-corrupt-check=true \
-                 --experimental-watch-progress-notify-interval=5s --snapshot-count=10000 \
-                 -name m1 --trusted-ca-file /ca.crt --format json",
-            ),
-            [("ETCD_NAME".to_owned(), "m2".into()), ("ETCD_ELECTION_TIMEOUT".into(), "500".into())],
-        );
-        let asked = asked.expect("all of it is known");
-        assert_eq!(
-            words(&asked),
-            [
-                "--format",
-                "json",
-                "--advertise-client-urls=https://10.0.0.1:2379",
-                "--client-cert-auth",
-                "--election-timeout=500",
-                "--watch-progress-notify-interval=5s",
-                "--name=m1",
-                "--snapshot-count=10000",
-                "--trusted-ca-file=/ca.crt",
-            ]
-        );
-        assert_eq!(asked.warnings.len(), 1, "{:?}", asked.warnings);
-    }
-
-    #[test]
-    fn flags_that_would_break_a_guarantee_are_refused_and_defaults_cause_no_warning() {
-        for refused in ["--unsafe-no-fsync", "--peer-cert-allowed-cn=a"] {
-            assert!(read(command(refused), []).is_err(), "{refused}");
-        }
-        for usual in ["--unsafe-no-fsync=false", "--pre-vote", "--logger=zap", "--metrics basic"] {
-            assert_eq!(read(command(usual), []).expect(usual), ServeCommand::default(), "{usual}");
-        }
-        assert!(read(command("--client-cert-auth=perhaps"), []).is_err());
-    }
-
-    #[test]
-    fn a_misspelt_setting_is_answered_with_the_right_one() {
-        let environment = |name: &str| [(name.to_owned(), OsString::from("50"))];
-        let asked = read([], environment("ETCD_HEARTBEAT_INTERVALL")).expect("it is a warning");
-        let [warning] = &asked.warnings[..] else { panic!("one warning: {:?}", asked.warnings) };
-        assert!(warning.ends_with("did you mean ETCD_HEARTBEAT_INTERVAL?"), "{warning}");
-        let asked = read([], environment("ETCDCTL_API")).expect("it is of another program");
-        assert_eq!(asked, ServeCommand::default());
-
-        let file = tempfile::NamedTempFile::new().expect("a file");
-        for (text, name, right) in [
-            ("heartbeat-intervall: 50", "'heartbeat-intervall'", "'heartbeat-interval'?"),
-            ("peer-transport-security: {cert-fle: a}", "'cert-fle'", "'cert-file'?"),
-            ("no-such-thing: 1", "'no-such-thing'", "leave it out"),
-        ] {
-            fs::write(&file, text).expect("it is written");
-            let error = from_file(file.path()).expect_err(text);
-            let remedy = error.remedy.unwrap_or_default();
-            assert!(
-                error.what.ends_with(name) && remedy.contains(right),
-                "{}: {remedy}",
-                error.what
-            );
-        }
-        let error = from_file(Path::new("/no/such/file.yaml")).expect_err("it is missing");
-        assert_eq!(error.what, "there is no file /no/such/file.yaml");
-    }
-
-    #[test]
-    fn a_config_file_replaces_all_flags_as_in_etcd() {
-        let file = tempfile::NamedTempFile::new().expect("a file");
-        let text = "name: x\nclient-transport-security:\n  cert-file: c.pem\n  client-cert-auth: true\n\
-                    peer-transport-security: {auto-tls: true}\nwatch-progress-notify-interval: 5000000000\ncors: null\n";
-        fs::write(&file, text).expect("it is written");
-        let path = file.path().display().to_string();
-        let asked = read_all(
-            vec!["/usr/bin/etcd".into(), "--name=y".into(), "--config-file".into(), path.into()],
-            [],
-        )
-        .expect("it is understood");
-        let expected = "quorate serve --cert-file=c.pem --client-cert-auth --name=x --peer-auto-tls \
-                        --watch-progress-notify-interval=5000000000ns";
-        assert_eq!(words(&asked).join(" "), expected);
-        assert_eq!(asked.warnings.len(), 1, "{:?}", asked.warnings);
-    }
-
-    #[test]
-    fn the_path_of_a_file_need_not_be_text() {
-        for line in [&[&b"--data-dir=\xff"[..]][..], &[b"--data-dir", b"\xff"]] {
-            let line = line.iter().map(|word| OsStr::from_bytes(word).to_owned());
-            let asked = read(line.chain(["--name=a".into()]), []).expect("it is taken");
-            assert_eq!(asked.words, [OsStr::from_bytes(b"--data-dir=\xff"), "--name=a".as_ref()]);
-        }
-    }
-
-    #[test]
-    fn other_commands_are_left_as_they_are() {
-        let line = command("quorate --format json check --unsafe-no-fsync serve");
-        let environment = [("ETCD_NAME".into(), "a".into())];
-        assert_eq!(read_all(line.clone(), environment).expect("it is taken").words, line);
-    }
-}
+mod tests;

@@ -1,6 +1,8 @@
 //! `quorate serve`: runs one member of a cluster as a process. This module owns the flags, which
 //! are etcd's, and the messages; the server owns everything else.
 
+mod network;
+
 use std::collections::BTreeSet;
 use std::num::{NonZeroU32, NonZeroU64};
 use std::path::PathBuf;
@@ -10,10 +12,11 @@ use std::time::Duration;
 use clap::{ArgAction, Args, Command, FromArgMatches as _, ValueEnum};
 use quorate_server::{
     About, InitialCluster, InitialState, Limits, LoginTokens, Options, OptionsError, Retention,
-    RunError, ServeError, Settings, Timing, Tls, Url,
+    RunError, ServeError, Settings, Timing, Url,
 };
 use serde_json::json;
 
+use self::network::{ConnectionArgs, TlsArgs};
 use crate::error::Error;
 use crate::events::{self, LogFormat, LogLevel};
 use crate::exit::Exit;
@@ -172,46 +175,22 @@ pub(crate) struct ServeArgs {
     /// The format of the log: lines for people, or JSON with etcd's fields
     #[arg(long, value_name = "FORMAT", default_value = "console")]
     log_format: LogFormat,
-    /// The certificate for https URLs of --listen-client-urls, in PEM; it may be renewed while the member
-    /// runs
-    #[arg(long, value_name = "FILE")]
-    cert_file: Option<PathBuf>,
-    /// The private key of --cert-file
-    #[arg(long, value_name = "FILE")]
-    key_file: Option<PathBuf>,
-    /// The authorities for clients: each client has to show a certificate that one of them has
-    /// signed
-    #[arg(long, value_name = "FILE")]
-    trusted_ca_file: Option<PathBuf>,
-    /// Require certificates from clients; --trusted-ca-file names the authorities
-    #[arg(long, requires = "trusted_ca_file")]
-    client_cert_auth: bool,
-    /// Make a certificate for https URLs of --listen-client-urls at each start
-    #[arg(long)]
-    auto_tls: bool,
-    /// The certificate for https URLs of --listen-peer-urls, which the member also shows to other
-    /// members
-    #[arg(long, value_name = "FILE")]
-    peer_cert_file: Option<PathBuf>,
-    /// The private key of --peer-cert-file
-    #[arg(long, value_name = "FILE")]
-    peer_key_file: Option<PathBuf>,
-    /// The authorities for members: each has to show a certificate that one of them has signed
-    #[arg(long, value_name = "FILE")]
-    peer_trusted_ca_file: Option<PathBuf>,
-    /// Require certificates from other members; --peer-trusted-ca-file names the authorities
-    #[arg(long, requires = "peer_trusted_ca_file")]
-    peer_client_cert_auth: bool,
-    /// Make a certificate for https URLs of --listen-peer-urls at each start; the certificates of
-    /// other members are not verified
-    #[arg(long)]
-    peer_auto_tls: bool,
+    /// The cost of the hashes of new passwords, from 4 to 31
+    #[arg(long, value_name = "N", default_value = "10", value_parser = parse_number::<u32>)]
+    bcrypt_cost: u32,
     /// Refuse a change of the members that may leave the cluster without a quorum
     #[arg(long, value_name = "BOOL", default_value = "true", action = ArgAction::Set)]
     strict_reconfig_check: bool,
     /// Make this member the only one of its cluster, after a majority is lost for good
     #[arg(long)]
     force_new_cluster: bool,
+    /// Acknowledge writes without waiting for the disk: a crash of the machine loses them
+    #[arg(long)]
+    unsafe_no_fsync: bool,
+    #[command(flatten)]
+    connections: ConnectionArgs,
+    #[command(flatten)]
+    tls: TlsArgs,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -228,8 +207,8 @@ enum State {
 
 /// Serves until the process gets a signal to stop.
 pub(crate) fn run(args: &ServeArgs, output: &Output) -> Result<Exit, Error> {
-    let settings = to_settings(args)?;
     events::show(args.log_level, args.log_format);
+    let settings = to_settings(args)?;
     let started = |about: &About| warn(about, output);
     let ready = |about: &About| announce(about, &settings.options, output);
     match quorate_server::serve_with(&settings, started, ready) {
@@ -271,11 +250,23 @@ fn retention(args: &ServeArgs) -> Result<Option<Retention>, Error> {
         return Ok(None);
     }
     let hours = hours.map(|hours: u32| Duration::from_secs(u64::from(hours) * 3_600));
+    // etcd starts with a duration in the place of a number of revisions, and counts its nanoseconds.
+    let nanoseconds = || {
+        let count = u64::try_from(parse_duration(length).ok()?.as_nanos()).ok()?;
+        tracing::warn!(
+            "--auto-compaction-retention={length} keeps {count} revisions; for a time, use \
+             --auto-compaction-mode periodic"
+        );
+        Some(count)
+    };
     Ok(Some(match args.auto_compaction_mode {
-        CompactionMode::Revision => Retention::Revisions(number.ok_or_else(|| {
-            let what = format!("--auto-compaction-retention: '{length}' is no number of revisions");
-            Error::with_remedy(what, "write a number, or use --auto-compaction-mode periodic")
-        })?),
+        CompactionMode::Revision => {
+            Retention::Revisions(number.or_else(nanoseconds).ok_or_else(|| {
+                let what =
+                    format!("--auto-compaction-retention: '{length}' is no number of revisions");
+                Error::with_remedy(what, "write a number, or use --auto-compaction-mode periodic")
+            })?)
+        }
         CompactionMode::Periodic => {
             let length = match hours {
                 Some(length) => length,
@@ -291,6 +282,12 @@ fn to_settings(args: &ServeArgs) -> Result<Settings, Error> {
     let mut settings = Settings::new(to_options(args)?);
     settings.strict_reconfig_check = args.strict_reconfig_check;
     settings.force_new_cluster = args.force_new_cluster;
+    settings.unsafe_no_fsync = args.unsafe_no_fsync;
+    settings.bcrypt_cost = args.bcrypt_cost;
+    let advertised =
+        [&args.founding.initial_advertise_peer_urls[..], &args.listen_peer_urls].concat();
+    args.connections.apply(&mut settings, &advertised);
+    args.tls.apply(&mut settings);
     Ok(settings)
 }
 
@@ -343,18 +340,8 @@ fn to_options(args: &ServeArgs) -> Result<Options, Error> {
             snapshot_keep: args.snapshot_catchup_entries,
             retention: retention(args)?,
         },
-        client_tls: Tls {
-            cert_file: args.cert_file.clone(),
-            key_file: args.key_file.clone(),
-            trusted_ca_file: args.trusted_ca_file.clone(),
-            auto: args.auto_tls,
-        },
-        peer_tls: Tls {
-            cert_file: args.peer_cert_file.clone(),
-            key_file: args.peer_key_file.clone(),
-            trusted_ca_file: args.peer_trusted_ca_file.clone(),
-            auto: args.peer_auto_tls,
-        },
+        client_tls: args.tls.of_clients(),
+        peer_tls: args.tls.of_peers(),
     };
     let own = options.initial_cluster.urls_of(&options.name);
     if let (Some(own), [_, ..]) = (own, &initial_advertise_peer_urls[..]) {

@@ -1,120 +1,132 @@
 //! What each of etcd's flags means here. Flags that `quorate serve` has are passed on. A flag
 //! without an effect is accepted, with a warning unless it asks for what is the case anyway. A flag
-//! that would weaken the cluster's guarantees or its access control is refused.
+//! without which the member would not do its job is refused.
 
 /// How a flag of etcd's is handled.
 #[derive(Clone, Copy)]
 pub(super) enum Meaning {
     /// `quorate serve` has the flag, and it takes a value.
     Ours,
+    /// The same for a flag whose zero stands for its default.
+    OursUnlessZero,
     /// `quorate serve` has the flag as a switch: `true` sets it.
     Switch,
     /// The same for a switch that is on unless it is set to `false`.
     DefaultSwitch,
-    /// The flag has no effect, for the reason given; these values cause no warning.
+    /// The flag has no effect, for the reason given; no value, or one of these, causes no warning.
     Idle(&'static [&'static str], &'static str),
     /// The same for a switch.
     IdleSwitch(&'static str, &'static str),
-    /// The flag is refused for the reason given, unless it has one of these values.
+    /// The flag is refused for the reason given, unless it has no value or one of these.
     Refused(&'static [&'static str], &'static str),
-    RefusedSwitch(&'static str, &'static str),
+    /// A flag without an effect, for the reason given, that may or may not have a value.
+    Obsolete(&'static str),
+    /// A list of experimental features, each on or off.
+    FeatureGates,
 }
 
-use Meaning::{DefaultSwitch, Idle, IdleSwitch, Ours, Refused, RefusedSwitch, Switch};
+use Meaning::{
+    DefaultSwitch, FeatureGates, Idle, IdleSwitch, Obsolete, Ours, OursUnlessZero, Refused, Switch,
+};
 
 const NO_BBOLT: &str = "the store has files of its own, which it keeps in order by itself";
 const NO_DISCOVERY: &str = "there is no discovery service: name the members in --initial-cluster";
-const SECURITY: &str = "it would not keep out whom it is meant to keep out";
+const NO_V2: &str = "there is no v2 store";
+const NO_EXPERIMENTS: &str = "there are no experimental features";
+const COMPARED: &str = "members compare their data every --compact-hash-check-time";
 const TIMES: &str = "connections have etcd's usual times";
 const NO_TRACING: &str = "requests are not traced";
 const LOGS: &str = "events go to standard error, a line each";
 
-const FLAGS: &[(&str, Meaning)] = &[
+pub(super) const FLAGS: &[(&str, Meaning)] = &[
     ("name", Ours),
     ("data-dir", Ours),
-    ("wal-dir", Idle(&[""], "the log lies in --data-dir")),
-    ("snapshot-count", Ours),
+    ("wal-dir", Idle(&[], "the log lies in --data-dir")),
+    ("snapshot-count", OursUnlessZero),
     ("heartbeat-interval", Ours),
     ("election-timeout", Ours),
     ("initial-election-tick-advance", IdleSwitch("true", "elections have their usual time")),
     ("listen-peer-urls", Ours),
     ("listen-client-urls", Ours),
-    ("listen-client-http-urls", Refused(&[""], "--listen-client-urls speak HTTP as well")),
+    ("listen-client-http-urls", Ours),
     ("max-snapshots", Idle(&[], "two are kept")),
     ("max-wals", Idle(&[], "the log keeps what it needs")),
     ("memory-mlock", IdleSwitch("false", "memory is not locked")),
     ("quota-backend-bytes", Ours),
-    ("backend-bbolt-freelist-type", Idle(&["map", ""], NO_BBOLT)),
-    ("backend-batch-interval", Idle(&["", "0", "0s"], NO_BBOLT)),
+    ("backend-bbolt-freelist-type", Idle(&["map"], NO_BBOLT)),
+    ("backend-batch-interval", Idle(&["0", "0s"], NO_BBOLT)),
     ("backend-batch-limit", Idle(&["0"], NO_BBOLT)),
     ("max-txn-ops", Ours),
     ("max-request-bytes", Ours),
-    ("max-concurrent-streams", Idle(&["4294967295"], "their number has no limit")),
-    ("grpc-keepalive-min-time", Idle(&["5s", "5000000000"], TIMES)),
-    ("grpc-keepalive-interval", Idle(&["2h", "2h0m0s", "7200000000000"], TIMES)),
-    ("grpc-keepalive-timeout", Idle(&["20s", "20000000000"], TIMES)),
-    ("socket-reuse-port", IdleSwitch("false", "ports are not shared")),
+    ("max-concurrent-streams", OursUnlessZero),
+    (
+        "grpc-keepalive-min-time",
+        Idle(&["5s", "5000000000ns"], "clients may ping as often as they like"),
+    ),
+    ("grpc-keepalive-interval", OursUnlessZero),
+    ("grpc-keepalive-timeout", OursUnlessZero),
+    ("socket-reuse-port", Switch),
     ("socket-reuse-address", IdleSwitch("true", "addresses can be used again at once")),
-    ("enable-grpc-gateway", IdleSwitch("true", "the gateway is always there")),
+    ("enable-grpc-gateway", DefaultSwitch),
     ("raft-read-timeout", Idle(&["5s", "5000000000"], TIMES)),
     ("raft-write-timeout", Idle(&["5s", "5000000000"], TIMES)),
-    ("feature-gates", Idle(&[""], "there are no experimental features")),
+    ("feature-gates", FeatureGates),
     ("initial-advertise-peer-urls", Ours),
     ("initial-cluster", Ours),
     ("initial-cluster-state", Ours),
     ("initial-cluster-token", Ours),
     ("advertise-client-urls", Ours),
-    ("discovery", Refused(&[""], NO_DISCOVERY)),
-    ("discovery-token", Refused(&[""], NO_DISCOVERY)),
-    ("discovery-endpoints", Refused(&[""], NO_DISCOVERY)),
-    ("discovery-srv", Refused(&[""], NO_DISCOVERY)),
-    ("discovery-srv-name", Idle(&[""], NO_DISCOVERY)),
+    ("discovery", Refused(&[], NO_DISCOVERY)),
+    ("discovery-token", Refused(&[], NO_DISCOVERY)),
+    ("discovery-endpoints", Refused(&[], NO_DISCOVERY)),
+    ("discovery-srv", Refused(&[], NO_DISCOVERY)),
+    ("discovery-srv-name", Idle(&[], NO_DISCOVERY)),
     ("discovery-dial-timeout", Idle(&["2s"], NO_DISCOVERY)),
     ("discovery-request-timeout", Idle(&["5s"], NO_DISCOVERY)),
     ("discovery-keepalive-time", Idle(&["2s"], NO_DISCOVERY)),
     ("discovery-keepalive-timeout", Idle(&["6s"], NO_DISCOVERY)),
     ("discovery-insecure-transport", IdleSwitch("true", NO_DISCOVERY)),
     ("discovery-insecure-skip-tls-verify", IdleSwitch("false", NO_DISCOVERY)),
-    ("discovery-cert", Idle(&[""], NO_DISCOVERY)),
-    ("discovery-key", Idle(&[""], NO_DISCOVERY)),
-    ("discovery-cacert", Idle(&[""], NO_DISCOVERY)),
-    ("discovery-user", Idle(&[""], NO_DISCOVERY)),
-    ("discovery-password", Idle(&[""], NO_DISCOVERY)),
-    ("discovery-fallback", Idle(&["exit", ""], NO_DISCOVERY)),
-    ("discovery-proxy", Idle(&[""], NO_DISCOVERY)),
+    ("discovery-cert", Idle(&[], NO_DISCOVERY)),
+    ("discovery-key", Idle(&[], NO_DISCOVERY)),
+    ("discovery-cacert", Idle(&[], NO_DISCOVERY)),
+    ("discovery-user", Idle(&[], NO_DISCOVERY)),
+    ("discovery-password", Idle(&[], NO_DISCOVERY)),
+    ("discovery-fallback", Idle(&["exit", "proxy"], NO_DISCOVERY)),
+    ("discovery-proxy", Idle(&[], NO_DISCOVERY)),
     ("strict-reconfig-check", DefaultSwitch),
     ("pre-vote", IdleSwitch("true", "members always ask before they stand for election")),
-    ("auto-compaction-retention", Ours),
+    ("auto-compaction-retention", OursUnlessZero),
     ("auto-compaction-mode", Ours),
-    ("v2-deprecation", Idle(&["not-yet", "write-only", "gone", ""], "there is no v2 store")),
+    ("v2-deprecation", Idle(&["not-yet", "write-only", "gone"], NO_V2)),
     ("cert-file", Ours),
     ("key-file", Ours),
     ("client-cert-auth", Switch),
-    ("client-cert-file", Idle(&[""], "no server calls itself as a client")),
-    ("client-key-file", Idle(&[""], "no server calls itself as a client")),
-    ("client-crl-file", Refused(&[""], SECURITY)),
-    ("client-cert-allowed-hostname", Refused(&[""], SECURITY)),
+    ("client-cert-file", Idle(&[], "no server calls itself as a client")),
+    ("client-key-file", Idle(&[], "no server calls itself as a client")),
+    ("client-crl-file", Ours),
+    ("client-cert-allowed-hostname", Ours),
     ("trusted-ca-file", Ours),
     ("auto-tls", Switch),
     ("peer-cert-file", Ours),
     ("peer-key-file", Ours),
     ("peer-client-cert-auth", Switch),
-    ("peer-client-cert-file", Refused(&[""], "members show --peer-cert-file")),
-    ("peer-client-key-file", Refused(&[""], "members show --peer-cert-file")),
+    ("peer-client-cert-file", Ours),
+    ("peer-client-key-file", Ours),
     ("peer-trusted-ca-file", Ours),
-    ("peer-cert-allowed-cn", Refused(&[""], SECURITY)),
-    ("peer-cert-allowed-hostname", Refused(&[""], SECURITY)),
+    ("peer-cert-allowed-cn", Ours),
+    ("peer-cert-allowed-hostname", Ours),
     ("peer-auto-tls", Switch),
     ("self-signed-cert-validity", Idle(&["1"], "a certificate is made at each start")),
-    ("peer-crl-file", Refused(&[""], SECURITY)),
-    ("cipher-suites", Refused(&[""], "the suites are those that rustls takes for safe")),
-    ("cors", Idle(&["*", ""], "the answers do not let pages of other sites ask")),
-    ("host-whitelist", Refused(&["*", ""], SECURITY)),
-    ("tls-min-version", Refused(&["TLS1.2", ""], "TLS 1.2 is spoken as well")),
-    ("tls-max-version", Idle(&["TLS1.3", ""], "TLS 1.3 is spoken as well")),
+    ("peer-crl-file", Ours),
+    ("cipher-suites", Ours),
+    ("cors", Idle(&["*"], "the answers do not let pages of other sites ask")),
+    ("host-whitelist", Ours),
+    ("tls-min-version", Ours),
+    ("tls-max-version", Ours),
     ("auth-token", Ours),
-    ("bcrypt-cost", Idle(&["10"], "passwords are hashed at cost 10")),
-    ("auth-token-ttl", Ours),
+    ("bcrypt-cost", Ours),
+    ("auth-token-ttl", OursUnlessZero),
     ("enable-pprof", IdleSwitch("false", "there are no profiles")),
     ("metrics", Idle(&["basic"], "there are the basic ones")),
     ("listen-metrics-urls", Ours),
@@ -129,26 +141,57 @@ const FLAGS: &[(&str, Meaning)] = &[
     ("enable-distributed-tracing", IdleSwitch("false", NO_TRACING)),
     ("distributed-tracing-address", Idle(&["localhost:4317"], NO_TRACING)),
     ("distributed-tracing-service-name", Idle(&["etcd"], NO_TRACING)),
-    ("distributed-tracing-instance-id", Idle(&[""], NO_TRACING)),
+    ("distributed-tracing-instance-id", Idle(&[], NO_TRACING)),
     ("distributed-tracing-sampling-rate", Idle(&["0"], NO_TRACING)),
-    (
-        "corrupt-check-time",
-        Idle(&["0s", "0"], "--compact-hash-check-time says how often members are compared"),
-    ),
-    ("compact-hash-check-time", Ours),
+    ("corrupt-check-time", Idle(&["0s", "0", "0ns"], COMPARED)),
+    ("compact-hash-check-time", OursUnlessZero),
     ("compaction-batch-limit", Idle(&["1000"], NO_BBOLT)),
     ("compaction-sleep-interval", Idle(&["10ms"], NO_BBOLT)),
-    (
-        "peer-skip-client-san-verification",
-        IdleSwitch("false", "addresses in clients' certificates are not looked at"),
-    ),
-    ("watch-progress-notify-interval", Ours),
+    ("peer-skip-client-san-verification", Switch),
+    ("watch-progress-notify-interval", OursUnlessZero),
     ("bootstrap-defrag-threshold-megabytes", Idle(&["0"], NO_BBOLT)),
     ("max-learners", Ours),
     ("downgrade-check-time", Idle(&["5s"], "clusters do not go back to an older version")),
     ("snapshot-catchup-entries", Ours),
     ("force-new-cluster", Switch),
-    ("unsafe-no-fsync", RefusedSwitch("false", "a loss of power would take what was promised")),
+    ("unsafe-no-fsync", Switch),
+    // Flags that only quorate has.
+    ("max-answer-bytes", Ours),
+    ("max-client-connections", Ours),
+    ("client-cert-allowed-cn", Ours),
+    ("set-member-local-addr", Switch),
+    // Flags of etcd 3.4 to 3.6.
+    ("debug", IdleSwitch("false", "--log-level says what is logged")),
+    ("log-package-levels", Idle(&[], "--log-level says what is logged")),
+    ("log-output", Idle(&["default", "stderr"], LOGS)),
+    ("enable-v2", IdleSwitch("false", NO_V2)),
+    ("proxy", Refused(&["off", "false"], "there is no proxy; give clients the members' URLs")),
+    ("proxy-failure-wait", Idle(&["5000"], NO_V2)),
+    ("proxy-refresh-interval", Idle(&["30000"], NO_V2)),
+    ("proxy-dial-timeout", Idle(&["1000"], NO_V2)),
+    ("proxy-write-timeout", Idle(&["5000"], NO_V2)),
+    ("proxy-read-timeout", Idle(&["0"], NO_V2)),
+    ("experimental-initial-corrupt-check", Obsolete(COMPARED)),
+    ("experimental-compact-hash-check-enabled", Obsolete(COMPARED)),
+];
+
+/// Flags that etcd itself accepts and ignores.
+const IGNORED_BY_ETCD: &[&str] = &[
+    "cluster-active-size",
+    "cluster-remove-delay",
+    "cluster-sync-interval",
+    "config",
+    "force",
+    "max-result-buffer",
+    "max-retry-attempts",
+    "peer-election-timeout",
+    "peer-heartbeat-interval",
+    "retry-interval",
+    "snapshot",
+    "test.coverprofile",
+    "test.outputdir",
+    "v",
+    "vv",
 ];
 
 /// The flag that a misspelt one most likely stands for.
@@ -156,18 +199,27 @@ pub(super) fn closest(name: &str) -> Option<&'static str> {
     quorate_history::closest(name, FLAGS.iter().map(|(known, _)| *known))
 }
 
+/// Why a feature gate has no effect.
+pub(super) fn of_feature_gate(gate: &str) -> &'static str {
+    match gate {
+        "InitialCorruptCheck" | "CompactHashCheck" => COMPARED,
+        _ => NO_EXPERIMENTS,
+    }
+}
+
 impl Meaning {
     pub(super) fn of(name: &str) -> Option<Meaning> {
         let known = FLAGS.iter().find(|(known, _)| *known == name).map(|(_, meaning)| *meaning);
+        let ignored = IGNORED_BY_ETCD.contains(&name).then_some(Obsolete("etcd ignores it too"));
         let experimental = || {
-            let rest = name.strip_prefix("experimental-")?;
             // Some have become regular flags, named without this prefix.
-            Some(Meaning::of(rest).unwrap_or(Idle(&[], "there are no experimental features")))
+            let rest = name.strip_prefix("experimental-")?;
+            Some(Meaning::of(rest).unwrap_or(Obsolete(NO_EXPERIMENTS)))
         };
-        known.or_else(experimental)
+        known.or(ignored).or_else(experimental)
     }
 
-    pub(super) fn takes_value(self) -> bool {
-        matches!(self, Ours | Idle(..) | Refused(..))
+    pub(super) fn is_switch(self) -> bool {
+        matches!(self, Switch | DefaultSwitch | IdleSwitch(..))
     }
 }

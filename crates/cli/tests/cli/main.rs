@@ -5,6 +5,7 @@ mod check;
 mod clusters;
 mod common;
 mod convert;
+mod deployments;
 mod explain;
 mod formats;
 mod generate;

@@ -46,7 +46,7 @@ impl Serving {
     }
 
     /// The next line on standard error that has this text.
-    fn says(&mut self, text: &str) -> String {
+    pub(crate) fn says(&mut self, text: &str) -> String {
         // Reads one byte at a time, so that the rest stays for the next reader.
         let stderr = self.process.stderr.as_mut().expect("it was piped");
         let lines = BufReader::with_capacity(1, stderr).lines();

@@ -1,0 +1,131 @@
+//! Reads etcd's file of settings as leniently as etcd does.
+//!
+//! Its keys are the flags' names, with those about certificates and sockets in sections of their own.
+#![expect(clippy::disallowed_methods, reason = "etcd has a file of settings")]
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Map, Value};
+
+use super::meaning::{self, Meaning};
+use crate::error::Error;
+
+/// A number for a flag with one of these endings is a duration in nanoseconds.
+const DURATIONS: &[&str] = &[
+    "-notify-interval",
+    "-check-time",
+    "-keepalive-interval",
+    "-keepalive-timeout",
+    "-keepalive-min-time",
+];
+
+/// The sections, and the beginning of the flags that their keys stand for.
+const SECTIONS: &[(&str, &str)] = &[
+    ("client-transport-security", ""),
+    ("peer-transport-security", "peer-"),
+    ("socket-options", "socket-"),
+    ("discovery-config", "discovery-"),
+];
+
+/// Keys, behind the prefix of their section, whose flags have other names.
+const RENAMED: &[(&str, &str)] = &[
+    ("allowed-cn", "client-cert-allowed-cn"),
+    ("allowed-hostname", "client-cert-allowed-hostname"),
+    ("crl-file", "client-crl-file"),
+    ("peer-allowed-cn", "peer-cert-allowed-cn"),
+    ("peer-allowed-hostname", "peer-cert-allowed-hostname"),
+    ("experimental-snapshot-catch-up-entries", "snapshot-catchup-entries"),
+];
+
+/// The flags that a file stands for.
+#[derive(Debug, Default)]
+pub(super) struct FileSettings {
+    pub(super) given: BTreeMap<String, String>,
+    /// etcd passes over keys that it does not know. Here each has a warning.
+    pub(super) warnings: Vec<String>,
+}
+
+pub(super) fn read(file: &Path) -> Result<FileSettings, Error> {
+    let in_file = |what: &String| format!("{}: {what}", file.display());
+    let wrong = |what: String| {
+        Error::with_remedy(in_file(&what), "write it as etcd's: 'name: value' on each line")
+    };
+    let text = fs::read_to_string(file).map_err(|error| Error::unreadable(file, &error))?;
+    let mut settings = FileSettings::default();
+    match serde_yaml_ng::from_str(&text).map_err(|error| wrong(error.to_string()))? {
+        Value::Object(keys) => settings.add_all("", keys).map_err(wrong)?,
+        Value::Null => {}
+        _ => return Err(wrong("it names no settings".to_owned())),
+    }
+    settings.warnings = settings.warnings.iter().map(in_file).collect();
+    Ok(settings)
+}
+
+impl FileSettings {
+    fn add_all(&mut self, prefix: &str, mut keys: Map<String, Value>) -> Result<(), String> {
+        // YAML's merge key: what it brings in counts less than the mapping's own keys.
+        if let Some(Value::Object(merged)) = keys.remove("<<") {
+            self.add_all(prefix, merged)?;
+        }
+        let mut sections = Vec::new();
+        for (key, value) in keys {
+            let key = key.to_ascii_lowercase();
+            match (SECTIONS.iter().find(|(section, _)| *section == key), value) {
+                (Some((_, prefix)), Value::Object(keys)) => sections.push((prefix, keys)),
+                (Some(_), Value::Null) => {}
+                (Some(_), value) => return Err(format!("'{key}' is {value}, and not a section")),
+                (None, value) => self.add(prefix, &key, &value)?,
+            }
+        }
+        // A section's keys count more than the same flags outside of it, which etcd does not read.
+        sections.into_iter().try_for_each(|(prefix, keys)| self.add_all(prefix, keys))
+    }
+
+    fn add(&mut self, prefix: &str, key: &str, value: &Value) -> Result<(), String> {
+        let name = format!("{prefix}{}", key.strip_prefix(prefix).unwrap_or(key));
+        let renamed = RENAMED.iter().find(|(written, _)| *written == name);
+        let name = renamed.map_or(name, |(_, flag)| (*flag).to_owned());
+        let Some(meaning) = Meaning::of(&name) else {
+            let hint = meaning::closest(&name).map_or(String::new(), |close| {
+                format!("; did you mean '{}'?", close.strip_prefix(prefix).unwrap_or(close))
+            });
+            self.warnings.push(format!("there is no setting '{key}'{hint}"));
+            return Ok(());
+        };
+        if !value.is_null() {
+            let text = in_words(&name, meaning, value).ok_or(format!("'{key}' is {value}"))?;
+            self.given.insert(name, text);
+        }
+        Ok(())
+    }
+}
+
+/// The value as its flag takes it.
+fn in_words(name: &str, meaning: Meaning, value: &Value) -> Option<String> {
+    Some(match value {
+        Value::Bool(is_set) => is_set.to_string(),
+        Value::Number(number) => {
+            // Templates write large numbers with an exponent.
+            let float = number.as_f64().filter(|_| number.is_f64());
+            let number = float.map_or_else(|| number.to_string(), |float| float.to_string());
+            let is_duration = DURATIONS.iter().any(|ending| name.ends_with(ending));
+            if is_duration { number + "ns" } else { number }
+        }
+        // etcd reads YAML 1.1, which has more words for on and off.
+        Value::String(text) if meaning.is_switch() => match &text.to_ascii_lowercase()[..] {
+            "y" | "yes" | "on" => "true".to_owned(),
+            "n" | "no" | "off" => "false".to_owned(),
+            _ => text.clone(),
+        },
+        Value::String(text) => text.clone(),
+        Value::Array(items) => {
+            // A name with a comma would become two names, each of which is allowed.
+            let is_whole = |item: &&str| !(name.ends_with("-allowed-cn") && item.contains(','));
+            let items = items.iter().map(|item| item.as_str().filter(is_whole));
+            items.collect::<Option<Vec<&str>>>()?.join(",")
+        }
+        Value::Null | Value::Object(_) => return None,
+    })
+}

@@ -9,6 +9,8 @@
 //! - It survives a loss of power only once [`Disk::sync`] of that file returned. Until then each
 //!   [sector](SECTOR_BYTES) that it touched is, independently, as before or as after; a sector is
 //!   never half of each.
+//! - After a failed sync, reads may still show what was written, and later syncs may succeed without
+//!   writing it. It is durable only if it is written again, and then synced.
 //! - A created, renamed or removed name survives a loss of power only once [`Disk::sync_dir`] of
 //!   its directory returned. Until then each of these is, independently, done or not done. A
 //!   rename is never half done.

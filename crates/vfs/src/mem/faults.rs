@@ -36,6 +36,13 @@ pub enum DiskFailure {
         /// What the other place is derived from.
         place: u64,
     },
+    /// A sync of a file fails as on Linux's ext4: each dirty sector is clean and reads as written,
+    /// but the medium may lack it. No later sync writes such a sector unless a program writes to it
+    /// again, and a loss of power brings its old content back.
+    SyncKeepingCache {
+        /// Bit `i % 64` says whether the `i`-th dirty sector has reached the medium.
+        spared: u64,
+    },
 }
 
 /// How often armed failures have struck.
@@ -85,6 +92,18 @@ impl Faults {
         let DiskFailure::Sync { spared } = self.armed.remove(position) else {
             unreachable!("it was looked for")
         };
+        self.struck.syncs += 1;
+        Some(spared)
+    }
+
+    /// Like [`sync_fails`](Self::sync_fails), for [`DiskFailure::SyncKeepingCache`].
+    pub(super) fn sync_fails_keeping_cache(&mut self) -> Option<u64> {
+        let (position, spared) =
+            self.armed.iter().enumerate().find_map(|(position, failure)| match failure {
+                DiskFailure::SyncKeepingCache { spared } => Some((position, *spared)),
+                _ => None,
+            })?;
+        self.armed.remove(position);
         self.struck.syncs += 1;
         Some(spared)
     }

@@ -1,5 +1,7 @@
 //! One file of a simulated disk: its content as seen, and what a loss of power would undo.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 
 use super::Unsynced;
@@ -26,6 +28,8 @@ pub(super) struct MemFile {
     writes: Vec<(u64, u64)>,
     /// The bytes in which bits have rotted since they were written, each with what it was.
     rotten: Vec<(usize, u8)>,
+    /// The durable content of sectors that a failed sync has left clean without writing them.
+    stale: BTreeMap<usize, Vec<u8>>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -45,7 +49,7 @@ impl MemFile {
     }
 
     pub(super) fn is_clean(&self) -> bool {
-        self.dirty.is_empty() && self.len == self.durable_len
+        self.dirty.is_empty() && self.stale.is_empty() && self.len == self.durable_len
     }
 
     pub(super) fn dirty_sectors(&self) -> u64 {
@@ -124,6 +128,22 @@ impl MemFile {
         self.writes.clear();
     }
 
+    /// A sync that fails and leaves the cache as it is: each dirty sector is clean, whether it has
+    /// reached the medium or not.
+    pub(super) fn fail_sync_cached(&mut self, keep: &mut impl FnMut(Unsynced) -> bool) {
+        for DirtySector { sector, before } in std::mem::take(&mut self.dirty) {
+            if !keep(Unsynced::Sector) {
+                let durable = match before {
+                    Some(slot) => self.before[slot as usize * SECTOR..][..SECTOR].to_vec(),
+                    None => vec![0; SECTOR],
+                };
+                self.stale.insert(sector as usize, durable);
+            }
+        }
+        self.before.clear();
+        self.writes.clear();
+    }
+
     /// A write of which only the sectors are written for which `keep` returns true.
     pub(super) fn write_some(&mut self, offset: u64, data: &[u8], keep: impl Fn(u64) -> bool) {
         let mut at = 0;
@@ -179,6 +199,11 @@ impl MemFile {
                 lost.push(sector);
             }
         }
+        // Nothing would ever have written these sectors, so the caller has no choice about them.
+        while let Some((&sector, _)) = self.stale.first_key_value() {
+            let durable = self.save(sector);
+            self.restore(sector, durable);
+        }
         let is_torn = |(first, last): &&(u64, u64)| {
             let until = |sector| lost.partition_point(|lost| *lost < sector) as u64;
             let lost = until(last + 1) - until(*first);
@@ -213,10 +238,10 @@ impl MemFile {
         }
     }
 
-    /// Copies a clean sector, whose content is the durable one.
+    /// Copies the durable content of a clean sector.
     fn save(&mut self, sector: usize) -> Option<u32> {
-        let start = sector * SECTOR;
-        let held = self.data.get(start..)?;
+        let stale = self.stale.remove(&sector);
+        let held = stale.as_deref().or_else(|| self.data.get(sector * SECTOR..))?;
         let held = &held[..held.len().min(SECTOR)];
         if held.is_empty() {
             return None;

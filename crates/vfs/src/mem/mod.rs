@@ -296,6 +296,10 @@ impl Disk for MemDisk {
             self.file_mut(file)?.fail_sync(&mut from_bits(spared));
             return Err(io_error(file, "sync"));
         }
+        if let Some(spared) = self.faults.get_mut().sync_fails_keeping_cache() {
+            self.file_mut(file)?.fail_sync_cached(&mut from_bits(spared));
+            return Err(io_error(file, "sync"));
+        }
         self.file_mut(file)?.sync();
         Ok(())
     }

@@ -77,6 +77,27 @@ fn a_failed_sync_forgets_what_it_could_not_write_and_a_second_one_succeeds() {
 }
 
 #[test]
+fn a_failed_sync_that_keeps_the_cache_shows_sectors_that_only_another_write_makes_durable() {
+    let mut disk = disk();
+    disk.write(&path("d/f"), 0, &[2; 2048]).expect("room");
+    disk.arm(DiskFailure::SyncKeepingCache { spared: 0b0010 });
+    disk.sync(&path("d/f")).expect_err("it fails");
+    disk.sync(&path("d/f")).expect("it has nothing to write");
+    assert_eq!(sectors(&disk, "d/f"), [2, 2, 2, 2]);
+    assert!(!disk.is_clean());
+
+    // One byte makes the whole sector dirty.
+    disk.write(&path("d/f"), 1024, &[2]).expect("room");
+    let mut unsynced = disk.clone();
+    unsynced.power_loss(|_| false);
+    assert_eq!(sectors(&unsynced, "d/f"), [1, 2, 1, 1]);
+    disk.sync(&path("d/f")).expect("it works again");
+    disk.power_loss(|_| true);
+    assert_eq!(sectors(&disk, "d/f"), [1, 2, 2, 1]);
+    assert_eq!(disk.take_struck().syncs, 1);
+}
+
+#[test]
 fn a_failed_sync_of_a_directory_leaves_each_name_changed_or_not() {
     let mut disk = disk();
     for name in ["d/a", "d/b", "c"] {

@@ -1,12 +1,12 @@
 //! Power that goes after every single operation of a member's disk: log, store, snapshots and what
-//! they leave behind.
+//! they leave behind. Likewise a failure of every single sync.
 
 use bytes::Bytes;
-use quorate_mvcc::{CompactRequest, PutRequest, RangeRequest, Revision};
-use quorate_vfs::{DiskOp, MemDisk};
+use quorate_mvcc::{CompactRequest, HistoryReader, PutRequest, RangeRequest, Revision};
+use quorate_vfs::{DiskFailure, DiskOp, MemDisk};
 
 use super::group::{Group, config};
-use quorate_member::{Config, Input, Member, Output, Request, Time, Timer};
+use quorate_member::{Config, Input, Member, Output, Request, RequestToken, Time, Timer};
 
 /// Small files and many snapshots, so that a short life has all of it.
 fn busy(config: &mut Config) {
@@ -38,6 +38,11 @@ fn start(disk: &mut MemDisk, life: u64, now: Time) -> Member {
     busy(&mut config);
     let started = Member::start(config, disk, now);
     let (mut member, _) = started.unwrap_or_else(|error| panic!("it does not start: {error}"));
+    settle(&mut member, disk, now);
+    member
+}
+
+fn settle(member: &mut Member, disk: &mut MemDisk, now: Time) {
     while let Some(output) = member.poll() {
         match output {
             Output::Disk { batch, operations } => {
@@ -49,7 +54,6 @@ fn start(disk: &mut MemDisk, life: u64, now: Time) -> Member {
             }
         }
     }
-    member
 }
 
 #[test]
@@ -95,4 +99,57 @@ fn a_member_comes_back_with_all_that_was_acknowledged_wherever_the_power_goes() 
     assert!(points > 400, "only {points} operations");
     assert!(lost > 50, "only {lost} times something was lost that nobody had been told of");
     assert!(group.members[0].view().snapshot.index.0 > 80);
+}
+
+#[test]
+fn a_member_that_starts_after_a_failed_sync_loses_nothing_when_the_power_goes_later() {
+    let mut group = Group::with(1, busy);
+    group.settle();
+    let mut failed = Vec::new();
+    for number in 1..=40_u64 {
+        group.ask(0, write(number));
+        if number % 7 == 0 {
+            let revision = Revision(number as i64 - 3);
+            group.ask(0, Request::Compact(CompactRequest { revision }));
+            group.fire(0, Timer::Upkeep);
+        }
+        while let Some((batch, operations)) = group.batches[0].pop_front() {
+            for operation in &operations {
+                if let DiskOp::Sync { file } = operation {
+                    let mut disk = group.disks[0].clone();
+                    disk.arm(DiskFailure::SyncKeepingCache { spared: 0 });
+                    operation.execute(&mut disk).expect_err("it fails");
+                    // Few writes keep the failed batch in the log, many bring a snapshot.
+                    for writes in [1, 8] {
+                        write_on_and_lose_power(disk.clone(), writes, group.now);
+                    }
+                    failed.push(file.name().to_owned());
+                }
+                operation.execute(&mut group.disks[0]).expect("the disk is sound");
+            }
+            group.input(0, Input::Disk { batch, result: Ok(()) });
+        }
+    }
+    for ending in [".wal", ".wal.tmp", ".snap.tmp", ".data", ".keys"] {
+        assert!(failed.iter().any(|name| name.ends_with(ending)), "no sync of {ending} failed");
+    }
+}
+
+/// Restarts on a disk, writes, and expects the same history after a loss of power.
+fn write_on_and_lose_power(mut disk: MemDisk, writes: u64, now: Time) {
+    let history = |member: &Member, disk: &MemDisk| {
+        let mut reader = HistoryReader::begin(member.store());
+        reader.next(member.store(), disk, usize::MAX).expect("nothing is damaged").changes
+    };
+    let mut member = start(&mut disk, 2, now);
+    for number in 1_001..=1_000 + writes {
+        let (token, request) = (RequestToken(number), write(number));
+        member.handle(now, Input::Request { token, credential: None, request }, &disk);
+        settle(&mut member, &mut disk, now);
+    }
+    let before = history(&member, &disk);
+    disk.power_loss(|_| false);
+    let member = start(&mut disk, 3, now);
+    assert_eq!(written(&member, &disk), 1_000 + writes);
+    assert_eq!(history(&member, &disk), before);
 }

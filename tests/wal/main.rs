@@ -6,6 +6,7 @@ mod damage;
 mod doubt;
 mod etcd;
 mod etcd_image;
+mod failed_sync;
 mod flips;
 mod format;
 mod lifecycle;

@@ -112,7 +112,7 @@ impl FsDisk {
     /// [`OpenError::Locked`] if another process, or another `FsDisk`, has it.
     pub fn open(root: impl Into<PathBuf>) -> Result<FsDisk, OpenError> {
         let root = root.into();
-        let there = root.ancestors().find(|folder| folder.exists());
+        let there = root.ancestors().find(|folder| folder.exists() || folder.is_symlink());
         if let Some(file) = there.filter(|there| !there.is_dir()) {
             return Err(OpenError::NotADirectory { root: file.to_owned() });
         }
@@ -280,6 +280,16 @@ fn create_private(folder: &Path) -> io::Result<()> {
     std::fs::DirBuilder::new().mode(0o700).create(folder)
 }
 
+/// Drops a file's clean pages from the cache. After a failed sync Linux counts pages as clean that
+/// it could not write, and the next start has to read what the medium holds. The kernel may ignore
+/// this advice, so log and store do not rely on it.
+fn evict(file: &File) {
+    #[cfg(target_os = "linux")]
+    let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
+    #[cfg(not(target_os = "linux"))]
+    let _ = file;
+}
+
 /// Converts an error of the operating system.
 fn disk_error(path: &DiskPath, operation: &'static str, error: &io::Error) -> DiskError {
     let path = path.clone();
@@ -383,7 +393,7 @@ impl Disk for FsDisk {
     }
 
     fn sync(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        self.writing(file, "sync the file", File::sync_data)
+        self.writing(file, "sync the file", |real| real.sync_data().inspect_err(|_| evict(real)))
     }
 
     fn sync_dir(&mut self, dir: &DiskPath) -> Result<(), DiskError> {

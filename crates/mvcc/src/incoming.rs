@@ -195,7 +195,8 @@ impl Incoming {
             let Some(number) = self.complete.iter().position(Option::is_none) else {
                 return Ok(None);
             };
-            let arriving = self.resume(number, disk)?;
+            let resumed = self.resume(number, disk)?;
+            let arriving = self.rewrite_unless_synced(resumed, disk)?;
             if arriving.is(&self.manifest.segments[number]) {
                 // Perhaps it was never synced.
                 let operations = self.complete(arriving);
@@ -266,7 +267,11 @@ impl Incoming {
     fn complete(&mut self, arriving: Arriving) -> Vec<DiskOp> {
         let Arriving { number, mut info, mut keys, mut blocks, .. } = arriving;
         let (data_file, keys_file) = self.files(number);
-        let mut operations = Vec::new();
+        // The data come first: a keys' file tells a later transfer that their sync has succeeded.
+        let mut operations = vec![
+            DiskOp::SetLen { file: data_file.clone(), len: info.data.len },
+            DiskOp::Sync { file: data_file },
+        ];
         keys.flush(&mut info, &mut blocks);
         if !std::mem::replace(&mut self.keys_files[number], true) {
             operations.push(DiskOp::Create { file: keys_file.clone() });
@@ -274,8 +279,6 @@ impl Incoming {
         operations.extend([
             DiskOp::SetLen { file: keys_file.clone(), len: 0 },
             DiskOp::Write { file: keys_file.clone(), offset: 0, data: Bytes::from(blocks) },
-            DiskOp::SetLen { file: data_file.clone(), len: info.data.len },
-            DiskOp::Sync { file: data_file },
             DiskOp::Sync { file: keys_file },
             DiskOp::SyncDir { dir: self.dir.clone() },
         ]);
@@ -334,9 +337,14 @@ impl Incoming {
         (file("data"), file("keys"))
     }
 
-    /// The data of a segment that some transfer left on the disk.
-    fn left_behind(&self, number: usize, disk: &dyn Disk) -> Result<Option<DiskPath>, DiskError> {
-        let end = format!("{}.data", name_end(&self.manifest.segments[number]));
+    /// A segment's file of this kind that some transfer left on the disk.
+    fn left_behind(
+        &self,
+        number: usize,
+        kind: &str,
+        disk: &dyn Disk,
+    ) -> Result<Option<DiskPath>, DiskError> {
+        let end = format!("{}.{kind}", name_end(&self.manifest.segments[number]));
         let is_it =
             |file: &DiskPath| file.name().starts_with(PREFIX) && file.name().ends_with(&end);
         Ok(disk.list(&self.dir)?.into_iter().find(is_it))
@@ -354,7 +362,7 @@ impl Incoming {
     fn resume(&mut self, number: usize, disk: &dyn Disk) -> Result<Arriving, DiskError> {
         let remote = self.manifest.segments[number];
         let (own_data, keys_file) = self.own_files(number);
-        let data_file = self.left_behind(number, disk)?.unwrap_or(own_data);
+        let data_file = self.left_behind(number, "data", disk)?.unwrap_or(own_data);
         self.data_files[number] = Some(data_file.clone());
         let found_len = |file: &DiskPath| match disk.len(file) {
             Ok(len) => Ok(Some(len)),
@@ -378,6 +386,27 @@ impl Incoming {
             return Ok(Arriving::new(number, &remote, true));
         }
         Ok(arriving)
+    }
+
+    /// Has the records that an earlier transfer left written again, unless it has synced them. If
+    /// its sync has failed, the page cache may show records that no sync would bring to the medium.
+    fn rewrite_unless_synced(
+        &mut self,
+        resumed: Arriving,
+        disk: &dyn Disk,
+    ) -> Result<Arriving, DiskError> {
+        let (number, extent) = (resumed.number, resumed.info.data);
+        if extent.len == 0 || self.left_behind(number, "keys", disk)?.is_some() {
+            return Ok(resumed);
+        }
+        let (file, _) = self.files(number);
+        let data = disk.read(&file, 0, extent.len as usize)?;
+        if (data.len() as u64, crc32c::crc32c(&data)) != (extent.len, extent.crc) {
+            // The disk has misdirected the read.
+            return Ok(Arriving::new(number, &self.manifest.segments[number], true));
+        }
+        self.owed.push(DiskOp::Write { file, offset: 0, data });
+        Ok(resumed)
     }
 }
 

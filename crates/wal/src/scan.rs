@@ -25,6 +25,8 @@ pub(crate) struct Scan<'a> {
     pub(crate) chain: Option<u32>,
     /// The part of the batch that was read.
     pub(crate) batch: Batch,
+    /// The batch before that one, without its seal, if this scan has read it.
+    pub(crate) sealed: Option<Batch>,
     /// How many records of the header were read.
     pub(crate) header: usize,
     /// The flipped bits of seals that were read as what they were: where in the segment, and what
@@ -90,6 +92,7 @@ impl<'a> Scan<'a> {
             at: 0,
             chain,
             batch: Batch::beginning_at(seal::Place { sequence, offset: 0 }),
+            sealed: None,
             header: 0,
             flipped: Vec::new(),
         })
@@ -156,6 +159,7 @@ impl<'a> Scan<'a> {
     fn pass_seal(&mut self, framed: seal::Framed) -> Item {
         self.at += framed.len as u64;
         self.chain = Some(framed.chain);
+        self.sealed = Some(self.batch);
         self.begin_batch();
         Item::Seal(framed.seal)
     }

@@ -1,7 +1,7 @@
 //! Transfer of a store to a member that is far behind.
 
 use quorate_mvcc::{ChunkError, ChunkId, Incoming, Manifest, Store};
-use quorate_vfs::{DiskOp, MemDisk, ReadDisk};
+use quorate_vfs::{DiskFailure, DiskOp, MemDisk, ReadDisk};
 
 use super::support::{BESIDE, Content, Draws, Machine, OPTIONS, Request, dir};
 
@@ -96,6 +96,41 @@ fn a_transfer_resumes_after_each_loss_of_power() {
         // A restart fetches again what was not synced of one segment.
         let chunks = manifest.total_bytes() as usize / CHUNK as usize;
         assert!(fetched <= chunks + losses * 10, "{fetched} chunks for {chunks}");
+    }
+}
+
+#[test]
+fn a_transfer_that_resumes_after_a_failed_sync_does_not_trust_the_page_cache() {
+    let mut sender = Machine::aged(22, 100);
+    let manifest = sender.checkpoint();
+    let content = sender.content();
+    // Each segment has a sync of its data, and one of its keys.
+    for failing in 0..2 * manifest.segments.len() {
+        let mut receiver = Machine::new();
+        let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK);
+        let mut syncs = 0;
+        'fetching: loop {
+            let chunk = incoming.next_missing(&receiver.disk).expect("the disk is sound");
+            let chunk = chunk.expect("a sync fails before all is here");
+            let data = sender.store.reader(&sender.disk).chunk(&chunk).expect("it is pinned");
+            for operation in incoming.accept(&chunk, &data).expect("it is sound") {
+                if matches!(operation, DiskOp::Sync { .. }) {
+                    if syncs == failing {
+                        receiver.disk.arm(DiskFailure::SyncKeepingCache { spared: 0 });
+                    }
+                    syncs += 1;
+                }
+                if operation.execute(&mut receiver.disk).is_err() {
+                    break 'fetching;
+                }
+            }
+        }
+        let opened = Store::open(&mut receiver.disk, &dir(), None, OPTIONS);
+        receiver.store = opened.expect("an empty store").0;
+        let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK);
+        assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
+        install(&mut receiver, incoming);
+        receiver.content().assert_is(&content);
     }
 }
 

@@ -10,13 +10,16 @@ use quorate_proto::walpb;
 use crate::disk::{Disk, DiskError, DiskOp, DiskPath};
 use crate::error::WalError;
 use crate::extent::Extent;
-use crate::record::seal::Statement;
+use crate::record::seal::{Batch, Statement};
+use crate::recovery::survey::Ending;
 use crate::recovery::{Contents, Kept, Recovered, Remainder, Side, SnapshotId, TornTail};
 use crate::segment::{self, SegmentName};
 use crate::writer::{Wal, WalOptions};
 
 /// How much of a log is copied at once, in bytes of entries.
 const COPIED_BYTES: usize = 4 << 20;
+/// How often the last batch is read before the disk counts as failing.
+const MAX_READS: u32 = 3;
 
 impl Contents {
     /// Opens a log that is whole, but for a torn tail.
@@ -62,6 +65,7 @@ impl Contents {
         }
         // What a process wrote before it died may be in the page cache only: of the earlier segments
         // that is a bit which was set right.
+        rewrite_last_batch(disk, &file, &end)?;
         for segment in &wal.earlier {
             disk.sync(&segment.path(&wal.dir))?;
         }
@@ -170,6 +174,24 @@ impl Contents {
             set_aside,
         })
     }
+}
+
+/// Writes the last batch again, with the same bytes. If its sync has failed, the page cache may show
+/// it as written, and no sync would ever bring it to the medium. Each earlier batch was durable
+/// before the next one was written.
+fn rewrite_last_batch(disk: &mut dyn Disk, file: &DiskPath, end: &Ending) -> Result<(), DiskError> {
+    let last = if end.unsealed.len > 0 { Some(end.unsealed) } else { end.sealed };
+    let Some(Batch { start, len, checksum, .. }) = last else { return Ok(()) };
+    for _ in 0..MAX_READS {
+        let bytes = disk.read(file, start.offset, (end.at - start.offset) as usize)?;
+        // The bytes of a misdirected read would destroy the batch.
+        let frames = bytes.get(..len as usize);
+        if frames.is_some_and(|frames| Batch::of(start, frames).checksum == checksum) {
+            return disk.write(file, start.offset, &bytes);
+        }
+    }
+    let message = "its last batch has changed since it was first read".to_owned();
+    Err(DiskError::Io { path: file.clone(), operation: "read the file", message })
 }
 
 /// Writes a log's only segment, and gives it its name. Durable on return.

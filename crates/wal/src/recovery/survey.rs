@@ -24,6 +24,8 @@ pub(super) struct Ending {
     pub(super) chain: Option<u32>,
     /// The records that no seal covers.
     pub(super) unsealed: Batch,
+    /// The batch before those.
+    pub(super) sealed: Option<Batch>,
 }
 
 /// A log that is being read.
@@ -166,7 +168,12 @@ impl<'a> Survey<'a> {
             let flipped = std::mem::take(&mut scan.flipped).into_iter();
             let in_file = |(offset, was)| FlippedBit { segment: file.clone(), offset, was };
             self.flipped.extend(flipped.map(in_file));
-            let ending = Ending { at: scan.at, chain: scan.chain, unsealed: scan.batch };
+            let ending = Ending {
+                at: scan.at,
+                chain: scan.chain,
+                unsealed: scan.batch,
+                sealed: scan.sealed,
+            };
             let (stop, row) = self.judge(place, &file, &scan, bad)?;
             let end = match row.decision {
                 Decision::NextSegment => {

@@ -8,13 +8,14 @@
 //! ```text
 //! bucket       key                                      value
 //! key          revision u64 · '_' · place in it u64     KeyValue; of a deletion the key alone
-//!              · 't' for a deletion
+//!              · 't' for a deletion                     empty at a revision that was bumped to
 //! lease        id u64                                   Lease
 //! auth         authEnabled, authRevision                u8, u64
 //! authUsers    name                                     User
 //! authRoles    name                                     Role
 //! meta         scheduledCompactRev, finishedCompactRev  a revision like a key's
 //!              consistent_index, term, confState        u64, u64, JSON
+//!              storageVersion                           text
 //! ```
 //! Numbers are big-endian, so that their order is that of the keys.
 
@@ -37,6 +38,9 @@ pub use writing::{Beside, Writer};
 
 /// How long the checksum is that ends a snapshot.
 const CHECKSUM_BYTES: u64 = 32;
+
+/// The highest revision that a backup can be bumped to: half of what a store can reach.
+const MAX_BUMPED_REVISION: i64 = 1 << 61;
 
 /// Why a store cannot be restored from a file.
 #[derive(Debug, thiserror::Error)]
@@ -61,6 +65,16 @@ pub enum BackupError {
         revision: i64,
         /// What is wrong.
         reason: &'static str,
+    },
+    /// The revision cannot be raised that far.
+    #[error(
+        "its revision {revision} cannot be raised by {amount}: the limit is {MAX_BUMPED_REVISION}"
+    )]
+    Bump {
+        /// The backup's revision.
+        revision: i64,
+        /// The amount that was asked for.
+        amount: u64,
     },
 }
 

@@ -12,7 +12,7 @@ use quorate_proto::quoratepb::{AuthImage, AuthRole, AuthUser};
 
 use crate::bolt::reader::BoltReader;
 use crate::records::{self, parse_revision};
-use crate::{BackupError, CHECKSUM_BYTES, Checksum};
+use crate::{BackupError, CHECKSUM_BYTES, Checksum, MAX_BUMPED_REVISION};
 
 /// A backup, or the database of an etcd that does not run.
 #[derive(Debug)]
@@ -22,6 +22,7 @@ pub struct Backup {
     leases: Vec<(LeaseGrantRequest, Option<Ttl>)>,
     auth: AuthStore,
     applied: u64,
+    has_checksum: bool,
 }
 
 impl Backup {
@@ -30,7 +31,18 @@ impl Backup {
     /// # Errors
     /// If it is none, or damaged.
     pub fn open(file: File) -> Result<Backup, BackupError> {
-        verify(&file)?;
+        if has_checksum(&file)? {
+            verify(&file)?;
+        }
+        Backup::open_unverified(file)
+    }
+
+    /// Opens one whatever its checksum says.
+    ///
+    /// # Errors
+    /// If it is none, or cannot be understood.
+    pub fn open_unverified(file: File) -> Result<Backup, BackupError> {
+        let has_checksum = has_checksum(&file)?;
         let bolt = BoltReader::open(file)?;
         let (mut compacted, mut applied, mut has_keys) = (Revision::NEVER_COMPACTED, 0, false);
         bolt.each("meta", |key, value| {
@@ -54,7 +66,57 @@ impl Backup {
             compacted = Revision::NEVER_COMPACTED;
         }
         let (leases, auth) = (leases(&bolt)?, auth(&bolt)?);
-        Ok(Backup { bolt, compacted, leases, auth, applied })
+        Ok(Backup { bolt, compacted, leases, auth, applied, has_checksum })
+    }
+
+    /// Whether the file ends with a checksum, as every complete snapshot does.
+    #[must_use]
+    pub fn has_checksum(&self) -> bool {
+        self.has_checksum
+    }
+
+    /// Raises the revision by `amount` and compacts the history up to there, as `etcdutl snapshot
+    /// restore --bump-revision --mark-compacted` does. The file does not change.
+    ///
+    /// # Errors
+    /// If the file cannot be read, or the revision would be too high for a store.
+    pub fn bump_revision(&mut self, amount: u64) -> Result<(), BackupError> {
+        let mut last = self.compacted.max(Revision::INITIAL);
+        self.each_change(|change| {
+            last = last.max(change.kv.mod_revision);
+            Ok::<_, BackupError>(())
+        })?;
+        let bumped = last.0.checked_add_unsigned(amount);
+        let bumped = bumped.filter(|bumped| *bumped <= MAX_BUMPED_REVISION);
+        self.compacted = Revision(bumped.ok_or(BackupError::Bump { revision: last.0, amount })?);
+        Ok(())
+    }
+
+    /// A hash of all that a restore takes from it: changes, compaction, leases, users and roles. It
+    /// does not depend on the layout of the pages, nor on which member wrote the file.
+    ///
+    /// # Errors
+    /// If the file cannot be read.
+    pub fn digest(&self) -> Result<[u8; 32], BackupError> {
+        let mut hash = Checksum::default();
+        let mut add = |numbers: &[i64], texts: &[&[u8]]| {
+            numbers.iter().for_each(|number| hash.update(&number.to_be_bytes()));
+            for text in texts {
+                hash.update(&(text.len() as u64).to_be_bytes());
+                hash.update(text);
+            }
+        };
+        add(&[self.compacted.0, self.leases.len() as i64], &[&self.auth.encode().encode_to_vec()]);
+        for (grant, remaining) in &self.leases {
+            let remaining = remaining.map_or(0, Ttl::to_wire);
+            add(&[LeaseId::to_wire(Some(grant.id)), grant.ttl.to_wire(), remaining], &[]);
+        }
+        self.each_change(|Change { sub, is_deletion, kv }| {
+            add(&[kv.mod_revision.0, sub.into(), is_deletion.into()], &[&kv.key]);
+            add(&[kv.create_revision.0, kv.version, LeaseId::to_wire(kv.lease)], &[&kv.value]);
+            Ok::<_, BackupError>(())
+        })?;
+        Ok(hash.finish())
     }
 
     /// The last compaction.
@@ -92,6 +154,11 @@ impl Backup {
         self.bolt.each("key", |key, value| {
             let (revision, sub, is_deletion) =
                 parse_revision(key).ok_or_else(|| wrong("a revision"))?;
+            // etcdutl marks a bumped revision with an empty record, and compacts up to there. etcd's
+            // compactions keep the record for ever.
+            if value.is_empty() && revision <= self.compacted {
+                return Ok(());
+            }
             let kv: mvccpb::KeyValue = decode(value, "a key")?;
             let kv = KeyValue {
                 key: kv.key,
@@ -123,11 +190,12 @@ fn text(bytes: Vec<u8>) -> Result<String, BackupError> {
 }
 
 /// A database has whole pages, so that a checksum behind it shows in the length.
+fn has_checksum(file: &File) -> Result<bool, BackupError> {
+    Ok(file.metadata()?.len() % 512 == CHECKSUM_BYTES)
+}
+
 fn verify(file: &File) -> Result<(), BackupError> {
     let len = file.metadata()?.len();
-    if len % 512 != CHECKSUM_BYTES {
-        return Ok(());
-    }
     let (mut checksum, mut at) = (Checksum::default(), 0);
     let mut piece = vec![0; 1 << 20];
     while at < len - CHECKSUM_BYTES {

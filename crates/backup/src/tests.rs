@@ -46,8 +46,12 @@ fn changes() -> Vec<Change> {
 }
 
 fn written(changes: &[Change]) -> File {
+    written_with(changes, beside())
+}
+
+fn written_with(changes: &[Change], beside: Beside) -> File {
     let file = tempfile::tempfile().expect("a file");
-    let mut writer = Writer::begin(file, beside()).expect("it is written");
+    let mut writer = Writer::begin(file, beside).expect("it is written");
     changes.iter().for_each(|change| writer.add(change).expect("it is written"));
     writer.finish().expect("it is written")
 }
@@ -83,9 +87,58 @@ fn a_wrong_checksum_is_refused_and_a_missing_one_accepted() {
     checksum.update(&bytes);
     file.seek(std::io::SeekFrom::End(0)).expect("its end");
     file.write_all(&checksum.finish()).expect("it is written");
-    Backup::open(file.try_clone().expect("a handle")).expect("it is right");
+    assert!(Backup::open(file.try_clone().expect("a handle")).expect("it is right").has_checksum());
     file.write_all_at(&[bytes[9_000] ^ 1], 9_000).expect("it is written");
+    Backup::open_unverified(file.try_clone().expect("a handle")).expect("nothing is verified");
     assert!(matches!(Backup::open(file), Err(BackupError::Checksum)));
+    assert!(!Backup::open(written(&[])).expect("it is one").has_checksum());
+}
+
+#[test]
+fn a_bumped_revision_is_an_empty_record_that_is_no_change() {
+    let changes = &changes()[..10];
+    let bumped = Beside { compacted: Revision(1_000), ..beside() };
+    let file = written_with(changes, bumped);
+    let bolt = bolt::reader::BoltReader::open(file.try_clone().expect("a handle"));
+    let mut last = None;
+    let walked = bolt.expect("it is one").each("key", |key, value| {
+        last = Some((records::parse_revision(key), value));
+        Ok::<_, BackupError>(())
+    });
+    walked.expect("it is whole");
+    assert_eq!(last, Some((Some((Revision(1_000), 0, false)), Bytes::new())));
+
+    let mut backup = Backup::open(file).expect("it is one");
+    assert_eq!(read(&backup).expect("it is whole"), changes);
+    backup.bump_revision(5).expect("it is little");
+    assert_eq!(backup.compacted(), Revision(1_005));
+    for amount in [1 << 61, u64::MAX] {
+        assert!(matches!(backup.bump_revision(amount), Err(BackupError::Bump { .. })));
+    }
+}
+
+#[test]
+fn the_digest_changes_with_the_data_and_with_nothing_else() {
+    let digest = |changes: &[Change], beside| {
+        let backup = Backup::open(written_with(changes, beside)).expect("it is one");
+        backup.digest().expect("it is whole")
+    };
+    let changes = &changes()[..10];
+    let plain = digest(changes, beside());
+    assert_eq!(plain, digest(changes, Beside { applied: (10, 4), voters: vec![7], ..beside() }));
+    let other_value = [&changes[..9], &[change(11, "other".into())]].concat();
+    let mut image = AuthStore::new().encode();
+    image.roles.push(quorate_proto::quoratepb::AuthRole { name: "r".into(), ..Default::default() });
+    let auth = AuthStore::decode(image).expect("a role");
+    for other in [
+        digest(&changes[..9], beside()),
+        digest(&other_value, beside()),
+        digest(changes, Beside { compacted: Revision(5), ..beside() }),
+        digest(changes, Beside { leases: Vec::new(), ..beside() }),
+        digest(changes, Beside { auth, ..beside() }),
+    ] {
+        assert_ne!(other, plain);
+    }
 }
 
 #[test]

@@ -10,6 +10,9 @@ use quorate_proto::{authpb, mvccpb};
 use crate::bolt::writer::BoltWriter;
 use crate::records::{self, revision_key};
 
+/// The version of etcd whose buckets and fields a backup has. An etcd refuses a newer one than its own.
+const STORAGE_VERSION: &str = "3.6.0";
+
 /// The content of a backup beside the changes of the keys.
 #[derive(Clone, Debug)]
 pub struct Beside {
@@ -30,6 +33,8 @@ pub struct Beside {
 pub struct Writer<W> {
     bolt: BoltWriter<W>,
     beside: Beside,
+    /// The revision of the last change.
+    last: Revision,
 }
 
 impl<W: Write + Seek> Writer<W> {
@@ -38,7 +43,7 @@ impl<W: Write + Seek> Writer<W> {
     /// # Errors
     /// If it cannot be written.
     pub fn begin(file: W, beside: Beside) -> io::Result<Writer<W>> {
-        Ok(Writer { bolt: BoltWriter::begin(file)?, beside })
+        Ok(Writer { bolt: BoltWriter::begin(file)?, beside, last: Revision::INITIAL })
     }
 
     /// Adds a change that is newer than those before.
@@ -47,6 +52,7 @@ impl<W: Write + Seek> Writer<W> {
     /// If it cannot be written.
     pub fn add(&mut self, change: &Change) -> io::Result<()> {
         let Change { sub, is_deletion, kv } = change;
+        self.last = kv.mod_revision;
         let key = revision_key(kv.mod_revision, *sub, *is_deletion);
         let message = match is_deletion {
             true => mvccpb::KeyValue { key: kv.key.clone(), ..mvccpb::KeyValue::default() },
@@ -67,7 +73,12 @@ impl<W: Write + Seek> Writer<W> {
     /// # Errors
     /// If it cannot be written.
     pub fn finish(self) -> io::Result<W> {
-        let Writer { mut bolt, beside } = self;
+        let Writer { mut bolt, beside, last } = self;
+        if beside.compacted > last {
+            // etcdutl takes the last record's revision for the store's, so a bumped revision needs
+            // the empty record that etcdutl itself writes.
+            bolt.put(revision_key(beside.compacted, 0, false), Vec::new())?;
+        }
         bolt.end_bucket("key")?;
         write_leases(&mut bolt, &beside.leases)?;
         write_auth(&mut bolt, &beside.auth)?;
@@ -138,6 +149,7 @@ fn write_meta(bolt: &mut BoltWriter<impl Write + Seek>, beside: &Beside) -> io::
         bolt.put(b"finishedCompactRev".to_vec(), compaction.clone())?;
         bolt.put(b"scheduledCompactRev".to_vec(), compaction.clone())?;
     }
+    bolt.put(b"storageVersion".to_vec(), STORAGE_VERSION.into())?;
     bolt.put(b"term".to_vec(), term.to_be_bytes().to_vec())?;
     bolt.end_bucket("meta")
 }

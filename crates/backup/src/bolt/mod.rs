@@ -14,6 +14,8 @@
 //! Numbers are little-endian.
 
 pub(crate) mod reader;
+#[cfg(test)]
+mod tests;
 pub(crate) mod writer;
 
 pub(crate) const MAGIC: u32 = 0xED0C_DAED;

@@ -112,13 +112,7 @@ impl<W: Write + Seek> BoltWriter<W> {
         let mut above = Vec::new();
         let mut rest = below;
         while !rest.is_empty() {
-            let mut bytes = PAGE_HEADER;
-            // At least two, or there would be no end.
-            let fits = rest.iter().enumerate().take_while(|(number, (key, _))| {
-                bytes += ENTRY + key.len();
-                *number < 2 || bytes <= PAGE_BYTES
-            });
-            let (these, others) = rest.split_at(fits.count());
+            let (these, others) = rest.split_at(children_of_next_branch(rest));
             let content = lay_out(these, |at, (key, page)| {
                 let head = [at, key.len() as u32].map(u32::to_le_bytes).concat();
                 ([&head[..], &page.to_le_bytes()].concat(), key.clone())
@@ -156,6 +150,22 @@ impl<W: Write + Seek> BoltWriter<W> {
         self.file.write_all(content)?;
         self.file.write_all(&vec![0; pages * PAGE_BYTES - PAGE_HEADER - content.len()])?;
         Ok(pages as u64)
+    }
+}
+
+/// How many of these pages the next branch takes. No branch may have a single child: bbolt panics
+/// when it rebalances below one.
+fn children_of_next_branch(pages: &[(Vec<u8>, u64)]) -> usize {
+    let mut bytes = PAGE_HEADER;
+    let fitting = pages.iter().take_while(|(key, _)| {
+        bytes += ENTRY + key.len();
+        bytes <= PAGE_BYTES
+    });
+    let count = fitting.count().max(2);
+    match pages.len() - count {
+        1 if count > 2 => count - 1,
+        1 => count + 1,
+        _ => count,
     }
 }
 

@@ -9,22 +9,24 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use quorate_backup::{Backup, BackupError};
 use quorate_server::{OfflineError, RestoreError, Restored};
-use quorate_wal::inspect::{self, What};
 use rustix::fs::{FlockOperation, flock};
+use rustix::io::Errno;
 use serde_json::json;
 
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::place::Place;
 use crate::serve::{FoundingArgs, founding_options};
-use crate::units::{count, plural};
+use crate::units::{count, parse_number, plural};
 
 const RESTORE_EXAMPLES: &str = "\
 Examples:
   etcdctl snapshot save backup.db                       of a running etcd or quorate
   quorate restore backup.db --data-dir /var/lib/quorate
   quorate serve --data-dir /var/lib/quorate
+
+  # An older backup under Kubernetes, whose clients must never see the revision go back.
+  quorate restore backup.db --bump-revision 1000000000 --mark-compacted
 
   # Of three members only this one is left: it goes on alone, and you can add others.
   quorate restore /var/lib/quorate --data-dir /var/lib/quorate-new
@@ -41,7 +43,11 @@ const MIGRATE_EXAMPLES: &str = "\
 Examples:
   systemctl stop etcd
   quorate migrate /var/lib/etcd --data-dir /var/lib/quorate
-  quorate serve --data-dir /var/lib/quorate";
+  quorate serve --data-dir /var/lib/quorate
+
+All members of a new cluster need the same data, and refuse each other otherwise. The directories of
+etcd's members often differ, so migrate a copy of the same directory for each: that of the member
+that was stopped last. Or give each the same snapshot, with 'quorate restore'.";
 
 #[derive(Debug, Args)]
 #[command(after_help = RESTORE_EXAMPLES)]
@@ -52,6 +58,8 @@ pub(crate) struct RestoreArgs {
     file: PathBuf,
     #[command(flatten)]
     founding: FoundingArgs,
+    #[command(flatten)]
+    reading: ReadingArgs,
 }
 
 #[derive(Debug, Args)]
@@ -62,11 +70,41 @@ pub(crate) struct MigrateArgs {
     dir: PathBuf,
     #[command(flatten)]
     founding: FoundingArgs,
+    #[command(flatten)]
+    reading: ReadingArgs,
+}
+
+/// The options of `etcdutl snapshot restore` about the backup itself.
+#[derive(Debug, Args)]
+struct ReadingArgs {
+    /// Raise the revision by this much, so that it is above all that clients have seen since the
+    /// backup; the same for all members. Needs --mark-compacted
+    #[arg(long, value_name = "N", default_value = "0", value_parser = parse_number::<u64>)]
+    bump_revision: u64,
+    /// Compact the history up to the raised revision, which ends the watches of earlier ones. Needs
+    /// --bump-revision
+    #[arg(long)]
+    mark_compacted: bool,
+    /// Take a snapshot whose checksum is missing or wrong, such as a copy of etcd's member/snap/db.
+    /// A data directory has no such checksum
+    #[arg(long)]
+    skip_hash_check: bool,
+}
+
+impl ReadingArgs {
+    fn check(&self) -> Result<(), Error> {
+        if self.mark_compacted == (self.bump_revision > 0) {
+            return Ok(());
+        }
+        let what = "--bump-revision and --mark-compacted need each other";
+        Err(Error::with_remedy(what, "give both, with an amount above 0, or neither"))
+    }
 }
 
 pub(crate) fn restore(args: &RestoreArgs, output: &Output) -> Result<Exit, Error> {
-    let backup = if args.file.is_dir() { of_member(&args.file) } else { open(&args.file) }?;
-    make(&args.file, &backup, &args.founding, output)
+    let RestoreArgs { file, founding, reading } = args;
+    let read = || if file.is_dir() { of_member(file) } else { open(file, reading.skip_hash_check) };
+    make(file, read, founding, reading, output)
 }
 
 /// Takes the backup from a member's directory, for a cluster with too few members left to serve.
@@ -74,7 +112,9 @@ fn of_member(dir: &Path) -> Result<Backup, Error> {
     quorate_server::backup_of(dir).map_err(|error| {
         let what = format!("{}: {error}", dir.display());
         match error {
-            OfflineError::Nobody if dir.join(ETCDS_DATABASE).exists() => {
+            OfflineError::Nobody | OfflineError::Recovery(_)
+                if dir.join(ETCDS_DATABASE).exists() =>
+            {
                 Error::with_remedy(what, "it is etcd's: use 'quorate migrate'")
             }
             OfflineError::Nobody => {
@@ -93,79 +133,61 @@ fn of_member(dir: &Path) -> Result<Backup, Error> {
 }
 
 pub(crate) fn migrate(args: &MigrateArgs, output: &Output) -> Result<Exit, Error> {
-    let file = args.dir.join(ETCDS_DATABASE);
-    if !file.exists() {
-        let what = format!("{}: no etcd has its data here", args.dir.display());
-        return Err(Error::with_remedy(what, "name its --data-dir, which holds member/snap/db"));
-    }
-    let backup = open(&file)?;
-    // etcd writes its database from time to time, and completes it when it stops.
-    let (committed, applied) = (committed(&args.dir)?, backup.applied());
-    if applied < committed {
-        let what = format!(
-            "{}: etcd has not been stopped in good order: its database is as of entry {applied}, and its log \
-             goes on to {committed}",
-            args.dir.display()
-        );
-        let remedy =
-            "start it once more, and stop it with SIGTERM; or take a snapshot and restore that";
-        return Err(Error::with_remedy(what, remedy));
-    }
-    make(&args.dir, &backup, &args.founding, output)
+    let MigrateArgs { dir, founding, reading } = args;
+    let read = || {
+        quorate_server::backup_of_etcd(dir).map_err(|error| {
+            Error::with_remedy(format!("{}: {error}", dir.display()), error.remedy())
+        })
+    };
+    make(dir, read, founding, reading, output)
 }
 
-fn open(path: &Path) -> Result<Backup, Error> {
+fn open(path: &Path, skip_hash_check: bool) -> Result<Backup, Error> {
     let failed = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
     let file = File::open(path).map_err(|error| Error::unreadable(path, &error))?;
-    if flock(&file, FlockOperation::NonBlockingLockShared).is_err() {
+    if flock(&file, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK) {
         return Err(Error::with_remedy(failed(&"etcd still runs on it"), "stop etcd first"));
     }
-    Backup::open(file).map_err(|error| match error {
+    let opened = if skip_hash_check { Backup::open_unverified(file) } else { Backup::open(file) };
+    let backup = opened.map_err(|error| match error {
         BackupError::Io(_) => Error::new(failed(&error)),
         BackupError::Foreign(_) => Error::with_remedy(
             failed(&error),
             "name a file that 'etcdctl snapshot save' has written",
         ),
         _ => Error::with_remedy(failed(&error), "copy it once more, or use another backup"),
-    })
-}
-
-/// The last entry that the log says is committed.
-fn committed(dir: &Path) -> Result<u64, Error> {
-    let place = Place::of_log(dir)?;
-    let failed = |error: &dyn std::fmt::Display| Error::new(format!("{}: {error}", place.name()));
-    let (segments, _) =
-        inspect::segments(place.disk(), &place.wal).map_err(|error| failed(&error))?;
-    let mut committed = 0;
-    for segment in segments {
-        inspect::segment(place.disk(), &segment, None, |found| {
-            if let What::HardState(state) = found.what {
-                committed = state.commit.max(committed);
-            }
-        })
-        .map_err(|error| failed(&error))?;
+    })?;
+    if !backup.has_checksum() && !skip_hash_check {
+        return Err(Error::with_remedy(
+            failed(&"the file has no checksum: it is cut off, or was copied from a data directory"),
+            "copy it once more, or take it as it is with --skip-hash-check",
+        ));
     }
-    Ok(committed)
+    Ok(backup)
 }
 
-fn make(from: &Path, backup: &Backup, args: &FoundingArgs, output: &Output) -> Result<Exit, Error> {
+/// Checks the options, which is quick, then reads the backup and restores it.
+fn make(
+    from: &Path,
+    read: impl FnOnce() -> Result<Backup, Error>,
+    args: &FoundingArgs,
+    reading: &ReadingArgs,
+    output: &Output,
+) -> Result<Exit, Error> {
+    reading.check()?;
     let options = founding_options(args)?;
-    let restored = quorate_server::restore(&options, backup).map_err(|error| {
+    let failed = |error: RestoreError| {
         let what = match &error {
             RestoreError::Backup(_) => format!("{}: {error}", from.display()),
             _ => error.to_string(),
         };
-        match error {
-            RestoreError::Options(error) => match error.remedy() {
-                Some(remedy) => Error::with_remedy(what, remedy),
-                None => Error::new(what),
-            },
-            RestoreError::Exists(_) => {
-                Error::with_remedy(what, "name a directory that is not there yet, by --data-dir")
-            }
-            _ => Error::new(what),
-        }
-    })?;
+        Error { remedy: error.remedy(), ..Error::new(what) }
+    };
+    let mut backup = read()?;
+    if reading.mark_compacted {
+        backup.bump_revision(reading.bump_revision).map_err(|error| failed(error.into()))?;
+    }
+    let restored = quorate_server::restore(&options, &backup).map_err(failed)?;
     let Restored { revision, compacted, changes, leases, member_id, cluster_id } = restored;
     let dir = options.data_dir.display().to_string();
     if output.is_json() {

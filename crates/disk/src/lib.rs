@@ -111,7 +111,8 @@ impl FsDisk {
     /// # Errors
     /// [`OpenError::Locked`] if another process, or another `FsDisk`, has it.
     pub fn open(root: impl Into<PathBuf>) -> Result<FsDisk, OpenError> {
-        let root = root.into();
+        // Without a trailing slash or dot, which would hide a link and cannot be created.
+        let root: PathBuf = root.into().components().collect();
         let there = root.ancestors().find(|folder| folder.exists() || folder.is_symlink());
         if let Some(file) = there.filter(|there| !there.is_dir()) {
             return Err(OpenError::NotADirectory { root: file.to_owned() });

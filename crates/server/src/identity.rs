@@ -27,6 +27,12 @@ pub(crate) fn cluster_id(members: impl IntoIterator<Item = NodeId>) -> u64 {
     first_eight(hash)
 }
 
+/// The id of a cluster whose founders begin with the data of this digest. Members check each other's
+/// cluster id, so that those with other data, or with none, stay out.
+pub(crate) fn restored_cluster_id(cluster_id: u64, digest: &[u8]) -> u64 {
+    first_eight(Sha1::new().chain_update(cluster_id.to_be_bytes()).chain_update(digest))
+}
+
 fn first_eight(hash: Sha1) -> u64 {
     let hash = hash.finalize();
     let (first, _) = hash.split_first_chunk::<8>().expect("a SHA-1 has 20 bytes");

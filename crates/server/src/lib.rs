@@ -75,7 +75,7 @@ pub use options::{
 pub use peer::JoinError;
 #[cfg(not(madsim))]
 pub use process::{ServeError, serve, serve_with};
-pub use restore::{RestoreError, Restored, restore};
+pub use restore::{MigrateError, RestoreError, Restored, backup_of_etcd, restore};
 pub use server::{About, RunError, Server, StartError};
 pub use settings::{CertificateRules, Connections, Settings, TlsProtocol, TlsVersion};
 

@@ -41,6 +41,7 @@ impl StartError {
             )),
             StartError::Listen { .. } | StartError::ListenUnix { .. } | StartError::System(_) => None,
             StartError::Login(_) => None,
+            StartError::Restore { error, .. } => error.remedy(),
             StartError::DataDir(error) => error.remedy().map(str::to_owned),
             StartError::Recovery { error, .. } => of_recovery(error).map(str::to_owned),
         }
@@ -53,7 +54,9 @@ fn of_recovery(error: &RecoveryError) -> Option<&'static str> {
         | RecoveryError::Store { error: OpenError::Disk(DiskError::NoSpace { .. }), .. } => {
             Some(FREE_SPACE)
         }
-        RecoveryError::OfEtcd => Some("choose another --data-dir"),
+        RecoveryError::OfEtcd => {
+            Some("choose another --data-dir, and move the data there with 'quorate migrate'")
+        }
         RecoveryError::Metadata(_)
         | RecoveryError::Gap { .. }
         | RecoveryError::EntryType { .. }

@@ -5,19 +5,32 @@
     reason = "a data directory is made of a file"
 )]
 
+mod etcd_dir;
+mod prepare;
+mod staging;
+#[cfg(test)]
+mod tests;
+
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_backup::{Backup, BackupError};
+use quorate_disk::{FsDisk, OpenError};
 use quorate_member::{Member, RecoveryError, write_out};
 use quorate_mvcc::Revision;
+use quorate_proto::raftpb::{Entry, HardState};
+use quorate_vfs::{Disk, DiskOp, DiskPath};
+use quorate_wal::{Wal, WalError, WalOptions};
 
-use crate::cluster_file;
+pub use self::etcd_dir::{MigrateError, backup_of_etcd};
+pub(crate) use self::prepare::prepare;
+use self::staging::{MEMBER, Staging, UNFINISHED, unwritable};
 use crate::options::{Identity, Options, OptionsError};
+use crate::{cluster_file, identity};
 
-/// How many changes are written at once.
-const CHANGES: u64 = 10_000;
+/// What an empty data directory may hold: the directory of a file system's root, the file by which
+/// a disk is locked on NFS, and what an interrupted restore has left.
+const NO_DATA: [&str; 3] = ["lost+found", "lock", UNFINISHED];
 
 /// Why a backup gives no data directory. After an error no part of one is left.
 #[derive(Debug, thiserror::Error)]
@@ -26,7 +39,7 @@ pub enum RestoreError {
     /// The options are invalid.
     #[error(transparent)]
     Options(#[from] OptionsError),
-    /// The directory exists.
+    /// The directory exists, and is not empty.
     #[error("{} is there already", .0.display())]
     Exists(PathBuf),
     /// The backup cannot be used.
@@ -43,6 +56,33 @@ pub enum RestoreError {
         /// The error.
         error: String,
     },
+    /// The directory cannot be used.
+    #[error(transparent)]
+    DataDir(#[from] OpenError),
+    /// An earlier restore has not ended. Only the start of a member says this.
+    #[error("a restore into this directory was interrupted, so that it has no store")]
+    Unfinished,
+}
+
+impl RestoreError {
+    /// The remedy, unless the message names it.
+    #[must_use]
+    pub fn remedy(&self) -> Option<String> {
+        match self {
+            RestoreError::Options(error) => error.remedy(),
+            RestoreError::Exists(_) => {
+                Some("name a directory that is empty or not there yet, by --data-dir".to_owned())
+            }
+            RestoreError::DataDir(error) => error.remedy().map(str::to_owned),
+            RestoreError::Unfinished => Some(format!(
+                "run 'quorate restore' or 'quorate migrate' again; to start without data, remove \
+                 {UNFINISHED} from the directory"
+            )),
+            RestoreError::Backup(_) | RestoreError::Recovery(_) | RestoreError::Write { .. } => {
+                None
+            }
+        }
+    }
 }
 
 /// The result of a restore.
@@ -62,65 +102,65 @@ pub struct Restored {
     pub cluster_id: u64,
 }
 
-/// Creates [`Options::data_dir`] from a backup. Every member that founds the cluster needs the same
-/// backup and the same [`Options::initial_cluster`].
+/// Fills [`Options::data_dir`], which has to be empty or missing, from a backup. Every member that
+/// founds the cluster needs the same backup and the same [`Options::initial_cluster`]: the cluster's
+/// id depends on both, so that members with different data refuse each other.
+///
+/// If the process dies meanwhile, no member starts from the directory, and the call can be repeated.
 ///
 /// # Errors
-/// If the directory exists, or the backup cannot be used.
+/// If the directory has data, or the backup cannot be used.
 pub fn restore(options: &Options, backup: &Backup) -> Result<Restored, RestoreError> {
-    let identity = options.first_identity()?;
+    let identity = Identity { joins: false, ..options.first_identity()? };
     let dir = &options.data_dir;
-    let is_empty = |dir: &Path| fs::read_dir(dir).is_ok_and(|mut files| files.next().is_none());
-    if dir.exists() && !is_empty(dir) {
-        return Err(RestoreError::Exists(dir.clone()));
+    let is_new = !dir.exists();
+    let _lock = FsDisk::open(dir).map_err(|error| match error {
+        OpenError::Locked { .. } => RestoreError::Exists(dir.clone()),
+        OpenError::NotADirectory { .. } if !is_new => RestoreError::Exists(dir.clone()),
+        error => error.into(),
+    })?;
+    for entry in fs::read_dir(dir).map_err(unwritable(dir))? {
+        let name = entry.map_err(unwritable(dir))?.file_name();
+        if !NO_DATA.iter().any(|harmless| name == *harmless) {
+            return Err(RestoreError::Exists(dir.clone()));
+        }
     }
-    // A half-finished directory never has the name from which a member starts.
-    let mut unfinished = dir.clone().into_os_string();
-    unfinished.push(".unfinished");
-    let unfinished = PathBuf::from(unfinished);
-    let failed = |path: &Path| {
-        let path = path.to_owned();
-        move |error: io::Error| RestoreError::Write { path, error: error.to_string() }
-    };
-    if unfinished.exists() {
-        fs::remove_dir_all(&unfinished).map_err(failed(&unfinished))?;
+    let was_interrupted = dir.join(UNFINISHED).exists();
+    let staging = Staging::begin(dir)?;
+    match write_member(options, identity, backup, staging.path()) {
+        Ok(restored) => staging.publish(&dir.join(MEMBER)).map(|()| restored),
+        Err(error) => {
+            // The directory becomes what it was. The first error is the one that matters.
+            let _ = staging::remove_all(&staging.path().join(MEMBER));
+            if !was_interrupted {
+                let _ = staging::remove_all(staging.path());
+            }
+            if is_new {
+                let _ = fs::remove_dir(dir);
+            }
+            Err(error)
+        }
     }
-    let made = fill(options, &identity, backup, &unfinished);
-    if made.is_err() {
-        let _ = fs::remove_dir_all(&unfinished);
-    }
-    let (revision, changes) = made?;
-    if dir.exists() {
-        fs::remove_dir(dir).map_err(failed(dir))?;
-    }
-    fs::rename(&unfinished, dir).map_err(failed(dir))?;
-    let parent = dir.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let parent = parent.unwrap_or(Path::new("."));
-    fs::File::open(parent).and_then(|parent| parent.sync_all()).map_err(failed(parent))?;
-    Ok(Restored {
-        revision,
-        compacted: backup.compacted(),
-        changes,
-        leases: backup.leases().len(),
-        member_id: identity.id.0,
-        cluster_id: identity.cluster_id,
-    })
 }
 
-/// Writes the store. Returns its revision and the number of its changes.
-fn fill(
+/// Writes the files of a founder whose store is the backup's. They are durable on return.
+fn write_member(
     options: &Options,
-    identity: &Identity,
+    mut identity: Identity,
     backup: &Backup,
     dir: &Path,
-) -> Result<(Revision, u64), RestoreError> {
-    let failed = |error: String| RestoreError::Write { path: dir.to_owned(), error };
-    let mut disk = quorate_disk::FsDisk::open(dir).map_err(|error| failed(error.to_string()))?;
+) -> Result<Restored, RestoreError> {
+    // A single founder has nobody to differ from, and keeps the id that etcd would have.
+    if identity.members.len() > 1 {
+        identity.cluster_id = identity::restored_cluster_id(identity.cluster_id, &backup.digest()?);
+    }
+    let mut disk = FsDisk::open(dir)?;
     cluster_file::write(&mut disk, identity.cluster_id, &identity.members)
-        .map_err(|error| failed(error.to_string()))?;
+        .map_err(unwritable(dir))?;
     let (mut changes, mut revision) = (0, Revision::INITIAL);
     let compacted = backup.compacted();
-    let config = options.member_config(identity, 0);
+    let config = options.member_config(&identity, 0);
+    let log_options = config.wal;
     Member::found_from(config, &mut disk, backup.auth().clone(), |store, disk| {
         backup.each_change(|change| {
             let at = change.kv.mod_revision.0;
@@ -128,10 +168,8 @@ fn fill(
                 .enter(change, compacted)
                 .map_err(|reason| BackupError::History { revision: at, reason })?;
             changes += 1;
-            if changes % CHANGES == 0 {
-                write_out(store, disk).map_err(|error| failed(error.to_string()))?;
-            }
-            Ok::<_, RestoreError>(())
+            // The store gathers records by their size, and has nothing to write before that.
+            write_out(store, disk).map_err(unwritable(dir))
         })?;
         store
             .finish_entering(compacted, backup.leases())
@@ -139,5 +177,30 @@ fn fill(
         revision = store.revision();
         Ok::<_, RestoreError>(())
     })?;
-    Ok((revision, changes))
+    begin_log_at_snapshot(&mut disk, log_options).map_err(unwritable(dir))?;
+    Ok(Restored {
+        revision,
+        compacted,
+        changes,
+        leases: backup.leases().len(),
+        member_id: identity.id.0,
+        cluster_id: identity.cluster_id,
+    })
+}
+
+/// Replaces a founder's log by one that begins behind its snapshot. No entry has the backup's data,
+/// so a member whose snapshot is damaged must not fall back on the log's beginning: it would serve
+/// an empty store.
+fn begin_log_at_snapshot(disk: &mut dyn Disk, options: WalOptions) -> Result<(), WalError> {
+    let directory = DiskPath::root().join(MEMBER).join("wal");
+    let contents = Wal::read(disk, &directory)?;
+    let snapshot = contents.snapshots().last().expect("the founder has taken a snapshot");
+    for file in disk.list(&directory)? {
+        disk.remove(&file)?;
+    }
+    let mut wal = Wal::create(disk, &directory, contents.metadata().clone(), options)?;
+    wal.append_snapshot(snapshot);
+    let hard_state = HardState { term: snapshot.term, vote: 0, commit: snapshot.index };
+    wal.append(Some(hard_state), [] as [Entry; 0]);
+    Ok(DiskOp::execute_all(&wal.take_ops(), disk)?)
 }

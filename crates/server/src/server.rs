@@ -138,6 +138,14 @@ pub enum StartError {
         /// The name in the options.
         name: String,
     },
+    /// The data directory has an unfinished restore, or one by `etcdutl` that cannot be converted.
+    #[error("{data_dir}: {error}")]
+    Restore {
+        /// The directory.
+        data_dir: String,
+        /// What is wrong with it.
+        error: crate::RestoreError,
+    },
     /// The member cannot join its cluster.
     #[error(transparent)]
     Join(#[from] JoinError),
@@ -217,6 +225,7 @@ impl Server {
         }
         let listeners = Listeners::bind(settings, &addresses).await?;
         let mut disk = quorate_disk::FsDisk::open(&options.data_dir)?;
+        crate::restore::prepare(options)?;
         let reader = disk.reader()?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
         assemble(settings, &identity, listeners, disk, reader)

@@ -18,6 +18,7 @@ mod maintenance;
 mod membership;
 mod metrics;
 mod pki;
+mod recovery;
 mod routine;
 mod support;
 mod tokens;

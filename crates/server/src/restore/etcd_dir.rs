@@ -1,0 +1,184 @@
+//! Reads the data directory of an etcd that does not run, and changes nothing in it.
+//!
+//! etcd acknowledges a write once its log has it, and commits its database later. So the database
+//! is a complete backup only if the log has no request behind the last one that was applied.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use prost::Message as _;
+use quorate_backup::{Backup, BackupError};
+use quorate_disk::ReadOnlyDisk;
+use quorate_proto::etcdserverpb::Metadata;
+use quorate_proto::raftpb::{ConfChange, ConfChangeType, Entry, EntryType};
+use quorate_raft::NodeId;
+use quorate_vfs::DiskPath;
+use quorate_wal::WalError;
+use quorate_wal::inspect::{self, What};
+use rustix::fs::{FlockOperation, flock};
+use rustix::io::Errno;
+
+use super::staging::MEMBER;
+use crate::options::{Founder, Identity};
+
+/// The path of etcd's store below its data directory.
+pub(super) const DATABASE: &str = "member/snap/db";
+
+/// Why the data directory of an etcd gives no backup.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum MigrateError {
+    /// The directory has no database.
+    #[error("no etcd has its data here")]
+    NoDatabase,
+    /// An etcd holds the lock of the database.
+    #[error("etcd still runs on it")]
+    Running,
+    /// The database cannot be used.
+    #[error("{DATABASE}: {0}")]
+    Database(#[from] BackupError),
+    /// The log is missing, damaged or cut off, so that it may hide writes.
+    #[error("its log does not show whether the database has every write: {0}")]
+    Log(String),
+    /// The log has requests that the database lacks.
+    #[error(
+        "etcd has not been stopped in good order: its database is as of entry {applied}, and its \
+         log goes on to {last}, with writes that may have been acknowledged"
+    )]
+    Unapplied {
+        /// The last entry that was applied to the database.
+        applied: u64,
+        /// The last entry of the log that the database needs.
+        last: u64,
+    },
+}
+
+impl MigrateError {
+    /// What to do about it.
+    #[must_use]
+    pub fn remedy(&self) -> &'static str {
+        match self {
+            MigrateError::NoDatabase => "name its --data-dir, which holds member/snap/db",
+            MigrateError::Running => "stop etcd first",
+            MigrateError::Database(_) => "use the directory of another member, or a snapshot",
+            MigrateError::Log(_) | MigrateError::Unapplied { .. } => {
+                "start etcd once more, with a quorum, and stop it with SIGTERM or restore a snapshot \
+                 of it. To give up the last writes: 'quorate restore DIR/member/snap/db \
+                 --skip-hash-check'"
+            }
+        }
+    }
+}
+
+/// Opens the database of a stopped etcd as a backup, if it has every write that etcd can have
+/// acknowledged. No etcd can start on it while the backup is open.
+///
+/// # Errors
+/// If etcd still runs, or its log may have writes that the database lacks.
+pub fn backup_of_etcd(data_dir: &Path) -> Result<Backup, MigrateError> {
+    let file = File::open(data_dir.join(DATABASE)).map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => MigrateError::NoDatabase,
+        _ => BackupError::Io(error).into(),
+    })?;
+    if flock(&file, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK) {
+        return Err(MigrateError::Running);
+    }
+    let backup = Backup::open(file)?;
+    let (applied, log) = (backup.applied(), EtcdLog::read(data_dir)?);
+    if let Some(unreadable) = log.unreadable {
+        return Err(MigrateError::Log(unreadable));
+    }
+    match log.last_request.max(log.snapshot) {
+        last if last > applied => Err(MigrateError::Unapplied { applied, last }),
+        _ => Ok(backup),
+    }
+}
+
+/// A summary of the log in a data directory.
+#[derive(Debug, Default)]
+pub(super) struct EtcdLog {
+    /// Whether it has a seal, so that it is a log of ours after all.
+    pub(super) is_sealed: bool,
+    owner: Option<Metadata>,
+    /// The index of the last entry that carries a request, or an index above it. An entry counts
+    /// whether it is known to be committed or not: etcd does not sync a new commit index.
+    last_request: u64,
+    /// The index of the newest snapshot.
+    snapshot: u64,
+    /// The members that the entries of the first term add.
+    founders: Vec<Founder>,
+    /// Whether it has any other entry.
+    has_run: bool,
+    /// The first place that cannot be read.
+    unreadable: Option<String>,
+}
+
+impl EtcdLog {
+    pub(super) fn read(data_dir: &Path) -> Result<EtcdLog, MigrateError> {
+        // The caller may hold the lock of the data directory itself.
+        let disk = ReadOnlyDisk::open(data_dir.join(MEMBER))
+            .map_err(|error| MigrateError::Log(error.to_string()))?;
+        let failed = |error: WalError| MigrateError::Log(format!("{MEMBER}/{error}"));
+        let (segments, _) =
+            inspect::segments(&disk, &DiskPath::root().join("wal")).map_err(failed)?;
+        let (mut log, mut chain) = (EtcdLog::default(), None);
+        for segment in &segments {
+            chain = inspect::segment(&disk, segment, chain, |found| match found.what {
+                What::Metadata(metadata) => log.owner = Metadata::decode(metadata).ok(),
+                What::Entry(entry) => log.add(&entry),
+                What::Snapshot(snapshot) => log.snapshot = log.snapshot.max(snapshot.index),
+                What::Seal(_) | What::SealOfDamaged(_) => log.is_sealed = true,
+                What::Undecodable(why) | What::Unreadable { found: why, .. } => {
+                    let place = format!("{MEMBER}/{}, byte {}", segment.file, found.offset);
+                    log.unreadable.get_or_insert(format!("{place}: {why}"));
+                }
+                _ => {}
+            })
+            .map_err(failed)?;
+        }
+        Ok(log)
+    }
+
+    fn add(&mut self, entry: &Entry) {
+        let is_empty = entry.data.as_ref().is_none_or(|data| data.is_empty());
+        self.last_request = match entry.r#type == EntryType::EntryNormal as i32 && !is_empty {
+            true => entry.index,
+            // The entry replaces all from its index on.
+            false => self.last_request.min(entry.index.saturating_sub(1)),
+        };
+        match founder_of(entry) {
+            Some(founder) => self.founders.push(founder),
+            None => self.has_run = true,
+        }
+    }
+
+    /// The member and its cluster, if `etcdutl snapshot restore` has written the log and no etcd has
+    /// added to it. Such a log has an entry for each founder, and a snapshot of just these.
+    pub(super) fn restored_identity(self) -> Option<Identity> {
+        let Metadata { node_id, cluster_id } = self.owner?;
+        let (id, members) = (NodeId(node_id), self.founders);
+        let is_restored = !self.has_run
+            && self.snapshot == members.len() as u64
+            && members.iter().any(|member| member.id == id);
+        is_restored.then_some(Identity { id, cluster_id, members, joins: false })
+    }
+}
+
+/// The member that an entry of the first term adds. etcd describes it in JSON.
+fn founder_of(entry: &Entry) -> Option<Founder> {
+    if entry.r#type != EntryType::EntryConfChange as i32 || entry.term != 1 {
+        return None;
+    }
+    let change = ConfChange::decode(entry.data.clone()?).ok()?;
+    if change.r#type != ConfChangeType::ConfChangeAddNode as i32 {
+        return None;
+    }
+    let member: serde_json::Value = serde_json::from_slice(&change.context?).ok()?;
+    let urls = member["peerURLs"].as_array()?.iter().map(|url| url.as_str()?.parse().ok());
+    Some(Founder {
+        id: NodeId(change.node_id),
+        name: member["name"].as_str()?.to_owned(),
+        peer_urls: urls.collect::<Option<_>>()?,
+    })
+}

@@ -1,0 +1,63 @@
+//! The directory in which a member's files are written before they get their name.
+//!
+//! It lies inside the data directory, so that one rename publishes the files even if that is a link
+//! or a mount point. No member starts in a directory that has only unfinished files.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::RestoreError;
+
+/// The directory with a member's files, in a data directory.
+pub(super) const MEMBER: &str = "member";
+pub(super) const UNFINISHED: &str = ".unfinished";
+
+/// Unfinished files in a data directory, whose lock the caller holds.
+#[derive(Debug)]
+pub(super) struct Staging {
+    path: PathBuf,
+}
+
+impl Staging {
+    /// Creates it, or empties the one that an interrupted attempt has left. That one never
+    /// disappears in between, since it is what keeps a member from starting with an empty store.
+    pub(super) fn begin(data_dir: &Path) -> Result<Staging, RestoreError> {
+        let path = data_dir.join(UNFINISHED);
+        drop(quorate_disk::FsDisk::open(&path)?);
+        remove_all(&path.join(MEMBER))?;
+        Ok(Staging { path })
+    }
+
+    /// The data directory of the unfinished member.
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Moves the member's files, which have to be durable, to their place in the data directory.
+    pub(super) fn publish(self, to: &Path) -> Result<(), RestoreError> {
+        rename(&self.path.join(MEMBER), to)?;
+        remove_all(&self.path)
+    }
+}
+
+/// Renames a directory durably.
+pub(super) fn rename(from: &Path, to: &Path) -> Result<(), RestoreError> {
+    fs::rename(from, to).map_err(unwritable(to))?;
+    for parent in [to, from].into_iter().filter_map(Path::parent) {
+        File::open(parent).and_then(|dir| dir.sync_all()).map_err(unwritable(parent))?;
+    }
+    Ok(())
+}
+
+/// Removes a directory with all that is in it, if it exists.
+pub(super) fn remove_all(dir: &Path) -> Result<(), RestoreError> {
+    match fs::remove_dir_all(dir) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(unwritable(dir)(error)),
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn unwritable<E: ToString>(path: &Path) -> impl Fn(E) -> RestoreError {
+    move |error| RestoreError::Write { path: path.to_owned(), error: error.to_string() }
+}

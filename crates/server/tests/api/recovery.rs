@@ -1,0 +1,64 @@
+//! Tests the ways back to a cluster: restored members, and a forced new cluster.
+
+use std::path::Path;
+
+use quorate_backup::Backup;
+use quorate_server::Options;
+use tempfile::TempDir;
+
+use crate::cluster::members;
+use crate::support::{Running, all, alone, put, until_ok};
+
+/// The backup of a store with one key.
+async fn backup_with(folder: &Path, value: &str) -> Backup {
+    let options = alone(&folder.join(value));
+    let mut server = Running::start(&options).await;
+    server.is_ready().await;
+    server.client().put(put("key", value)).await.expect("it is written");
+    server.stop().await;
+    quorate_server::backup_of(&options.data_dir).expect("it has stopped")
+}
+
+async fn start_ready(all: &[Options]) -> Vec<Running> {
+    let mut servers = Vec::new();
+    for options in all {
+        servers.push(Running::start(options).await);
+    }
+    for server in &mut servers {
+        server.is_ready().await;
+    }
+    servers
+}
+
+async fn write(server: &Running, key: &str, value: &str) {
+    until_ok(|| async { server.client().put(put(key, value)).await }).await;
+}
+
+async fn values(server: &Running) -> Vec<String> {
+    let found = until_ok(|| async { server.client().range(all()).await }).await;
+    found.kvs.iter().map(|kv| kv.value.escape_ascii().to_string()).collect()
+}
+
+#[tokio::test]
+async fn founders_form_a_cluster_only_with_those_that_have_the_same_data() {
+    let folder = TempDir::new().expect("a folder");
+    // Both are at the same revision.
+    let ours = backup_with(folder.path(), "ours").await;
+    let other = backup_with(folder.path(), "other").await;
+    for (name, third) in [("differs", Some(&other)), ("empty", None)] {
+        let options = members(&folder.path().join(name), 3);
+        for (options, backup) in options.iter().zip([Some(&ours), Some(&ours), third]) {
+            if let Some(backup) = backup {
+                quorate_server::restore(options, backup).expect("it is restored");
+            }
+        }
+        let outsider = Running::start(&options[2]).await;
+        let servers = start_ready(&options[..2]).await;
+        write(&servers[0], "later", "written").await;
+        assert_eq!(values(&servers[1]).await, ["ours", "written"]);
+        assert_ne!(outsider.cluster_id, servers[0].cluster_id);
+        for server in servers.into_iter().chain([outsider]) {
+            server.stop().await;
+        }
+    }
+}

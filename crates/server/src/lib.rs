@@ -39,6 +39,7 @@ mod descriptors;
 mod disk;
 mod driver;
 mod faults;
+mod force_new_cluster;
 mod handover;
 mod identity;
 mod member_status;

@@ -42,6 +42,11 @@ impl StartError {
             StartError::Listen { .. } | StartError::ListenUnix { .. } | StartError::System(_) => None,
             StartError::Login(_) => None,
             StartError::Restore { error, .. } => error.remedy(),
+            StartError::CannotForce { .. } => Some(
+                "force another member, or keep what this one has with 'quorate restore DIR \
+                 --data-dir NEW'"
+                    .to_owned(),
+            ),
             StartError::DataDir(error) => error.remedy().map(str::to_owned),
             StartError::Recovery { error, .. } => of_recovery(error).map(str::to_owned),
         }

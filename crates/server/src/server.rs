@@ -146,6 +146,14 @@ pub enum StartError {
         /// What is wrong with it.
         error: crate::RestoreError,
     },
+    /// A new cluster cannot be forced, since the member's log lacks entries.
+    #[error(
+        "{data_dir}: no new cluster is forced, since this member lacks entries that the others have"
+    )]
+    CannotForce {
+        /// The data directory.
+        data_dir: String,
+    },
     /// The member cannot join its cluster.
     #[error(transparent)]
     Join(#[from] JoinError),
@@ -427,6 +435,7 @@ fn assemble(
     let request_timeout = Duration::from_nanos(config.request_timeout_ns);
     let (handle, inbox) = handle::channel(&config);
     let data_dir = options.data_dir.display().to_string();
+    crate::force_new_cluster::apply(settings, &mut disk)?;
     let (mut member, recovery) = Member::start(config, &mut disk, clock.now())
         .map_err(|error| StartError::Recovery { data_dir: data_dir.clone(), error })?;
     member.set_strict_reconfiguration(settings.strict_reconfig_check);
@@ -450,7 +459,7 @@ fn assemble(
     let disk =
         disk::serve(disk, submitted, handle.clone(), metrics.clone(), settings.unsafe_no_fsync);
     let disk = net::spawn("disk", disk)?;
-    let driver = Driver {
+    let mut driver = Driver {
         member,
         reader,
         clock,
@@ -469,6 +478,8 @@ fn assemble(
         roster: Roster::new(names.clone(), identity.members.clone()),
         faults: faults.clone(),
     };
+    // No removed member may be heard, not even before the driver's thread runs.
+    driver.roster.update(&driver.member, &mut driver.links);
     let driver = net::spawn("member", driver.run(inbox, stopping.clone()))?;
     let urls = |listeners: &[Listener]| listeners.iter().flat_map(Listener::urls).collect();
     let about = About {

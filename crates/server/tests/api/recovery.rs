@@ -3,11 +3,13 @@
 use std::path::Path;
 
 use quorate_backup::Backup;
-use quorate_server::Options;
+use quorate_proto::etcdserverpb::MemberListRequest;
+use quorate_server::client::{self, ClusterClient};
+use quorate_server::{Options, RunError, Settings};
 use tempfile::TempDir;
 
 use crate::cluster::members;
-use crate::support::{Running, all, alone, put, until_ok};
+use crate::support::{PATIENCE, Running, all, alone, put, until_ok};
 
 /// The backup of a store with one key.
 async fn backup_with(folder: &Path, value: &str) -> Backup {
@@ -60,5 +62,38 @@ async fn founders_form_a_cluster_only_with_those_that_have_the_same_data() {
         for server in servers.into_iter().chain([outsider]) {
             server.stop().await;
         }
+    }
+}
+
+#[tokio::test]
+async fn a_forced_member_goes_on_alone_with_its_data_and_ids_and_expels_the_others() {
+    let folder = TempDir::new().expect("a folder");
+    let options = members(folder.path(), 3);
+    let servers = start_ready(&options).await;
+    let ids = (servers[1].member_id, servers[1].cluster_id);
+    write(&servers[1], "0", "0").await;
+    for server in servers {
+        server.stop().await;
+    }
+    let mut expected = vec!["0".to_owned()];
+    for (number, is_set) in [("1", true), ("2", true), ("3", false)] {
+        let mut settings = Settings::new(options[1].clone());
+        settings.force_new_cluster = is_set;
+        let mut server = Running::start_with(&settings).await;
+        server.is_ready().await;
+        assert_eq!((server.member_id, server.cluster_id), ids);
+        write(&server, number, number).await;
+        expected.push(number.to_owned());
+        assert_eq!(values(&server).await, expected);
+        let channel = client::connect(&server.client_url.to_string(), PATIENCE).expect("a URL");
+        let listed = ClusterClient::new(channel).member_list(MemberListRequest::default()).await;
+        let listed = listed.expect("it answers").into_inner().members;
+        assert_eq!(listed.iter().map(|member| member.id).collect::<Vec<_>>(), [ids.0]);
+
+        let old = Running::start(&options[0]).await;
+        let ended =
+            tokio::time::timeout(PATIENCE, old.ended()).await.expect("it learns it in time");
+        assert!(matches!(ended, Err(RunError::Removed)), "{ended:?}");
+        server.stop().await;
     }
 }

@@ -118,10 +118,22 @@ spec:
             - -uc
             - |
               ended='"ended":"(complete|time-limit|too-many-failures)"'
+              # A running shard saves its progress every ten seconds. One that has failed for good
+              # may have saved nothing, and then the merge says what is missing.
+              saved= idle=0
               until quorate sim --merge /results/campaign/*/ --format json 2>/dev/null | grep -qE "$ended"; do
+                  before=$saved saved=$(cat /results/campaign/*/campaign.json 2>/dev/null | cksum)
+                  if [ "$saved" = "$before" ]; then idle=$((idle + 10)); else idle=0; fi
+                  if [ "$idle" -ge "$MAX_IDLE_SECONDS" ]; then
+                      echo "no shard has run for $idle seconds: see 'kubectl describe job quorate'" >&2
+                      break
+                  fi
                   sleep 10
               done
               exec quorate sim --merge /results/campaign/*/
+          env:
+            - name: MAX_IDLE_SECONDS # longer than a shard's pod may wait for a node
+              value: "1800"
           resources:
             requests:
               cpu: 10m

@@ -34,9 +34,12 @@ if [ -n "${SLURM_ARRAY_TASK_ID-}" ]; then
 fi
 
 mkdir -p "$dir"
-# Of the jobs with one name, one runs at a time: no shard is ever run twice at once.
-array=$(sbatch --parsable --job-name="quorate-$dir" --dependency=singleton --array="1-$shards" \
-    --output="$dir/%a.log" --open-mode=append "$0" "$@")
+# The array waits for earlier ones of this campaign, so that no shard runs twice at once. With
+# --dependency=singleton its own shards would wait for each other too, since they share their name.
+queued=$(squeue --user="$(id -un)" --noheader --name="quorate-$dir" --format=%F)
+earlier=$(sort -u <<<"$queued" | paste -sd : -)
+array=$(sbatch --parsable --job-name="quorate-$dir" ${earlier:+"--dependency=afterany:$earlier"} \
+    --array="1-$shards" --output="$dir/%a.log" --open-mode=append "$0" "$@")
 sbatch --job-name="merge-$dir" --dependency="afterany:${array%%;*}" --cpus-per-task=1 \
     --output="$dir/summary.txt" "$0" "$dir"
 echo "The result will be in $dir/summary.txt."

@@ -46,6 +46,25 @@ fn the_jobs_of_a_slurm_array_run_their_shards_once_and_another_merges_them() {
     assert!(merged.stdout.contains("in 14 schedules from seed 1 on\n"), "{merged:?}");
 }
 
+#[test]
+fn a_slurm_array_waits_for_earlier_arrays_of_its_campaign_and_for_nothing_else() {
+    let place = storm();
+    // Functions stand in for Slurm's commands. squeue has a line for each shard that runs.
+    let submit = r#"
+        squeue() { printf "$QUEUED"; }
+        sbatch() { echo "$*" >&2; echo "40;cluster"; }
+        source "$0" all 16 smoke"#;
+    for (queued, expected) in [("", None), ("7\n7\n9\n", Some("afterany:7:9"))] {
+        let args = ["-c", submit, &example("slurm.sbatch")];
+        let submitted = run(&place, "bash", &args, &[("QUEUED", queued)]).expect_code(0).stderr;
+        let dependencies = submitted
+            .lines()
+            .map(|job| job.split(' ').find_map(|word| word.strip_prefix("--dependency=")));
+        assert_eq!(dependencies.collect::<Vec<_>>(), [expected, Some("afterany:40")]);
+        assert!(submitted.contains("--array=1-16"), "{submitted}");
+    }
+}
+
 /// The shell's part of a manifest's containers: the blocks that begin with `- |`.
 fn scripts(manifest: &str) -> Vec<String> {
     let block = |text: &str| {
@@ -66,10 +85,15 @@ fn the_pods_of_a_kubernetes_job_run_their_shards_once_and_another_merges_them() 
         let kubernetes = [("JOB_COMPLETION_INDEX", index), ("SHARDS", "2")];
         run(&place, "sh", &args, &kubernetes).expect_code(1)
     };
+    // The merge gives up on shards that save nothing. Its pauses take no time here.
+    let merge = &format!("sleep() {{ :; }}\n{merge}");
+    let merge = || run(&place, "sh", &["-uc", merge], &[("MAX_IDLE_SECONDS", "30")]);
+    assert!(merge().expect_code(2).stderr.starts_with("no shard has run for 30 seconds"));
     shard("0");
+    assert!(merge().expect_code(1).stderr.contains("shards are missing, like 2/2\n"));
     assert!(!shard("1").stderr.contains("is complete"));
     assert!(shard("1").stderr.contains("results/campaign/2/campaign.json is complete after 6"));
-    let merged = run(&place, "sh", &["-uc", merge], &[]).expect_code(1);
+    let merged = merge().expect_code(1);
     assert_eq!(merged.stderr, "");
     assert!(merged.stdout.contains("in 14 schedules from seed 1 on\n"), "{merged:?}");
 }

@@ -17,6 +17,7 @@ mod logins;
 mod maintenance;
 mod membership;
 mod metrics;
+mod permissions;
 mod pki;
 mod recovery;
 mod routine;

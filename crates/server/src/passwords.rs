@@ -16,8 +16,8 @@ pub(crate) fn hash(password: &str, salt: [u8; 16], cost: u32) -> Result<String, 
 }
 
 /// Whether a hash belongs to this password. As in etcd, only the first 72 bytes count for bcrypt: older
-/// etcds took longer passwords, and cut them short. A store may also hold hashes by Argon2, which quorate
-/// 0.1.0 made of long passwords.
+/// etcds took longer passwords, and cut them short. A store may also hold hashes by Argon2, which earlier
+/// releases made of long passwords.
 pub(crate) fn verify(password: &str, hash: &str) -> bool {
     if hash.starts_with("$2") {
         return bcrypt::verify(password, hash).unwrap_or(false);

@@ -500,10 +500,12 @@ fn assemble(
         signer,
         knows_clients: settings.client_certificates.client_cert_auth,
         bcrypt_cost: settings.valid_bcrypt_cost(),
+        cors: settings.cors.clone(),
         data_dir: options.data_dir.clone(),
         quota_bytes,
         max_message,
         max_operations,
+        max_concurrent_streams: settings.connections.max_concurrent_streams,
     };
     let mut listeners = services.serve(clients, &stopping)?;
     listeners.extend(services.serve_metrics(about_itself, &stopping));

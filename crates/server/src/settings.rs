@@ -37,6 +37,8 @@ pub struct Settings {
     pub enable_grpc_gateway: bool,
     /// The hosts that a request of plain HTTP without TLS may name; if there are none, any.
     pub host_whitelist: Vec<String>,
+    /// The origins whose pages may read the answers of plain HTTP; if there are none, any.
+    pub cors: Vec<String>,
     /// The limits and times of connections.
     pub connections: Connections,
     /// The versions and cipher suites of TLS.
@@ -104,6 +106,7 @@ impl Settings {
             listen_client_http_urls: Vec::new(),
             enable_grpc_gateway: true,
             host_whitelist: Vec::new(),
+            cors: Vec::new(),
             connections: Connections::default(),
             tls_protocol: TlsProtocol::default(),
             client_certificates: CertificateRules {

@@ -120,7 +120,7 @@ pub(super) const FLAGS: &[(&str, Meaning)] = &[
     ("self-signed-cert-validity", Idle(&["1"], "a certificate is made at each start")),
     ("peer-crl-file", Ours),
     ("cipher-suites", Ours),
-    ("cors", Idle(&["*"], "the answers do not let pages of other sites ask")),
+    ("cors", Ours),
     ("host-whitelist", Ours),
     ("tls-min-version", Ours),
     ("tls-max-version", Ours),

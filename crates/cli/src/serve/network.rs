@@ -23,6 +23,9 @@ pub(super) struct ConnectionArgs {
     /// The hosts that a request of plain HTTP without TLS may name, comma-separated [default: any]
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     host_whitelist: Vec<String>,
+    /// The origins whose pages may use the JSON gateway from a browser, comma-separated [default: any]
+    #[arg(long, value_name = "ORIGIN", value_delimiter = ',')]
+    cors: Vec<String>,
     /// How many connections clients may have; fewer if the process may not open that many files
     #[arg(long, value_name = "N", default_value = "65536", value_parser = parse_count::<NonZeroU32>)]
     max_client_connections: NonZeroU32,
@@ -145,6 +148,7 @@ impl ConnectionArgs {
         settings.listen_client_http_urls.clone_from(&self.listen_client_http_urls);
         settings.enable_grpc_gateway = self.enable_grpc_gateway;
         settings.host_whitelist = trimmed(&self.host_whitelist);
+        settings.cors = trimmed(&self.cors);
         let connections = &mut settings.connections;
         connections.max_client_connections = self.max_client_connections.get();
         connections.max_concurrent_streams = self.max_concurrent_streams.get();

@@ -19,10 +19,13 @@ pub(crate) struct Services {
     /// Whether the names in clients' certificates are logins.
     pub(crate) knows_clients: bool,
     pub(crate) bcrypt_cost: u32,
+    /// The origins whose pages may read the answers of plain HTTP.
+    pub(crate) cors: Vec<String>,
     pub(crate) data_dir: PathBuf,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) max_message: usize,
     pub(crate) max_operations: usize,
+    pub(crate) max_concurrent_streams: u32,
 }
 
 impl Services {

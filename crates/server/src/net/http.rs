@@ -9,6 +9,7 @@ use hyper::{Method, Request, StatusCode};
 use quorate_raft::{NodeId, Role};
 use serde_json::json;
 
+use super::cors::Cors;
 use super::gateway::{self, Gateway};
 use super::health::Probe;
 use super::router::Client;
@@ -22,8 +23,7 @@ pub(crate) struct Http {
     pub(crate) quota_bytes: Option<u64>,
     /// The gateway, unless the address serves only health and metrics.
     pub(crate) gateway: Option<Gateway>,
-    /// Whether the names in clients' certificates identify users.
-    pub(crate) knows_clients: bool,
+    pub(crate) cors: Cors,
 }
 
 /// A page that tells of the member.
@@ -36,7 +36,14 @@ enum Page {
 
 impl Http {
     pub(super) async fn answer(&self, request: Request<Incoming>, client: &Client) -> Response {
-        dated(self.route(request, client).await)
+        // No page of a site has business at an address for metrics.
+        let cors = self.gateway.as_ref().map(|_| self.cors.headers(request.headers()));
+        let mut response = match *request.method() {
+            Method::OPTIONS => StatusCode::OK.into_response(),
+            _ => self.route(request, client).await,
+        };
+        response.headers_mut().extend(cors.unwrap_or_default());
+        dated(response)
     }
 
     async fn route(&self, request: Request<Incoming>, client: &Client) -> Response {
@@ -48,6 +55,11 @@ impl Http {
                 let what = "the gateway does not log in by a certificate's CommonName: use gRPC, or \
                             a certificate without one and a token\n";
                 return (StatusCode::BAD_REQUEST, what).into_response();
+            }
+            let headers = request.headers();
+            if gateway::is_websocket(headers) && !self.cors.allows_websocket(headers) {
+                return (StatusCode::FORBIDDEN, "the page's origin is not in --cors\n")
+                    .into_response();
             }
             return gateway.answer(request.map(Body::new), client).await;
         }
@@ -78,8 +90,7 @@ impl Http {
     /// Whether the client's certificate would log it in over gRPC. As etcd does, the gateway refuses such a
     /// client rather than take it for somebody else.
     async fn expects_login_by_certificate(&self, client: &Client) -> bool {
-        self.knows_clients
-            && client.peer.is_named()
+        client.peer.is_named()
             && self.api.member_status().await.is_ok_and(|(_, status)| status.has_auth)
     }
 

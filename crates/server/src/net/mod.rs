@@ -13,6 +13,7 @@ mod authority_header;
 mod buffered;
 mod codec;
 mod connection;
+mod cors;
 mod counted;
 mod deadline;
 mod dial;

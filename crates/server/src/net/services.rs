@@ -7,13 +7,14 @@ use std::sync::Arc;
 use axum::middleware::from_fn_with_state;
 use hyper::Request;
 use hyper::body::Incoming;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service as _;
 use tonic::service::Routes;
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
 use super::connection::Handler;
+use super::cors::Cors;
 use super::direct::Direct;
 use super::gateway::Gateway;
 use super::grpc::Grpc;
@@ -68,11 +69,13 @@ impl Services {
             let shared = listener.share_out(shares.len(), stop.clone());
             shares.iter_mut().zip(shared).for_each(|(shares, share)| shares.push(share));
         }
+        let max_calls = (self.max_concurrent_streams as usize).min(Semaphore::MAX_PERMITS);
+        let gateway_calls = Arc::new(Semaphore::new(max_calls));
         let serve = |shares: Vec<Share>| {
-            let (services, stop) = (self.clone(), stop.clone());
+            let (services, stop, calls) = (self.clone(), stop.clone(), Arc::clone(&gateway_calls));
             super::runtime::spawn_with_sockets("clients", async move {
-                let front = Services { api: services.api.for_this_thread(), ..services }.front();
-                let front = Arc::new(front);
+                let services = Services { api: services.api.for_this_thread(), ..services };
+                let front = Arc::new(services.front(calls));
                 let serve =
                     |share: Share| threads::spawn_task(share.serve(front.clone(), stop.clone()));
                 let mut serving: Vec<_> = shares.into_iter().map(serve).collect();
@@ -85,7 +88,7 @@ impl Services {
         shares.into_iter().map(serve).collect()
     }
 
-    fn front(&self) -> ClientRouter {
+    fn front(&self, gateway_calls: Arc<Semaphore>) -> ClientRouter {
         let api = &self.api;
         let gzip = CompressionEncoding::Gzip;
         let kv = KvServer::new(self.kv())
@@ -120,7 +123,8 @@ impl Services {
             limits: Limits::new(self.max_message),
             metrics: self.metrics.clone(),
         });
-        ClientRouter { http: self.http(Some(Gateway(Arc::clone(&grpc)))), grpc: Some(grpc) }
+        let gateway = Gateway { grpc: Arc::clone(&grpc), calls: gateway_calls };
+        ClientRouter { http: self.http(Some(gateway)), grpc: Some(grpc) }
     }
 
     fn http(&self, gateway: Option<Gateway>) -> Arc<Http> {
@@ -129,7 +133,7 @@ impl Services {
             metrics: self.metrics.clone(),
             quota_bytes: self.quota_bytes,
             gateway,
-            knows_clients: self.knows_clients,
+            cors: Cors(self.cors.clone()),
         })
     }
 

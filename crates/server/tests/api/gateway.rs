@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::{SinkExt as _, StreamExt as _};
-use quorate_server::{Options, Url};
+use quorate_server::{Settings, Url};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::net::TcpStream;
@@ -21,11 +21,12 @@ const KEY: &str = r#"{"key":"aw=="}"#;
 const WATCH: &str = r#"{"create_request":{"key":"aw=="}}"#;
 const CANCELLED_WATCHES: &str = "grpc_server_handled_total{grpc_code=\"Canceled\",grpc_method=\"Watch\",grpc_service=\"etcdserverpb.Watch\"";
 
-async fn start(change: impl FnOnce(&mut Options)) -> (TempDir, Running, Url) {
+async fn start(change: impl FnOnce(&mut Settings)) -> (TempDir, Running, Url) {
     let folder = TempDir::new().expect("a folder");
-    let mut options = alone(folder.path());
-    change(&mut options);
-    let mut server = Running::start(&options).await;
+    let mut settings = Settings::new(alone(folder.path()));
+    settings.bcrypt_cost = 4;
+    change(&mut settings);
+    let mut server = Running::start_with(&settings).await;
     server.is_ready().await;
     let url = server.client_url.clone();
     (folder, server, url)
@@ -128,7 +129,7 @@ async fn a_token_is_taken_from_each_header_that_etcd_reads() {
 
 #[tokio::test]
 async fn a_body_may_be_as_large_as_the_limit_of_requests_allows_and_no_larger() {
-    let (_folder, server, url) = start(|options| options.limits.max_request_bytes = 3 << 20).await;
+    let (_folder, server, url) = start(|it| it.options.limits.max_request_bytes = 3 << 20).await;
     let put = |bytes| format!(r#"{{"key":"aw==","value":"{}"}}"#, STANDARD.encode(vec![0; bytes]));
     assert_eq!(post(&url, "kv/put", &put(2 << 20)).await.code, 200);
     let answer = post(&url, "kv/put", &put(4 << 20)).await;
@@ -177,6 +178,18 @@ async fn a_stream_answers_each_request_while_the_body_stays_open() {
     server.stop().await;
 }
 
+#[tokio::test]
+async fn a_call_beyond_the_limit_of_streams_waits_until_another_one_ends() {
+    let (_folder, server, url) = start(|it| it.connections.max_concurrent_streams = 1).await;
+    let mut watch = Connection::begin(&url, "POST /v3/watch", &[CHUNKED]).await;
+    watch.send_chunk(WATCH).await;
+    assert_eq!(watch.head().await.code, 200);
+    assert_eq!(request(&url, "POST /v3/kv/put", &["grpc-timeout: 300m"], KEY).await.code, 504);
+    drop(watch);
+    assert_eq!(post(&url, "kv/put", KEY).await.json()["header"]["revision"], "2");
+    server.stop().await;
+}
+
 async fn open(url: &Url, path: &str, header: (&'static str, &str)) -> WebSocketStream<TcpStream> {
     let mut request = format!("ws://test/v3/{path}").into_client_request().expect("it is a URL");
     request.headers_mut().insert(header.0, header.1.parse().expect("it is ASCII"));
@@ -217,5 +230,40 @@ async fn a_websocket_carries_a_call_and_a_browsers_token() {
     let mut large = open(&url, "watch", ("cookie", &cookies)).await;
     assert_eq!(exchange(&mut large, &" ".repeat(5 << 20)).await["error"]["code"], 8);
     drop((watch, put, nobody, large));
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn pages_of_any_site_may_ask_unless_the_sites_are_listed() {
+    const ALLOWED: &str = "access-control-allow-origin";
+    let (_folder, server, url) = start(|_| {}).await;
+    for (line, code) in
+        [("OPTIONS /v3/kv/put", 200), ("POST /v3/kv/put", 400), ("GET /version", 200)]
+    {
+        let answer = request(&url, line, &["origin: https://a.test"], "").await;
+        assert_eq!((answer.code, answer.header(ALLOWED)), (code, Some("*")), "{line}");
+    }
+    server.stop().await;
+
+    let (_folder, server, url) = start(|it| it.cors = vec!["https://a.test".to_owned()]).await;
+    for (origin, allowed, upgrade) in [
+        ("https://a.test", Some("https://a.test"), 101),
+        ("https://b.test", None, 403),
+        ("http://test", None, 101),
+    ] {
+        let origin = format!("origin: {origin}");
+        let answer = request(&url, "OPTIONS /v3/kv/put", &[&origin], "").await;
+        assert_eq!(answer.header(ALLOWED), allowed, "{origin}");
+        let key = "sec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==";
+        let head = [
+            "connection: upgrade",
+            "upgrade: websocket",
+            "sec-websocket-version: 13",
+            key,
+            &origin,
+        ];
+        let answer = Connection::begin(&url, "GET /v3/watch", &head).await.head().await;
+        assert_eq!(answer.code, upgrade, "{origin}");
+    }
     server.stop().await;
 }

@@ -1,7 +1,7 @@
 //! Turns the answer to a gRPC call into JSON: fields in the order and with the names of the `.proto` files,
 //! bytes in base64, and 64-bit numbers as strings.
 
-use futures_util::stream::{self, BoxStream, StreamExt as _};
+use futures_util::stream::{BoxStream, StreamExt as _};
 use hyper::{Response, StatusCode};
 use prost_reflect::{DynamicMessage, MessageDescriptor, SerializeOptions};
 use serde_json::json;
@@ -12,19 +12,13 @@ use tonic::{Code, Status, Streaming};
 /// Each message of an answer in JSON, and then the error that has ended the call, if there is one.
 pub(super) type Answers = BoxStream<'static, Result<String, Status>>;
 
-pub(super) fn of(kind: MessageDescriptor, response: Result<Response<Body>, Status>) -> Answers {
-    // A call that is refused at once has the status in its headers.
-    let body = response.and_then(|response| match Status::from_header_map(response.headers()) {
-        Some(refusal) => Err(refusal),
-        None => Ok(response.into_body()),
-    });
-    match body {
-        Ok(body) => {
-            let no_limit = Some(usize::MAX);
-            Streaming::new_response(ToJson(kind), body, StatusCode::OK, None, no_limit).boxed()
-        }
-        Err(refusal) => stream::iter([Err(refusal)]).boxed(),
+/// The error is the status of a call that was refused at once, which has it in its headers.
+pub(super) fn of(kind: MessageDescriptor, response: Response<Body>) -> Result<Answers, Status> {
+    if let Some(refusal) = Status::from_header_map(response.headers()) {
+        return Err(refusal);
     }
+    let (body, no_limit) = (response.into_body(), Some(usize::MAX));
+    Ok(Streaming::new_response(ToJson(kind), body, StatusCode::OK, None, no_limit).boxed())
 }
 
 struct ToJson(MessageDescriptor);

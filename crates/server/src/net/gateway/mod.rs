@@ -19,7 +19,8 @@ use futures_util::{StreamExt as _, stream};
 use hyper::header::{AUTHORIZATION, HeaderName, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use prost_reflect::MethodDescriptor;
-use tokio::time::Instant;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout};
 use tonic::Status;
 
 use self::answers::Answers;
@@ -34,7 +35,12 @@ use crate::driver::turns::ConnectionId;
 
 /// The gateway to the services of one thread.
 #[derive(Clone)]
-pub(crate) struct Gateway(pub(crate) Arc<Grpc>);
+pub(crate) struct Gateway {
+    pub(crate) grpc: Arc<Grpc>,
+    /// A permit for each call that may be under way, on all threads together. As in etcd, the gateway has the
+    /// limit of one connection.
+    pub(crate) calls: Arc<Semaphore>,
+}
 
 /// The part of a path that names a method, if the path is one of the gateway's.
 pub(super) fn method_path(path: &str) -> Option<&str> {
@@ -85,7 +91,7 @@ impl Gateway {
     /// The limits for one message in JSON, which is larger than in protobuf: base64 adds a third, and fields
     /// have names.
     fn limits(&self) -> Limits {
-        Limits { max_bytes: self.0.limits.max_bytes.saturating_mul(2), ..self.0.limits }
+        Limits { max_bytes: self.grpc.limits.max_bytes.saturating_mul(2), ..self.grpc.limits }
     }
 
     /// Calls a method with the messages in a body.
@@ -108,14 +114,28 @@ impl Gateway {
                 true => requests.all(),
                 false => deadline::within(deadline, requests.only()).await??,
             };
+            let permit = deadline::within(deadline, self.wait_for_permit()).await??;
             let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
             let mut request = Request::post(path).body(messages).expect("the path is valid");
             *request.headers_mut() = metadata(headers);
             // As in etcd, the name in a client's certificate identifies nobody here.
-            let Ok(response) = self.0.call(request, deadline, connection, None).await;
-            Ok(response)
+            let Ok(response) = self.grpc.call(request, deadline, connection, None).await;
+            Ok((answers::of(method.output(), response)?, permit))
         };
-        answers::of(method.output(), called.await)
+        match called.await {
+            Ok((answers, permit)) => answers
+                .inspect(move |_| {
+                    let _held_by_the_stream = &permit;
+                })
+                .boxed(),
+            Err(refusal) => stream::iter([Err(refusal)]).boxed(),
+        }
+    }
+
+    async fn wait_for_permit(&self) -> Result<OwnedSemaphorePermit, Status> {
+        let permit = timeout(self.grpc.limits.timeout, Arc::clone(&self.calls).acquire_owned());
+        let what = "the gateway has as many calls under way as --max-concurrent-streams allows";
+        permit.await.ok().and_then(Result::ok).ok_or_else(|| Status::resource_exhausted(what))
     }
 }
 

@@ -145,6 +145,9 @@ fn read(
         asked.warnings.extend(settings.warnings);
         given = settings.given.into_iter().map(|(name, value)| (name, value.into())).collect();
     }
+    if dialect == Dialect::Etcd {
+        use_etcds_default_directory(&mut given);
+    }
     for (name, value) in &given {
         // Of a flag's old and its new name, the new one counts.
         if name.strip_prefix("experimental-").is_none_or(|new| !given.contains_key(new)) {
@@ -152,6 +155,16 @@ fn read(
         }
     }
     Ok(asked)
+}
+
+/// etcd and etcdutl keep their data in `NAME.etcd` by default. A member that started beside that
+/// directory with an empty one of its own would seem to have lost them.
+fn use_etcds_default_directory(given: &mut BTreeMap<String, OsString>) {
+    let name = given.get("name").map_or("default".into(), |name| name.to_string_lossy());
+    let (ours, etcds) = (format!("{name}.quorate"), format!("{name}.etcd"));
+    if Path::new(&etcds).exists() && !Path::new(&ours).exists() {
+        given.entry("data-dir".to_owned()).or_insert(etcds.into());
+    }
 }
 
 /// The value of a flag that has no `=`. The next word is never taken if it is a flag: that one would

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "a backup is a file")]
 
 use std::fs;
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 
 use quorate_backup::Checksum;
@@ -105,5 +106,32 @@ async fn a_store_that_etcdutl_has_bumped_is_bumped_again_and_serves_from_there()
         let put = PutRequest { key: "c".into(), ..PutRequest::default() };
         let header = client.put(put).await.expect("it is written").into_inner().header;
         assert_eq!(header.expect("it has one").revision, revision);
+    }
+}
+
+#[tokio::test]
+async fn under_the_name_etcd_a_member_starts_from_the_default_directory_of_etcdutl() {
+    let folder = TempDir::new().expect("a folder");
+    for dir in ["member/snap", "member/wal"] {
+        let to = folder.path().join("default.etcd").join(dir);
+        fs::create_dir_all(&to).expect("there is room");
+        for file in fs::read_dir(of_etcd(&format!("restored/{dir}"))).expect("it is there") {
+            let file = file.expect("it can be listed");
+            fs::copy(file.path(), to.join(file.file_name())).expect("there is room");
+        }
+    }
+    for _ in 0..2 {
+        let mut command = quorate();
+        command.arg0("etcd").current_dir(folder.path()).args(["--format", "json"]);
+        command.args([
+            "--listen-client-urls=http://127.0.0.1:0",
+            "--listen-peer-urls=http://127.0.0.1:0",
+        ]);
+        let serving = Serving::start(&mut command);
+        let ready: Value = serde_json::from_str(&serving.ready).expect("a line of JSON");
+        assert_eq!(ready["member_id"], "8e9e05c52164694d");
+        let mut client = kv_client(ready["client_urls"][0].as_str().expect("a URL"));
+        let found = client.range(RangeRequest { key: "a".into(), ..RangeRequest::default() }).await;
+        assert_eq!(found.expect("it answers").into_inner().count, 1);
     }
 }

@@ -8,8 +8,9 @@ use std::path::Path;
 use clap::ValueEnum;
 use quorate_checker::{Options, Verdict, check as judge};
 use quorate_history::History;
-use quorate_page::{Finding, Page};
-use serde_json::{Value, json};
+use quorate_page::trace::TraceEvent;
+use quorate_page::{Finding, TracedRun};
+use serde_json::json;
 
 use crate::error::Error;
 use crate::input::{self, FormatName, name_of};
@@ -57,12 +58,12 @@ pub(crate) fn draw_as(
     };
     let finding = finding.or_else(|| run.finding(&history));
     let title = run.title.unwrap_or_else(|| name_of(file));
-    let page = Page { title, history: &history, finding, trace: &run.trace };
+    let page = TracedRun::new(title, &history, &run.trace, finding);
     let mut content = Vec::new();
     match kind {
-        Kind::Page => page.write(&mut content).expect("memory takes it"),
+        Kind::Page => page.write_page(&mut content).expect("memory takes it"),
         Kind::Perfetto => content = page.to_perfetto().to_string().into_bytes(),
-        Kind::Mermaid if page.trace.is_empty() => {
+        Kind::Mermaid if run.trace.is_empty() => {
             let what = format!("{}: a sequence diagram is of a simulated run", name_of(file));
             let remedy = "name the folder of one, in which there is a trace.jsonl";
             return Err(Error::with_remedy(what, remedy));
@@ -88,7 +89,7 @@ pub(crate) struct Run {
     title: Option<String>,
     /// The name of the violated invariant or guarantee, and what was seen instead.
     violated: Option<(String, String)>,
-    pub(crate) trace: Vec<Value>,
+    pub(crate) trace: Vec<TraceEvent>,
 }
 
 impl Run {
@@ -125,7 +126,7 @@ impl Run {
             Verdict::Invalid(violation) => violation.operations,
             _ => Vec::new(),
         };
-        let at = self.trace.last().and_then(|line| line["time"].as_u64());
+        let at = self.trace.last().map(|event| event.time);
         Some(Finding { operations, ..Finding::of_violation(violation, message, at) })
     }
 }

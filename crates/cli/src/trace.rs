@@ -8,6 +8,7 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_page::trace::{Kind, TraceEvent};
 use quorate_spec::trace::{Body, End, Event, Group, Message, Role, Run, ServerId, Shown, Voters};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -101,22 +102,25 @@ fn step_through(file: &Path) -> Result<Found, Error> {
     let mut groups: BTreeMap<ServerId, Voters> = BTreeMap::new();
     for (at, line) in BufReader::new(input).lines().enumerate() {
         let line = line.map_err(|error| bad(at + 1, error.to_string()))?;
-        let line: Line =
+        let line: TraceEvent =
             serde_json::from_str(&line).map_err(|error| bad(at + 1, error.to_string()))?;
         let Some(id) = line.node else { continue };
         if id >= MOST_SERVERS {
             return Err(bad(at + 1, format!("node {id} is none of a simulated run")));
         }
-        let after = line.shown().map_err(|error| bad(at + 1, error.to_string()))?;
+        let after = shown(&line).map_err(|error| bad(at + 1, error.to_string()))?;
         let after = after.map(|(after, group, since)| {
             let before = groups.insert(id, group.clone());
             // An uncommitted change of the configuration comes after the committed one.
             let decided = before.filter(|_| since > after.commit).unwrap_or(group);
             (after, decided)
         });
-        let sent: Vec<_> =
-            line.sent.iter().filter_map(|sent| Some((sent.to, sent.message.read()?))).collect();
-        let event = line.event();
+        let sent: Vec<_> = line
+            .sent
+            .iter()
+            .filter_map(|sent| Some((sent.to, to_message(&sent.message)?)))
+            .collect();
+        let event = to_event(&line.kind);
         if after.is_none() && !matches!(event, Event::Stop | Event::Damage | Event::Replace) {
             continue;
         }
@@ -137,32 +141,6 @@ fn step_through(file: &Path) -> Result<Found, Error> {
     Ok(Found { events, divergence: None })
 }
 
-/// The parts of a trace line that the protocol needs.
-#[derive(Deserialize)]
-struct Line {
-    event: String,
-    node: Option<ServerId>,
-    from: Option<ServerId>,
-    #[serde(default)]
-    message: Said,
-    #[serde(default)]
-    sent: Vec<Sent>,
-    state: Option<Value>,
-}
-
-#[derive(Deserialize)]
-struct Sent {
-    to: ServerId,
-    message: Said,
-}
-
-/// Messages between members have a term and one of these kinds; other messages do not.
-#[derive(Default, Deserialize)]
-struct Said {
-    term: Option<u64>,
-    raft: Option<Value>,
-}
-
 #[derive(Deserialize)]
 struct State {
     term: u64,
@@ -177,49 +155,45 @@ struct State {
     configuration_index: u64,
 }
 
-impl Line {
-    fn event(&self) -> Event {
-        match self.event.as_str() {
-            "boot" => Event::Start,
-            "crash" | "power_loss" | "halt" => Event::Stop,
-            "damage" => Event::Damage,
-            "replaced" => Event::Replace,
-            _ => match (self.from, self.message.read()) {
-                (Some(from), Some(message)) => Event::Receive { from, message },
-                _ => Event::Other,
-            },
-        }
+fn to_event(kind: &Kind) -> Event {
+    match kind {
+        Kind::Boot { .. } => Event::Start,
+        Kind::Crash | Kind::PowerLoss | Kind::Halt => Event::Stop,
+        Kind::Damage { .. } => Event::Damage,
+        Kind::Replaced => Event::Replace,
+        Kind::Message { from, message, .. } => to_message(message)
+            .map_or(Event::Other, |message| Event::Receive { from: *from, message }),
+        _ => Event::Other,
     }
+}
 
-    /// The state of a member on this line, with its configuration and the entry from which that is
-    /// in force. Clients have other states.
-    fn shown(&self) -> Result<Option<(Shown, Voters, u64)>, serde_json::Error> {
-        let Some(state) = self.state.as_ref().filter(|state| state.get("last_index").is_some())
-        else {
-            return Ok(None);
-        };
-        let state = State::deserialize(state)?;
-        if state.last_index > LONGEST_LOG {
-            let what = format!("a log of {} entries is none of a simulated run", state.last_index);
-            return Err(serde::de::Error::custom(what));
-        }
-        let role = match state.role.as_str() {
-            "leader" => Role::Leader,
-            "candidate" => Role::Candidate,
-            _ => Role::Follower,
-        };
-        let shown = Shown {
-            term: state.term,
-            vote: state.vote,
-            role,
-            end: End { term: state.last_term, index: state.last_index },
-            // While a member writes a snapshot that replaces its log, the trace does not show how
-            // long the log is.
-            durable: state.durable_index.max(state.base),
-            commit: state.commit,
-        };
-        Ok(Some((shown, voters(&state.configuration), state.configuration_index)))
+/// The state of a member on this line, with its configuration and the entry from which that is
+/// in force. Clients have other states.
+fn shown(line: &TraceEvent) -> Result<Option<(Shown, Voters, u64)>, serde_json::Error> {
+    let Some(state) = line.state.as_ref().filter(|state| state.get("last_index").is_some()) else {
+        return Ok(None);
+    };
+    let state = State::deserialize(state)?;
+    if state.last_index > LONGEST_LOG {
+        let what = format!("a log of {} entries is none of a simulated run", state.last_index);
+        return Err(serde::de::Error::custom(what));
     }
+    let role = match state.role.as_str() {
+        "leader" => Role::Leader,
+        "candidate" => Role::Candidate,
+        _ => Role::Follower,
+    };
+    let shown = Shown {
+        term: state.term,
+        vote: state.vote,
+        role,
+        end: End { term: state.last_term, index: state.last_index },
+        // While a member writes a snapshot that replaces its log, the trace does not show how
+        // long the log is.
+        durable: state.durable_index.max(state.base),
+        commit: state.commit,
+    };
+    Ok(Some((shown, voters(&state.configuration), state.configuration_index)))
 }
 
 /// `1 2 4 | 1 2 3 + 5`: the voters, in a joint group those of the old one after them, then learners. Nodes
@@ -239,41 +213,39 @@ fn voters(text: &str) -> Voters {
     }
 }
 
-impl Said {
-    fn read(&self) -> Option<Message> {
-        let (term, message) = (self.term?, self.raft.as_ref()?);
-        let number =
-            |of: &Value, name: &str| of.get(name).and_then(Value::as_u64).unwrap_or_default();
-        let part = |name: &str| message.get(name);
-        let body = if let Some(asks) = part("request_vote") {
-            let end = End { term: number(asks, "last_term"), index: number(asks, "last_index") };
-            Body::RequestVote { end }
-        } else if let Some(vote) = part("vote") {
-            Body::Vote { granted: vote.get("granted").and_then(Value::as_bool) == Some(true) }
-        } else if let Some(append) = part("append") {
-            let terms = append.get("terms").and_then(Value::as_array);
-            Body::Append {
-                previous: End {
-                    term: number(append, "previous_term"),
-                    index: number(append, "previous_index"),
-                },
-                terms: terms.into_iter().flatten().filter_map(Value::as_u64).collect(),
-                commit: number(append, "commit"),
-            }
-        } else if let Some(matched) = part("append_reply").and_then(|reply| reply.get("matched")) {
-            Body::Accepted { matched: matched.as_u64()? }
-        } else if let Some(snapshot) = part("snapshot") {
-            let end = End { term: number(snapshot, "term"), index: number(snapshot, "index") };
-            Body::Snapshot { end }
-        } else if let Some(commit) = part("commit") {
-            Body::Commit { commit: number(commit, "commit") }
-        } else if let Some(heartbeat) = part("heartbeat") {
-            Body::Heartbeat { commit: number(heartbeat, "commit") }
-        } else if let Some(answer) = part("read_index_reply") {
-            Body::ReadIndex { index: number(answer, "index") }
-        } else {
-            Body::Other
-        };
-        Some(Message { term, body })
-    }
+/// A message between members; other messages have no term.
+fn to_message(described: &Value) -> Option<Message> {
+    let (term, message) = (described["term"].as_u64()?, described.get("raft")?);
+    let number = |of: &Value, name: &str| of.get(name).and_then(Value::as_u64).unwrap_or_default();
+    let part = |name: &str| message.get(name);
+    let body = if let Some(asks) = part("request_vote") {
+        let end = End { term: number(asks, "last_term"), index: number(asks, "last_index") };
+        Body::RequestVote { end }
+    } else if let Some(vote) = part("vote") {
+        Body::Vote { granted: vote.get("granted").and_then(Value::as_bool) == Some(true) }
+    } else if let Some(append) = part("append") {
+        let terms = append.get("terms").and_then(Value::as_array);
+        Body::Append {
+            previous: End {
+                term: number(append, "previous_term"),
+                index: number(append, "previous_index"),
+            },
+            terms: terms.into_iter().flatten().filter_map(Value::as_u64).collect(),
+            commit: number(append, "commit"),
+        }
+    } else if let Some(matched) = part("append_reply").and_then(|reply| reply.get("matched")) {
+        Body::Accepted { matched: matched.as_u64()? }
+    } else if let Some(snapshot) = part("snapshot") {
+        let end = End { term: number(snapshot, "term"), index: number(snapshot, "index") };
+        Body::Snapshot { end }
+    } else if let Some(commit) = part("commit") {
+        Body::Commit { commit: number(commit, "commit") }
+    } else if let Some(heartbeat) = part("heartbeat") {
+        Body::Heartbeat { commit: number(heartbeat, "commit") }
+    } else if let Some(answer) = part("read_index_reply") {
+        Body::ReadIndex { index: number(answer, "index") }
+    } else {
+        Body::Other
+    };
+    Some(Message { term, body })
 }

@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_vfs::{DiskError, DiskOp, Struck};
-use serde_json::json;
 
 use super::clock::{Clock, DriftPpm};
 use super::config::WorldConfig;
@@ -20,7 +19,7 @@ use super::stream::{NameTable, NoiseSeed, Stream};
 use super::system::{NodeId, TimerId};
 use super::time::{Nanos, WorldTime};
 use super::timers::{TimerEntry, Timers, Wanted};
-use super::trace::{Recorder, SentMessage, TraceHash};
+use super::trace::{DiskFate, Kind, Recorder, SentMessage, TraceEvent, TraceHash};
 use super::trigger::Waiting;
 
 /// Which copy of a message this is.
@@ -291,13 +290,8 @@ impl<M: Clone> Core<M> {
 
     pub(super) fn note_drop(&mut self, envelope: &Envelope<M>, why: Count) {
         self.counters.one(why);
-        let (now, Envelope { from, to, number, .. }) = (self.now.as_nanos(), envelope);
-        self.record(|| {
-            json!({
-                "time": now, "event": "dropped", "why": why.name(),
-                "from": from, "to": to, "number": number,
-            })
-        });
+        let Envelope { from: NodeId(from), to: NodeId(to), number, .. } = *envelope;
+        self.record(|| Kind::Dropped { why: why.name().to_owned(), from, to, number });
     }
 
     /// Whether a running process may handle an input at once: it does not stand still, and nothing
@@ -323,6 +317,9 @@ impl<M: Clone> Core<M> {
     }
 
     pub(crate) fn set_timer(&mut self, node: NodeId, timer: TimerId, after: Nanos) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.armed(node, timer);
+        }
         let process = &mut self.processes[node.index()];
         let deadline = process.clock.local(self.now).saturating_add(after);
         let wanted = process.timers.set(timer, deadline, &process.clock, self.now);
@@ -358,6 +355,9 @@ impl<M: Clone> Core<M> {
     }
 
     pub(crate) fn submit(&mut self, node: NodeId, token: u64, operations: Vec<DiskOp>) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.submitted(node, token, &operations);
+        }
         self.disk(node).submit(token, operations);
         self.start_disk(node);
     }
@@ -389,11 +389,29 @@ impl<M: Clone> Core<M> {
         self.marks.iter().map(|(mark, count)| (mark, *count)).collect()
     }
 
-    /// Adds a line to the trace, if one is recorded.
-    pub(crate) fn record(&mut self, line: impl FnOnce() -> serde_json::Value) {
+    /// Adds an event of the world to the trace, if one is recorded.
+    pub(crate) fn record(&mut self, kind: impl FnOnce() -> Kind) {
         if let Some(recorder) = &mut self.recorder {
-            recorder.line(line());
+            recorder.push(TraceEvent::of_world(self.now.as_nanos(), kind()));
         }
+    }
+
+    /// Lets `change` work on a node's disk outside of a batch. A trace shows the difference, as the
+    /// work of a fault if there is a `fate`.
+    pub(crate) fn change_disk<T>(
+        &mut self,
+        node: NodeId,
+        fate: Option<DiskFate>,
+        change: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let disk = self.processes[node.index()].disk.as_ref().filter(|_| self.recorder.is_some());
+        let before = disk.map(|disk| disk.contents().clone());
+        let result = change(self);
+        let after = &self.processes[node.index()].disk;
+        if let (Some(recorder), Some(before), Some(after)) = (&mut self.recorder, before, after) {
+            recorder.disk_changed(node, &before, after.contents(), fate);
+        }
+        result
     }
 
     /// Counts all active faults that `has_struck` picks and that had no effect so far.

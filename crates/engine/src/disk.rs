@@ -78,6 +78,15 @@ pub(crate) struct Cut {
     pub(crate) operations: u64,
 }
 
+/// A batch that is done.
+#[derive(Debug)]
+pub(crate) struct Completion {
+    pub(crate) token: u64,
+    pub(crate) result: Result<(), DiskError>,
+    /// The operation that failed, and all behind it in the queue.
+    pub(crate) undone: u64,
+}
+
 /// Tells completions of the present queue from those of a queue that a crash has emptied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DiskEpoch(u32);
@@ -225,7 +234,7 @@ impl NodeDisk {
     }
 
     /// Carries out the batch that is done; `None` when a crash has overtaken it.
-    pub(crate) fn complete(&mut self, epoch: DiskEpoch) -> Option<(u64, Result<(), DiskError>)> {
+    pub(crate) fn complete(&mut self, epoch: DiskEpoch) -> Option<Completion> {
         if epoch != self.epoch {
             return None;
         }
@@ -233,11 +242,13 @@ impl NodeDisk {
         let batch = self.queue.pop_front().expect("a running batch is at the front of the queue");
         let mut operations = batch.operations.iter();
         let result = operations.try_for_each(|operation| operation.execute(&mut self.contents));
+        let mut undone = 0;
         if result.is_err() {
             // The operations behind a failed one must not be carried out.
-            self.queue.clear();
+            let queued: usize = self.queue.drain(..).map(|batch| batch.operations.len()).sum();
+            undone = (1 + operations.len() + queued) as u64;
         }
-        Some((batch.token, result))
+        Some(Completion { token: batch.token, result, undone })
     }
 
     /// Kills the process at `now`. Of the running batch, the operations whose time has passed are

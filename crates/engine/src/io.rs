@@ -140,10 +140,16 @@ impl<'a, M: Clone> Io<'a, M> {
         self.core.moment(self.node, moment);
     }
 
+    /// Whether a trace is recorded. Nothing but the trace may depend on it.
+    pub fn is_traced(&self) -> bool {
+        self.core.recorder.is_some()
+    }
+
     /// Adds something to the step's trace line. `describe` is called only while a trace is recorded.
+    /// The explanation of a failure quotes a text such as `applies entry 7` after the node's name.
     pub fn note(&mut self, describe: impl FnOnce() -> serde_json::Value) {
         if let Some(recorder) = &mut self.core.recorder {
-            recorder.note(describe());
+            recorder.current().notes.push(describe());
         }
     }
 }

@@ -26,7 +26,7 @@ mod stream;
 mod system;
 mod time;
 mod timers;
-mod trace;
+pub mod trace;
 mod trigger;
 mod world;
 

@@ -135,8 +135,26 @@ pub trait System: Sized {
     }
 
     /// A process's state after a step, for a trace line. Called only while a trace is recorded.
+    /// If it is an object, the explanation of a failure finds the steps that changed each field.
     fn describe_node(&self, _node: &Self::Node) -> serde_json::Value {
         serde_json::Value::Null
+    }
+
+    /// The message in a few words for explanations and pages, where its
+    /// [description](System::describe_message) reads badly. Called only while a trace is recorded.
+    fn message_text(&self, _message: &Self::Message) -> Option<String> {
+        None
+    }
+
+    /// A node's name in explanations and pages, instead of `n` and its number. Called only while a
+    /// trace is recorded.
+    fn node_name(&self, _node: NodeId) -> Option<String> {
+        None
+    }
+
+    /// What a node's timer is for, such as `election`. Called only while a trace is recorded.
+    fn timer_name(&self, _node: NodeId, _timer: TimerId) -> Option<String> {
+        None
     }
 }
 

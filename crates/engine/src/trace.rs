@@ -1,14 +1,37 @@
-//! The trace of a run: a hash over every step, and lines that people can read.
+//! The trace of a run: a hash over every step, and events that people can read.
 //!
 //! The hash costs a few nanoseconds a step and is always on; two runs with the same hash went the
-//! same way. Lines are recorded only when asked for, and cost nothing otherwise.
+//! same way. Events are recorded only when asked for, and cost nothing otherwise.
+//!
+//! A subject without a [`World`](crate::World) makes its own [`TraceEvent`]s. [`TracedRun`] turns
+//! any trace into an explanation and a page.
+
+mod disks;
+mod recorder;
 
 use std::fmt;
 
-use serde_json::{Map, Value, json};
+pub use quorate_page::trace::*;
+pub use quorate_page::{Explanation, Finding, TracedRun};
 
-use super::network::Fate;
-use super::system::{Cause, NodeId, Step};
+pub use self::disks::{disk_changes, lost_at_power_loss};
+pub(crate) use self::recorder::{Recorder, SentMessage};
+use super::fault::ScheduledFault;
+use super::system::{Cause, Step};
+
+impl ScheduledFault {
+    /// The event with which this fault begins.
+    #[must_use]
+    pub fn begins(&self) -> Kind {
+        Kind::Fault { fault: serde_json::json!(self), text: self.fault.to_string() }
+    }
+
+    /// The event with which this fault ends.
+    #[must_use]
+    pub fn ends(&self) -> Kind {
+        Kind::FaultOver { fault: serde_json::json!(self), text: self.fault.to_string() }
+    }
+}
 
 /// A running hash over 64-bit words, each in its order.
 ///
@@ -58,127 +81,6 @@ impl TraceHash {
 impl fmt::Display for TraceHash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.value())
-    }
-}
-
-/// A message that was sent within the step that is being recorded.
-pub(crate) struct SentMessage<M> {
-    pub(crate) to: NodeId,
-    pub(crate) number: u64,
-    /// `None` when the link was blocked.
-    pub(crate) fate: Option<Fate>,
-    pub(crate) message: M,
-}
-
-/// Collects trace lines.
-pub(crate) struct Recorder<M> {
-    lines: Vec<Value>,
-    sent: Vec<SentMessage<M>>,
-    notes: Vec<Value>,
-    marks: Vec<&'static str>,
-}
-
-impl<M> Recorder<M> {
-    pub(crate) fn new() -> Recorder<M> {
-        Recorder { lines: Vec::new(), sent: Vec::new(), notes: Vec::new(), marks: Vec::new() }
-    }
-
-    pub(crate) fn take_lines(&mut self) -> Vec<Value> {
-        std::mem::take(&mut self.lines)
-    }
-
-    pub(crate) fn note(&mut self, note: Value) {
-        self.notes.push(note);
-    }
-
-    pub(crate) fn mark(&mut self, mark: &'static str) {
-        self.marks.push(mark);
-    }
-
-    pub(crate) fn sent(&mut self, message: SentMessage<M>) {
-        self.sent.push(message);
-    }
-
-    /// Adds a line that belongs to no step: a fault, or a message that did not arrive.
-    pub(crate) fn line(&mut self, line: Value) {
-        self.lines.push(line);
-    }
-
-    /// Begins a step's line, which stays in the trace even if the process panics in the middle.
-    #[cold]
-    pub(crate) fn begin(&mut self, step: &Step) {
-        let mut line = Map::new();
-        line.insert("step".into(), step.index.into());
-        line.insert("time".into(), step.time.as_nanos().into());
-        line.insert("node".into(), step.node.0.into());
-        let (event, details) = match step.cause {
-            Cause::Boot { incarnation } => ("boot", json!({ "incarnation": incarnation })),
-            Cause::Message { from, number } => {
-                ("message", json!({ "from": from, "number": number }))
-            }
-            Cause::Timer(timer) => ("timer", json!({ "timer": timer.0 })),
-            Cause::Disk { token } => ("disk", json!({ "token": token })),
-            Cause::Crash => ("crash", json!({})),
-            Cause::PowerLoss => ("power_loss", json!({})),
-            Cause::Replaced => ("replaced", json!({})),
-            Cause::Halt => ("halt", json!({})),
-            Cause::Damage(files) => ("damage", json!({ "files": files })),
-        };
-        line.insert("event".into(), event.into());
-        if let Value::Object(details) = details {
-            line.extend(details);
-        }
-        self.lines.push(Value::Object(line));
-    }
-
-    /// Adds the message that the step handles to the line that was begun last.
-    pub(crate) fn message(&mut self, message: Value) {
-        self.last_line().insert("message".into(), message);
-    }
-
-    /// Completes the current line with the outcome of the step.
-    pub(crate) fn end(&mut self, state: Option<Value>, describe: impl Fn(&M) -> Value) {
-        let sent: Vec<Value> = (self.sent.drain(..))
-            .map(|sent| {
-                json!({
-                    "to": sent.to,
-                    "number": sent.number,
-                    "fate": fate_name(sent.fate),
-                    "message": describe(&sent.message),
-                })
-            })
-            .collect();
-        let notes = std::mem::take(&mut self.notes);
-        let marks = std::mem::take(&mut self.marks);
-        let line = self.last_line();
-        if let Some(state) = state {
-            line.insert("state".into(), state);
-        }
-        for (name, list) in
-            [("sent", Value::from(sent)), ("notes", notes.into()), ("marks", marks.into())]
-        {
-            if list.as_array().is_some_and(|list| !list.is_empty()) {
-                line.insert(name.into(), list);
-            }
-        }
-    }
-
-    fn last_line(&mut self) -> &mut Map<String, Value> {
-        match self.lines.last_mut() {
-            Some(Value::Object(line)) => line,
-            _ => unreachable!("a step's line is added to after it was begun"),
-        }
-    }
-}
-
-fn fate_name(fate: Option<Fate>) -> &'static str {
-    match fate {
-        None => "blocked",
-        Some(Fate { arrives: None, .. }) => "lost",
-        Some(Fate { replay: Some(_), .. }) => "replayed later",
-        Some(Fate { duplicate: Some(_), .. }) => "duplicated",
-        Some(Fate { held_back: true, .. }) => "held back",
-        Some(_) => "sent",
     }
 }
 

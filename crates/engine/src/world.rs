@@ -10,17 +10,18 @@ mod strikes;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::config::{ConfigError, WorldConfig};
 use super::core::{Core, Envelope, Event, FaultEntry, Pending};
 use super::counters::{Count, Counters};
+use super::disk::Completion;
 use super::fault::{Fault, FaultError, ScheduledFault};
 use super::io::Io;
 use super::system::{Cause, Input, NoStart, NodeId, Step, System, View};
 use super::time::{Nanos, WorldTime};
 use super::timers::Checked;
-use super::trace::{Recorder, TraceHash};
+use super::trace::{self, Kind, Recorder, TraceEvent, TraceHash};
 
 /// How long a process stays down after it stopped, or failed to start, because of its disk: the
 /// time that service managers wait by default.
@@ -206,15 +207,20 @@ impl<S: System> World<S> {
         View { nodes: &self.nodes, core: &self.core }
     }
 
-    /// Records a trace line for each step and fault from now on.
+    /// Records an event for each step and fault from now on.
     pub fn record_trace(&mut self) {
         self.core.recorder.get_or_insert_with(Recorder::new);
     }
 
-    /// Takes the trace lines that were recorded since the last call. After a panic, the last line
-    /// is that of the step in which it happened.
+    /// Takes the events that were recorded since the last call. After a panic, the last one is the
+    /// step in which it happened.
+    pub fn take_events(&mut self) -> Vec<TraceEvent> {
+        self.core.recorder.as_mut().map(Recorder::take).unwrap_or_default()
+    }
+
+    /// Takes the [events](World::take_events) as lines of `trace.jsonl`.
     pub fn take_trace(&mut self) -> Vec<Value> {
-        self.core.recorder.as_mut().map(Recorder::take_lines).unwrap_or_default()
+        trace::to_lines(&self.take_events())
     }
 
     fn carry_out(&mut self, event: Event<S::Message>) -> Result<(), Stop<S::Violation>> {
@@ -253,9 +259,11 @@ impl<S: System> World<S> {
                 let is_current = self.core.disk(node).is_current(epoch);
                 let may_misdirect = is_current && !self.core.without_effect.is_empty();
                 let misdirected = if may_misdirect { self.misdirect_write(node) } else { None };
-                let Some((token, result)) = self.core.disk(node).complete(epoch) else {
-                    return Ok(());
-                };
+                let completion = self.core.disk(node).complete(epoch);
+                let Some(Completion { token, result, undone }) = completion else { return Ok(()) };
+                if let Some(recorder) = &mut self.core.recorder {
+                    recorder.completed(node, token, undone);
+                }
                 self.core.count_disk_effects(node);
                 self.core.counters.one(Count::DiskBatch);
                 self.core.counters.add(Count::DiskFailure, u64::from(result.is_err()));
@@ -333,7 +341,8 @@ impl<S: System> World<S> {
         }
         let step = self.begin_step(node, Cause::Boot { incarnation }, 0)?;
         self.core.process_reads(node);
-        let booted = self.system.boot(&mut Io::new(&mut self.core, node, true));
+        let boot = |core: &mut Core<_>| self.system.boot(&mut Io::new(core, node, true));
+        let booted = self.core.change_disk(node, None, boot);
         self.core.count_disk_effects(node);
         match booted {
             Ok(process) => {
@@ -343,12 +352,14 @@ impl<S: System> World<S> {
             }
             Err(NoStart::DiskFailed) => {
                 self.core.counters.one(Count::StartFailed);
+                self.record_error(&"its disk fails");
                 self.end_process(node);
                 self.start_later(node);
                 self.end_step(step)
             }
             Err(NoStart::Refused) => {
                 self.core.counters.one(Count::StartRefused);
+                self.record_error(&"it refuses what its disk holds");
                 self.end_process(node);
                 self.core.processes[node.index()].refused = true;
                 self.end_step(step)
@@ -401,6 +412,9 @@ impl<S: System> World<S> {
             Pending::Disk { token, result } => {
                 let digest = token.wrapping_mul(2) | u64::from(result.is_err());
                 let step = self.begin_step(node, Cause::Disk { token }, digest)?;
+                if let Err(error) = &result {
+                    self.record_error(error);
+                }
                 self.run_process(step, Input::Disk { token, result })
             }
         }
@@ -454,7 +468,7 @@ impl<S: System> World<S> {
         self.last_step = Some(step);
         self.core.hash.mix_step(&step, digest);
         if let Some(recorder) = &mut self.core.recorder {
-            recorder.begin(&step);
+            recorder.begin(&step, &self.system);
         }
         Ok(step)
     }
@@ -462,8 +476,8 @@ impl<S: System> World<S> {
     /// Completes the step's trace line and lets the system check its invariants.
     #[inline]
     fn end_step(&mut self, step: Step) -> Result<(), Stop<S::Violation>> {
-        if self.core.recorder.is_some() {
-            self.record_outcome(step.node);
+        if let Some(recorder) = &mut self.core.recorder {
+            recorder.end(&self.system, self.nodes[step.node.index()].as_ref());
         }
         let view = View { nodes: &self.nodes, core: &self.core };
         match self.system.observe(&step, &view) {
@@ -474,27 +488,18 @@ impl<S: System> World<S> {
 
     #[cold]
     fn record_message(&mut self, message: &S::Message) {
-        let described = self.system.describe_message(message);
-        let recorder = self.core.recorder.as_mut();
-        recorder.expect("called only while recording").message(described);
+        if let Some(recorder) = &mut self.core.recorder
+            && let Kind::Message { message: described, .. } = &mut recorder.current().kind
+        {
+            *described = self.system.describe_message(message);
+        }
     }
 
     #[cold]
-    fn record_outcome(&mut self, node: NodeId) {
-        let system = &self.system;
-        let state = self.nodes[node.index()].as_ref().map(|node| system.describe_node(node));
-        let recorder = self.core.recorder.as_mut();
-        recorder
-            .expect("called only while recording")
-            .end(state, |message| system.describe_message(message));
-    }
-
-    fn record_fault(&mut self, event: &'static str, fault: &ScheduledFault) {
-        let time = self.core.now.as_nanos();
-        self.core.record(|| {
-            let described = fault.fault.to_string();
-            json!({ "time": time, "event": event, "fault": fault, "text": described })
-        });
+    fn record_error(&mut self, error: &dyn fmt::Display) {
+        if let Some(recorder) = &mut self.core.recorder {
+            recorder.current().error = Some(error.to_string());
+        }
     }
 
     fn wake_now(&mut self, node: NodeId) {

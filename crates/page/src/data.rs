@@ -9,7 +9,8 @@ use quorate_history::{
 use serde::Serialize;
 
 use crate::lanes::{self, Member};
-use crate::{Page, Wording, before};
+use crate::trace::Kind;
+use crate::{TracedRun, Wording};
 
 /// All times are in nanoseconds.
 #[derive(Debug, Serialize)]
@@ -96,7 +97,7 @@ struct Found<'h> {
     end: Option<(u64, &'h Step)>,
 }
 
-pub(crate) fn of(page: &Page<'_>) -> PageData {
+pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
     let history = page.history;
     let mut found: BTreeMap<OperationId, usize> = BTreeMap::new();
     let mut operations: Vec<(OperationId, Found<'_>)> = Vec::new();
@@ -113,7 +114,7 @@ pub(crate) fn of(page: &Page<'_>) -> PageData {
                 }
             }
             // The trace knows when planned faults struck, and which nodes.
-            EventKind::Fault(fault) if page.trace.is_empty() || fault["at_ns"].is_null() => {
+            EventKind::Fault(fault) if page.events.is_empty() || fault["at_ns"].is_null() => {
                 faults.extend(lanes::fault(event.time.0, fault));
             }
             EventKind::Fault(_) => {}
@@ -122,8 +123,10 @@ pub(crate) fn of(page: &Page<'_>) -> PageData {
             }
         }
     }
-    for line in page.trace.iter().filter(|line| line["event"] == "fault") {
-        faults.extend(lanes::fault(line["time"].as_u64().unwrap_or(0), &line["fault"]));
+    for event in page.events {
+        if let Kind::Fault { fault, .. } = &event.kind {
+            faults.extend(lanes::fault(event.time, fault));
+        }
     }
     let mut texts = Texts::default();
     // A single key needs no name.
@@ -174,22 +177,18 @@ pub(crate) fn of(page: &Page<'_>) -> PageData {
         at: finding.at,
         is_sound: finding.is_sound,
     });
-    // An operation that shows the violation has ended by then.
-    let ends = |place: &usize| operations[*place].1.end.map(|(time, _)| time);
-    let wrong_at = finding.as_ref().filter(|finding| !finding.is_sound);
-    let wrong_at =
-        wrong_at.and_then(|it| it.at.or_else(|| it.operations.iter().filter_map(ends).max()));
+    let before = page.explain().steps.into_iter();
     PageData {
         title: page.title.clone(),
-        before: wrong_at.map_or_else(Vec::new, |at| before::of(page.trace, at)),
+        before: before.map(|step| Span { from: step.time, to: None, text: step.text }).collect(),
         finding,
         leases: leases(history),
         operations: columns,
         texts: texts.all,
         faults,
         notes,
-        members: lanes::members(page.trace),
-        until: page.trace.last().and_then(|line| line["time"].as_u64()).unwrap_or(0),
+        members: lanes::members(page.events),
+        until: page.events.last().map_or(0, |event| event.time),
         is_timed: history.place(0).is_none_or(|place| place.is_timed),
     }
 }

@@ -5,12 +5,13 @@ use std::fmt::Write as _;
 
 use serde_json::{Value as Json, json};
 
-use crate::{Page, data};
+use crate::trace::Kind;
+use crate::{TracedRun, data};
 
 /// A diagram has at most this many messages of a run, the last ones.
 const MOST_MESSAGES: usize = 60;
 
-impl Page<'_> {
+impl TracedRun<'_> {
     /// A trace that <https://ui.perfetto.dev> opens. Each member and each client is a process
     /// there.
     #[must_use]
@@ -60,29 +61,25 @@ impl Page<'_> {
     /// heartbeats, and the faults that struck members.
     #[must_use]
     pub fn to_mermaid(&self) -> String {
-        let members: Vec<u64> = data::of(self)
+        let members: Vec<u32> = data::of(self)
             .members
             .iter()
             .filter_map(|member| member.name[1..].parse().ok())
             .collect();
-        let is_member = |node: &Json| node.as_u64().is_some_and(|node| members.contains(&node));
         let mut lines = Vec::new();
-        for line in self.trace {
-            let node = &line["node"];
-            match line["event"].as_str() {
-                Some("message") if is_member(node) && is_member(&line["from"]) => {
-                    if let Some(summary) = summary(&line["message"]) {
-                        lines.push(format!("n{}->>n{node}: {summary}", line["from"]));
-                    }
+        for event in self.events {
+            let Some(node) = event.node.filter(|node| members.contains(node)) else { continue };
+            let note = |text: &str| Some(format!("Note over n{node}: {text}"));
+            lines.extend(match &event.kind {
+                Kind::Message { from, message, .. } if members.contains(from) => {
+                    summary(message).map(|summary| format!("n{from}->>n{node}: {summary}"))
                 }
-                Some(event @ ("crash" | "power_loss" | "halt")) if is_member(node) => {
-                    lines.push(format!("Note over n{node}: {}", event.replace('_', " ")));
-                }
-                Some("boot") if is_member(node) && line["incarnation"].as_u64() > Some(1) => {
-                    lines.push(format!("Note over n{node}: starts again"));
-                }
-                _ => {}
-            }
+                Kind::Crash => note("crash"),
+                Kind::PowerLoss => note("power loss"),
+                Kind::Halt => note("halt"),
+                Kind::Boot { incarnation: 2.., .. } => note("starts again"),
+                _ => None,
+            });
         }
         let mut text = "sequenceDiagram\n".to_owned();
         for member in &members {

@@ -6,6 +6,7 @@ use serde::Serialize;
 use serde_json::Value as Json;
 
 use crate::data::Span;
+use crate::trace::{Kind, TraceEvent};
 
 /// A member's life, as points in time at which its state changed.
 #[derive(Debug, Default, Serialize)]
@@ -45,16 +46,13 @@ pub(crate) fn fault(time: u64, fault: &Json) -> Option<Span> {
     Some(Span { from: time, to: lasts.map(|lasts| time + lasts), text })
 }
 
-pub(crate) fn members(trace: &[Json]) -> Vec<Member> {
-    let mut members: BTreeMap<u64, Member> = BTreeMap::new();
-    for line in trace {
-        let (Some(time), Some(node)) = (line["time"].as_u64(), line["node"].as_u64()) else {
-            continue;
-        };
-        let state = &line["state"];
-        let role = match line["event"].as_str() {
-            Some("crash" | "power_loss" | "halt") => "down",
-            _ => match state["role"].as_str() {
+pub(crate) fn members(events: &[TraceEvent]) -> Vec<Member> {
+    let mut members: BTreeMap<u32, Member> = BTreeMap::new();
+    for event in events {
+        let (time, Some(node)) = (event.time, event.node) else { continue };
+        let role = match event.kind {
+            Kind::Crash | Kind::PowerLoss | Kind::Halt => "down",
+            _ => match event.field("role").as_str() {
                 Some(role) => role,
                 // Other nodes are clients.
                 None => continue,
@@ -73,7 +71,7 @@ pub(crate) fn members(trace: &[Json]) -> Vec<Member> {
         if role == "down" {
             continue;
         }
-        let number = |field: &str| state[field].as_u64().unwrap_or(0);
+        let number = |field: &str| event.field(field).as_u64().unwrap_or(0);
         if member.terms.last().is_none_or(|(_, last)| *last != number("term")) {
             member.terms.push((time, number("term")));
         }

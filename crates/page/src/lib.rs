@@ -5,10 +5,11 @@
 //! [`Page`] holds the contents; `page.html`, `page.css` and `page.js` draw them, and never more
 //! than can be seen.
 
-mod before;
+mod cause;
 mod data;
 mod exports;
 mod lanes;
+pub mod trace;
 mod wording;
 
 use std::io::{self, Write};
@@ -20,7 +21,8 @@ use flate2::write::GzEncoder;
 use quorate_history::{History, OperationId};
 use serde_json::Value as Json;
 
-pub use before::message_in_words;
+pub use cause::{ExplainedStep, Explanation, message_in_words};
+use trace::TraceEvent;
 pub use wording::{NO_ANSWER, Wording, format_of};
 
 /// The contents of a page.
@@ -34,6 +36,20 @@ pub struct Page<'a> {
     pub finding: Option<Finding>,
     /// The lines of a simulated run's trace, with the states of its members. Empty without one.
     pub trace: &'a [Json],
+}
+
+/// A run with its typed trace: all that an explanation and a page are made of.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct TracedRun<'a> {
+    /// The title of its page.
+    pub title: String,
+    /// The clients' operations and answers.
+    pub history: &'a History,
+    /// The run's events, in the order of time.
+    pub events: &'a [TraceEvent],
+    /// What went wrong in it.
+    pub finding: Option<Finding>,
 }
 
 /// The result of a check: what is wrong, and where to look.
@@ -67,6 +83,50 @@ impl Page<'_> {
     /// # Errors
     /// If `out` cannot be written.
     pub fn write(&self, out: &mut impl Write) -> io::Result<()> {
+        self.typed(|run| run.write_page(out))
+    }
+
+    /// See [`TracedRun::to_perfetto`].
+    #[must_use]
+    pub fn to_perfetto(&self) -> Json {
+        self.typed(|run| run.to_perfetto())
+    }
+
+    /// See [`TracedRun::to_mermaid`].
+    #[must_use]
+    pub fn to_mermaid(&self) -> String {
+        self.typed(|run| run.to_mermaid())
+    }
+
+    fn typed<T>(&self, show: impl FnOnce(TracedRun<'_>) -> T) -> T {
+        let events = trace::from_lines(self.trace);
+        show(TracedRun::new(&self.title, self.history, &events, self.finding.clone()))
+    }
+}
+
+impl<'a> TracedRun<'a> {
+    /// A run that has failed as `finding` says, or has passed.
+    #[must_use]
+    pub fn new(
+        title: impl Into<String>,
+        history: &'a History,
+        events: &'a [TraceEvent],
+        finding: Option<Finding>,
+    ) -> TracedRun<'a> {
+        TracedRun { title: title.into(), history, events, finding }
+    }
+
+    /// The few steps that the failure rests on; none if the run has passed.
+    #[must_use]
+    pub fn explain(&self) -> Explanation {
+        cause::explain(self)
+    }
+
+    /// Writes the page, which opens on the [explanation](TracedRun::explain).
+    ///
+    /// # Errors
+    /// If `out` cannot be written.
+    pub fn write_page(&self, out: &mut impl Write) -> io::Result<()> {
         let data = serde_json::to_vec(&data::of(self))?;
         let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
         packed.write_all(&data)?;

@@ -65,9 +65,9 @@ fn a_page_has_operations_faults_members_and_what_is_wrong() {
     assert_eq!(
         before.collect::<Vec<_>>(),
         [
-            "n0: boot → follower, term 1",
+            "n0 starts → follower, term 1",
             "a timer of n0 fires → leader, term 2, committed 3",
-            "n0: crash",
+            "n0 crashes",
         ]
     );
     let text = String::from_utf8(written).expect("it is text");

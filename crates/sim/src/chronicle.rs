@@ -8,6 +8,7 @@ use std::fmt;
 
 use serde_json::Value;
 
+use crate::engine::trace::{self, Kind, TraceEvent};
 use crate::engine::{NodeId, WorldTime};
 
 /// Marks that change the state of a member, and their wording in the chronicle.
@@ -42,7 +43,7 @@ impl fmt::Display for Happening {
 #[must_use]
 pub fn chronicle(trace: &[Value]) -> Vec<Happening> {
     let mut writer = Writer::default();
-    trace.iter().for_each(|line| writer.read(line));
+    trace::from_lines(trace).iter().for_each(|event| writer.read(event));
     writer.happenings
 }
 
@@ -67,34 +68,29 @@ struct Writer {
 }
 
 impl Writer {
-    fn read(&mut self, line: &Value) {
-        let time = WorldTime::from_nanos(line["time"].as_u64().unwrap_or_default());
-        if let Some(fault) = line["text"].as_str() {
-            let is_over = line["event"] == "fault over";
-            // The member's own start tells that it is back.
-            let kills = matches!(line["fault"]["kind"].as_str(), Some("crash" | "power_loss"));
-            return match is_over {
-                true if kills => {}
-                true => self.write(time, format!("over: {fault}")),
-                false => self.write(time, format!("fault: {fault}")),
-            };
-        }
-        let Some(node) = line["node"].as_u64() else { return };
-        let name = NodeId(node as u32);
-        match line["event"].as_str() {
-            Some("halt") => self.write(time, format!("{name} stops by itself")),
-            Some("replaced") => self.write(time, format!("{name} gets an empty disk")),
+    fn read(&mut self, event: &TraceEvent) {
+        let time = WorldTime::from_nanos(event.time);
+        let name = NodeId(event.node.unwrap_or_default());
+        // The member's own start tells that it is back.
+        let kills = |fault: &Value| matches!(fault["kind"].as_str(), Some("crash" | "power_loss"));
+        match &event.kind {
+            Kind::Fault { text, .. } => self.write(time, format!("fault: {text}")),
+            Kind::FaultOver { fault, text } if !kills(fault) => {
+                self.write(time, format!("over: {text}"));
+            }
+            Kind::Halt => self.write(time, format!("{name} stops by itself")),
+            Kind::Replaced => self.write(time, format!("{name} gets an empty disk")),
             _ => {}
         }
-        for mark in line["marks"].as_array().into_iter().flatten() {
+        for mark in &event.marks {
             let told = TELLING.iter().find(|(telling, _)| mark == telling);
             if let Some((_, reads)) = told {
                 self.write(time, format!("{name} {reads}"));
             }
         }
-        if let Some(now) = Known::read(&line["state"]) {
-            let starts_again = line["event"] == "boot" && line["incarnation"] != 1;
-            self.compare(time, node, now, starts_again);
+        if let Some(now) = event.state.as_ref().and_then(Known::read) {
+            let starts_again = matches!(event.kind, Kind::Boot { incarnation: 2.., .. });
+            self.compare(time, name.0.into(), now, starts_again);
         }
     }
 
@@ -183,7 +179,7 @@ mod tests {
     fn step(time: u64, node: u64, event: &str, state: [u64; 4], role: &str) -> Value {
         let [term, vote, last_index, commit] = state;
         json!({
-            "time": time * 1_000_000, "node": node, "event": event, "incarnation": 2,
+            "time": time * 1_000_000, "node": node, "event": event, "incarnation": 2, "from": 0,
             "state": {
                 "term": term, "vote": vote, "role": role, "last_index": last_index,
                 "commit": commit, "configuration": "{1, 2, 3}",

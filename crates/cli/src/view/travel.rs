@@ -7,7 +7,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_page::{Finding, Page};
+use quorate_page::trace::{self, Kind, TraceEvent};
+use quorate_page::{Finding, TracedRun};
 use quorate_sim::cluster::{self, Outcome, RunOptions};
 use quorate_sim::repro::Repro;
 use quorate_sim::schedule::Schedule;
@@ -25,6 +26,7 @@ type Answer = Result<(&'static str, Vec<u8>), String>;
 struct Ran {
     schedule: Arc<Schedule>,
     outcome: Outcome,
+    events: Vec<TraceEvent>,
     /// The difference from the schedule in the file, in words.
     changes: String,
 }
@@ -83,7 +85,7 @@ fn answer(request: &Request, schedule: &Arc<Schedule>, runs: &mut BTreeMap<Strin
             None => "no violation".to_owned(),
         } })),
         "/state" => {
-            let (step, about) = step(&asked, &ran.outcome.trace)?;
+            let (step, about) = step(&asked, &ran.events)?;
             let mut found = cluster::rewind(&ran.schedule, step)?.ok_or("the run ends before")?;
             found["about"] = json!(about);
             in_json(&found)
@@ -126,8 +128,9 @@ fn variant<'r>(
             !off.contains(&(number - 1).to_string())
         });
         let schedule = Arc::new(changed);
-        let outcome = cluster::run(&schedule, RunOptions { trace: true })?;
-        runs.insert(name.clone(), Ran { schedule, outcome, changes });
+        let mut outcome = cluster::run(&schedule, RunOptions { trace: true })?;
+        let events = trace::from_lines(&std::mem::take(&mut outcome.trace));
+        runs.insert(name.clone(), Ran { schedule, outcome, events, changes });
     }
     Ok(&runs[&name])
 }
@@ -140,18 +143,21 @@ fn page(ran: &Ran) -> std::io::Result<Vec<u8>> {
     });
     let title = format!("{}, seed {}{}", schedule.scenario, schedule.seed, ran.changes);
     let mut page = Vec::new();
-    Page { title, history: &outcome.history, finding, trace: &outcome.trace }.write(&mut page)?;
+    TracedRun::new(title, &outcome.history, &ran.events, finding).write_page(&mut page)?;
     Ok(page)
 }
 
 /// The requested step, by its time or as the next one of a kind before or after another; and what
 /// was found there.
-fn step(asked: &BTreeMap<&str, &str>, trace: &[Value]) -> Result<(u64, Option<String>), String> {
+fn step(
+    asked: &BTreeMap<&str, &str>,
+    trace: &[TraceEvent],
+) -> Result<(u64, Option<String>), String> {
     let number = |name: &str| asked.get(name).and_then(|text| text.parse::<i64>().ok());
-    let steps = |line: &Value| line["step"].as_u64();
+    let steps = |event: &TraceEvent| event.step;
     let last = trace.iter().rev().find_map(steps).ok_or("the run has no step")?;
     if let Some(time) = number("time") {
-        let before = |line: &&Value| line["time"].as_i64().is_some_and(|at| at <= time);
+        let before = |event: &&TraceEvent| i64::try_from(event.time).is_ok_and(|at| at <= time);
         let step = trace.iter().take_while(before).filter_map(steps).last();
         return Ok((step.unwrap_or(0), None));
     }
@@ -169,21 +175,19 @@ fn step(asked: &BTreeMap<&str, &str>, trace: &[Value]) -> Result<(u64, Option<St
 }
 
 /// The steps after which things of a kind first appear, and what they are.
-fn moments(kind: &str, trace: &[Value]) -> Vec<(u64, Option<String>)> {
+fn moments(kind: &str, trace: &[TraceEvent]) -> Vec<(u64, Option<String>)> {
     let (mut found, mut struck, mut committed) = (Vec::new(), Vec::new(), 0);
     let mut leads = BTreeMap::new();
-    for line in trace {
-        if line["event"] == "fault" {
-            struck.extend(line["text"].as_str());
+    for event in trace {
+        if let Kind::Fault { text, .. } = &event.kind {
+            struck.push(text.as_str());
         }
-        let Some(step) = line["step"].as_u64() else { continue };
-        let (state, node) = (&line["state"], line["node"].as_u64());
-        let term = state["term"].as_u64();
-        let is_elected = state["role"] == "leader" && leads.insert(node, term) != Some(term);
-        let commit = state["commit"].as_u64().unwrap_or(0);
+        let Some((step, node)) = event.step.zip(event.node) else { continue };
+        let term = event.field("term").as_u64().unwrap_or(0);
+        let is_elected = event.field("role") == "leader" && leads.insert(node, term) != Some(term);
+        let commit = event.field("commit").as_u64().unwrap_or(0);
         match kind {
             "election" if is_elected => {
-                let (node, term) = (node.unwrap_or(0), term.unwrap_or(0));
                 found.push((step, Some(format!("n{node} leads in term {term}"))));
             }
             "commit" if commit > committed => {

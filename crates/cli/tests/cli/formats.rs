@@ -316,7 +316,7 @@ fn runs_that_are_written_down_have_the_fields_of_the_page() {
     let words: BTreeSet<String> = names(&section("Traces")).collect();
     for line in &trace {
         let sent = line["sent"].as_array().into_iter().flatten().map(|sent| &sent["fate"]);
-        for word in [&line["event"], &line["why"]].into_iter().chain(sent) {
+        for word in ["event", "why"].map(|field| &line[field]).into_iter().chain(sent) {
             assert!(word.as_str().is_none_or(|word| words.contains(word)), "{word}");
         }
     }

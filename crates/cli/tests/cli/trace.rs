@@ -21,7 +21,7 @@ fn the_specification_allows_a_trace_and_refuses_a_changed_one() {
     let text = std::fs::read_to_string(&file).expect("it was written");
     let mut lines: Vec<Value> =
         text.lines().map(|line| serde_json::from_str(line).expect("it is JSON")).collect();
-    let follows = |line: &Value| line["event"] == "timer" && line["state"]["role"] == "follower";
+    let follows = |line: &Value| line["timer"].is_u64() && line["state"]["role"] == "follower";
     let at = lines.iter().rposition(follows).expect("followers have timers");
     let term = lines[at]["state"]["term"].as_u64().expect("it has a term");
     lines[at]["state"]["term"] = json!(term + 5);

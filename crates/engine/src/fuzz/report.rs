@@ -11,15 +11,12 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use quorate_history::{EventKind, History, Model, OperationId, Recorder};
-use quorate_page::{Finding, Page, message_in_words};
+use quorate_history::{History, Model, Recorder};
+use quorate_page::{Finding, Page, TracedRun};
 use serde_json::Value;
 
 use super::{Failure, Found, Outcome, Plan};
-use crate::{Seed, files};
-
-/// The report shows this many of the last events.
-const MOST_EVENTS: usize = 25;
+use crate::{Seed, files, trace};
 
 pub(super) fn print(line: &str) {
     println!("{line}");
@@ -58,14 +55,8 @@ pub(super) fn write(found: &Found, history: Option<&History>, trace: &[Value]) -
         target.map_or_else(env::temp_dir, Path::to_owned).join("fuzz").join(found.seed.to_string());
     let plan = folder.join("plan.toml");
     let text = toml::to_string(&found.plan).expect("a plan is data");
-    let Failure { message, operations, at, .. } = &found.failure;
     let nothing = Recorder::new(Model::Register, serde_json::Map::new()).into_history();
-    let finding = Finding {
-        sentences: vec![message.clone()],
-        operations: operations.clone(),
-        at: at.map(|at| at.as_nanos()),
-        ..Finding::default()
-    };
+    let finding = finding(&found.failure);
     let title = format!("seed {}", found.seed);
     let page = Page { title, history: history.unwrap_or(&nothing), finding: Some(finding), trace };
     let mut drawn = Vec::new();
@@ -91,7 +82,7 @@ pub(super) fn of_seed(found: &Found, lived: &Outcome, file: &Path) -> String {
     )
 }
 
-/// The failure, the faults, and the last events before it in the system's own words.
+/// The failure, the faults, and the steps that led to it.
 pub(super) fn in_words(plan: &Plan, lived: &Outcome) -> String {
     let mut text = String::new();
     if let Some(failure) = &lived.failure {
@@ -100,41 +91,18 @@ pub(super) fn in_words(plan: &Plan, lived: &Outcome) -> String {
     for fault in &plan.faults {
         let _ = writeln!(text, "  {fault}");
     }
-    let until = lived.failure.as_ref().and_then(|failure| {
-        let history = lived.history.as_ref()?;
-        last_event_of(history, &failure.operations)
-    });
-    let is_of_interest = |line: &&Value| {
-        until.is_none_or(|until| line["time"].as_u64().is_some_and(|at| at <= until))
-    };
-    let events: Vec<String> = lived.trace.iter().filter(is_of_interest).filter_map(event).collect();
-    let earlier = events.len().saturating_sub(MOST_EVENTS);
-    let _ = writeln!(text, "the last of {} events until then:", events.len());
-    text + &events[earlier..].iter().map(|event| format!("  {event}\n")).collect::<String>()
+    let nothing = Recorder::new(Model::Register, serde_json::Map::new()).into_history();
+    let (history, events) = (lived.history.as_ref(), trace::from_lines(&lived.trace));
+    let finding = lived.failure.as_ref().map(finding);
+    let run = TracedRun::new("", history.unwrap_or(&nothing), &events, finding);
+    format!("{text}what led to it:\n{}", run.explain())
 }
 
-/// The time of the last event of any of these operations.
-fn last_event_of(history: &History, operations: &[OperationId]) -> Option<u64> {
-    let times = history.events().iter().filter_map(|event| match &event.kind {
-        EventKind::Operation { id, .. } if operations.contains(id) => Some(event.time.0),
-        _ => None,
-    });
-    times.max()
-}
-
-fn event(line: &Value) -> Option<String> {
-    let at = line["time"].as_u64()? as f64 / 1e9;
-    let node = &line["node"];
-    let what = match line["event"].as_str()? {
-        "message" => {
-            let message = message_in_words(&line["message"]);
-            format!("n{node} hears from n{}: {message}", line["from"])
-        }
-        "timer" => format!("n{node}: timer {}", line["timer"]),
-        "disk" => format!("n{node}: its disk is done with {}", line["token"]),
-        "fault" | "note" => line["text"].as_str()?.to_owned(),
-        "dropped" | "fault over" | "healed" => return None,
-        other => format!("n{node}: {}", other.replace('_', " ")),
-    };
-    Some(format!("{at:>9.6} s  {what}"))
+fn finding(Failure { message, operations, at, .. }: &Failure) -> Finding {
+    Finding {
+        sentences: vec![message.clone()],
+        operations: operations.clone(),
+        at: at.map(|at| at.as_nanos()),
+        ..Finding::default()
+    }
 }

@@ -6,9 +6,11 @@
 use super::super::clock::DriftPpm;
 use super::super::core::Event;
 use super::super::counters::Count;
+use super::super::disk::NodeDisk;
 use super::super::fault::{Fault, FileKind};
 use super::super::system::{Cause, Exposed, NodeId, System, View};
 use super::super::time::{Nanos, SignedNanos};
+use super::super::trace::{DiskFate, Kind};
 use super::{Stop, World};
 
 impl<S: System> World<S> {
@@ -48,13 +50,12 @@ impl<S: System> World<S> {
             self.wake_now(*node);
         }
         self.core.release_held();
-        let time = self.core.now.as_nanos();
-        self.core.record(|| serde_json::json!({ "time": time, "event": "healed", "nodes": nodes }));
+        self.core.record(|| Kind::Healed { nodes: nodes.iter().map(|node| node.0).collect() });
     }
 
     pub(super) fn begin_fault(&mut self, index: u32) -> Result<(), Stop<S::Violation>> {
         let scheduled = self.core.faults[index as usize].scheduled.clone();
-        self.record_fault("fault", &scheduled);
+        self.core.record(|| scheduled.begins());
         self.core.faults[index as usize].active = true;
         self.core.without_effect.push(index);
         if let Some(duration) = scheduled.fault.duration() {
@@ -119,7 +120,7 @@ impl<S: System> World<S> {
 
     pub(super) fn end_fault(&mut self, index: u32) {
         let scheduled = self.core.faults[index as usize].scheduled.clone();
-        self.record_fault("fault over", &scheduled);
+        self.core.record(|| scheduled.ends());
         self.core.deactivate(index);
         match &scheduled.fault {
             Fault::Crash { node, .. } => self.release(&[*node]),
@@ -211,7 +212,7 @@ impl<S: System> World<S> {
             self.core.deactivate(index);
             return Ok(());
         };
-        let changed = self.core.disk(node).rot(&exposed, bits);
+        let changed = self.damage(node, |disk| disk.rot(&exposed, bits));
         if changed > 0 {
             self.core.count_effect(index);
         }
@@ -237,8 +238,8 @@ impl<S: System> World<S> {
             return None;
         }
         let exposed = self.exposed(node, into);
-        let misdirected =
-            exposed.is_some_and(|exposed| self.core.disk(node).misdirect_write(&dir, &exposed));
+        let misdirected = exposed
+            .is_some_and(|exposed| self.damage(node, |disk| disk.misdirect_write(&dir, &exposed)));
         if misdirected {
             self.core.count_effect(index);
         }
@@ -254,6 +255,11 @@ impl<S: System> World<S> {
             self.core.counters.one(Count::DamageSpared);
         }
         exposed
+    }
+
+    /// Lets a fault destroy durable data.
+    pub(super) fn damage<T>(&mut self, node: NodeId, fault: impl FnOnce(&mut NodeDisk) -> T) -> T {
+        self.core.change_disk(node, Some(DiskFate::Damaged), |core| fault(core.disk(node)))
     }
 
     /// Reports a damaged disk to the system's invariants; no process is notified.
@@ -294,6 +300,9 @@ impl<S: System> World<S> {
         process.waiting.clear();
         if let Some(disk) = &mut process.disk {
             let cut = disk.cut(&self.core.disk_config, now);
+            if let Some(recorder) = &mut self.core.recorder {
+                recorder.cut(node, cut.operations);
+            }
             self.core.counters.add(Count::DiskOperationCut, cut.operations);
             self.core.count_disk_effects(node);
         }
@@ -329,8 +338,9 @@ impl<S: System> World<S> {
 
     /// Lets chance take some of what was not synced from the disk of a machine that has lost power.
     pub(super) fn lose_unsynced(&mut self, node: NodeId) {
-        if let Some(disk) = &mut self.core.processes[node.index()].disk {
-            let loss = disk.power_loss();
+        if self.core.processes[node.index()].disk.is_some() {
+            let lost = Some(DiskFate::Lost);
+            let loss = self.core.change_disk(node, lost, |core| core.disk(node).power_loss());
             self.core.counters.add(Count::UnsyncedWriteLost, loss.lost);
             self.core.counters.add(Count::DirectoryEntryLost, loss.names_lost);
             self.core.counters.add(Count::TornWrite, loss.torn_writes);

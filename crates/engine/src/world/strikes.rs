@@ -54,7 +54,7 @@ impl<S: System> World<S> {
             }
             Fault::BitRot { node, files, bits } => {
                 let Some(exposed) = self.exposed(*node, *files) else { return Ok(false) };
-                let changed = self.core.disk(*node).rot(&exposed, *bits) > 0;
+                let changed = self.damage(*node, |disk| disk.rot(&exposed, *bits)) > 0;
                 if changed {
                     self.core.counters.one(Count::BitRot);
                     self.damaged(*node, *files)?;

@@ -6,6 +6,7 @@ mod disks;
 mod faults;
 mod probe;
 mod register;
+mod traces;
 mod triggers;
 
 use super::super::*;
@@ -158,9 +159,9 @@ fn after_a_panic_the_trace_ends_with_the_step_in_which_it_happened() {
     world.record_trace();
     let run = std::panic::AssertUnwindSafe(|| world.run_until(WorldTime::from_secs(1)));
     std::panic::catch_unwind(run).expect_err("the process panics");
-    let last = world.take_trace().pop().expect("a line");
-    assert_eq!((&last["event"], &last["message"]), (&"message".into(), &9.into()));
-    assert_eq!(world.last_step().map(|step| step.index), last["step"].as_u64());
+    let last = world.take_events().pop().expect("an event");
+    assert_eq!(last.kind, trace::Kind::Message { from: 1, number: 0, message: 9.into() });
+    assert_eq!(world.last_step().map(|step| step.index), last.step);
 }
 
 #[test]
@@ -176,12 +177,13 @@ fn trace_lines_say_what_came_of_a_step() {
     world.inject(scheduled(500, crash(n(1), 10))).expect("a fault that fits");
     world.run_until(WorldTime::from_secs(1)).expect("nothing is wrong");
     let lines = world.take_trace();
-    assert_eq!(lines[0]["sent"][0]["message"], 5);
-    assert_eq!(lines[0]["sent"][0]["fate"], "sent");
-    assert_eq!(lines[0]["notes"][0], "hello");
-    assert_eq!(lines[0]["marks"][0], "greeted");
-    assert_eq!(lines[0]["state"], 1, "the probe counts its inputs");
-    let events: Vec<&str> = lines.iter().filter_map(|line| line["event"].as_str()).collect();
+    let boot = serde_json::json!({
+        "time": 0, "step": 0, "node": 0, "event": "boot", "incarnation": 1, "state": 1,
+        "sent": [{ "to": 1, "number": 0, "fate": "sent", "message": 5 }],
+        "notes": ["hello"], "marks": ["greeted"],
+    });
+    assert_eq!(lines[0], boot);
+    let events: Vec<_> = lines.iter().filter_map(|line| line.get("event")).collect();
     assert_eq!(events, ["boot", "boot", "message", "fault", "crash", "fault over", "boot"]);
     assert_eq!(world.marks().into_iter().collect::<Vec<_>>(), [("greeted", 1)]);
 }

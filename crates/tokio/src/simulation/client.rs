@@ -8,7 +8,8 @@ use quorate_engine::ScheduledFault;
 use quorate_engine::history::{
     ClientId, History, Model, Op, OpResult, OperationId, Recorder, Time,
 };
-use serde_json::{Value, json};
+use quorate_engine::trace::{DiskOperation, Kind, TraceEvent};
+use serde_json::json;
 
 use super::disks::lock;
 
@@ -16,6 +17,8 @@ use super::disks::lock;
 #[derive(Clone)]
 pub struct Client {
     number: u32,
+    /// Its node in the trace, behind the servers.
+    node: u32,
     seen: Seen,
 }
 
@@ -25,13 +28,13 @@ pub(crate) struct Seen(Arc<Mutex<Written>>);
 
 struct Written {
     recorder: Recorder,
-    /// The faults, and the events of disks.
-    events: Vec<Value>,
+    /// The trace, if one is recorded. madsim does not show its messages.
+    events: Option<Vec<TraceEvent>>,
 }
 
 impl Client {
-    pub(super) fn new(number: u32, seen: Seen) -> Client {
-        Client { number, seen }
+    pub(super) fn new(number: u32, servers: u32, seen: Seen) -> Client {
+        Client { number, node: servers + number, seen }
     }
 
     /// The client's number, from 0. Histories are judged more sharply if clients write different
@@ -44,54 +47,64 @@ impl Client {
     /// Records that the client invokes an operation now. It can have one operation at a time.
     pub fn invoke(&self, op: impl Into<Op>) -> OperationId {
         let client = ClientId(u64::from(self.number));
-        self.write(|seen, now| seen.invoke(now, client, op))
+        let id = lock(&self.seen.0).recorder.invoke(now(), client, op);
+        self.write(id, |_, _| {});
+        id
     }
 
     /// Records the answer.
     pub fn ok(&self, id: OperationId, result: impl Into<OpResult>) {
-        self.write(|seen, now| seen.ok(now, id, result));
+        self.write(id, |seen, now| seen.ok(now, id, result));
     }
 
     /// Records that the operation certainly had no effect.
     pub fn fail(&self, id: OperationId, error: impl Into<Cow<'static, str>>) {
-        self.write(|seen, now| seen.fail(now, id, error));
+        self.write(id, |seen, now| seen.fail(now, id, error));
     }
 
     /// Records that the outcome is unknown, as after a timeout or a broken connection.
     pub fn info(&self, id: OperationId, error: impl Into<Cow<'static, str>>) {
-        self.write(|seen, now| seen.info(now, id, error));
+        self.write(id, |seen, now| seen.info(now, id, error));
     }
 
-    fn write<T>(&self, what: impl FnOnce(&mut Recorder, Time) -> T) -> T {
-        what(&mut lock(&self.seen.0).recorder, now())
+    fn write(&self, id: OperationId, what: impl FnOnce(&mut Recorder, Time)) {
+        what(&mut lock(&self.seen.0).recorder, now());
+        self.seen.step(self.node, Kind::Operation { id: id.0 }, Vec::new());
     }
 }
 
 impl Seen {
-    pub(super) fn new(model: Model) -> Seen {
+    pub(super) fn new(model: Model, wants_trace: bool) -> Seen {
         let recorder = Recorder::new(model, serde_json::Map::new());
-        Seen(Arc::new(Mutex::new(Written { recorder, events: Vec::new() })))
+        Seen(Arc::new(Mutex::new(Written { recorder, events: wants_trace.then(Vec::new) })))
     }
 
     pub(super) fn fault(&self, fault: &ScheduledFault) {
         let now = now();
         lock(&self.0).recorder.fault(now, json!(fault));
-        self.event("fault", &fault.fault.to_string());
+        self.event(fault.begins());
     }
 
-    pub(crate) fn note(&self, text: &str) {
-        self.event("note", text);
+    /// Adds an event of the world to the trace.
+    pub(super) fn event(&self, kind: Kind) {
+        if let Some(events) = &mut lock(&self.0).events {
+            events.push(TraceEvent::of_world(now().0, kind));
+        }
     }
 
-    fn event(&self, kind: &str, text: &str) {
-        let event = json!({ "time": now().0, "event": kind, "text": text });
-        lock(&self.0).events.push(event);
+    /// Adds a step of a node to the trace.
+    pub(super) fn step(&self, node: u32, kind: Kind, disk: Vec<DiskOperation>) {
+        if let Some(events) = &mut lock(&self.0).events {
+            let mut event = TraceEvent::of_node(now().0, events.len() as u64, node, kind);
+            event.disk = disk;
+            events.push(event);
+        }
     }
 
-    /// Takes the history and the other events.
-    pub(super) fn take(&self) -> (History, Vec<Value>) {
+    /// Takes the history and the trace.
+    pub(super) fn take(&self) -> (History, Vec<TraceEvent>) {
         let written = &mut *lock(&self.0);
-        (written.recorder.clone().into_history(), std::mem::take(&mut written.events))
+        (written.recorder.clone().into_history(), written.events.take().unwrap_or_default())
     }
 }
 

@@ -10,6 +10,7 @@ use madsim::plugin::{self, Simulator};
 use madsim::rand::GlobalRng;
 use madsim::task::NodeId;
 use madsim::time::TimeHandle;
+use quorate_engine::trace::{self, DiskAction, DiskOperation, Kind};
 use quorate_engine::vfs::{Disk as _, DiskError, DiskPath, MemDisk, ReadDisk as _};
 use quorate_engine::{DiskConfig, NoiseSeed, Stream};
 
@@ -32,6 +33,8 @@ pub(crate) struct Disk {
     pub(crate) factor: u32,
     /// The machine's number, and the record of the disk's events, if there is one.
     log: Option<(u32, Seen)>,
+    /// How often the machine's process has started.
+    starts: u32,
 }
 
 /// An open file or directory.
@@ -58,6 +61,7 @@ impl Simulator for Disks {
             chance: Stream::new(NoiseSeed(0), "disk", 0, 0),
             factor: 1,
             log: None,
+            starts: 0,
         };
         lock(&self.0).insert(id, Arc::new(Mutex::new(disk)));
     }
@@ -89,12 +93,23 @@ impl Disk {
     pub(crate) fn begin(&mut self, seed: NoiseSeed, node: u32, log: Option<Seen>) {
         self.chance = Stream::new(seed, "disk", u64::from(node), 0);
         self.log = log.map(|seen| (node, seen));
+        self.note_start();
+    }
+
+    /// Records that the machine's process starts.
+    pub(super) fn note_start(&mut self) {
+        self.starts += 1;
+        self.note_step(Kind::Boot { incarnation: self.starts, name: None }, Vec::new);
     }
 
     /// Cuts the machine's power: chance keeps some of what was not synced.
     pub(crate) fn power_loss(&mut self) {
+        let before = self.log.as_ref().map(|_| self.contents.clone());
         let chance = &mut self.chance;
         self.contents.power_loss(|_| chance.chance(500_000));
+        if let Some(before) = before {
+            self.note_step(Kind::PowerLoss, || trace::lost_at_power_loss(&before, &self.contents));
+        }
     }
 
     /// How long a sync takes.
@@ -107,10 +122,15 @@ impl Disk {
         Duration::from_nanos(takes.saturating_mul(u64::from(self.factor)))
     }
 
-    pub(crate) fn note(&mut self, text: impl FnOnce() -> String) {
+    /// Records a step of the machine, if there is a trace.
+    pub(super) fn note_step(&self, kind: Kind, operations: impl FnOnce() -> Vec<DiskOperation>) {
         if let Some((node, seen)) = &self.log {
-            seen.note(&format!("n{node} {}", text()));
+            seen.step(*node, kind, operations());
         }
+    }
+
+    fn note(&self, operation: impl FnOnce() -> DiskOperation) {
+        self.note_step(Kind::Run, || vec![operation()]);
     }
 
     pub(crate) fn open(&mut self, what: Opened) -> u64 {
@@ -158,7 +178,7 @@ impl Disk {
                 let Opened::File(path) = self.opened(id)?.clone() else {
                     return Err(io::Error::from(io::ErrorKind::IsADirectory));
                 };
-                self.note(|| format!("writes {} bytes at {at} to {path}", data.len()));
+                self.note(|| DiskOperation::write(&path, at, data.len() as u64));
                 self.contents.write(&path, at, data).map_err(error)
             }
         }
@@ -180,11 +200,11 @@ impl Disk {
     pub(crate) fn sync(&mut self, id: u64) -> io::Result<()> {
         match self.opened(id)?.clone() {
             Opened::File(path) => {
-                self.note(|| format!("has synced {path}"));
+                self.note(|| DiskOperation::new(DiskAction::Sync, &path));
                 self.contents.sync(&path).map_err(error)
             }
             Opened::Directory(path) => {
-                self.note(|| format!("has synced the names in {path}"));
+                self.note(|| DiskOperation::new(DiskAction::SyncDir, &path));
                 self.contents.sync_dir(&path).map_err(error)
             }
             Opened::Unnamed(_) => Ok(()),
@@ -192,7 +212,7 @@ impl Disk {
     }
 
     pub(crate) fn rename(&mut self, from: &DiskPath, to: &DiskPath) -> io::Result<()> {
-        self.note(|| format!("renames {from} to {to}"));
+        self.note(|| DiskOperation::rename(from, to));
         if from != to {
             self.lose_name(to)?;
         }
@@ -206,7 +226,7 @@ impl Disk {
     }
 
     pub(crate) fn remove(&mut self, file: &DiskPath) -> io::Result<()> {
-        self.note(|| format!("removes {file}"));
+        self.note(|| DiskOperation::new(DiskAction::Remove, file));
         self.lose_name(file)?;
         self.contents.remove(file).map_err(error)
     }

@@ -7,6 +7,7 @@ use madsim::net::NetSim;
 use madsim::plugin;
 use madsim::runtime::Handle;
 use madsim::task::NodeId as Machine;
+use quorate_engine::trace::Kind;
 use quorate_engine::{Fault, Nanos, NodeId, ScheduledFault};
 
 use super::disks::{Disks, lock};
@@ -59,6 +60,9 @@ impl Machines {
                 lock(&plugin::simulator::<Disks>().of(self.id(*node))).power_loss();
             }
         }
+        if let Fault::Crash { node, .. } = &fault {
+            lock(&plugin::simulator::<Disks>().of(self.id(*node))).note_step(Kind::Crash, Vec::new);
+        }
         self.active.insert(index, fault);
         self.apply(&was_down);
     }
@@ -103,7 +107,10 @@ impl Machines {
             let id = self.id(node);
             match (was_down[node.0 as usize], is_down) {
                 (false, true) => self.kill(node),
-                (true, false) => handle.restart(id),
+                (true, false) => {
+                    lock(&plugin::simulator::<Disks>().of(id)).note_start();
+                    handle.restart(id);
+                }
                 _ => {}
             }
             let is_paused = |fault: &Fault| matches!(fault, Fault::Pause { node: paused, .. } if *paused == node);

@@ -33,7 +33,7 @@ use madsim::task::NodeId as Machine;
 use madsim::time::{TimeHandle, sleep};
 use quorate_engine::fuzz::{Failure, Kind, Outcome, Plan, Subject};
 use quorate_engine::history::Model;
-use quorate_engine::{Nanos, NoiseSeed, Seed, fuzz, panics};
+use quorate_engine::{Nanos, NoiseSeed, Seed, fuzz, panics, trace};
 
 pub use self::client::Client;
 use self::disks::{Disks, lock};
@@ -136,7 +136,8 @@ impl Simulation {
             let [high, low] = (number as u16 + 1).to_be_bytes();
             let node = handle.create_node().name(format!("client {number}"));
             let node = node.ip(IpAddr::V4(Ipv4Addr::new(10, 1, high, low)));
-            let (client, it) = (self.client.clone(), Client::new(number, seen.clone()));
+            let (client, it) =
+                (self.client.clone(), Client::new(number, self.servers, seen.clone()));
             node.init(move || client(it.clone())).build();
         }
         let mut machines = Machines::new(ids);
@@ -146,6 +147,7 @@ impl Simulation {
                 seen.fault(&plan.faults[index]);
                 machines.begin(index, plan.faults[index].fault.clone());
             } else {
+                seen.event(plan.faults[index].ends());
                 machines.end(index);
             }
         }
@@ -166,7 +168,7 @@ impl Subject for Simulation {
         if let Some(fault) = plan.faults.iter().find(|fault| !faults::can_strike(&fault.fault)) {
             panic!("madsim cannot do this: {fault}");
         }
-        let seen = client::Seen::new(self.model);
+        let seen = client::Seen::new(self.model, wants_trace);
         // Each run has a thread of its own: the order of a hash map depends on the maps that its
         // thread made before.
         let lived = std::thread::scope(|scope| {
@@ -187,6 +189,6 @@ impl Subject for Simulation {
             operations: Vec::new(),
         });
         let (history, trace) = seen.take();
-        Outcome::judged(failure, (self.clients > 0).then_some(history), trace)
+        Outcome::judged(failure, (self.clients > 0).then_some(history), trace::to_lines(&trace))
     }
 }

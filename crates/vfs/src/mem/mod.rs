@@ -105,6 +105,11 @@ impl MemDisk {
         loss
     }
 
+    /// The files in all directories, as programs see them, in ascending order.
+    pub fn files(&self) -> impl Iterator<Item = &DiskPath> {
+        self.cached.files.keys()
+    }
+
     /// Whether everything that was ever done to the disk is durable.
     #[must_use]
     pub fn is_clean(&self) -> bool {

@@ -25,12 +25,13 @@ fn struck(fault: Fault, moment: &str, times: u32) -> Option<(WorldTime, Fault)> 
     world.inject(ScheduledFault { at, on, fault }).expect("a fault that fits");
     world.record_trace();
     world.run_until(WorldTime::from_millis(1_000)).expect("nothing is wrong");
-    let lines = world.take_trace();
-    let line = lines.iter().find(|line| line["event"] == "fault");
-    assert_eq!(world.counters().get(Count::FaultTriggered), u64::from(line.is_some()));
-    let line = line?;
-    let fault = serde_json::from_value::<ScheduledFault>(line["fault"].clone());
-    let time = line["time"].as_u64().expect("a time");
+    let struck = world.take_events().into_iter().find_map(|event| match event.kind {
+        trace::Kind::Fault { fault, .. } => Some((event.time, fault)),
+        _ => None,
+    });
+    assert_eq!(world.counters().get(Count::FaultTriggered), u64::from(struck.is_some()));
+    let (time, fault) = struck?;
+    let fault = serde_json::from_value::<ScheduledFault>(fault);
     Some((WorldTime::from_nanos(time), fault.expect("a fault").fault))
 }
 

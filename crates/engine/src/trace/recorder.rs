@@ -1,0 +1,210 @@
+//! Records a world's events, with the step that caused each and what faults took from the disks.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use quorate_vfs::{DiskOp, MemDisk};
+
+use super::disks::{describe, disk_changes, lost_at_power_loss};
+use super::{DiskFate, DiskOperation, Fate, Kind, Sent, TraceEvent};
+use crate::network;
+use crate::system::{Cause, NodeId, Step, System, TimerId};
+
+/// A message that was sent within the step that is being recorded.
+pub(crate) struct SentMessage<M> {
+    pub(crate) to: NodeId,
+    pub(crate) number: u64,
+    /// `None` when the link was blocked.
+    pub(crate) fate: Option<network::Fate>,
+    pub(crate) message: M,
+}
+
+/// Collects the events of a trace.
+pub(crate) struct Recorder<M> {
+    events: Vec<TraceEvent>,
+    /// The number of the last step that has begun.
+    step: u64,
+    sent: Vec<SentMessage<M>>,
+    /// The marks since the last step ended; the world itself sets some between steps.
+    marks: Vec<String>,
+    nodes: BTreeMap<NodeId, NodeRecord>,
+}
+
+/// What a node's later steps refer to.
+#[derive(Default)]
+struct NodeRecord {
+    /// For each timer, the step that armed it last.
+    timers: BTreeMap<TimerId, u64>,
+    /// The batches in the disk's queue.
+    queued: VecDeque<Batch>,
+    /// The batches that are done, and that the process has not handled yet. Their operations are
+    /// those that a failure took.
+    completed: VecDeque<Batch>,
+    /// The operations that a fault has taken since the node's last step.
+    taken: Vec<DiskOperation>,
+}
+
+struct Batch {
+    token: u64,
+    submitted_in: u64,
+    operations: Vec<DiskOperation>,
+}
+
+impl NodeRecord {
+    /// Empties the queue, and returns its last operations, which were not carried out.
+    fn cancel(&mut self, undone: u64) -> Vec<DiskOperation> {
+        let all: Vec<_> = self.queued.drain(..).flat_map(|batch| batch.operations).collect();
+        let done = all.len().saturating_sub(undone as usize);
+        all.into_iter().skip(done).map(|it| it.with_fate(DiskFate::Cancelled)).collect()
+    }
+}
+
+impl<M> Recorder<M> {
+    pub(crate) fn new() -> Recorder<M> {
+        let (events, sent, marks) = (Vec::new(), Vec::new(), Vec::new());
+        Recorder { events, step: 0, sent, marks, nodes: BTreeMap::new() }
+    }
+
+    pub(crate) fn take(&mut self) -> Vec<TraceEvent> {
+        std::mem::take(&mut self.events)
+    }
+
+    /// Adds an event that belongs to no step.
+    pub(crate) fn push(&mut self, event: TraceEvent) {
+        self.events.push(event);
+    }
+
+    /// Begins a step's event, which stays in the trace even if the process panics in the middle.
+    #[cold]
+    pub(crate) fn begin(&mut self, step: &Step, system: &impl System) {
+        let Step { index, time, node, cause } = *step;
+        let record = self.nodes.entry(node).or_default();
+        let mut caused_by = None;
+        let kind = match cause {
+            Cause::Boot { incarnation } => Kind::Boot { incarnation, name: system.node_name(node) },
+            Cause::Message { from, number } => Kind::message(from.0, number),
+            Cause::Timer(timer) => {
+                caused_by = record.timers.get(&timer).copied();
+                Kind::Timer { timer: timer.0, name: system.timer_name(node, timer) }
+            }
+            Cause::Disk { token } => {
+                if let Some(batch) = pop_batch(&mut record.completed, token) {
+                    caused_by = Some(batch.submitted_in);
+                    record.taken.extend(batch.operations);
+                }
+                Kind::Disk { token }
+            }
+            Cause::Crash => Kind::Crash,
+            Cause::PowerLoss => Kind::PowerLoss,
+            Cause::Replaced => Kind::Replaced,
+            Cause::Halt => Kind::Halt,
+            Cause::Damage(files) => {
+                let files = serde_json::json!(files);
+                Kind::Damage { files: files.as_str().unwrap_or_default().to_owned() }
+            }
+        };
+        let mut event = TraceEvent::of_node(time.as_nanos(), index, node.0, kind);
+        (event.cause, event.disk) = (caused_by, std::mem::take(&mut record.taken));
+        self.step = index;
+        self.events.push(event);
+    }
+
+    /// The event of the step that is being taken.
+    pub(crate) fn current(&mut self) -> &mut TraceEvent {
+        self.events.last_mut().expect("a step is added to after it was begun")
+    }
+
+    /// Completes the current event with the outcome of the step.
+    #[cold]
+    pub(crate) fn end<S: System<Message = M>>(&mut self, system: &S, process: Option<&S::Node>) {
+        let described = self.sent.drain(..).map(|SentMessage { to, number, fate, message }| {
+            let mut sent =
+                Sent::new(to.0, number, to_fate(fate), system.describe_message(&message));
+            sent.text = system.message_text(&message);
+            sent
+        });
+        let (sent, marks) = (described.collect(), std::mem::take(&mut self.marks));
+        let event = self.current();
+        (event.sent, event.marks) = (sent, marks);
+        event.state = process.map(|process| system.describe_node(process));
+    }
+
+    pub(crate) fn mark(&mut self, mark: &'static str) {
+        self.marks.push(mark.to_owned());
+    }
+
+    pub(crate) fn sent(&mut self, message: SentMessage<M>) {
+        self.sent.push(message);
+    }
+
+    #[cold]
+    pub(crate) fn armed(&mut self, node: NodeId, timer: TimerId) {
+        self.nodes.entry(node).or_default().timers.insert(timer, self.step);
+    }
+
+    #[cold]
+    pub(crate) fn submitted(&mut self, node: NodeId, token: u64, operations: &[DiskOp]) {
+        let operations: Vec<DiskOperation> = operations.iter().map(describe).collect();
+        self.current().disk.extend(operations.iter().cloned());
+        let batch = Batch { token, submitted_in: self.step, operations };
+        self.nodes.entry(node).or_default().queued.push_back(batch);
+    }
+
+    /// A batch is done. If it failed, the queue's last `undone` operations begin with the one that did.
+    #[cold]
+    pub(crate) fn completed(&mut self, node: NodeId, token: u64, undone: u64) {
+        let record = self.nodes.entry(node).or_default();
+        let Some(batch) = pop_batch(&mut record.queued, token) else { return };
+        let (submitted_in, mut operations) = (batch.submitted_in, Vec::new());
+        if undone > 0 {
+            record.queued.push_front(batch);
+            operations = record.cancel(undone);
+            operations.iter_mut().take(1).for_each(|first| first.fate = Some(DiskFate::Failed));
+        }
+        record.completed.push_back(Batch { token, submitted_in, operations });
+    }
+
+    /// The process is gone, and the last `undone` operations of its queue with it.
+    #[cold]
+    pub(crate) fn cut(&mut self, node: NodeId, undone: u64) {
+        let record = self.nodes.entry(node).or_default();
+        let cancelled = record.cancel(undone);
+        record.taken.extend(record.completed.drain(..).flat_map(|batch| batch.operations));
+        record.taken.extend(cancelled);
+    }
+
+    /// A disk has changed outside of a batch. The work of a fault belongs to the node's next step,
+    /// and that of the process to the beginning of the current one.
+    #[cold]
+    pub(crate) fn disk_changed(
+        &mut self,
+        node: NodeId,
+        before: &MemDisk,
+        after: &MemDisk,
+        fate: Option<DiskFate>,
+    ) {
+        let taken = &mut self.nodes.entry(node).or_default().taken;
+        match fate {
+            Some(DiskFate::Lost) => taken.extend(lost_at_power_loss(before, after)),
+            Some(fate) => {
+                taken.extend(disk_changes(before, after).into_iter().map(|it| it.with_fate(fate)));
+            }
+            None => drop(self.current().disk.splice(..0, disk_changes(before, after))),
+        }
+    }
+}
+
+fn to_fate(fate: Option<network::Fate>) -> Fate {
+    match fate {
+        None => Fate::Blocked,
+        Some(network::Fate { arrives: None, .. }) => Fate::Lost,
+        Some(network::Fate { replay: Some(_), .. }) => Fate::ReplayedLater,
+        Some(network::Fate { duplicate: Some(_), .. }) => Fate::Duplicated,
+        Some(network::Fate { held_back: true, .. }) => Fate::HeldBack,
+        Some(_) => Fate::Sent,
+    }
+}
+
+/// Takes the first batch, unless the token is of one that was submitted before the recording began.
+fn pop_batch(batches: &mut VecDeque<Batch>, token: u64) -> Option<Batch> {
+    if batches.front()?.token == token { batches.pop_front() } else { None }
+}

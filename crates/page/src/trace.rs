@@ -1,0 +1,386 @@
+//! The trace of a run as typed events; `trace.jsonl` has one of them a line.
+//!
+//! Anything that runs nodes can make a trace, and gets explanations and pages for it:
+//!
+//! ```
+//! use quorate_page::trace::{DiskAction, DiskOperation, Fate, Kind, Sent, TraceEvent};
+//!
+//! let mut asks = TraceEvent::of_node(1_000, 0, 1, Kind::Run);
+//! asks.sent.push(Sent::new(0, 0, Fate::Sent, "SET x 1"));
+//! let mut writes = TraceEvent::of_node(2_000, 1, 0, Kind::message(1, 0));
+//! writes.disk.push(DiskOperation::write("appendonly.aof", 0, 27));
+//! writes.disk.push(DiskOperation::new(DiskAction::Sync, "appendonly.aof"));
+//! let lines = quorate_page::trace::to_lines(&[asks, writes]);
+//! assert_eq!(lines[1]["disk"][1]["action"], "sync");
+//! ```
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// A step of a node, or an event of the world between steps.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TraceEvent {
+    /// Nanoseconds since the run began, on the clock of the clients' history.
+    #[serde(default)]
+    pub time: u64,
+    /// The step's number; the numbers of a trace ascend.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub step: Option<u64>,
+    /// The node that takes the step.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<u32>,
+    /// What happens.
+    #[serde(flatten)]
+    pub kind: Kind,
+    /// The step that armed this timer, or submitted these disk operations. A message needs none:
+    /// its link and its number lead to the step that sent it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<u64>,
+    /// Why the process did not start or has stopped, or how its disk failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// The process after the step. Explanations follow the fields of an object one by one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<Value>,
+    /// The messages that the step sent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sent: Vec<Sent>,
+    /// The disk operations that the step asked for, and earlier ones that a fault took in it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disk: Vec<DiskOperation>,
+    /// The lines that the process printed in the step.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub output: Vec<Output>,
+    /// What the system itself says of the step. An explanation quotes it after the node's name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<Value>,
+    /// The situations that the step reached.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub marks: Vec<String>,
+}
+
+/// What happens in an event. The kinds from `Dropped` on are of the world, the others of a node.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Kind {
+    /// The process starts.
+    Boot {
+        /// The number of this start, from 1.
+        #[serde(default)]
+        incarnation: u32,
+        /// What people call the node, if not `n` and its number.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        name: Option<String>,
+    },
+    /// It handles a message.
+    Message {
+        /// The sender.
+        from: u32,
+        /// The [number](Sent::number) under which it was sent.
+        #[serde(default)]
+        number: u64,
+        /// Its contents; null if only the sender's step has them.
+        #[serde(default, skip_serializing_if = "Value::is_null")]
+        message: Value,
+    },
+    /// It handles a timer.
+    Timer {
+        /// The timer's number.
+        #[serde(default)]
+        timer: u32,
+        /// What the timer is for.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        name: Option<String>,
+    },
+    /// It learns that its disk has finished a batch of operations.
+    Disk {
+        /// The batch's token.
+        #[serde(default)]
+        token: u64,
+    },
+    /// A client invokes or completes an operation. Other steps at the time of an operation's event
+    /// count for it as well.
+    Operation {
+        /// The operation's id in the history.
+        id: u64,
+    },
+    /// It goes on without a new input.
+    #[default]
+    Run,
+    /// It is killed; the operating system lives on.
+    Crash,
+    /// Its machine loses power.
+    PowerLoss,
+    /// Its machine is replaced by one with an empty disk.
+    Replaced,
+    /// It stops by itself.
+    Halt,
+    /// Durable data on its disk is destroyed; the process is not notified.
+    Damage {
+        /// The kind of the files.
+        #[serde(default)]
+        files: String,
+    },
+    /// A message that was under way does not arrive.
+    Dropped {
+        /// `message_to_down_node` or `message_blocked`.
+        why: String,
+        /// The sender.
+        from: u32,
+        /// The receiver.
+        to: u32,
+        /// The [number](Sent::number) under which it was sent.
+        number: u64,
+    },
+    /// A fault begins.
+    Fault {
+        /// The fault as in a repro file. Its fields `node`, `nodes`, `from`, `to` and `groups` say
+        /// which nodes it strikes.
+        #[serde(default, skip_serializing_if = "Value::is_null")]
+        fault: Value,
+        /// The fault in words.
+        #[serde(default)]
+        text: String,
+    },
+    /// The earliest fault with this text that still lasts ends.
+    #[serde(rename = "fault over")]
+    FaultOver {
+        /// As at its beginning.
+        #[serde(default, skip_serializing_if = "Value::is_null")]
+        fault: Value,
+        /// As at its beginning.
+        #[serde(default)]
+        text: String,
+    },
+    /// All faults are taken away from these nodes.
+    Healed {
+        /// The nodes.
+        #[serde(default)]
+        nodes: Vec<u32>,
+    },
+    /// A remark about the run.
+    Note {
+        /// The remark.
+        #[serde(default)]
+        text: String,
+    },
+    /// An event that a later version has written.
+    #[serde(other)]
+    Unknown,
+}
+
+/// A message as its sender's step has it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Sent {
+    /// The receiver.
+    pub to: u32,
+    /// Its number among all messages from this sender to this receiver, across restarts.
+    #[serde(default)]
+    pub number: u64,
+    /// What the network does with it.
+    #[serde(default)]
+    pub fate: Fate,
+    /// Its contents.
+    #[serde(default)]
+    pub message: Value,
+    /// Its contents for people, if the system has better words than the fields of `message`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub text: Option<String>,
+}
+
+/// What the network does with a message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Fate {
+    /// It goes its way, though it may still be [dropped](Kind::Dropped).
+    #[default]
+    Sent,
+    /// Later messages overtake it.
+    #[serde(rename = "held back")]
+    HeldBack,
+    /// It arrives twice.
+    Duplicated,
+    /// It arrives once more, much later.
+    #[serde(rename = "replayed later")]
+    ReplayedLater,
+    /// Chance loses it.
+    Lost,
+    /// A fault blocks its link.
+    Blocked,
+}
+
+/// An operation on a node's disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DiskOperation {
+    /// What it does.
+    pub action: DiskAction,
+    /// The file or directory; of a rename, the old name.
+    pub path: String,
+    /// The new name of a rename.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+    /// Where a write begins.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub offset: Option<u64>,
+    /// The length of a write, or the file's new length.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bytes: Option<u64>,
+    /// What a fault did to it. An explanation finds the step that asked for such an operation by
+    /// its action, its path and its bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fate: Option<DiskFate>,
+}
+
+/// The kinds of disk operations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum DiskAction {
+    /// Creates a file or a directory.
+    Create,
+    /// Writes to a file.
+    Write,
+    /// Lengthens a file, or cuts it off.
+    SetLen,
+    /// Makes a file's contents durable.
+    Sync,
+    /// Makes the names in a directory durable.
+    SyncDir,
+    /// Gives a file another name.
+    Rename,
+    /// Removes a file.
+    Remove,
+}
+
+/// What a fault did to a disk operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum DiskFate {
+    /// The disk reported an error.
+    Failed,
+    /// It was never carried out: the process died, or an operation before it failed.
+    Cancelled,
+    /// It was carried out and not synced, and a loss of power took it.
+    Lost,
+    /// These bytes changed on the medium.
+    Damaged,
+}
+
+/// A line that a process printed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Output {
+    /// On standard output.
+    Stdout(String),
+    /// On standard error.
+    Stderr(String),
+}
+
+impl TraceEvent {
+    /// A step of a node.
+    #[must_use]
+    pub fn of_node(time: u64, step: u64, node: u32, kind: Kind) -> TraceEvent {
+        TraceEvent { step: Some(step), node: Some(node), ..TraceEvent::of_world(time, kind) }
+    }
+
+    /// An event that belongs to no node.
+    #[must_use]
+    pub fn of_world(time: u64, kind: Kind) -> TraceEvent {
+        TraceEvent { time, kind, ..TraceEvent::default() }
+    }
+
+    /// A field of the process's state; null if there is none.
+    #[must_use]
+    pub fn field(&self, name: &str) -> &Value {
+        self.state.as_ref().map_or(&Value::Null, |state| &state[name])
+    }
+}
+
+impl Kind {
+    /// The arrival of a message whose contents the sender's step has.
+    #[must_use]
+    pub const fn message(from: u32, number: u64) -> Kind {
+        Kind::Message { from, number, message: Value::Null }
+    }
+
+    /// Whether the process is gone after this step.
+    #[must_use]
+    pub const fn ends_process(&self) -> bool {
+        matches!(self, Kind::Crash | Kind::PowerLoss | Kind::Replaced | Kind::Halt)
+    }
+}
+
+impl Sent {
+    /// A message, whose contents are a short text or any JSON.
+    #[must_use]
+    pub fn new(to: u32, number: u64, fate: Fate, message: impl Into<Value>) -> Sent {
+        Sent { to, number, fate, message: message.into(), text: None }
+    }
+}
+
+impl DiskOperation {
+    /// An operation that needs no more than a path.
+    #[must_use]
+    pub fn new(action: DiskAction, path: impl fmt::Display) -> DiskOperation {
+        let path = path.to_string();
+        DiskOperation { action, path, to: None, offset: None, bytes: None, fate: None }
+    }
+
+    /// A write.
+    #[must_use]
+    pub fn write(path: impl fmt::Display, offset: u64, bytes: u64) -> DiskOperation {
+        let write = DiskOperation::new(DiskAction::Write, path);
+        DiskOperation { offset: Some(offset), bytes: Some(bytes), ..write }
+    }
+
+    /// A change of a file's length.
+    #[must_use]
+    pub fn set_len(path: impl fmt::Display, bytes: u64) -> DiskOperation {
+        DiskOperation { bytes: Some(bytes), ..DiskOperation::new(DiskAction::SetLen, path) }
+    }
+
+    /// A rename.
+    #[must_use]
+    pub fn rename(from: impl fmt::Display, to: impl fmt::Display) -> DiskOperation {
+        DiskOperation { to: Some(to.to_string()), ..DiskOperation::new(DiskAction::Rename, from) }
+    }
+
+    /// The same operation, struck by a fault.
+    #[must_use]
+    pub fn with_fate(self, fate: DiskFate) -> DiskOperation {
+        DiskOperation { fate: Some(fate), ..self }
+    }
+}
+
+impl Output {
+    /// The line, without its end.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        let (Output::Stdout(text) | Output::Stderr(text)) = self;
+        text
+    }
+}
+
+/// The events as lines of `trace.jsonl`.
+// Inlined, so that it is as optimised as the simulator that calls it.
+#[inline]
+#[must_use]
+pub fn to_lines(events: &[TraceEvent]) -> Vec<Value> {
+    events.iter().map(|event| serde_json::to_value(event).expect("an event is data")).collect()
+}
+
+/// The events of these lines. It passes over a line that is no event.
+#[inline]
+#[must_use]
+pub fn from_lines(lines: &[Value]) -> Vec<TraceEvent> {
+    lines.iter().filter_map(|line| TraceEvent::deserialize(line).ok()).collect()
+}

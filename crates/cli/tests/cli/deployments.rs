@@ -1,6 +1,6 @@
 //! Tests `quorate serve` with what deployers write, and under the limits of their machines.
 
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::Command;
 
@@ -13,8 +13,12 @@ use crate::common::{quorate, write};
 use crate::serve::{Serving, kv_client, serve};
 
 fn client_url(serving: &Serving) -> String {
+    first_url(serving, "client_urls")
+}
+
+fn first_url(serving: &Serving, field: &str) -> String {
     let ready: Value = serde_json::from_str(&serving.ready).expect("a line of JSON");
-    ready["client_urls"][0].as_str().expect("a URL").to_owned()
+    ready[field][0].as_str().expect("a URL").to_owned()
 }
 
 fn connect(url: &str) -> TcpStream {
@@ -89,7 +93,8 @@ fn a_refused_handshake_is_logged_with_its_reason_and_a_probe_of_the_port_is_not(
 
 /// A member that takes snapshots often, started after these commands of the shell.
 fn limited(folder: &TempDir, limits: &str) -> Serving {
-    let serve = serve(folder.path());
+    let mut serve = serve(folder.path());
+    serve.arg("--listen-metrics-urls=http://127.0.0.1:0");
     let mut command = Command::new("sh");
     command.args(["-c", &format!("{limits} && exec \"$@\""), "sh"]).arg(serve.get_program());
     Serving::start(command.args(serve.get_args()).args(["--format=json", "--snapshot-count=5"]))
@@ -116,5 +121,35 @@ fn more_connections_than_files_do_not_end_the_member_which_raises_its_limit_if_i
         let (code, said) = serving.stop(Signal::TERM);
         assert_eq!(code, Some(0), "{said}");
         assert_eq!(said.contains("too many connections"), is_full, "{said}");
+    }
+}
+
+#[test]
+fn the_ports_for_peers_and_metrics_refuse_beyond_limits_of_their_own() {
+    let folder = TempDir::new().expect("a folder");
+    let serving = limited(&folder, "ulimit -n 200");
+    // Sends the first words, and waits for those of the member, which may close at once.
+    let open = |field, first: &[u8]| {
+        let (mut socket, mut answer) = (connect(&first_url(&serving, field)), [0; 12]);
+        let _ = socket.write_all(first).and_then(|()| socket.read_exact(&mut answer));
+        (socket, answer)
+    };
+    let ask = |field| open(field, b"GET /version HTTP/1.1\r\nhost: test\r\n\r\n").1;
+    let mut held = Vec::new();
+    for field in ["peer_urls", "metrics_urls"] {
+        let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+        held.extend((0..10).map(|_| open(field, preface).0));
+        // While the member is refusing one of those, it closes further connections without a word.
+        #[expect(clippy::disallowed_methods, reason = "a test that waits for a process")]
+        let is_refused = (0..400).any(|_| {
+            std::thread::sleep(std::time::Duration::from_millis(50));
+            ask(field).ends_with(b"503")
+        });
+        assert!(is_refused, "{field}");
+    }
+    assert_eq!(&ask("client_urls"), b"HTTP/1.1 200");
+    let (_, said) = serving.stop(Signal::TERM);
+    for kind in ["peer", "metrics"] {
+        assert!(said.contains(&format!("rejected connection on {kind} endpoint")), "{said}");
     }
 }

@@ -51,26 +51,13 @@ pub(super) trait Handler: Send + Sync {
     fn answer(&self, request: Request<Incoming>, client: &Client) -> Answer;
 }
 
-/// Refuses every request for this reason, so that clients turn to another member.
-pub(super) struct Unavailable(pub(super) String);
-
-impl Handler for Unavailable {
-    fn answer(&self, request: Request<Incoming>, _: &Client) -> Answer {
-        let codes = (StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable);
-        let mut refusal = access::refuse(&request, codes, &self.0);
-        if request.version() != Version::HTTP_2 {
-            refusal.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-        }
-        Box::pin(async { Ok(refusal) })
-    }
-}
-
 /// Takes the requests of one connection.
 struct ConnectionService {
     port: Arc<Port>,
     handler: Arc<dyn Handler>,
     client: Client,
     is_tls: bool,
+    is_beyond_limit: bool,
     /// Set by the first request.
     is_used: Arc<AtomicBool>,
 }
@@ -82,16 +69,30 @@ impl Service<Request<Incoming>> for ConnectionService {
 
     fn call(&self, request: Request<Incoming>) -> Answer {
         self.is_used.store(true, Relaxed);
-        match self.port.access.refusal(&request, self.is_tls) {
+        let refusal = match self.is_beyond_limit {
+            true => Some(unavailable(&request, &self.port.too_many())),
+            false => self.port.access.refusal(&request, self.is_tls),
+        };
+        match refusal {
             None => self.handler.answer(request, &self.client),
             Some(refusal) => Box::pin(async { Ok(refusal) }),
         }
     }
 }
 
+/// A refusal that makes a client turn to another member.
+fn unavailable(request: &Request<Incoming>, why: &str) -> Response<Body> {
+    let mut refusal =
+        access::refuse(request, (StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable), why);
+    if request.version() != Version::HTTP_2 {
+        refusal.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    refusal
+}
+
 /// Serves until the client is gone, or until `stopped` has come and the current requests are done.
 pub(super) async fn serve(
-    Opened { socket, peer, is_tls, is_http2 }: Opened,
+    Opened { socket, peer, is_tls, is_http2, is_beyond_limit }: Opened,
     port: Arc<Port>,
     handler: Arc<dyn Handler>,
     stopped: impl Future<Output = ()>,
@@ -104,6 +105,7 @@ pub(super) async fn serve(
         handler,
         client,
         is_tls,
+        is_beyond_limit,
         is_used: Arc::clone(&is_used),
     };
     let stopped = async {
@@ -115,6 +117,8 @@ pub(super) async fn serve(
         let mut builder = http1::Builder::new();
         // This time also runs while the connection is idle.
         builder.timer(TokioTimer::new()).header_read_timeout(idle_timeout);
+        // Members speak HTTP/2, so this is a stranger, who must not keep a member's connection.
+        builder.keep_alive(port.access.serves != Serves::Peers);
         let connection = builder.serve_connection(TokioIo::new(socket), service).with_upgrades();
         until_closed(connection, stopped, |it| it.graceful_shutdown()).await;
         return upgrade.serve().await;

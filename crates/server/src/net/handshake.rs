@@ -30,6 +30,7 @@ pub(super) struct Opened {
     pub(super) peer: Peer,
     pub(super) is_tls: bool,
     pub(super) is_http2: bool,
+    pub(super) is_beyond_limit: bool,
 }
 
 /// Returns `None` if the other side has gone by itself, as a probe of the port does.
@@ -57,7 +58,7 @@ pub(super) async fn open(
 }
 
 async fn greet(accepted: Accepted, permit: Permit, port: &Port) -> io::Result<Opened> {
-    let from = accepted.remote_address();
+    let (from, is_beyond_limit) = (accepted.remote_address(), permit.is_refused);
     let mut socket = accepted.into_socket()?;
     let is_tls = if let [url] = &port.urls[..] {
         url.is_tls()
@@ -73,7 +74,7 @@ async fn greet(accepted: Accepted, permit: Permit, port: &Port) -> io::Result<Op
     let mut socket = Counted::new(socket, permit, port.traffic.clone());
     loop {
         if let Some(is_http2) = is_http2(socket.peek_further().await?) {
-            return Ok(Opened { socket, peer, is_tls, is_http2 });
+            return Ok(Opened { socket, peer, is_tls, is_http2, is_beyond_limit });
         }
     }
 }

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::access::Access;
-use super::connection::{self, Handler, Unavailable};
+use super::connection::{self, Handler};
 use super::handshake;
 use super::limits::{self, ConnectionLimit, Permit};
 use super::refusals::RefusalLog;
@@ -163,7 +163,7 @@ impl Port {
         }
     }
 
-    fn too_many(&self) -> String {
+    pub(super) fn too_many(&self) -> String {
         let max = self.limit.max;
         match self.access.serves {
             Serves::Peers | Serves::Metrics => {
@@ -186,7 +186,6 @@ impl Port {
         let from = accepted.remote_address();
         let permit = self.limit.reconsider(permit).await;
         let is_refused = permit.is_refused;
-        let handler = if is_refused { Arc::new(Unavailable(self.too_many())) } else { handler };
         let serving = pin!(Arc::clone(&self).open_and_serve((accepted, permit), handler, stop));
         if is_refused {
             self.refusals.add(from, &self.too_many());

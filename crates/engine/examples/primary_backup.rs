@@ -6,7 +6,7 @@
 //! ```
 #![expect(clippy::print_stdout, reason = "it talks to a person")]
 
-use quorate_engine::fuzz::Fuzz;
+use quorate_engine::fuzz::{FaultKind, Fuzz};
 use quorate_engine::history::{
     ClientId, Model, OperationId, Recorder, RegisterOp, RegisterResult, Value,
 };
@@ -114,7 +114,10 @@ fn fuzz() -> Fuzz<PrimaryBackup> {
     Fuzz::of(move || PrimaryBackup { seen: recorder() })
         .servers(2)
         .clients(3)
+        .time_unit(Nanos::from_millis(50))
         .without_disks()
+        // The value is in memory, so nobody expects it to survive crashes.
+        .without(FaultKind::Crash)
         .judging(|system| system.seen.into_history())
 }
 

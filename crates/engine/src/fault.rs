@@ -303,8 +303,13 @@ impl Fault {
 
     /// How long it lasts; `None` for what happens at one instant.
     pub fn duration(&self) -> Option<Nanos> {
+        self.clone().duration_mut().copied()
+    }
+
+    /// How long it lasts, to be changed.
+    pub fn duration_mut(&mut self) -> Option<&mut Nanos> {
         match self {
-            Fault::Crash { down_for, .. } | Fault::PowerLoss { down_for, .. } => Some(*down_for),
+            Fault::Crash { down_for, .. } | Fault::PowerLoss { down_for, .. } => Some(down_for),
             Fault::Pause { lasts, .. }
             | Fault::Partition { lasts, .. }
             | Fault::OneWay { lasts, .. }
@@ -313,7 +318,7 @@ impl Fault {
             | Fault::Noise { lasts, .. }
             | Fault::ClockDrift { lasts, .. }
             | Fault::DiskFull { lasts, .. }
-            | Fault::SlowDisk { lasts, .. } => Some(*lasts),
+            | Fault::SlowDisk { lasts, .. } => Some(lasts),
             Fault::ClockJump { .. }
             | Fault::WriteError { .. }
             | Fault::SyncError { .. }

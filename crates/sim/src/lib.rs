@@ -17,7 +17,6 @@ pub mod artifacts;
 pub mod campaign;
 pub mod chronicle;
 pub mod consensus;
-pub mod document;
 mod generate;
 mod invariants;
 mod nodes;
@@ -35,7 +34,7 @@ pub mod cluster {
 
 /// The world in which the cluster lives.
 pub use quorate_engine as engine;
-pub use quorate_engine::{Seed, SeedError, fuzz, panics};
+pub use quorate_engine::{Seed, SeedError, document, fuzz, panics};
 /// The simulated disks, as a process writes to them and starts from them.
 pub use quorate_vfs as disk;
 

@@ -1,70 +1,68 @@
-//! Draws random faults for servers of any system.
+//! Draws the faults of a fuzzed run from the [default swarm](Nemesis::swarm).
 
-use crate::{
-    DriftPpm, Fault, Nanos, NodeId, Noise, NoiseSeed, ScheduledFault, SignedNanos, Stream,
-    WorldTime,
-};
+use crate::nemesis::{FaultKind, Nemesis};
+use crate::{Nanos, ScheduledFault, Seed, WorldTime};
 
-/// The largest number of faults in a run.
-const MOST: u64 = 8;
+/// Unless the user names the system's unit of time, a run lasts for this many.
+const UNITS_PER_RUN: u64 = 30;
 
-/// Draws the faults of a seed. All are over when two thirds of the run have passed.
-#[must_use]
-pub fn draw(seed: u64, servers: u32, has_disks: bool, lasts: Nanos) -> Vec<ScheduledFault> {
-    let mut chance = Stream::new(NoiseSeed(seed), "faults", 0, 0);
-    let end = Nanos::from_nanos(lasts.as_nanos() / 3 * 2);
-    let mut faults: Vec<ScheduledFault> = (0..=chance.below(MOST))
-        .map(|_| {
-            let at = chance.between(Nanos::ZERO, end);
-            let left = end.as_nanos() - at.as_nanos();
-            // Halving the longest duration at random makes short faults as frequent as long ones.
-            let longest = left >> chance.below(8);
-            let lasts = Nanos::from_nanos(longest.max(1_000_000).min(left.max(1)));
-            let fault = one(&mut chance, servers, has_disks, lasts);
-            ScheduledFault { at: WorldTime::ZERO + at, on: None, fault }
-        })
-        .collect();
-    faults.sort_by_key(|fault| fault.at);
-    faults
+/// Which faults strike the servers of a fuzzed system.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct FaultMix {
+    /// The system's [unit of time](Nemesis::swarm); `None` for a thirtieth of a run.
+    pub unit: Option<Nanos>,
+    /// Whether the servers have no disks.
+    pub diskless: bool,
+    /// Whether operations of disks may fail, and disks may be full.
+    pub failing_disks: bool,
+    /// Whether messages are single packets, which noise may lose, repeat and reorder.
+    pub packets: bool,
+    /// Factors for the numbers of some kinds of faults; 0 leaves a kind out.
+    pub weights: Vec<(FaultKind, u32)>,
+    /// The [moments](crate::Io::moment) for which some of the faults wait.
+    pub moments: Vec<String>,
 }
 
-fn one(chance: &mut Stream, servers: u32, has_disks: bool, lasts: Nanos) -> Fault {
-    let mut any = || NodeId(chance.below(u64::from(servers)) as u32);
-    let (node, other) = (any(), any());
-    // Clients belong to neither side, so that they reach both.
-    let sides = |chance: &mut Stream| {
-        let (one, two) = (0..servers).map(NodeId).partition(|_| chance.below(2) == 0);
-        [one, two]
-    };
-    match chance.below(if has_disks { 10 } else { 8 }) {
-        0 | 1 => Fault::Crash { node, down_for: lasts },
-        2 => Fault::Pause { node, lasts },
-        3 | 4 => Fault::Partition { groups: sides(chance).into(), lasts },
-        5 => {
-            let [from, to] = sides(chance);
-            Fault::OneWay { from, to, lasts }
-        }
-        6 if node != other => Fault::SlowLink { from: node, to: other, extra: lasts, lasts },
-        6 => {
-            Fault::ClockDrift { node, ppm: DriftPpm(chance.below(100_000) as i32 - 50_000), lasts }
-        }
-        7 => {
-            // A connection loses no message; noise only delays it.
-            let noise = Noise { delay: Nanos::from_millis(20), ..Noise::default() };
-            match chance.below(2) {
-                0 => Fault::Noise { noise, lasts },
-                _ => {
-                    Fault::ClockJump { node, by: SignedNanos::from_nanos(lasts.as_nanos() as i64) }
-                }
-            }
-        }
-        8 => {
-            let [mut nodes, _] = sides(chance);
-            if nodes.is_empty() {
-                nodes.push(node);
-            }
-            Fault::PowerLoss { nodes, down_for: lasts }
-        }
-        _ => Fault::SlowDisk { node, factor: 2 + chance.below(200) as u32, lasts },
+impl FaultMix {
+    /// The time by which the faults of a run are over: two thirds of it.
+    #[must_use]
+    pub fn end(lasts: Nanos) -> WorldTime {
+        WorldTime::from_nanos(lasts.as_nanos() / 3 * 2)
     }
+
+    /// Draws the faults of a seed. Clients belong to no side of a partition, so that they reach all.
+    #[must_use]
+    pub fn draw(&self, seed: u64, servers: u32, lasts: Nanos) -> Vec<ScheduledFault> {
+        let end = FaultMix::end(lasts);
+        let unit = self.unit.unwrap_or(Nanos::from_nanos(lasts.as_nanos() / UNITS_PER_RUN));
+        let mut nemesis = Nemesis::swarm(unit, end.since(WorldTime::ZERO));
+        if !self.packets {
+            nemesis = nemesis.over_connections();
+        }
+        nemesis.moments.clone_from(&self.moments);
+        let kinds = &mut nemesis.faults;
+        if self.diskless {
+            kinds.leave_out(FaultKind::PowerLoss);
+            kinds.leave_out(FaultKind::SlowDisk);
+        }
+        if self.diskless || !self.failing_disks {
+            FaultKind::DISK_FAILURES.iter().for_each(|kind| kinds.leave_out(*kind));
+        }
+        self.weights.iter().for_each(|(kind, weight)| kinds.weigh(*kind, *weight));
+        let mut faults = nemesis.draw(Seed(seed), servers, 0).faults;
+        for ScheduledFault { at, fault, .. } in &mut faults {
+            if let Some(lasts) = fault.duration_mut() {
+                *lasts = end.since(*at).min(*lasts);
+            }
+        }
+        faults
+    }
+}
+
+/// Draws the faults of a seed from the usual mixture. All are over when two thirds of the run have
+/// passed.
+#[must_use]
+pub fn draw(seed: u64, servers: u32, has_disks: bool, lasts: Nanos) -> Vec<ScheduledFault> {
+    FaultMix { diskless: !has_disks, ..FaultMix::default() }.draw(seed, servers, lasts)
 }

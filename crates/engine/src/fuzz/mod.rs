@@ -38,8 +38,9 @@ use std::time::Duration;
 
 use quorate_history::History;
 
-pub use self::faults::draw as draw_faults;
+pub use self::faults::{FaultMix, draw as draw_faults};
 pub use self::hunt::{Failure, Found, Kind, Outcome, Plan, Subject, find, run};
+pub use crate::nemesis::FaultKind;
 use crate::{
     DiskConfig, Nanos, NetworkConfig, NodeConfig, NoiseSeed, Seed, Stop, System, World,
     WorldConfig, WorldTime, panics,
@@ -55,7 +56,7 @@ pub struct Fuzz<S> {
     judge: Judge<S>,
     servers: u32,
     clients: u32,
-    has_disks: bool,
+    faults: FaultMix,
     lasts: Nanos,
     network: NetworkConfig,
     within: Option<Duration>,
@@ -70,7 +71,7 @@ impl<S: System<Violation: Display>> Fuzz<S> {
             judge: Box::new(|_| Ok(None)),
             servers: 1,
             clients: 0,
-            has_disks: true,
+            faults: FaultMix::default(),
             lasts: Nanos::from_secs(3),
             network: NetworkConfig::connections(),
             within: None,
@@ -92,8 +93,46 @@ impl<S: System<Violation: Display>> Fuzz<S> {
 
     /// Runs the servers without disks.
     #[must_use]
-    pub fn without_disks(self) -> Fuzz<S> {
-        Fuzz { has_disks: false, ..self }
+    pub fn without_disks(mut self) -> Fuzz<S> {
+        self.faults.diskless = true;
+        self
+    }
+
+    /// Lets writes and syncs fail, and disks be full. A server has to expect errors from its disk
+    /// then: it may [halt](crate::Io::halt), or [fail to start](crate::NoStart::DiskFailed).
+    #[must_use]
+    pub fn with_failing_disks(mut self) -> Fuzz<S> {
+        self.faults.failing_disks = true;
+        self
+    }
+
+    /// Leaves a kind of faults out.
+    #[must_use]
+    pub fn without(self, kind: FaultKind) -> Fuzz<S> {
+        self.weigh(kind, 0)
+    }
+
+    /// Makes the faults of a kind `weight` times as many.
+    #[must_use]
+    pub fn weigh(mut self, kind: FaultKind, weight: u32) -> Fuzz<S> {
+        self.faults.weights.push((kind, weight));
+        self
+    }
+
+    /// Scales the faults to the time after which the system gives a server up, such as its election
+    /// timeout. Otherwise that is taken to be a thirtieth of a run.
+    #[must_use]
+    pub fn time_unit(mut self, unit: Nanos) -> Fuzz<S> {
+        self.faults.unit = Some(unit);
+        self
+    }
+
+    /// Lets some faults wait for one of these [moments](crate::Io::moment), and strike the server
+    /// that reports it.
+    #[must_use]
+    pub fn at_moments(mut self, moments: &[&str]) -> Fuzz<S> {
+        self.faults.moments = moments.iter().map(|&moment| moment.to_owned()).collect();
+        self
     }
 
     /// Sets how long a run lasts, in the world's time.
@@ -105,7 +144,8 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     /// Replaces the network, which otherwise has [connections](NetworkConfig::connections) as in a
     /// data centre.
     #[must_use]
-    pub fn network(self, network: NetworkConfig) -> Fuzz<S> {
+    pub fn network(mut self, network: NetworkConfig) -> Fuzz<S> {
+        self.faults.packets = !network.connections;
         Fuzz { network, ..self }
     }
 
@@ -147,13 +187,12 @@ impl<S: System<Violation: Display>> Fuzz<S> {
 
 impl<S: System<Violation: Display>> Subject for Fuzz<S> {
     fn plan(&self, seed: u64) -> Plan {
-        let faults = faults::draw(seed, self.servers, self.has_disks, self.lasts);
+        let faults = self.faults.draw(seed, self.servers, self.lasts);
         Plan { noise_seed: Seed(seed), faults }
     }
 
     fn live(&self, plan: &Plan, wants_trace: bool) -> Outcome {
-        let disk =
-            |_| if self.has_disks { NodeConfig::with_disk() } else { NodeConfig::diskless() };
+        let disk = |_| NodeConfig { has_disk: !self.faults.diskless, ..NodeConfig::default() };
         let clients = (0..self.clients).map(|_| NodeConfig::diskless());
         let config = WorldConfig {
             noise_seed: NoiseSeed(plan.noise_seed.0),
@@ -170,7 +209,14 @@ impl<S: System<Violation: Display>> Subject for Fuzz<S> {
             let fits = world.inject(fault.clone());
             fits.unwrap_or_else(|error| panic!("the fault '{fault}' does not fit: {error}"));
         }
-        let lived = panics::catch(|| world.run_until(WorldTime::ZERO + self.lasts));
+        let lived = panics::catch(|| {
+            // Only the end of a fault that waits for a moment is not planned.
+            if plan.faults.iter().any(|fault| fault.on.is_some()) {
+                world.run_until(FaultMix::end(self.lasts))?;
+                world.heal_all();
+            }
+            world.run_until(WorldTime::ZERO + self.lasts)
+        });
         let fail = |kind, message, at| {
             Some(Failure { kind, message, at: Some(at), operations: Vec::new() })
         };

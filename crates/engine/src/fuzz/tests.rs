@@ -25,6 +25,8 @@ impl System for Counter {
             disk.create(&file).expect("it is new");
             disk.sync_dir(&DiskPath::root()).expect("it is there");
         }
+        // A crash may have come between a write and its sync.
+        disk.sync(&file).expect("it is there");
         let count = disk.len(&file).expect("it is there");
         io.set_timer(TimerId(0), Nanos::from_millis(10));
         Ok(Node { count })

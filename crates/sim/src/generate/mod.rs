@@ -6,9 +6,7 @@
 
 mod authority;
 mod catching_up;
-mod faults;
 mod holders;
-mod last_death;
 mod lockers;
 mod membership;
 mod odd_values;
@@ -17,13 +15,11 @@ mod workload;
 mod world;
 
 use crate::Seed;
-use crate::engine::{
-    DiskConfig, DriftPpm, Fault, FileKind, Nanos, NetworkConfig, NodeId, NoiseSeed, SignedNanos,
-    Stream,
-};
+use crate::engine::nemesis::SeededNemesis;
+use crate::engine::{Fault, FileKind, Nanos, NodeConfig, NodeId, NoiseSeed, Stream};
 use crate::nodes::store_segment_bytes;
 use crate::scenario::{Choices, Quantity};
-use crate::scenario::{LimitsSpec, Ppm, Scenario, Spec, Within};
+use crate::scenario::{LimitsSpec, Scenario, Spec, Within};
 use crate::schedule::{
     ClockPlan, ClusterPlan, FORMAT, LeasePlan, LimitsPlan, OperatorAction, Phases, Schedule,
     SnapshotPlan,
@@ -52,19 +48,20 @@ const LONGEST_DRAIN: Nanos = Nanos::from_millis(2_500);
 /// The schedule that `seed` draws from `scenario`: the same on every machine.
 pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     let draw = Draw { seed: NoiseSeed(seed.0) };
-    let (spec, pattern) = &world::draw_settings(scenario.spec(), draw);
+    let (spec, nemesis) = &world::draw_settings(scenario.spec(), seed);
     let members = *spec.cluster.members.draw(&mut draw.stream("members", 0, 0));
     let churn = membership::draw(spec, draw, members);
     let cluster = cluster(spec, draw, members, churn.spares);
     let clients = spec.cluster.clients.draw(&mut draw.stream("clients", 0, 0));
     let everybody = clients + holders::count(spec, draw);
-    let faults = faults::draw(spec, draw, pattern, &cluster, &churn, everybody);
     let nodes = cluster.member_nodes();
+    let faults = nemesis.faults(nodes, everybody, &|at| churn.members_around(at));
+    let clock = |node: NodeConfig| ClockPlan { offset: node.clock_offset, drift: node.clock_drift };
     let mut schedule = Schedule {
         format: FORMAT,
         scenario: scenario.name().to_owned(),
         seed,
-        noise_seed: Seed(draw.stream("noise-seed", 0, 0).next_u64()),
+        noise_seed: nemesis.noise_seed(),
         phases: Phases {
             heal_at: spec.phases.fault_time,
             live_within: spec.phases.live_within,
@@ -79,9 +76,9 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
             drills: spec.phases.drills,
         },
         floors: spec.floors.clone(),
-        network: network(spec, draw),
-        disk: disk(spec, draw),
-        clocks: (0..nodes).map(|member| clock(spec, draw, member)).collect(),
+        network: nemesis.network(),
+        disk: nemesis.disk(),
+        clocks: (0..nodes).map(|member| clock(nemesis.machine(NodeId(member)))).collect(),
         clients: workload::draw(spec, draw, &churn, nodes, clients),
         watchers: watchers::draw(spec, draw, nodes),
         lockers: Vec::new(),
@@ -100,11 +97,26 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     authority::draw(spec, draw, nodes, &mut schedule);
     odd_values::draw(draw, &mut schedule);
     schedule.phases.altered = altered(spec, draw, &schedule);
-    last_death::draw(spec, draw, &mut schedule);
+    add_last_death(nemesis, &mut schedule);
     schedule.phases.at_rest = at_rest(spec, draw, &schedule);
     schedule.cluster.lease = lease(spec, draw, &schedule);
     catching_up::allow_for(&mut schedule);
     schedule
+}
+
+/// The member that dies last comes back only when the others have shown that they can do without it.
+fn add_last_death(nemesis: &SeededNemesis, schedule: &mut Schedule) {
+    let faults = nemesis.last_death(schedule.cluster.member_nodes());
+    if faults.is_empty() {
+        return;
+    }
+    schedule.faults.extend(faults);
+    schedule.faults.sort_by_key(|fault| fault.at);
+    // The members that are down when the faults end come first among those that stay down.
+    schedule.phases.stay_down = true;
+    if schedule.phases.absent.is_empty() {
+        schedule.phases.absent.push(NodeId(0));
+    }
 }
 
 /// The usual time from a write to its answer.
@@ -283,61 +295,6 @@ fn lease(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<LeasePlan> {
     let wanted = draw.stream("leases", 0, 0).chance(leases.share.0);
     let bound = leases.bound.map(|bound| bound.0).or_else(|| schedule.clock_bound());
     bound.filter(|_| wanted).map(|clock_drift_ppm| LeasePlan { clock_drift_ppm })
-}
-
-fn network(spec: &Spec, draw: Draw) -> NetworkConfig {
-    let network = &spec.network;
-    let time = |name: &str, within: Within<Nanos>| within.draw(&mut draw.stream(name, 0, 0));
-    // In a swarm each kind of network trouble is there or not, like the faults.
-    let mischief = |name: &str, within: Within<Ppm>| {
-        let mut stream = draw.stream(name, 0, 0);
-        let rate = within.draw(&mut stream).0;
-        let present = spec.swarm.as_ref().is_none_or(|swarm| stream.chance(swarm.kinds.0));
-        if present { rate } else { 0 }
-    };
-    NetworkConfig {
-        base: time("network-base", network.base),
-        jitter: time("network-jitter", network.jitter),
-        tail_ppm: network.tails.draw(&mut draw.stream("network-tails", 0, 0)).0,
-        tail: time("network-tail", network.tail),
-        loss_ppm: mischief("network-loss", network.loss),
-        duplicate_ppm: mischief("network-duplicate", network.duplicate),
-        reorder_ppm: mischief("network-reorder", network.reorder),
-        reorder: time("network-reorder-by", network.reorder_by),
-        replay_ppm: mischief("network-replay", network.replay),
-        replay: time("network-replay-after", network.replay_after),
-        connections: false,
-    }
-}
-
-fn disk(spec: &Spec, draw: Draw) -> DiskConfig {
-    let time = |name: &str, within: Within<Nanos>| within.draw(&mut draw.stream(name, 0, 0));
-    DiskConfig {
-        write: time("disk-write", spec.disk.write),
-        sync: time("disk-sync", spec.disk.sync),
-        jitter: time("disk-jitter", spec.disk.jitter),
-        tail_ppm: spec.disk.tails.draw(&mut draw.stream("disk-tails", 0, 0)).0,
-        tail: time("disk-tail", spec.disk.tail),
-    }
-}
-
-fn clock(spec: &Spec, draw: Draw, member: u32) -> ClockPlan {
-    let mut stream = draw.stream("clock", u64::from(member), 0);
-    let offset = signed(spec.clocks.offset.draw(&mut stream), &mut stream);
-    let drift = drift(spec.clocks.drift.draw(&mut stream), &mut stream);
-    ClockPlan { offset, drift }
-}
-
-/// A time of either sign.
-fn signed(magnitude: Nanos, stream: &mut Stream) -> SignedNanos {
-    let magnitude = i64::try_from(magnitude.as_nanos()).expect("a scenario's times are hours long");
-    SignedNanos::from_nanos(if stream.chance(500_000) { -magnitude } else { magnitude })
-}
-
-/// A drift of either sign.
-fn drift(magnitude: Ppm, stream: &mut Stream) -> DriftPpm {
-    let magnitude = i32::try_from(magnitude.0).expect("a share is at most a million");
-    DriftPpm(if stream.chance(500_000) { -magnitude } else { magnitude })
 }
 
 #[cfg(test)]

@@ -2,11 +2,10 @@
 
 use serde::Deserialize;
 
-use super::check::misfit;
-use super::quantity::{Ppm, Within, single};
 use super::spec::Spec;
-use crate::document::Misfit;
 use crate::engine::Nanos;
+use crate::engine::document::{Misfit, misfit};
+use crate::engine::quantity::{Ppm, Within, single};
 
 /// A run has no time for more changes than these.
 const MOST_CHANGES: u32 = 1_000;

@@ -1,43 +1,19 @@
 //! Checks that the values of a scenario fit together, so that every schedule drawn from it is possible.
 
-use super::quantity::{Ppm, Within};
 use super::spec::Spec;
 use super::{authority, lockers, membership, watchers};
-use crate::document::Misfit;
 use crate::engine::Nanos;
+use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::schedule::{LEAST_TIME, WAL_SEGMENT_BYTES};
-
-pub(super) fn misfit<T>(
-    path: &str,
-    what: impl Into<String>,
-    remedy: impl Into<String>,
-) -> Result<T, Misfit> {
-    mismatch(path, &[], what, remedy)
-}
-
-/// A value that is possible by itself, and does not fit these others.
-pub(super) fn mismatch<T>(
-    path: &str,
-    compared: &'static [&'static str],
-    what: impl Into<String>,
-    remedy: impl Into<String>,
-) -> Result<T, Misfit> {
-    Err(Misfit { path: path.to_owned(), compared, what: what.into(), remedy: remedy.into() })
-}
 
 const MOST_MEMBERS: u32 = 9;
 const MOST_CLIENTS: u32 = 64;
 const MOST_KEYS: u32 = 1_000;
 /// A client's values leave room for this many operations: each client has ten thousand numbers.
 const MOST_OPERATIONS: u32 = 9_999;
-const MOST_FAULTS: u32 = 1_000;
 const LONGEST: Nanos = Nanos::from_secs(3_600);
 /// The longest that a lease is granted for, in seconds.
 pub(super) const LONGEST_TTL: u32 = 600;
-/// No clock of the engine runs at less than half its speed.
-pub(super) const MOST_DRIFT: Ppm = Ppm(500_000);
-/// The farthest offset that the engine takes for a clock's, rather than for an error of units.
-const FARTHEST_CLOCK: Nanos = Nanos::from_secs(500);
 
 /// # Errors
 /// The first value that does not fit.
@@ -50,7 +26,8 @@ pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
     authority::check(spec)?;
     watchers::check(spec)?;
     lockers::check(spec)?;
-    check_faults(spec)
+    spec.nemesis().check()?;
+    check_links(spec)
 }
 
 fn check_cluster(spec: &Spec) -> Result<(), Misfit> {
@@ -137,23 +114,6 @@ fn check_times(spec: &Spec) -> Result<(), Misfit> {
     if phases.event_budget == 0 {
         return misfit("phases.event_budget", "no step may be taken", "give some 1000000");
     }
-    let network = &spec.network;
-    let disk = &spec.disk;
-    for (path, time) in [
-        ("network.base", network.base),
-        ("network.jitter", network.jitter),
-        ("network.tail", network.tail),
-        ("network.reorder_by", network.reorder_by),
-        ("network.replay_after", network.replay_after),
-        ("disk.write", disk.write),
-        ("disk.sync", disk.sync),
-        ("disk.jitter", disk.jitter),
-        ("disk.tail", disk.tail),
-    ] {
-        if time.most > LONGEST {
-            return misfit(path, format!("{} is too long", time.most), "give at most 1h");
-        }
-    }
     let cluster = &spec.cluster;
     for (path, time) in [
         ("cluster.election_timeout", cluster.election_timeout.most),
@@ -236,79 +196,15 @@ fn check_floors(spec: &Spec) -> Result<(), Misfit> {
     Ok(())
 }
 
-fn check_faults(spec: &Spec) -> Result<(), Misfit> {
-    if spec.triggers.as_ref().is_some_and(|triggers| triggers.times.least == 0) {
-        return misfit("triggers.times", "the first moment is number 1", "give at least 1");
+fn check_links(spec: &Spec) -> Result<(), Misfit> {
+    let is_alone = spec.cluster.members.all().contains(&1);
+    match spec.faults.kinds().into_iter().find(|kind| is_alone && kind.needs_two_servers()) {
+        Some(kind) => mismatch(
+            &format!("faults.{}", kind.name()),
+            &["cluster.members"],
+            format!("a cluster of one member has no links, so no {} is possible", kind.name()),
+            "remove this table, or give cluster.members at least 2",
+        ),
+        None => Ok(()),
     }
-    let faults = &spec.faults;
-    let fewest = spec.cluster.members.all().iter().min().copied().unwrap_or(0);
-    for (kind, count) in faults.counts() {
-        let path = format!("faults.{kind}.count");
-        if count.most > MOST_FAULTS {
-            return misfit(&path, "so many faults leave nothing to break", "give at most 1000");
-        }
-        let divides = matches!(kind, "partition" | "one_way" | "slow_link");
-        if divides && fewest < 2 {
-            return mismatch(
-                &format!("faults.{kind}"),
-                &["cluster.members"],
-                format!("a cluster of one member has no links, so no {kind} is possible"),
-                "remove this table, or give cluster.members at least 2",
-            );
-        }
-    }
-    for (path, time, most) in fault_times(spec) {
-        if time.most > most {
-            return misfit(
-                path,
-                format!("{} is too long", time.most),
-                format!("give at most {}", most.to_string().replace(' ', "")),
-            );
-        }
-    }
-    let drifts = [
-        ("clocks.drift", Some(spec.clocks.drift)),
-        ("faults.clock_drift.drift", faults.clock_drift.as_ref().map(|kind| kind.drift)),
-    ];
-    for (path, drift) in drifts {
-        if drift.is_some_and(|drift| drift.most > MOST_DRIFT) {
-            return misfit(path, "no clock runs at less than half its speed", "give at most 50%");
-        }
-    }
-    for (path, times) in [
-        ("faults.crash.times", faults.crash.as_ref().map(|kind| kind.times)),
-        ("faults.power_loss.times", faults.power_loss.as_ref().map(|kind| kind.times)),
-    ] {
-        if times.is_some_and(|times| times.least == 0 || times.most > MOST_FAULTS) {
-            return misfit(path, "a fault happens at least once", "give 1 to 1000, or lower count");
-        }
-    }
-    if faults.bit_rot.as_ref().is_some_and(|kind| kind.bits.least == 0 || kind.bits.most > 64) {
-        return misfit("faults.bit_rot.bits", "rot is of a few bits", "give 1 to 64");
-    }
-    if faults.slow_disk.as_ref().is_some_and(|kind| kind.factor.least < 2) {
-        return misfit(
-            "faults.slow_disk.factor",
-            "a factor below 2 is not slow",
-            "give at least 2",
-        );
-    }
-    Ok(())
-}
-
-/// Each duration in the faults and the most that makes sense for it.
-fn fault_times(spec: &Spec) -> Vec<(&'static str, Within<Nanos>, Nanos)> {
-    let mut faults = spec.faults.clone();
-    let mut times = vec![("clocks.offset", spec.clocks.offset, FARTHEST_CLOCK)];
-    times.extend(faults.durations_mut().map(|(path, lasts)| (path, *lasts, LONGEST)));
-    if let Some(kind) = &faults.slow_link {
-        times.push(("faults.slow_link.extra", kind.extra, LONGEST));
-    }
-    if let Some(kind) = &faults.noise {
-        times.push(("faults.noise.delay", kind.delay, LONGEST));
-    }
-    if let Some(kind) = &faults.clock_jump {
-        times.push(("faults.clock_jump.by", kind.by, FARTHEST_CLOCK));
-    }
-    times
 }

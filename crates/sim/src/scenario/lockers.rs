@@ -2,10 +2,10 @@
 
 use serde::Deserialize;
 
-use super::check::{LONGEST_TTL, misfit};
-use super::quantity::Within;
+use super::check::LONGEST_TTL;
 use super::spec::Spec;
-use crate::document::Misfit;
+use crate::engine::document::{Misfit, misfit};
+use crate::engine::quantity::Within;
 
 /// More lockers than these would only wait for each other.
 const MOST_LOCKERS: u32 = 20;

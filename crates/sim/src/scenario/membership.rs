@@ -3,11 +3,11 @@
 
 use serde::Deserialize;
 
-use super::check::{MOST_DRIFT, misfit, mismatch};
-use super::quantity::{Bytes, Choices, Ppm, Within, single};
 use super::spec::Spec;
-use crate::document::Misfit;
 use crate::engine::Nanos;
+use crate::engine::document::{Misfit, misfit, mismatch};
+use crate::engine::nemesis::MAX_DRIFT;
+use crate::engine::quantity::{Bytes, Choices, Ppm, Within, single};
 
 /// No swarm needs more nodes than these.
 const MOST_MEMBER_NODES: u32 = 15;
@@ -232,7 +232,7 @@ pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
         }
     }
     match &spec.leases {
-        Some(leases) if leases.bound.is_some_and(|bound| bound > MOST_DRIFT) => {
+        Some(leases) if leases.bound.is_some_and(|bound| bound > MAX_DRIFT) => {
             misfit("leases.bound", "no clock drifts by so much", "give at most 50%")
         }
         _ => Ok(()),

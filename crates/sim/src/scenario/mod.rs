@@ -6,10 +6,8 @@
 
 mod authority;
 mod check;
-mod faults;
 mod lockers;
 mod membership;
-mod quantity;
 mod spec;
 mod watchers;
 
@@ -22,14 +20,9 @@ use crate::engine::TraceHash;
 use crate::files;
 use crate::schedule::is_name;
 
-pub(crate) use faults::{
-    BitRotSpec, ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec, Extent,
-    FaultsSpec, InterceptSpec, MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec, PartitionShape,
-    PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec,
-};
+pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
 pub(crate) use membership::{FalseAlarmsSpec, LimitsSpec, MembershipSpec, Project, TransfersSpec};
-pub(crate) use quantity::{Bytes, Choices, Ppm, Quantity, Within};
-pub(crate) use spec::{ActionKind, HoldersSpec, Spec, TriggersSpec};
+pub(crate) use spec::{ActionKind, HoldersSpec, Spec};
 
 /// The scenarios that come with the program, each with its file's text.
 const SHIPPED: [(&str, &str); 18] = [
@@ -149,8 +142,7 @@ impl Scenario {
     /// # Errors
     /// If the text is no scenario, or describes something impossible.
     pub fn read(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        let read = |text: &str| document::read::<Spec>(file, text);
-        let spec = document::read_all(file, text, read, check::check)?;
+        let spec = document::read_all(file, text, check::check)?;
         let stem = Path::new(file).file_stem().unwrap_or_default();
         let name = stem.to_string_lossy().into_owned();
         if !is_name(&name) {

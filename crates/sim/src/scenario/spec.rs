@@ -6,16 +6,18 @@
 use serde::Deserialize;
 
 use super::authority::AuthSpec;
-use super::faults::FaultsSpec;
 use super::lockers::LockersSpec;
 use super::membership::{
     FalseAlarmsSpec, LeasesSpec, LimitsSpec, MembershipSpec, QuotaSpec, SnapshotsSpec,
     TransfersSpec,
 };
-use super::quantity::{Bytes, Choices, Ppm, Within, single};
 use super::watchers::WatchersSpec;
+use crate::engine::nemesis::{
+    ClocksSpec, DiskSpec, FaultsSpec, Nemesis, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
+};
+use crate::engine::quantity::{Bytes, Choices, Ppm, Within, single};
 use crate::engine::{Count, Nanos};
-use crate::schedule::Moment;
+use crate::schedule::{MessageKind, Moment};
 
 pub(super) const fn ms(n: u64) -> Nanos {
     Nanos::from_millis(n)
@@ -79,6 +81,24 @@ pub(crate) struct Spec {
     pub(crate) swarm: Option<SwarmSpec>,
     /// Some runs draw the world itself anew.
     pub(crate) worlds: Option<WorldsSpec>,
+}
+
+impl Spec {
+    /// The tables from which faults, network, disks and clocks are drawn.
+    pub(crate) fn nemesis(&self) -> Nemesis {
+        let mut nemesis = Nemesis::calm(self.phases.fault_time);
+        nemesis.faults = self.faults.clone();
+        nemesis.swarm = self.swarm.clone();
+        nemesis.worlds = self.worlds.clone();
+        nemesis.triggers = self.triggers.clone();
+        nemesis.network = self.network.clone();
+        nemesis.disk = self.disk.clone();
+        nemesis.clocks = self.clocks.clone();
+        nemesis.moments = Moment::ALL.iter().map(Moment::to_string).collect();
+        nemesis.messages = MessageKind::ALL.iter().map(|kind| kind.name().to_owned()).collect();
+        nemesis.replies = vec![MessageKind::Reply.name().to_owned()];
+        nemesis
+    }
 }
 
 /// The name of a mark or of a fault's count.
@@ -367,137 +387,4 @@ pub(crate) struct HoldersSpec {
     /// How often a holder takes several leases, and uses each at about the moment at which it runs out.
     #[serde(default, deserialize_with = "single")]
     pub(crate) last_moment: Ppm,
-}
-
-/// `[network]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct NetworkSpec {
-    pub(crate) base: Within<Nanos>,
-    pub(crate) jitter: Within<Nanos>,
-    pub(crate) tails: Within<Ppm>,
-    pub(crate) tail: Within<Nanos>,
-    pub(crate) loss: Within<Ppm>,
-    pub(crate) duplicate: Within<Ppm>,
-    pub(crate) reorder: Within<Ppm>,
-    pub(crate) reorder_by: Within<Nanos>,
-    pub(crate) replay: Within<Ppm>,
-    pub(crate) replay_after: Within<Nanos>,
-}
-
-impl Default for NetworkSpec {
-    fn default() -> NetworkSpec {
-        NetworkSpec {
-            base: Within::exactly(us(200)),
-            jitter: Within::exactly(us(600)),
-            tails: Within::exactly(Ppm(2_000)),
-            tail: Within::exactly(ms(20)),
-            loss: Within::exactly(Ppm(100)),
-            duplicate: Within::exactly(Ppm(100)),
-            reorder: Within::exactly(Ppm(1_000)),
-            reorder_by: Within::exactly(ms(10)),
-            replay: Within::exactly(Ppm(50)),
-            replay_after: Within::exactly(ms(4_000)),
-        }
-    }
-}
-
-/// `[disk]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct DiskSpec {
-    pub(crate) write: Within<Nanos>,
-    pub(crate) sync: Within<Nanos>,
-    pub(crate) jitter: Within<Nanos>,
-    pub(crate) tails: Within<Ppm>,
-    pub(crate) tail: Within<Nanos>,
-}
-
-impl Default for DiskSpec {
-    fn default() -> DiskSpec {
-        DiskSpec {
-            write: Within::exactly(us(10)),
-            sync: Within::exactly(us(300)),
-            jitter: Within::exactly(us(300)),
-            tails: Within::exactly(Ppm(5_000)),
-            tail: Within::exactly(ms(40)),
-        }
-    }
-}
-
-/// `[clocks]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct ClocksSpec {
-    /// How far a clock is off at first, in either direction.
-    pub(crate) offset: Within<Nanos>,
-    /// How much faster or slower a clock runs.
-    pub(crate) drift: Within<Ppm>,
-}
-
-impl Default for ClocksSpec {
-    fn default() -> ClocksSpec {
-        ClocksSpec {
-            offset: Within::new(Nanos::ZERO, ms(50)),
-            drift: Within::new(Ppm(0), Ppm(100)),
-        }
-    }
-}
-
-/// `[swarm]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct SwarmSpec {
-    /// The chance of each kind of fault to be there at all.
-    #[serde(deserialize_with = "single")]
-    pub(crate) kinds: Ppm,
-    /// By how much the number of faults is scaled.
-    pub(crate) intensity: Choices<Within<Ppm>>,
-}
-
-impl Default for SwarmSpec {
-    fn default() -> SwarmSpec {
-        let intensity = [(100_000, 300_000), (300_000, 600_000), (600_000, 1_000_000)];
-        let within = |(least, most)| Within::new(Ppm(least), Ppm(most));
-        SwarmSpec {
-            kinds: Ppm(500_000),
-            intensity: Choices::new(intensity.into_iter().map(within).collect()),
-        }
-    }
-}
-
-/// `[worlds]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct WorldsSpec {
-    /// The share of the runs whose sizes, durations and densities are drawn over orders of magnitude.
-    #[serde(deserialize_with = "single")]
-    pub(crate) share: Ppm,
-}
-
-/// `[triggers]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct TriggersSpec {
-    /// The share of the faults that wait for a moment.
-    #[serde(deserialize_with = "single")]
-    pub(crate) share: Ppm,
-    /// The share of the runs in which a member dies at a moment shortly before the faults are over, and stays
-    /// down when the others have to recover.
-    #[serde(default, deserialize_with = "single")]
-    pub(crate) last_death: Ppm,
-    /// The moments to choose from.
-    #[serde(default = "any_moment")]
-    pub(crate) moments: Choices<Moment>,
-    /// The fault strikes when the moment has come this many times.
-    #[serde(default = "soon")]
-    pub(crate) times: Within<u32>,
-}
-
-fn any_moment() -> Choices<Moment> {
-    Choices::new(Moment::ALL.to_vec())
-}
-
-fn soon() -> Within<u32> {
-    Within::new(1, 4)
 }

@@ -2,11 +2,10 @@
 
 use serde::Deserialize;
 
-use super::check::{misfit, mismatch};
-use super::quantity::{Bytes, Within};
 use super::spec::Spec;
-use crate::document::Misfit;
 use crate::engine::Nanos;
+use crate::engine::document::{Misfit, misfit, mismatch};
+use crate::engine::quantity::{Bytes, Within};
 
 /// The history of a run with more watchers or watches than these cannot be judged.
 const MOST_WATCHERS: u32 = 20;

@@ -1,13 +1,11 @@
 //! The kinds of messages that faults may intercept.
 
-use serde::Deserialize;
-
 macro_rules! kinds {
     ($($variant:ident => $name:literal,)+) => {
         /// A kind of message between members, or between a client and a member.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub(crate) enum MessageKind {
-            $(#[serde(rename = $name)] $variant,)+
+            $($variant,)+
         }
 
         impl MessageKind {

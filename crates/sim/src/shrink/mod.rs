@@ -411,20 +411,7 @@ fn keep_operations(
 
 /// Divides a fault's duration, down to a millisecond.
 fn shorten(fault: &mut Fault, by: u64) {
-    let (Fault::Crash { down_for: time, .. }
-    | Fault::PowerLoss { down_for: time, .. }
-    | Fault::Pause { lasts: time, .. }
-    | Fault::Partition { lasts: time, .. }
-    | Fault::OneWay { lasts: time, .. }
-    | Fault::SlowLink { lasts: time, .. }
-    | Fault::Intercept { lasts: time, .. }
-    | Fault::Noise { lasts: time, .. }
-    | Fault::ClockDrift { lasts: time, .. }
-    | Fault::DiskFull { lasts: time, .. }
-    | Fault::SlowDisk { lasts: time, .. }) = fault
-    else {
-        return;
-    };
+    let Some(time) = fault.duration_mut() else { return };
     let shorter = Nanos::from_micros(time.as_nanos() / by / 1_000);
     if shorter >= Nanos::from_millis(1) {
         *time = shorter;

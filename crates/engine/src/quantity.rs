@@ -7,21 +7,32 @@ use std::marker::PhantomData;
 
 use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
 
-use crate::engine::{Nanos, Stream};
+use crate::{Nanos, Stream};
 
 /// A share in parts per million, between none and all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Ppm(pub(crate) u32);
+pub struct Ppm(pub u32);
+
+impl Ppm {
+    /// The whole.
+    pub const ALL: Ppm = Ppm(1_000_000);
+
+    /// This share of a number, rounded down.
+    pub fn of(self, number: u64) -> u64 {
+        (u128::from(number) * u128::from(self.0) / 1_000_000) as u64
+    }
+}
 
 /// A size in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Bytes(pub(crate) u64);
+pub struct Bytes(pub u64);
 
 /// A measured quantity, which is drawn between a least and a most.
-pub(crate) trait Quantity: Copy + Ord {
+pub trait Quantity: Copy + Ord {
     /// The kind of quantity, and how to write it.
     const HOW: &'static str;
 
+    /// The quantity that a text names, if it names one.
     fn read(text: &str) -> Option<Self>;
 
     /// A drawn value is a multiple of this, where the least value allows it.
@@ -32,6 +43,7 @@ pub(crate) trait Quantity: Copy + Ord {
         None
     }
 
+    /// The number of its smallest units.
     fn as_u64(self) -> u64;
 
     /// The inverse of [`Quantity::as_u64`], for numbers between those of two existing values.
@@ -45,15 +57,29 @@ impl Quantity for Nanos {
     const GRAIN: u64 = 1_000;
 
     fn read(text: &str) -> Option<Nanos> {
-        const UNITS: [(&str, u64); 6] = [
+        const UNITS: [(&str, u64); 9] = [
             ("ns", 1),
             ("us", 1_000),
+            ("µs", 1_000),
             ("ms", 1_000_000),
-            ("min", 60_000_000_000),
             ("s", 1_000_000_000),
+            ("min", 60_000_000_000),
+            ("m", 60_000_000_000),
             ("h", 3_600_000_000_000),
+            ("d", 86_400_000_000_000),
         ];
-        amount(text, &UNITS).map(Nanos::from_nanos)
+        // The parts of `1h30m` add up.
+        let (mut rest, mut total) = (text.trim(), 0_u64);
+        loop {
+            let unit = rest.find(char::is_alphabetic)?;
+            let next = rest[unit..].find(|letter: char| letter.is_ascii_digit());
+            let (part, after) = rest.split_at(next.map_or(rest.len(), |next| unit + next));
+            total = total.checked_add(amount(part, &UNITS)?)?;
+            if after.is_empty() {
+                return Some(Nanos::from_nanos(total));
+            }
+            rest = after;
+        }
     }
 
     fn as_u64(self) -> u64 {
@@ -86,7 +112,16 @@ impl Quantity for Bytes {
     const HOW: &'static str = "a size in B, KiB or MiB, like 64KiB";
 
     fn read(text: &str) -> Option<Bytes> {
-        amount(text, &[("KiB", 1 << 10), ("MiB", 1 << 20), ("B", 1)]).map(Bytes)
+        const UNITS: [(&str, u64); 7] = [
+            ("KiB", 1 << 10),
+            ("MiB", 1 << 20),
+            ("GiB", 1 << 30),
+            ("KB", 1_000),
+            ("MB", 1_000_000),
+            ("GB", 1_000_000_000),
+            ("B", 1),
+        ];
+        amount(text, &UNITS).map(Bytes)
     }
 
     fn as_u64(self) -> u64 {
@@ -139,25 +174,38 @@ fn amount(text: &str, units: &[(&str, u64)]) -> Option<u64> {
 ///
 /// Written as one value, or as `LEAST..MOST`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Within<T> {
-    pub(crate) least: T,
-    pub(crate) most: T,
+pub struct Within<T> {
+    /// The smallest value.
+    pub least: T,
+    /// The largest value.
+    pub most: T,
 }
 
 impl<T: Quantity> Within<T> {
-    pub(crate) const fn exactly(value: T) -> Within<T> {
+    /// Always this value.
+    pub const fn exactly(value: T) -> Within<T> {
         Within { least: value, most: value }
     }
 
-    pub(crate) const fn new(least: T, most: T) -> Within<T> {
+    /// From `least` to `most`, which must not be smaller.
+    pub const fn new(least: T, most: T) -> Within<T> {
         Within { least, most }
     }
 
     /// Takes one draw, whatever the bounds.
-    pub(crate) fn draw(self, stream: &mut Stream) -> T {
+    pub fn draw(self, stream: &mut Stream) -> T {
         let (least, most) = (self.least.as_u64(), self.most.as_u64());
         let drawn = least + stream.below((most - least).saturating_add(1));
         T::from_u64((drawn - drawn % T::GRAIN).max(least))
+    }
+
+    /// Draws a value of any order of magnitude, each as likely as the others. Takes two draws.
+    pub fn draw_magnitude(self, stream: &mut Stream) -> T {
+        let (least, most) = (self.least.as_u64().max(1), self.most.as_u64().max(1));
+        let doublings = (most / least).max(1).ilog2();
+        let from = least << stream.below(u64::from(doublings) + 1);
+        let until = from.saturating_mul(2).min(most).max(from);
+        T::from_u64(from + stream.below(until - from + 1))
     }
 
     fn read(text: &str) -> Result<Within<T>, String> {
@@ -174,6 +222,15 @@ impl<T: Quantity> Within<T> {
             return Err(format!("the range '{text}' is empty; write the smaller value first"));
         }
         Ok(Within { least, most })
+    }
+}
+
+impl Within<Nanos> {
+    /// This part of both bounds, in whole microseconds.
+    #[must_use]
+    pub fn scaled(self, part: Ppm) -> Within<Nanos> {
+        let scaled = |time: Nanos| Nanos::from_micros(part.of(time.as_nanos()) / 1_000);
+        Within::new(scaled(self.least), scaled(self.most))
     }
 }
 
@@ -203,10 +260,11 @@ impl<'de, T: Quantity> Deserialize<'de> for Within<T> {
     }
 }
 
-/// One quantity, not a range.
-pub(crate) fn single<'de, T: Quantity, D: Deserializer<'de>>(
-    deserializer: D,
-) -> Result<T, D::Error> {
+/// Reads one quantity, not a range: for `#[serde(deserialize_with = "single")]`.
+///
+/// # Errors
+/// If the value is a range, or no such quantity.
+pub fn single<'de, T: Quantity, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
     let within = Within::<T>::deserialize(deserializer)?;
     if within.least != within.most {
         let error = format!("a range is not possible here; write {}", T::HOW);
@@ -217,22 +275,25 @@ pub(crate) fn single<'de, T: Quantity, D: Deserializer<'de>>(
 
 /// One value, or a list of which each run draws one; never empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Choices<T>(Vec<T>);
+pub struct Choices<T>(Vec<T>);
 
 impl<T> Choices<T> {
+    /// A choice among these values.
+    ///
     /// # Panics
     /// If the list is empty.
-    pub(crate) fn new(choices: Vec<T>) -> Choices<T> {
+    pub fn new(choices: Vec<T>) -> Choices<T> {
         assert!(!choices.is_empty(), "a choice needs something to choose from");
         Choices(choices)
     }
 
-    pub(crate) fn all(&self) -> &[T] {
+    /// The values, as they were listed.
+    pub fn all(&self) -> &[T] {
         &self.0
     }
 
     /// Takes one draw. A choice that is listed twice is twice as likely.
-    pub(crate) fn draw<'a>(&'a self, stream: &mut Stream) -> &'a T {
+    pub fn draw<'a>(&'a self, stream: &mut Stream) -> &'a T {
         stream.pick(&self.0)
     }
 }
@@ -277,7 +338,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Choices<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::NoiseSeed;
+    use crate::NoiseSeed;
 
     #[test]
     fn quantities_are_read_as_people_write_them() {
@@ -287,12 +348,17 @@ mod tests {
             ("1.5 ms", 1_500_000),
             ("0.25s", 250_000_000),
             ("2min", 120_000_000_000),
+            ("10m", 600_000_000_000),
+            ("1h30m", 5_400_000_000_000),
             ("7us", 7_000),
+            ("7µs", 7_000),
             ("0ns", 0),
         ] {
             assert_eq!(Nanos::read(text), Some(Nanos::from_nanos(nanos)), "{text}");
         }
-        for text in ["", "s", "8", "8x", "-1s", "1.s", ".5s", "0.5ns", "1e3s", "99999999999h"] {
+        for text in
+            ["", "s", "8", "8x", "-1s", "1.s", ".5s", "0.5ns", "1e3s", "1m30", "99999999999h"]
+        {
             assert_eq!(Nanos::read(text), None, "{text}");
         }
         assert_eq!(Ppm::read("1.5%"), Some(Ppm(15_000)));
@@ -301,6 +367,8 @@ mod tests {
         assert_eq!(Ppm::read("100.1%"), None);
         assert_eq!(Ppm::read("0.00001%"), None);
         assert_eq!(Bytes::read("64KiB"), Some(Bytes(65_536)));
+        assert_eq!(Bytes::read("2GiB"), Some(Bytes(2 << 30)));
+        assert_eq!(Bytes::read("1.5MB"), Some(Bytes(1_500_000)));
         assert_eq!(Bytes::read("12B"), Some(Bytes(12)));
     }
 

@@ -6,19 +6,48 @@
 
 use std::ops::Range;
 
+use serde::de::DeserializeOwned;
 use toml::de::{DeTable, DeValue};
 
-use super::{DocumentError, error_at, missing_field};
+use super::{DocumentError, error_at, missing_field, read};
 
 /// A value that can be read and does not fit the others.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Misfit {
+#[non_exhaustive]
+pub struct Misfit {
     /// The value's tables and its name, joined by dots.
-    pub(crate) path: String,
-    /// The values with which it was compared.
-    pub(crate) compared: &'static [&'static str],
-    pub(crate) what: String,
-    pub(crate) remedy: String,
+    pub path: String,
+    /// The paths of the values with which it was compared.
+    pub compared: &'static [&'static str],
+    /// The mistake.
+    pub what: String,
+    /// The remedy.
+    pub remedy: String,
+}
+
+/// Refuses the value at `path`.
+///
+/// # Errors
+/// Always.
+pub fn misfit<T>(
+    path: &str,
+    what: impl Into<String>,
+    remedy: impl Into<String>,
+) -> Result<T, Misfit> {
+    mismatch(path, &[], what, remedy)
+}
+
+/// Refuses a value that is possible by itself, and does not fit these others.
+///
+/// # Errors
+/// Always.
+pub fn mismatch<T>(
+    path: &str,
+    compared: &'static [&'static str],
+    what: impl Into<String>,
+    remedy: impl Into<String>,
+) -> Result<T, Misfit> {
+    Err(Misfit { path: path.to_owned(), compared, what: what.into(), remedy: remedy.into() })
 }
 
 /// The largest number of mistakes that are reported.
@@ -32,10 +61,9 @@ const STAND_INS: [&str; 4] = ["1", "'1s'", "'1%'", "''"];
 ///
 /// # Errors
 /// The first mistake of the document, with the others.
-pub(crate) fn read_all<T>(
+pub fn read_all<T: DeserializeOwned>(
     file: &str,
     text: &str,
-    read: impl Fn(&str) -> Result<T, DocumentError>,
     check: impl Fn(&T) -> Result<(), Misfit>,
 ) -> Result<T, DocumentError> {
     // A mistake of the whole document is at its beginning, and an empty first line tells it from one
@@ -44,7 +72,7 @@ pub(crate) fn read_all<T>(
     let mut draft = Draft { text, stand_ins: Vec::new(), changed: Vec::new() };
     let mut found = Vec::new();
     for _ in 0..MOST_READS {
-        let (mut error, next) = match read(&draft.text) {
+        let (mut error, next) = match read(file, &draft.text) {
             Ok(value) => match check(&value) {
                 Ok(()) if found.is_empty() => return Ok(value),
                 Ok(()) => break,

@@ -1,7 +1,7 @@
 //! TOML documents that people write: this module reads them, and its errors name the place and the
 //! remedy.
 //!
-//! Scenario and repro files share this module. It knows neither of them.
+//! Scenarios, repro files and the files of other subjects share this module. It knows none of them.
 
 mod mistakes;
 
@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
-pub(crate) use mistakes::{Misfit, read_all};
+pub use mistakes::{Misfit, misfit, mismatch, read_all};
 
 /// A mistake in a document, with its place and its remedy.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -78,13 +78,7 @@ pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentEr
 ///
 /// The error points at the innermost part of the path that is written down, since the wrong value may
 /// be a default.
-pub(crate) fn error_at(
-    file: &str,
-    text: &str,
-    path: &str,
-    what: String,
-    remedy: String,
-) -> DocumentError {
+pub fn error_at(file: &str, text: &str, path: &str, what: String, remedy: String) -> DocumentError {
     let offset = offset_of(text, path);
     DocumentError { place: Place::of_offset(file, text, offset), what, remedy, others: Vec::new() }
 }
@@ -138,7 +132,8 @@ fn explain(message: &str) -> (String, String) {
     (what, "correct the TOML at this place".to_owned())
 }
 
-fn remedy_for_unknown(unknown: &str, known: &[&str]) -> String {
+/// What to do about a name that is none of the known ones.
+pub(crate) fn remedy_for_unknown(unknown: &str, known: &[&str]) -> String {
     let list = known.join(", ");
     match quorate_history::closest(unknown, known.iter().copied()) {
         Some(name) => format!("did you mean '{name}'? (known here: {list})"),

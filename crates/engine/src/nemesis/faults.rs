@@ -1,91 +1,129 @@
-//! The faults of a schedule, and their times.
+//! Draws the faults of a run, and their times.
 //!
 //! Each fault has a stream of its own, keyed by its kind and its number among its kind.
 
-use super::membership::Churn;
-use super::world::FaultPattern;
-use super::{Draw, drift, is_present, signed};
-use crate::engine::{
-    Fault, FileKind, Nanos, NodeId, Noise, ScheduledFault, Stream, Trigger, WorldTime,
-};
-use crate::scenario::{
+use super::kinds::{
     BitRotSpec, ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec, Extent,
     InterceptSpec, MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec, PartitionShape,
-    PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec, Spec, TriggersSpec, Within,
+    PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec,
 };
-use crate::schedule::{ClusterPlan, MessageKind};
+use super::pattern::FaultPattern;
+use super::seeded::{SeededNemesis, drift, signed};
+use super::tables::TriggersSpec;
+use crate::quantity::{Choices, Within};
+use crate::{Fault, FileKind, Nanos, NodeId, Noise, ScheduledFault, Stream, Trigger, WorldTime};
 
-/// All faults, in the order in which they begin.
-pub(super) fn draw(
-    spec: &Spec,
-    draw: Draw,
-    pattern: &FaultPattern,
-    cluster: &ClusterPlan,
-    churn: &Churn,
-    clients: u32,
-) -> Vec<ScheduledFault> {
-    let nodes = cluster.member_nodes();
-    let mut mix = Mix {
-        spec,
-        draw,
-        pattern,
-        churn,
-        members: churn.members_around(Nanos::ZERO),
-        nodes: (0..nodes).map(NodeId).collect(),
-        clients: (nodes..nodes + clients).map(NodeId).collect(),
-        intensity: intensity(spec, draw),
-        faults: Vec::new(),
-    };
-    let kinds = &spec.faults;
-    mix.draw_faults("crash", &kinds.crash, |kind| kind.count, crash);
-    mix.draw_faults("power_loss", &kinds.power_loss, |kind| kind.count, power_loss);
-    mix.draw_faults("pause", &kinds.pause, |kind| kind.count, pause);
-    mix.draw_faults("partition", &kinds.partition, |kind| kind.count, partition);
-    mix.draw_faults("one_way", &kinds.one_way, |kind| kind.count, one_way);
-    mix.draw_faults("slow_link", &kinds.slow_link, |kind| kind.count, slow_link);
-    mix.draw_faults("noise", &kinds.noise, |kind| kind.count, noise);
-    mix.draw_faults("clock_jump", &kinds.clock_jump, |kind| kind.count, clock_jump);
-    mix.draw_faults("clock_drift", &kinds.clock_drift, |kind| kind.count, clock_drift);
-    mix.draw_faults("slow_disk", &kinds.slow_disk, |kind| kind.count, slow_disk);
-    mix.draw_faults("write_error", &kinds.write_error, |kind| kind.count, write_error);
-    mix.draw_faults("sync_error", &kinds.sync_error, |kind| kind.count, sync_error);
-    mix.draw_faults("disk_full", &kinds.disk_full, |kind| kind.count, disk_full);
-    mix.draw_faults("bit_rot", &kinds.bit_rot, |kind| kind.count, bit_rot);
-    let kind = &kinds.misdirected_write;
-    mix.draw_faults("misdirected_write", kind, |kind| kind.count, misdirected_write);
-    mix.draw_faults(
-        "misdirected_read",
-        &kinds.misdirected_read,
-        |kind| kind.count,
-        misdirected_read,
-    );
-    mix.draw_faults("intercept", &kinds.intercept, |kind| kind.count, intercept);
-    mix.series(&mut draw.stream("series", 0, 0));
-    let mut faults = mix.faults;
-    // Later faults of a repeated loop would begin after the fault phase.
-    faults.retain(|fault| fault.at < WorldTime::ZERO + spec.phases.fault_time);
-    faults.sort_by_key(|fault| fault.at);
-    drop_close_damage(&mut faults);
-    let mut stream = draw.stream("triggers", 0, 0);
-    if let Some(triggers) = spec.triggers.as_ref().filter(|_| is_present(spec, &mut stream)) {
-        for number in 0..faults.len() {
-            let (before, rest) = faults.split_at_mut(number);
-            match before.last().filter(|death| is_half_of(&rest[0], death)) {
-                Some(death) => rest[0].on.clone_from(&death.on),
-                None => {
-                    let mut stream = draw.stream("triggers", number as u64, 1);
-                    wait_for_moment(&mut rest[0], triggers, &mut stream);
+/// The time before the end of the faults from which on the last server may die.
+const LAST_DEATH_LEAD: Within<Nanos> =
+    Within::new(Nanos::from_millis(20), Nanos::from_millis(1_500));
+
+impl SeededNemesis {
+    /// Draws the faults, in the order in which they begin. The first `servers` nodes are servers,
+    /// and the next `clients` are clients. `members_at` lists the servers that belong to the cluster
+    /// at about a time, in ascending order: faults strike those.
+    pub fn faults(
+        &self,
+        servers: u32,
+        clients: u32,
+        members_at: &dyn Fn(Nanos) -> Vec<NodeId>,
+    ) -> Vec<ScheduledFault> {
+        let mut mix = Mix {
+            seeded: self,
+            pattern: &self.pattern,
+            members_at,
+            members: members_at(Nanos::ZERO),
+            nodes: (0..servers).map(NodeId).collect(),
+            clients: (servers..servers + clients).map(NodeId).collect(),
+            intensity: self.intensity(),
+            faults: Vec::new(),
+        };
+        let kinds = &self.nemesis.faults;
+        macro_rules! draw {
+            ($($kind:ident),+) => {
+                $(mix.draw_faults(stringify!($kind), &kinds.$kind, |kind| kind.count, $kind);)+
+            };
+        }
+        draw!(crash, power_loss, pause, partition, one_way, slow_link, noise, clock_jump);
+        draw!(clock_drift, slow_disk, write_error, sync_error, disk_full, bit_rot);
+        draw!(misdirected_write, misdirected_read, intercept);
+        mix.series(&mut self.stream("series", 0, 0));
+        let mut faults = mix.faults;
+        // Later faults of a repeated loop would begin after the fault phase.
+        faults.retain(|fault| fault.at < WorldTime::ZERO + self.nemesis.fault_time);
+        faults.sort_by_key(|fault| fault.at);
+        drop_close_damage(&mut faults);
+        let is_present = self.is_present(&mut self.stream("triggers", 0, 0));
+        if let Some(triggers) = self.nemesis.triggers.as_ref().filter(|_| is_present) {
+            for number in 0..faults.len() {
+                let (before, rest) = faults.split_at_mut(number);
+                let mut stream = self.stream("triggers", number as u64, 1);
+                match before.last().filter(|death| is_half_of(&rest[0], death)) {
+                    Some(death) => rest[0].on.clone_from(&death.on),
+                    None if stream.chance(triggers.share.0) && may_wait(&rest[0].fault) => {
+                        rest[0].on = self.trigger(triggers, &mut stream);
+                    }
+                    None => {}
                 }
             }
         }
+        faults
     }
-    faults
+
+    /// Draws the last faults of some runs: a server dies at a moment shortly before the faults are
+    /// over, and some of the others miss its last messages. The faults name n0, whose place the
+    /// server at which the moment comes takes.
+    ///
+    /// A server that returns heals whatever only it could heal, such as an entry that it had sent
+    /// to some of the others. So a subject may keep this one down while the others recover.
+    pub fn last_death(&self, servers: u32) -> Vec<ScheduledFault> {
+        let mut stream = self.stream("last-death", 0, 0);
+        let triggers = self.nemesis.triggers.as_ref();
+        let Some(triggers) = triggers.filter(|triggers| stream.chance(triggers.last_death.0))
+        else {
+            return Vec::new();
+        };
+        let end = self.nemesis.fault_time;
+        let at = WorldTime::ZERO + end.saturating_sub(LAST_DEATH_LEAD.draw(&mut stream));
+        let on = self.trigger(triggers, &mut stream);
+        let node = NodeId(0);
+        let mut faults = vec![Fault::Crash { node, down_for: end }];
+        let to: Vec<NodeId> = (1..servers).map(NodeId).filter(|_| stream.chance(500_000)).collect();
+        if !to.is_empty() {
+            let lasts = LAST_MESSAGES.draw(&mut stream);
+            faults.push(Fault::OneWay { from: vec![node], to, lasts });
+        }
+        faults.into_iter().map(|fault| ScheduledFault { at, on: on.clone(), fault }).collect()
+    }
+
+    /// `None` if the system has no moments.
+    fn trigger(&self, triggers: &TriggersSpec, stream: &mut Stream) -> Option<Trigger> {
+        let moment = pick_name(triggers.moments.as_ref(), &self.nemesis.moments, stream)?;
+        Some(Trigger { moment, times: triggers.times.draw(stream) })
+    }
+
+    /// The factor by which the numbers of faults are scaled, in parts per million.
+    fn intensity(&self) -> u64 {
+        let Some(swarm) = &self.nemesis.swarm else { return 1_000_000 };
+        let mut stream = self.stream("intensity", 0, 0);
+        let within = *swarm.intensity.draw(&mut stream);
+        u64::from(within.draw(&mut stream).0)
+    }
 }
 
-/// Makes some faults wait for a moment. Faults that destroy something do not wait, since they have to
-/// be apart. Faults whose sum at one node or link is bounded do not wait either.
-fn wait_for_moment(planned: &mut ScheduledFault, triggers: &TriggersSpec, stream: &mut Stream) {
-    let may_strike_anybody = match planned.fault {
+/// One of the chosen names, or without a choice one of all.
+fn pick_name(
+    chosen: Option<&Choices<String>>,
+    all: &[String],
+    stream: &mut Stream,
+) -> Option<String> {
+    let names = chosen.map_or(all, Choices::all);
+    (!names.is_empty()).then(|| stream.pick(names).clone())
+}
+
+/// Whether a fault may wait for a moment. Faults that destroy something do not, since they have to be
+/// apart. Faults whose sum at one node or link is bounded do not either.
+fn may_wait(fault: &Fault) -> bool {
+    match fault {
         Fault::Crash { .. }
         | Fault::PowerLoss { .. }
         | Fault::Pause { .. }
@@ -103,10 +141,6 @@ fn wait_for_moment(planned: &mut ScheduledFault, triggers: &TriggersSpec, stream
         | Fault::BitRot { .. }
         | Fault::MisdirectedWrite { .. }
         | Fault::MisdirectedRead { .. } => false,
-    };
-    if stream.chance(triggers.share.0) && may_strike_anybody {
-        let moment = triggers.moments.draw(stream).to_string();
-        planned.on = Some(Trigger { moment, times: triggers.times.draw(stream) });
     }
 }
 
@@ -126,8 +160,7 @@ fn is_repeatable(fault: &Fault) -> bool {
 }
 
 /// How long messages from a process that died are lost: until those that were under way are gone.
-pub(super) const LAST_MESSAGES: Within<Nanos> =
-    Within::new(Nanos::from_millis(1), Nanos::from_millis(100));
+const LAST_MESSAGES: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(100));
 
 /// The shortest planned time between damage to the disks of two members.
 const DAMAGE_APART: Nanos = Nanos::from_millis(500);
@@ -149,20 +182,11 @@ fn drop_close_damage(faults: &mut Vec<ScheduledFault>) {
     });
 }
 
-/// The factor by which the numbers of faults are scaled, in parts per million.
-fn intensity(spec: &Spec, draw: Draw) -> u64 {
-    let Some(swarm) = &spec.swarm else { return 1_000_000 };
-    let mut stream = draw.stream("intensity", 0, 0);
-    let within = *swarm.intensity.draw(&mut stream);
-    u64::from(within.draw(&mut stream).0)
-}
-
 /// The input of the draws, and the faults drawn so far.
 struct Mix<'a> {
-    spec: &'a Spec,
-    draw: Draw,
+    seeded: &'a SeededNemesis,
     pattern: &'a FaultPattern,
-    churn: &'a Churn,
+    members_at: &'a dyn Fn(Nanos) -> Vec<NodeId>,
     /// The nodes that belong to the cluster when the present fault begins.
     members: Vec<NodeId>,
     /// All nodes that may ever belong to the cluster.
@@ -181,21 +205,20 @@ impl Mix<'_> {
         one: impl Fn(&K, WorldTime, &mut Stream, &mut Mix<'_>),
     ) {
         let Some(kind) = kind else { return };
-        let mut stream = self.draw.stream(name, 0, 0);
+        let mut stream = self.seeded.stream(name, 0, 0);
         let count = u64::from(count(kind).draw(&mut stream));
-        let present = self.spec.swarm.as_ref().is_none_or(|swarm| stream.chance(swarm.kinds.0));
-        if !present {
+        if !self.seeded.is_present(&mut stream) {
             return;
         }
         // The count is rounded up, so that a few faults do not become none.
         let count = (count * self.intensity).div_ceil(1_000_000);
         for number in 0..count {
-            let mut stream = self.draw.stream(name, number, 1);
-            let at = Within::new(Nanos::ZERO, self.spec.phases.fault_time).draw(&mut stream);
+            let mut stream = self.seeded.stream(name, number, 1);
+            let at = Within::new(Nanos::ZERO, self.seeded.nemesis.fault_time).draw(&mut stream);
             let at = self
                 .pattern
-                .time_of_fault(at, &mut self.draw.stream(&format!("storm-{name}"), number, 0));
-            self.members = self.churn.members_around(at);
+                .time_of_fault(at, &mut self.seeded.stream(&format!("storm-{name}"), number, 0));
+            self.members = (self.members_at)(at);
             if self.members.len() < 2 {
                 // A fault of a link needs two nodes.
                 self.members.clone_from(&self.nodes);
@@ -213,10 +236,10 @@ impl Mix<'_> {
             .map(|planned| planned.fault.clone())
             .filter(|fault| is_repeatable(fault) && fault.nodes().len() == 1)
             .collect();
-        for series in self.pattern.series(self.spec.phases.fault_time, stream) {
+        for series in self.pattern.series(self.seeded.nemesis.fault_time, stream) {
             let begins = WorldTime::ZERO + series.begins;
             let mut at = begins;
-            self.members = self.churn.members_around(series.begins);
+            self.members = (self.members_at)(series.begins);
             if self.members.is_empty() || possible.is_empty() {
                 continue;
             }
@@ -448,14 +471,16 @@ fn slow_link(kind: &SlowLinkSpec, at: WorldTime, stream: &mut Stream, mix: &mut 
 }
 
 fn intercept(kind: &InterceptSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
-    let messages = *kind.messages.draw(stream);
-    let (holds, lasts) = (stream.chance(kind.holds.0), kind.lasts.draw(stream));
-    // Only clients get replies.
-    let to = match messages {
-        MessageKind::Reply => vec![*stream.pick(&mix.clients)],
-        _ => mix.victims(*kind.victims.draw(stream), stream),
+    let nemesis = &mix.seeded.nemesis;
+    let Some(messages) = pick_name(kind.messages.as_ref(), &nemesis.messages, stream) else {
+        return;
     };
-    mix.push(at, Fault::Intercept { messages: messages.name().to_owned(), to, holds, lasts });
+    let (holds, lasts) = (stream.chance(kind.holds.0), kind.lasts.draw(stream));
+    let to = match nemesis.replies.contains(&messages) && !mix.clients.is_empty() {
+        true => vec![*stream.pick(&mix.clients)],
+        false => mix.victims(*kind.victims.draw(stream), stream),
+    };
+    mix.push(at, Fault::Intercept { messages, to, holds, lasts });
 }
 
 fn noise(kind: &NoiseSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {

@@ -23,6 +23,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("models", &["raft", "spec"]),
     ("server", &["auth", "backup", "disk", "member", "mvcc", "proto", "raft", "vfs", "wal"]),
     ("page", &["history"]),
+    ("record", &["history", "proto"]),
     ("embed", &["disk", "server"]),
     ("engine", &["checker", "history", "page", "vfs"]),
     ("tokio", &["engine"]),
@@ -37,8 +38,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "backup", "checker", "disk", "history", "models", "mvcc", "page", "proto", "server",
-            "sim", "spec", "verifier", "vfs", "wal",
+            "backup", "checker", "disk", "history", "models", "mvcc", "page", "proto", "record",
+            "server", "sim", "spec", "verifier", "vfs", "wal",
         ],
     ),
 ];
@@ -47,7 +48,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
 const CORE: &[&str] = &["proto", "raft", "vfs", "wal", "mvcc", "auth", "member"];
 
 /// The crates that use tokio. Any other crate reaches it only through one of these.
-const WITH_TOKIO: &[&str] = &["embed", "server", "tokio"];
+const WITH_TOKIO: &[&str] = &["embed", "record", "server", "tokio"];
 
 /// Crates that bring clocks, randomness, threads or I/O, and so may not be reached from the core.
 const BANNED_IN_CORE: &[&str] = &[
@@ -100,6 +101,7 @@ const LAYERED: &[&str] = &[
     "member/snapshots",
     "models",
     "mvcc",
+    "record",
     "sim",
     "vfs",
     "wal",
@@ -199,7 +201,7 @@ fn the_core_reaches_no_clock_randomness_or_io() {
 }
 
 #[test]
-fn only_the_server_embed_and_the_simulation_of_tokio_use_tokio() {
+fn only_the_server_embed_record_and_the_simulation_of_tokio_use_tokio() {
     let graph = Graph::load();
     let uses_tokio = |name: &&str| {
         let direct = &graph.normal[&format!("quorate-{name}")];

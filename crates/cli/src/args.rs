@@ -9,6 +9,7 @@ use clap_complete::Shell;
 use crate::certificate::VerifyArgs;
 use crate::check::CheckArgs;
 use crate::convert::ConvertArgs;
+use crate::etcd_client::EtcdClientArgs;
 use crate::generate::GenerateArgs;
 use crate::model::ModelArgs;
 use crate::output::{ColorWhen, Format};
@@ -93,6 +94,9 @@ pub(crate) enum Command {
     Wal(WalArgs),
     /// Print a completion script for a shell
     Completions(CompletionsArgs),
+    /// Be one client of etcd's API for a supervisor: print events, until the line 'finish' is read
+    #[command(hide = true)]
+    EtcdClient(Box<EtcdClientArgs>),
     /// Write the manual pages that packages contain
     #[command(hide = true)]
     Manual {

@@ -12,6 +12,7 @@ mod counterexample;
 mod drawing;
 mod encoding;
 mod error;
+mod etcd_client;
 mod etcd_flags;
 mod events;
 mod exit;
@@ -158,6 +159,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
         Command::Store(args) => store::run(args, output),
         Command::Wal(args) => wal::run(args, output),
         Command::Completions(args) => Ok(completions(args, output)),
+        Command::EtcdClient(args) => etcd_client::run(args),
         Command::Manual { dir } => match clap_mangen::generate_to(Cli::command(), dir) {
             Ok(()) => Ok(Exit::Well),
             Err(error) => Err(Error::new(format!("{}: {error}", dir.display()))),

@@ -1,0 +1,164 @@
+//! `quorate etcd-client`: one client of etcd's API, which prints its events for a supervisor. Also the
+//! options that it shares with `quorate record`.
+
+use std::io::{self, Write as _};
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::time::Duration;
+use std::{env, process};
+
+use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use quorate_history::{Event, EventKind, Time, write_event};
+use quorate_record::{Access, ClientProcess, Endpoint, Feature, User, Workload, run_client};
+use quorate_sim::Seed;
+
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::units::{parse_count, parse_duration, parse_number, parse_seed};
+
+/// Every client lists all keys, and writes them all at the end.
+const MAX_KEYS: i64 = 10_000;
+
+/// How clients reach a cluster, with etcdctl's names.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Cluster")]
+pub(crate) struct AccessArgs {
+    /// The members' addresses for clients, separated by commas
+    #[arg(long, required = true, value_name = "HOST:PORT", value_delimiter = ',')]
+    endpoints: Vec<Endpoint>,
+    /// Give up on a request, and on its connection, after this time
+    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
+    timeout: Duration,
+    /// The authorities that sign the members' certificates [default: the system's]
+    #[arg(long, value_name = "FILE")]
+    cacert: Option<PathBuf>,
+    /// The clients' certificate
+    #[arg(long, value_name = "FILE", requires = "key")]
+    cert: Option<PathBuf>,
+    /// The key of that certificate
+    #[arg(long, value_name = "FILE", requires = "cert")]
+    key: Option<PathBuf>,
+    /// Accept any certificate of a member
+    #[arg(long)]
+    insecure_skip_tls_verify: bool,
+    /// Log in as this user
+    #[arg(long, value_name = "NAME[:PASSWORD]")]
+    user: Option<String>,
+    /// The user's password [default: the variable ETCDCTL_PASSWORD]
+    #[arg(long, value_name = "PASSWORD", requires = "user")]
+    password: Option<String>,
+}
+
+impl AccessArgs {
+    pub(crate) fn access(&self) -> Result<Access, Error> {
+        let mut access = Access::new(self.endpoints.clone(), self.timeout);
+        access.cacert.clone_from(&self.cacert);
+        access.identity = self.cert.clone().zip(self.key.clone());
+        access.insecure_skip_tls_verify = self.insecure_skip_tls_verify;
+        access.user = self.user.as_deref().map(|user| self.user(user)).transpose()?;
+        Ok(access)
+    }
+
+    fn user(&self, user: &str) -> Result<User, Error> {
+        let variable = env::var_os("ETCDCTL_PASSWORD").and_then(|it| it.into_string().ok());
+        match (&self.password, user.split_once(':'), &variable) {
+            (Some(password), ..) | (None, None, Some(password)) => Ok(User::new(user, password)),
+            (None, Some((name, password)), _) => Ok(User::new(name, password)),
+            (None, None, None) => Err(Error::with_remedy(
+                format!("the user {user} has no password"),
+                "write --user NAME:PASSWORD, add --password, or set ETCDCTL_PASSWORD",
+            )),
+        }
+    }
+}
+
+/// The bounds of what clients do.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Workload")]
+pub(crate) struct WorkloadArgs {
+    /// The mean time between an answer and the client's next request
+    #[arg(long, value_name = "DURATION", default_value = "20ms", value_parser = parse_duration)]
+    think: Duration,
+    /// How many keys there are [default: the seed chooses, up to 40]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MAX_KEYS))]
+    keys: Option<u32>,
+    /// Leave these out whatever the seed, separated by commas
+    #[arg(long, value_name = "FEATURES", value_delimiter = ',')]
+    #[arg(value_parser = PossibleValuesParser::new(Feature::names()).try_map(|it| it.parse::<Feature>()))]
+    without: Vec<Feature>,
+}
+
+impl WorkloadArgs {
+    pub(crate) fn workload(&self, seed: Seed, clients: u32, prefix: &str) -> Workload {
+        let mut workload = Workload::new(seed.0, clients, self.think);
+        workload.keys = self.keys;
+        prefix.clone_into(&mut workload.prefix);
+        workload.without.clone_from(&self.without);
+        workload
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct EtcdClientArgs {
+    /// The seed that all clients of the run share
+    #[arg(long, value_name = "S", value_parser = parse_seed)]
+    seed: Seed,
+    /// This client's number, counted from 0
+    #[arg(long, value_name = "I", value_parser = parse_number::<u32>)]
+    number: u32,
+    /// How many clients the run has
+    #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU32>)]
+    clients: NonZeroU32,
+    /// How often this client was started before
+    #[arg(long, value_name = "R", default_value = "0", value_parser = parse_number::<u32>)]
+    start: u32,
+    /// Every key begins with this
+    #[arg(long, value_name = "P", default_value = "")]
+    prefix: String,
+    /// The same as --without compaction
+    #[arg(long)]
+    no_compaction: bool,
+    /// End the final round once one endpoint has answered, instead of each
+    #[arg(long)]
+    quorum_only: bool,
+    #[command(flatten)]
+    workload: WorkloadArgs,
+    #[command(flatten)]
+    access: AccessArgs,
+}
+
+pub(crate) fn run(args: &EtcdClientArgs) -> Result<Exit, Error> {
+    if args.number >= args.clients.get() {
+        let what = format!("there is no client {} among {}", args.number, args.clients);
+        return Err(Error::with_remedy(what, "--number counts from 0"));
+    }
+    let mut workload = args.workload.workload(args.seed, args.clients.get(), &args.prefix);
+    workload.without.extend(args.no_compaction.then_some(Feature::Compaction));
+    let mut process = ClientProcess::default();
+    (process.number, process.start) = (args.number, args.start);
+    process.quorum_only = args.quorum_only;
+    run_client(args.access.access()?, workload, process, print_event, print_status)?;
+    Ok(Exit::Well)
+}
+
+/// Prints an event without its time, by one write. The client must not go on unrecorded.
+fn print_event(kind: EventKind) {
+    let mut line = Vec::new();
+    write_event(&mut line, &Event { time: Time(0), kind }).expect("memory takes all");
+    let fields = line.strip_prefix(br#"{"time":0,"#).expect("the time comes first");
+    if let Err(error) = io::stdout().write_all(&[b"{", fields].concat()) {
+        print_status(&format!("error: cannot write to standard output: {error}"));
+        process::exit(Exit::Bad as i32);
+    }
+}
+
+pub(crate) fn print_status(status: &str) {
+    let _ = io::stderr().write_all(format!("{status}\n").as_bytes());
+}
+
+impl From<quorate_record::Error> for Error {
+    fn from(error: quorate_record::Error) -> Self {
+        Self::new(error.to_string())
+    }
+}

@@ -1,0 +1,116 @@
+//! One client: a requester and its watchers, and what they share.
+
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use rand::RngExt as _;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::connections::Cluster;
+use crate::log::Log;
+use crate::mixture::{self, Mixture, Rng, around};
+use crate::observed::Observed;
+use crate::operations::Names;
+use crate::settings::Workload;
+
+/// The mean wait after a first error. It doubles with each further one, this many times.
+const BACKOFF: Duration = Duration::from_millis(25);
+const MAX_BACKOFF_DOUBLINGS: u32 = 3;
+
+/// What the clients of a process share.
+pub(crate) struct Run {
+    pub(crate) workload: Workload,
+    pub(crate) mixture: Arc<Mixture>,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) log: Log,
+    pub(crate) began: Instant,
+    /// The store's revision before the run.
+    pub(crate) first_revision: u64,
+    /// Differs between runs against the same store, so that their values and leases do.
+    pub(crate) incarnation: u32,
+    /// True once the clients are to end their usual work.
+    pub(crate) is_finishing: watch::Sender<bool>,
+    /// No client compacts beyond this revision.
+    pub(crate) max_compaction: watch::Sender<u64>,
+    /// Takes what the final round waits for.
+    pub(crate) status: Box<dyn Fn(&str) + Send + Sync>,
+}
+
+/// What the tasks of one client share.
+pub(crate) struct Client {
+    pub(crate) run: Arc<Run>,
+    pub(crate) number: u32,
+    observed: Mutex<Observed>,
+    /// The revision of the client's final write, once that is answered.
+    pub(crate) final_revision: watch::Sender<Option<u64>>,
+}
+
+impl Client {
+    pub(crate) fn new(run: &Arc<Run>, number: u32) -> Arc<Self> {
+        let observed = Mutex::new(Observed::new(run.first_revision));
+        let final_revision = watch::Sender::new(None);
+        Arc::new(Self { run: Arc::clone(run), number, observed, final_revision })
+    }
+
+    pub(crate) fn observed(&self) -> MutexGuard<'_, Observed> {
+        self.observed.lock().expect("nobody panics while holding it")
+    }
+
+    /// The random numbers for one purpose of this client.
+    pub(crate) fn rng(&self, purpose: u8) -> Rng {
+        let stream = (u64::from(self.number) + 1) << 8 | u64::from(purpose);
+        mixture::rng(self.run.workload.seed, stream)
+    }
+
+    pub(crate) fn names(&self) -> Names {
+        let Run { incarnation, workload, .. } = &*self.run;
+        Names {
+            value_prefix: format!("{}.{incarnation}", self.number),
+            first_lease: (i64::from(*incarnation) << 31) + i64::from(self.number) + 1,
+            lease_step: workload.clients.into(),
+        }
+    }
+}
+
+/// The member that a task asks, and how long it waits after errors.
+pub(crate) struct Route {
+    pub(crate) member: usize,
+    members: usize,
+    is_sticky: bool,
+    errors_in_a_row: u32,
+}
+
+impl Route {
+    pub(crate) fn new(run: &Run, member: usize, is_sticky: bool) -> Self {
+        let members = run.cluster.members();
+        Self { member: member % members, members, is_sticky, errors_in_a_row: 0 }
+    }
+
+    /// Chooses any member, unless the task stays with one.
+    pub(crate) fn wander(&mut self, rng: &mut Rng) {
+        let member = rng.random_range(0..self.members);
+        if !self.is_sticky {
+            self.member = member;
+        }
+    }
+
+    /// From now on the task leaves a member that does not answer.
+    pub(crate) const fn unstick(&mut self) {
+        self.is_sticky = false;
+    }
+
+    pub(crate) const fn note_answer(&mut self) {
+        self.errors_in_a_row = 0;
+    }
+
+    /// Goes on to the next member, unless the task stays with one. Returns the time to wait.
+    pub(crate) fn back_off(&mut self, rng: &mut Rng) -> Duration {
+        if !self.is_sticky {
+            self.member = (self.member + 1) % self.members;
+        }
+        let wait = around(rng, BACKOFF * (1 << self.errors_in_a_row));
+        self.errors_in_a_row = (self.errors_in_a_row + 1).min(MAX_BACKOFF_DOUBLINGS);
+        wait
+    }
+}

@@ -1,0 +1,135 @@
+//! Why a request has no answer, and whether it may have had an effect.
+
+use std::error::Error;
+
+use tonic::{Code, Status};
+
+/// What the store says when it has looked at a request and at its own state, and has changed nothing.
+const REFUSALS: [&str; 9] = [
+    "etcdserver: mvcc: required revision has been compacted",
+    "etcdserver: mvcc: required revision is a future revision",
+    "etcdserver: key not found",
+    "etcdserver: requested lease not found",
+    "etcdserver: lease already exists",
+    "etcdserver: duplicate key given in txn request",
+    "etcdserver: too many operations in txn request",
+    "etcdserver: request is too large",
+    "etcdserver: authentication is not enabled",
+];
+
+/// What a member says instead of proposing a request. "database space exceeded" is not among them: etcd
+/// carries out the write that passes the quota, and answers it with that error.
+const NOT_PROPOSED: [&str; 6] = [
+    "etcdserver: no leader",
+    "etcdserver: too many requests",
+    "etcdserver: not capable",
+    "etcdserver: rpc not supported for learner",
+    "raft proposal dropped",
+    "grpc: received message larger than max",
+];
+
+/// What a member says to a client that may not do this, or has to log in again.
+const DENIALS: [&str; 5] = [
+    "etcdserver: invalid auth token",
+    "etcdserver: revision of auth store is old",
+    "etcdserver: user name is empty",
+    "etcdserver: permission denied",
+    "etcdserver: authentication failed",
+];
+
+/// A request without an answer.
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub(crate) kind: FailureKind,
+    /// The store's own words, if it said any.
+    pub(crate) message: String,
+}
+
+/// What a failure says about the request and the member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FailureKind {
+    /// The store works, and refused the request.
+    Refused,
+    /// The user may not do it.
+    Denied,
+    /// The request was not sent, or the member did not propose it.
+    Unavailable,
+    /// The member gave up waiting; the request may still take effect.
+    Undecided,
+    /// The connection broke or stayed silent; the request may still take effect.
+    Disconnected,
+}
+
+impl Failure {
+    pub(crate) fn disconnected(message: impl Into<String>) -> Self {
+        Self { kind: FailureKind::Disconnected, message: message.into() }
+    }
+
+    /// The same failure, before the request was sent.
+    pub(crate) fn before_sending(self) -> Self {
+        match self.kind {
+            FailureKind::Denied => self,
+            _ => Self {
+                kind: FailureKind::Unavailable,
+                message: format!("not connected: {}", self.message),
+            },
+        }
+    }
+
+    pub(crate) fn may_take_effect(&self) -> bool {
+        matches!(self.kind, FailureKind::Undecided | FailureKind::Disconnected)
+    }
+
+    /// A failure of the connection, in the words of its innermost cause.
+    pub(crate) fn of_transport(mut error: &dyn Error) -> Self {
+        while let Some(source) = error.source() {
+            error = source;
+        }
+        Self::disconnected(error.to_string())
+    }
+}
+
+impl From<Status> for Failure {
+    fn from(status: Status) -> Self {
+        let message = status.message();
+        let is_among = |texts: &[&str]| texts.iter().any(|text| message.starts_with(text));
+        let kind = match status.source() {
+            Some(source) => return Self::of_transport(source),
+            None if is_among(&REFUSALS) || status.code() == Code::Unimplemented => {
+                FailureKind::Refused
+            }
+            None if is_among(&DENIALS) => FailureKind::Denied,
+            None if is_among(&NOT_PROPOSED) => FailureKind::Unavailable,
+            None if message.starts_with("etcdserver: ") => FailureKind::Undecided,
+            None => FailureKind::Disconnected,
+        };
+        Self { kind, message: message.to_owned() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_errors_that_exclude_an_effect_are_definite() {
+        for (status, may_take_effect) in [
+            (Status::unavailable("etcdserver: no leader"), false),
+            (Status::unknown("raft proposal dropped"), false),
+            (Status::not_found("etcdserver: requested lease not found"), false),
+            (Status::unauthenticated("etcdserver: invalid auth token"), false),
+            (Status::unimplemented("unknown method Txn"), false),
+            (Status::resource_exhausted("etcdserver: mvcc: database space exceeded"), true),
+            (Status::unavailable("etcdserver: request timed out"), true),
+            (Status::unavailable("etcdserver: leader changed"), true),
+            (Status::unavailable("etcdserver: server stopped"), true),
+            (Status::invalid_argument("what a later release says"), true),
+        ] {
+            assert_eq!(
+                Failure::from(status.clone()).may_take_effect(),
+                may_take_effect,
+                "{status}"
+            );
+        }
+    }
+}

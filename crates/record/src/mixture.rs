@@ -1,0 +1,198 @@
+//! What all clients of a run have in common, drawn from the seed alone.
+//!
+//! Each run leaves out a random part of the kinds of operations, and weighs the others differently: a bug
+//! that one kind triggers is often hidden by another (Groce and others, 'Swarm testing', 2012).
+
+use std::time::Duration;
+
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+
+use crate::keys::Keys;
+use crate::settings::{Feature, Workload};
+
+pub(crate) type Rng = ChaCha8Rng;
+
+/// One of the independent streams of random numbers that a seed gives.
+pub(crate) fn rng(seed: u64, stream: u64) -> Rng {
+    let mut rng = Rng::seed_from_u64(seed);
+    rng.set_stream(stream);
+    rng
+}
+
+/// One of some values, each as likely as the others.
+pub(crate) fn choose<T: Copy>(rng: &mut Rng, values: &[T]) -> T {
+    values[rng.random_range(0..values.len())]
+}
+
+/// A time between zero and twice the mean.
+pub(crate) fn around(rng: &mut Rng, mean: Duration) -> Duration {
+    mean.saturating_mul(rng.random_range(0..=200)) / 100
+}
+
+/// A kind of request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Put,
+    /// A put that keeps the key's value or lease.
+    PutKeeping,
+    Delete,
+    DeleteRange,
+    Get,
+    /// A range with any options.
+    List,
+    /// A list in pages, all at the revision of the first.
+    ListInPages,
+    SerializableRead,
+    /// A read of an old, a compacted or a future revision.
+    ReadAtRevision,
+    /// Creates, updates or deletes a key if it is as the client last saw it, as Kubernetes does.
+    Guarded,
+    /// A transaction that puts several keys.
+    PutMany,
+    ReadOnlyTxn,
+    /// Any comparisons and operations, nested transactions among them.
+    AnyTxn,
+    Grant,
+    PutWithLease,
+    KeepAlive,
+    TimeToLive,
+    Revoke,
+    Compact,
+    Defragment,
+}
+
+impl Kind {
+    /// Whether it never makes a revision, nor proposes anything that the checker would have to place.
+    pub(crate) const fn only_reads(self) -> bool {
+        matches!(
+            self,
+            Self::Get
+                | Self::List
+                | Self::ListInPages
+                | Self::SerializableRead
+                | Self::ReadAtRevision
+                | Self::ReadOnlyTxn
+                | Self::KeepAlive
+                | Self::TimeToLive
+        )
+    }
+}
+
+/// Each kind with its usual weight, and the features that it needs.
+const KINDS: [(Kind, u32, &[Feature]); 20] = [
+    (Kind::Put, 200, &[]),
+    (Kind::Get, 100, &[]),
+    (Kind::PutKeeping, 15, &[]),
+    (Kind::Delete, 80, &[]),
+    (Kind::DeleteRange, 15, &[]),
+    (Kind::List, 60, &[]),
+    (Kind::ListInPages, 10, &[Feature::OldRevisions]),
+    (Kind::SerializableRead, 40, &[Feature::SerializableReads]),
+    (Kind::ReadAtRevision, 40, &[Feature::OldRevisions]),
+    (Kind::Guarded, 150, &[Feature::Transactions]),
+    (Kind::PutMany, 40, &[Feature::Transactions]),
+    (Kind::ReadOnlyTxn, 20, &[Feature::Transactions]),
+    (Kind::AnyTxn, 50, &[Feature::Transactions]),
+    (Kind::Grant, 10, &[Feature::Leases]),
+    (Kind::PutWithLease, 50, &[Feature::Leases]),
+    (Kind::KeepAlive, 20, &[Feature::Leases, Feature::KeepAlive]),
+    (Kind::TimeToLive, 10, &[Feature::Leases, Feature::TimeToLive]),
+    (Kind::Revoke, 5, &[Feature::Leases]),
+    (Kind::Compact, 10, &[Feature::Compaction]),
+    (Kind::Defragment, 1, &[Feature::Defragmentation]),
+];
+
+/// Each feature, and the percentage of runs that have it.
+const FEATURES: [(Feature, u32); 10] = [
+    (Feature::SerializableReads, 70),
+    (Feature::OldRevisions, 70),
+    (Feature::Transactions, 85),
+    (Feature::Leases, 55),
+    (Feature::KeepAlive, 75),
+    (Feature::TimeToLive, 50),
+    (Feature::Watches, 75),
+    (Feature::ProgressRequests, 50),
+    (Feature::Compaction, 65),
+    (Feature::Defragmentation, 35),
+];
+
+/// The choices of a run.
+#[derive(Debug)]
+pub(crate) struct Mixture {
+    features: Vec<Feature>,
+    /// The kinds that the run has, with their weights.
+    pub(crate) weights: Vec<(Kind, u32)>,
+    pub(crate) keys: Keys,
+    /// The percentage of values that are padded, and the most bytes of padding.
+    pub(crate) padded_percent: u32,
+    pub(crate) max_padding_bytes: usize,
+    /// Compactions, old reads and watches mostly go back at most so many revisions.
+    pub(crate) max_revisions_back: u64,
+    /// The percentage of clients that stay with one member, whatever happens.
+    pub(crate) sticky_percent: u32,
+    /// The percentage of requests before which any other client changes the member.
+    pub(crate) move_percent: u32,
+    pub(crate) think: Duration,
+    /// After so many requests of a thousand a client sends many without thinking, or pauses.
+    pub(crate) bursts_permille: u32,
+    pub(crate) pauses_permille: u32,
+    /// All clients stop writing for a part of each period: the period, and that part.
+    quiet: Option<(Duration, Duration)>,
+    /// The percentage of streams of watches whose reader stalls.
+    pub(crate) slow_percent: u32,
+    /// The mean time between two things that a watcher does.
+    pub(crate) watcher_think: Duration,
+}
+
+impl Mixture {
+    /// Takes the same draws whatever the workload leaves out, so that leaving out changes nothing else.
+    pub(crate) fn draw(workload: &Workload) -> Self {
+        let rng = &mut rng(workload.seed, 0);
+        let features = FEATURES.into_iter().filter(|(_, percent)| rng.random_ratio(*percent, 100));
+        let mut features: Vec<_> = features.map(|(feature, _)| feature).collect();
+        features.retain(|feature| !workload.without.contains(feature));
+        let weights = KINDS.into_iter().filter_map(|(kind, weight, needs)| {
+            let factor = choose(rng, &[0, 1, 2, 4, 4, 8, 16]);
+            // Every run writes and reads, and a feature that was drawn is used.
+            let is_needed = matches!(
+                kind,
+                Kind::Put | Kind::Get | Kind::PutWithLease | Kind::Compact | Kind::Defragment
+            );
+            let weight = weight * factor.max(u32::from(is_needed));
+            let is_there = weight > 0 && needs.iter().all(|need| features.contains(need));
+            is_there.then_some((kind, weight))
+        });
+        let weights = weights.collect();
+        let keys = choose(rng, &[2, 3, 5, 5, 8, 8, 16, 40]);
+        let period = Duration::from_millis(rng.random_range(1_000..6_000));
+        let quiet = (period, period * rng.random_range(10..50) / 100);
+        Self {
+            features,
+            weights,
+            keys: Keys::new(&workload.prefix, workload.keys.unwrap_or(keys)),
+            padded_percent: choose(rng, &[0, 0, 2, 2, 10, 50]),
+            max_padding_bytes: choose(rng, &[1_000, 8_000, 40_000]),
+            max_revisions_back: choose(rng, &[3, 10, 40, 200]),
+            sticky_percent: choose(rng, &[0, 50, 100, 100]),
+            move_percent: choose(rng, &[0, 2, 20, 100]),
+            think: workload.think,
+            bursts_permille: choose(rng, &[0, 5, 30]),
+            pauses_permille: choose(rng, &[0, 0, 5]),
+            quiet: rng.random_ratio(1, 3).then_some(quiet),
+            slow_percent: choose(rng, &[0, 0, 30, 70]),
+            watcher_think: Duration::from_millis(choose(rng, &[100, 400, 2_000])),
+        }
+    }
+
+    pub(crate) fn has(&self, feature: Feature) -> bool {
+        self.features.contains(&feature)
+    }
+
+    /// Whether nobody writes at this time since the start. Faults then meet a store at rest.
+    pub(crate) fn is_quiet(&self, elapsed: Duration) -> bool {
+        self.quiet.is_some_and(|(period, part)| {
+            elapsed.as_nanos() % period.as_nanos() >= (period - part).as_nanos()
+        })
+    }
+}

@@ -1,0 +1,103 @@
+//! One client as a process of its own, under a supervisor that collects the events of all clients.
+
+use std::io::{self, Read as _};
+use std::sync::Arc;
+
+use quorate_history::EventKind;
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use crate::client::{Client, Run};
+use crate::connections::Cluster;
+use crate::error::Error;
+use crate::log::Log;
+use crate::mixture::Mixture;
+use crate::requester::{Recovery, Requester};
+use crate::settings::{Access, Feature, Workload};
+use crate::watcher::{self, Watcher};
+
+/// Which of a workload's clients a process is.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct ClientProcess {
+    /// The client's number, counted from 0.
+    pub number: u32,
+    /// How often this client was started before.
+    pub start: u32,
+    /// Whether one endpoint that answers is enough for the final round.
+    pub quorum_only: bool,
+}
+
+/// Runs one client of a store that was empty, and that only the workload's clients use.
+///
+/// `event` gets an invocation before the request is sent, and a completion after the answer has arrived.
+/// The numbers of clients and operations are the process's own. A defragmentation is a note.
+///
+/// After the line `finish` on standard input, or at its end, the client reads all keys at each endpoint,
+/// writes them, lets its watches catch up, and returns. It tries for ever; `status` gets what it waits for.
+///
+/// # Errors
+/// If a certificate cannot be used, or the system refuses an event loop.
+pub fn run_client(
+    access: Access,
+    workload: Workload,
+    process: ClientProcess,
+    event: impl FnMut(EventKind) + Send + 'static,
+    status: impl Fn(&str) + Send + Sync + 'static,
+) -> Result<(), Error> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let run = Arc::new(Run {
+        mixture: Arc::new(Mixture::draw(&workload)),
+        workload,
+        cluster: Cluster::new(access)?,
+        log: Log::new(event),
+        began: Instant::now(),
+        first_revision: 1,
+        incarnation: process.start,
+        is_finishing: watch::Sender::new(false),
+        max_compaction: watch::Sender::new(u64::MAX),
+        status: Box::new(status),
+    });
+    runtime.block_on(async {
+        let mut tasks = JoinSet::new();
+        let client = Client::new(&run, process.number);
+        watcher::spawn_all(&client, &mut tasks);
+        if process.number == 0 && !run.workload.without.contains(&Feature::Watches) {
+            tasks.spawn(Watcher::of_all_keys(&client).run());
+        }
+        let recovery = if process.quorum_only { Recovery::Any } else { Recovery::Every };
+        tasks.spawn(async move {
+            let mut requester = Requester::new(&client);
+            requester.work().await;
+            client.final_revision.send_replace(Some(requester.final_round(recovery).await));
+        });
+        tasks.spawn(async move {
+            wait_for_finish().await;
+            run.is_finishing.send_replace(true);
+        });
+        tasks.join_all().await;
+    });
+    Ok(())
+}
+
+/// Reads standard input without a thread: each read follows a notification, and so does not block.
+async fn wait_for_finish() {
+    // A file has no notifications, and never blocks.
+    #[expect(deprecated, reason = "its successor is unsafe; standard input stays open for ever")]
+    let notifications = AsyncFd::with_interest(io::stdin(), Interest::READABLE).ok();
+    let (mut input, mut buffer) = (Vec::new(), vec![0; 1 << 16]);
+    while !input.split(|&byte| byte == b'\n').any(|line| line.trim_ascii() == b"finish") {
+        if let Some(notifications) = &notifications {
+            let Ok(mut ready) = notifications.readable().await else { return };
+            ready.clear_ready();
+        }
+        match io::stdin().read(&mut buffer) {
+            Ok(length @ 1..) => input.extend(&buffer[..length]),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            _ => return,
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! The tasks of a client that watch. Each keeps one stream with some watches, changes them now and then,
+//! and resumes them after a break where they were, as etcd's own client does.
+
+mod stream;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message as _;
+use quorate_history::{EtcdOp, Range, Revision, Watch, WatchFilter};
+use quorate_proto::etcdserverpb::WatchResponse;
+use rand::RngExt as _;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tonic::Streaming;
+
+use crate::client::{Client, Route};
+use crate::connections::Connections;
+use crate::failure::Failure;
+use crate::mixture::{Rng, around, choose};
+use crate::settings::Feature;
+use crate::wire;
+use stream::WatchStream;
+
+const MAX_WATCHES_PER_STREAM: usize = 6;
+/// How long a slow reader reads nothing, on average.
+const MEAN_STALL: Duration = Duration::from_secs(2);
+/// The flow-control window of a slow reader, so that the member has to hold events back soon.
+const SLOW_WINDOW_BYTES: u32 = 4_096;
+/// After the final write, watches have so many timeouts to catch up with it.
+const CATCH_UP_TIMEOUTS: u32 = 5;
+
+/// Starts the watchers that the seed gives a client. They end after its final write.
+pub(crate) fn spawn_all(client: &Arc<Client>, tasks: &mut JoinSet<()>) {
+    let count = choose(&mut client.rng(2), &[0, 1, 1, 2]);
+    for number in (0..count).filter(|_| client.run.mixture.has(Feature::Watches)) {
+        let watcher = Watcher::varied(client, client.rng(3 + number));
+        tasks.spawn(async move {
+            watcher.run().await;
+        });
+    }
+}
+
+pub(crate) struct Watcher {
+    client: Arc<Client>,
+    rng: Rng,
+    connections: Connections,
+    route: Route,
+    stream: WatchStream,
+    /// Whether it changes its watches and its member of its own accord.
+    is_varied: bool,
+    is_slow: bool,
+    final_revision: watch::Receiver<Option<u64>>,
+    /// The watcher gives up at this time, if the final write has been answered.
+    deadline: Option<Instant>,
+}
+
+impl Watcher {
+    /// One watch of all keys from the beginning of the run, at any member that has a leader. It shows what
+    /// each write of unknown outcome did, which spares the checker a search.
+    pub(crate) fn of_all_keys(client: &Arc<Client>) -> Self {
+        let mut watcher = Self::new(client, client.rng(u8::MAX), false);
+        let (key, range_end) = client.run.mixture.keys.all();
+        let start = Some(Revision(client.run.first_revision + 1));
+        watcher.stream.add(Watch { key, range_end, start, ..Watch::default() });
+        watcher.connections.requires_leader = true;
+        watcher
+    }
+
+    fn varied(client: &Arc<Client>, mut rng: Rng) -> Self {
+        let mixture = &client.run.mixture;
+        let is_sticky = rng.random_ratio(mixture.sticky_percent, 100);
+        let mut watcher = Self::new(client, rng, is_sticky);
+        watcher.is_varied = true;
+        watcher.is_slow = watcher.rng.random_ratio(mixture.slow_percent, 100);
+        watcher.connections.requires_leader = watcher.rng.random_ratio(1, 3);
+        watcher.connections.window_bytes = watcher.is_slow.then_some(SLOW_WINDOW_BYTES);
+        for _ in 0..watcher.rng.random_range(1..=3) {
+            watcher.add_watch();
+        }
+        watcher
+    }
+
+    fn new(client: &Arc<Client>, mut rng: Rng, is_sticky: bool) -> Self {
+        let run = &client.run;
+        Self {
+            client: Arc::clone(client),
+            connections: Connections::new(&run.cluster),
+            route: Route::new(run, rng.random_range(0..run.cluster.members()), is_sticky),
+            rng,
+            stream: WatchStream::new(client),
+            is_varied: false,
+            is_slow: false,
+            final_revision: client.final_revision.subscribe(),
+            deadline: None,
+        }
+    }
+
+    /// Watches until each watch has caught up with the client's final write, or the time for that is over.
+    pub(crate) async fn run(mut self) {
+        while !self.is_done() {
+            let member = self.route.member;
+            if let Err(failure) = self.follow(member).await {
+                self.stream.break_off(&failure);
+                self.connections.recover(member, &failure);
+                sleep(self.route.back_off(&mut self.rng)).await;
+            }
+        }
+        if let Some(revision) =
+            self.final_revision.borrow().filter(|it| !self.stream.has_reached(*it))
+        {
+            (self.client.run.status)(&format!("a watch did not catch up with revision {revision}"));
+        }
+        self.stream.close();
+    }
+
+    fn is_done(&mut self) -> bool {
+        let Some(revision) = *self.final_revision.borrow_and_update() else { return false };
+        self.route.unstick();
+        let limit = self.client.run.cluster.access.timeout * CATCH_UP_TIMEOUTS;
+        let deadline = *self.deadline.get_or_insert_with(|| Instant::now() + limit);
+        self.stream.has_reached(revision) || Instant::now() >= deadline
+    }
+
+    /// Reads one stream until it breaks, the watcher leaves it, or the watcher is done.
+    async fn follow(&mut self, member: usize) -> Result<(), Failure> {
+        let silence = self.client.run.cluster.access.timeout;
+        let mut responses = self.connections.watch(member, self.stream.open()).await?;
+        let (mut action_at, mut heard_at) = (self.next_action_at(), Instant::now());
+        // One timer serves for many responses: setting it anew would cost system calls.
+        let mut timer = Box::pin(sleep_until(action_at.min(heard_at + silence)));
+        while !self.is_done() {
+            tokio::select! {
+                biased;
+                _ = self.final_revision.changed() => {}
+                () = &mut timer => {
+                    if action_at <= Instant::now() {
+                        if !self.act().await {
+                            return Ok(());
+                        }
+                        action_at = self.next_action_at();
+                    }
+                    if heard_at.elapsed() >= silence {
+                        self.probe(member).await?;
+                        heard_at = Instant::now();
+                    }
+                    timer.as_mut().reset(action_at.min(heard_at + silence));
+                }
+                response = next_response(&mut responses) => {
+                    self.stream.receive(&response?)?;
+                    self.route.note_answer();
+                    heard_at = Instant::now();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Tells a silent connection from a store in which nothing happens. etcd closes connections that ping
+    /// often, and a member that is cut off from the others still answers this read.
+    async fn probe(&mut self, member: usize) -> Result<(), Failure> {
+        let key = self.client.run.mixture.keys.key(0);
+        let count = Range { key, serializable: true, count_only: true, ..Range::default() };
+        self.connections.call(member, wire::call(&EtcdOp::Range(count), false)).await.map(drop)
+    }
+
+    fn next_action_at(&mut self) -> Instant {
+        let run = &self.client.run;
+        let wait = around(&mut self.rng, run.mixture.watcher_think);
+        Instant::now() + if self.is_varied { wait } else { run.cluster.access.timeout }
+    }
+
+    /// Changes something. Returns false if the watcher has left the stream.
+    async fn act(&mut self) -> bool {
+        let run = Arc::clone(&self.client.run);
+        if !self.is_varied || *run.is_finishing.borrow() {
+            return true;
+        }
+        let watches = self.stream.len();
+        match self.rng.random_range(0..20) {
+            0 => {
+                self.stream.close();
+                self.route.wander(&mut self.rng);
+                return false;
+            }
+            1..6 if watches < MAX_WATCHES_PER_STREAM => self.add_watch(),
+            1..9 if watches > 1 => self.stream.cancel(self.rng.random_range(0..watches)),
+            9..13 if self.is_slow => {
+                let stall = around(&mut self.rng, MEAN_STALL);
+                let _ = timeout(stall, run.is_finishing.subscribe().changed()).await;
+            }
+            9.. if run.mixture.has(Feature::ProgressRequests) => self.stream.request_progress(),
+            _ => {}
+        }
+        true
+    }
+
+    fn add_watch(&mut self) {
+        let (rng, mixture) = (&mut self.rng, &self.client.run.mixture);
+        let (key, range_end) = if rng.random_ratio(1, 3) {
+            (mixture.keys.any(rng), None)
+        } else {
+            mixture.keys.any_range(rng)
+        };
+        let start = self.client.observed().any_revision(rng, mixture.max_revisions_back);
+        let filters = match rng.random_range(0..10) {
+            0 => vec![WatchFilter::NoPut],
+            1 => vec![WatchFilter::NoDelete],
+            _ => Vec::new(),
+        };
+        self.stream.add(Watch {
+            key,
+            range_end,
+            start: rng.random_ratio(3, 4).then_some(start),
+            prev_kv: rng.random(),
+            progress: rng.random(),
+            fragment: rng.random_ratio(1, 3),
+            filters,
+        });
+    }
+}
+
+async fn next_response(responses: &mut Streaming<Bytes>) -> Result<WatchResponse, Failure> {
+    let message = responses.message().await?;
+    let message = message.ok_or_else(|| Failure::disconnected("the member ended the stream"))?;
+    WatchResponse::decode(message).map_err(|error| Failure::of_transport(&error))
+}

@@ -1,0 +1,213 @@
+//! The watches of one stream: which response belongs to which, and where each resumes. In the history a
+//! watch is one operation from its creation to its end, and a resumed one is another.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use prost::Message as _;
+use quorate_history::{
+    ClientId, EtcdOp, EtcdResponse, EtcdResult, Revision, Step, Watch, WatchFilter, WatchResponse,
+};
+use quorate_proto::etcdserverpb::watch_request::RequestUnion;
+use quorate_proto::etcdserverpb::{self as pb, WatchCancelRequest, WatchProgressRequest};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+
+use crate::client::Client;
+use crate::failure::{Failure, FailureKind};
+use crate::log::Invocation;
+use crate::wire;
+
+/// The id in the answer to a progress request, which is for all watches of the stream.
+const ALL_WATCHES: i64 = -1;
+
+/// Watches, and the stream that carries them while there is one.
+pub(super) struct WatchStream {
+    client: Arc<Client>,
+    watches: Vec<Subscription>,
+    /// Numbers in the history that no watch uses.
+    idle_clients: Vec<ClientId>,
+    requests: Option<UnboundedSender<Vec<u8>>>,
+    /// The watches whose creation is not confirmed. A member confirms them in their order.
+    unconfirmed: VecDeque<ClientId>,
+    progress_requests: u64,
+    progress_answers: u64,
+}
+
+struct Subscription {
+    client: ClientId,
+    /// Its `start` is the first revision that the watch has not received.
+    watch: Watch,
+    invocation: Option<Invocation>,
+    /// The member's id for it, and the member's revision when it created it.
+    created: Option<(i64, Option<Revision>)>,
+    /// How many progress requests the stream had carried before this watch.
+    earlier_progress_requests: u64,
+}
+
+impl WatchStream {
+    pub(super) fn new(client: &Arc<Client>) -> Self {
+        Self {
+            client: Arc::clone(client),
+            watches: Vec::new(),
+            idle_clients: Vec::new(),
+            requests: None,
+            unconfirmed: VecDeque::new(),
+            progress_requests: 0,
+            progress_answers: 0,
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.watches.len()
+    }
+
+    /// Whether every watch that takes puts has received this revision.
+    pub(super) fn has_reached(&self, revision: u64) -> bool {
+        self.watches.iter().all(|Subscription { watch, .. }| {
+            watch.start > Some(Revision(revision)) || watch.filters.contains(&WatchFilter::NoPut)
+        })
+    }
+
+    /// Creates all watches on a new stream, and returns the requests for it.
+    pub(super) fn open(&mut self) -> UnboundedReceiver<Vec<u8>> {
+        let (sender, receiver) = unbounded_channel();
+        self.requests = Some(sender);
+        (self.progress_requests, self.progress_answers) = (0, 0);
+        (0..self.len()).for_each(|index| self.create(index));
+        receiver
+    }
+
+    pub(super) fn add(&mut self, watch: Watch) {
+        let client = self.idle_clients.pop().unwrap_or_else(|| self.client.run.log.new_client());
+        let (invocation, created, earlier_progress_requests) = (None, None, 0);
+        self.watches.push(Subscription {
+            client,
+            watch,
+            invocation,
+            created,
+            earlier_progress_requests,
+        });
+        if self.requests.is_some() {
+            self.create(self.len() - 1);
+        }
+    }
+
+    /// Ends a watch that was confirmed. Like etcd's client, it ignores the responses that are under way:
+    /// etcd sends them without the watch's options.
+    pub(super) fn cancel(&mut self, index: usize) {
+        let Some((watch_id, _)) = self.watches[index].created else { return };
+        self.send(RequestUnion::CancelRequest(WatchCancelRequest { watch_id }));
+        self.complete(index, closed());
+        self.idle_clients.push(self.watches.remove(index).client);
+    }
+
+    pub(super) fn request_progress(&mut self) {
+        self.progress_requests += 1;
+        self.send(RequestUnion::ProgressRequest(WatchProgressRequest {}));
+    }
+
+    /// Leaves the stream of the client's own accord.
+    pub(super) fn close(&mut self) {
+        self.end(&closed());
+    }
+
+    pub(super) fn break_off(&mut self, failure: &Failure) {
+        let step = if failure.may_take_effect() { Step::Info } else { Step::Fail };
+        self.end(&step(failure.message.clone().into()));
+    }
+
+    /// Records a response for the watches that it is meant for.
+    ///
+    /// # Errors
+    /// If the member refuses or cancels a watch for another reason than a compaction.
+    pub(super) fn receive(&mut self, message: &pb::WatchResponse) -> Result<(), Failure> {
+        let response = wire::watch_response(message);
+        self.client.observed().note_events(&response);
+        if response.progress && message.watch_id == ALL_WATCHES {
+            self.receive_progress(&response);
+            return Ok(());
+        }
+        let index = if message.created {
+            let client = self.unconfirmed.pop_front();
+            self.watches.iter().position(|it| Some(it.client) == client)
+        } else {
+            let has_id = |it: &Subscription| it.created.is_some_and(|it| it.0 == message.watch_id);
+            self.watches.iter().position(has_id)
+        };
+        let Some(index) = index else { return Ok(()) };
+        if message.canceled && response.compact_revision.is_none() {
+            // Mostly the token has expired.
+            let message = format!("the member canceled a watch: {}", message.cancel_reason);
+            return Err(Failure { kind: FailureKind::Denied, message });
+        }
+        if message.created {
+            self.watches[index].created = Some((message.watch_id, response.revision));
+        }
+        let is_compacted = response.compact_revision.is_some();
+        self.deliver(index, response);
+        if is_compacted {
+            self.complete(index, closed());
+            self.create(index);
+        }
+        Ok(())
+    }
+
+    /// The answer to a progress request may pass the confirmation of a later watch, for which it does not
+    /// speak. Members drop requests, so the n-th answer is to the n-th request or a later one.
+    fn receive_progress(&mut self, response: &WatchResponse) {
+        self.progress_answers += 1;
+        for index in 0..self.len() {
+            let Subscription { created, earlier_progress_requests, .. } = self.watches[index];
+            let Some((_, created_at)) = created else { continue };
+            if earlier_progress_requests < self.progress_answers || created_at < response.revision {
+                self.deliver(index, response.clone());
+            }
+        }
+    }
+
+    fn deliver(&mut self, index: usize, response: WatchResponse) {
+        let Subscription { watch, invocation, .. } = &mut self.watches[index];
+        let reached = match response.events.last() {
+            Some(last) => last.kv.modified.filter(|_| !response.fragment),
+            None => response.revision.filter(|_| response.progress || watch.start.is_none()),
+        };
+        let next = reached.map(|revision| Revision(revision.0 + 1));
+        watch.start = watch.start.max(response.compact_revision.or(next));
+        let invocation = invocation.expect("a watch that was created is open");
+        self.client.run.log.step(invocation, Step::Watch(response));
+    }
+
+    fn create(&mut self, index: usize) {
+        let subscription = &mut self.watches[index];
+        let op = EtcdOp::Watch(subscription.watch.clone());
+        subscription.invocation = Some(self.client.run.log.invoke(subscription.client, op));
+        subscription.earlier_progress_requests = self.progress_requests;
+        self.unconfirmed.push_back(subscription.client);
+        self.send(RequestUnion::CreateRequest(wire::watch_request(&self.watches[index].watch)));
+    }
+
+    fn send(&self, request: RequestUnion) {
+        let request = pb::WatchRequest { request_union: Some(request) };
+        // The reader of the responses notices a stream that has ended.
+        let _ = self.requests.as_ref().map(|requests| requests.send(request.encode_to_vec()));
+    }
+
+    fn complete(&mut self, index: usize, step: Step) {
+        let subscription = &mut self.watches[index];
+        subscription.created = None;
+        if let Some(invocation) = subscription.invocation.take() {
+            self.client.run.log.step(invocation, step);
+        }
+    }
+
+    fn end(&mut self, step: &Step) {
+        self.requests = None;
+        self.unconfirmed.clear();
+        (0..self.len()).for_each(|index| self.complete(index, step.clone()));
+    }
+}
+
+fn closed() -> Step {
+    let response = EtcdResponse::Done {};
+    Step::Ok(EtcdResult { revision: None, member: None, term: None, response }.into())
+}

@@ -10,6 +10,7 @@ use quorate_checker::{Options, Verdict, check as judge};
 use quorate_history::History;
 use quorate_page::trace::TraceEvent;
 use quorate_page::{Finding, TracedRun};
+use quorate_sim::engine::campaign::repro::Head;
 use serde_json::json;
 
 use crate::error::Error;
@@ -104,10 +105,10 @@ impl Run {
                 Error::new(format!("{}: {error}", folder.join("trace.jsonl").display()))
             })?;
         }
-        if let Ok(repro) = quorate_sim::repro::Repro::read(&folder.join("repro.toml")) {
-            let schedule = &repro.schedule;
+        if let Some(Head { schedule, expected, .. }) = Head::read(&folder.join("repro.toml")) {
             run.title = Some(format!("{}, seed {}", schedule.scenario, schedule.seed));
-            run.violated = repro.expected.violation.clone().zip(repro.expected.message.clone());
+            let text = |field| Some(expected.get(field)?.as_str()?.to_owned());
+            run.violated = text("violation").zip(text("message"));
         }
         Ok(run)
     }

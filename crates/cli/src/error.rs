@@ -30,6 +30,14 @@ impl Error {
         Self { what: what.into(), excerpt: None, remedy: None, others: Vec::new() }
     }
 
+    /// A message of the libraries, which say what to do after the last semicolon.
+    pub(crate) fn of_sentence(message: &str) -> Self {
+        match message.rsplit_once("; ") {
+            Some((what, remedy)) => Error::with_remedy(what, remedy),
+            None => Error::new(message),
+        }
+    }
+
     /// A file that cannot be read.
     pub(crate) fn unreadable(file: &Path, error: &IoError) -> Self {
         match error.kind() {
@@ -76,7 +84,7 @@ impl From<ScenarioError> for Error {
     fn from(error: ScenarioError) -> Self {
         match error {
             ScenarioError::Invalid(error) => error.into(),
-            other => split(&other.to_string()),
+            other => Error::of_sentence(&other.to_string()),
         }
     }
 }
@@ -85,7 +93,7 @@ impl From<ReproError> for Error {
     fn from(error: ReproError) -> Self {
         match error {
             ReproError::Invalid(error) => error.into(),
-            other => split(&other.to_string()),
+            other => Error::of_sentence(&other.to_string()),
         }
     }
 }
@@ -97,16 +105,8 @@ impl From<RecordError> for Error {
                 format!("{directory}: there is no campaign here"),
                 "name the --out directory of 'quorate sim'; a single seed that passes leaves nothing",
             ),
-            other => split(&other.to_string()),
+            other => Error::of_sentence(&other.to_string()),
         }
-    }
-}
-
-/// The simulator's messages say what to do after the last semicolon.
-fn split(message: &str) -> Error {
-    match message.rsplit_once("; ") {
-        Some((what, remedy)) => Error::with_remedy(what, remedy),
-        None => Error::new(message),
     }
 }
 

@@ -5,6 +5,7 @@
 //! command has a module; all of them print through [`output`].
 
 mod args;
+mod campaign;
 mod certificate;
 mod check;
 mod convert;
@@ -17,14 +18,11 @@ mod etcd_flags;
 mod events;
 mod exit;
 mod explain;
-mod failure;
 mod generate;
 mod group;
 mod guarantees;
 mod input;
 mod interrupt;
-mod live;
-mod merge;
 mod model;
 mod output;
 mod place;
@@ -36,7 +34,6 @@ mod room;
 mod serve;
 mod sim;
 mod store;
-mod summary;
 mod timeline;
 mod trace;
 mod trail;

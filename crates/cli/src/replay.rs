@@ -1,5 +1,5 @@
 //! `quorate replay` and `quorate shrink`: run one schedule again, as it is or ever smaller. The
-//! simulator carries out and judges the runs.
+//! engine carries out and judges the runs.
 
 use std::io;
 use std::num::NonZeroU32;
@@ -8,19 +8,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use quorate_sim::artifacts::{self, investigate};
-use quorate_sim::campaign::Found;
-use quorate_sim::cluster::{self, Failure, Outcome, RunOptions};
-use quorate_sim::repro::{Replay, Repro};
+use quorate_sim::Seed;
+use quorate_sim::engine::campaign::repro::{self, Head};
+use quorate_sim::engine::campaign::{
+    self, Expected, Found, Outcome, RunOptions, Schedule, ShrinkLimits, investigate,
+};
 use quorate_sim::scenario::Scenario;
-use quorate_sim::schedule::Schedule;
-use quorate_sim::shrink::ShrinkLimits;
-use quorate_sim::{Seed, generate};
-use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
 
+use crate::campaign::{Subject, report_in_words};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::failure;
 use crate::output::{Output, Paint};
 use crate::program;
 use crate::progress::Progress;
@@ -69,6 +68,25 @@ pub(crate) struct ShrinkArgs {
     pub(crate) out: PathBuf,
 }
 
+/// Calls a generic function with the kind of subject that `$name` is of: a repro file, a run's folder,
+/// or what a command takes for a subject. Another kind is another arm here.
+macro_rules! with_subject {
+    ($name:expr, $function:ident $arguments:tt) => {
+        match Head::read(&repro_file($name)).as_ref().map(|head| head.subject.as_str()) {
+            Some("sim") | None => $function::<Scenario> $arguments,
+            Some(other) => Err(Error::with_remedy(
+                format!("{} is a run of '{other}', which this program does not know", $name),
+                "replay it with the program that wrote it",
+            )),
+        }
+    };
+}
+
+/// A run's folder stands for the schedule in it.
+fn repro_file(name: &str) -> PathBuf {
+    Some(Path::new(name).join("repro.toml")).filter(|file| file.is_file()).unwrap_or(name.into())
+}
+
 /// Runs a schedule again, and reports whether the outcome is the same.
 pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     if args.seed.is_none()
@@ -80,31 +98,65 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         }
         return trail.replay(&args.what, output);
     }
-    let options = RunOptions { trace: args.out.is_some() };
-    let again = match args.seed {
-        Some(seed) => replay_scenario(&args.what, seed, options)?,
-        None => replay_file(&args.what, options)?,
+    with_subject!(&args.what, replay(args, output))
+}
+
+fn replay<S: Subject<Schedule: DeserializeOwned>>(
+    args: &ReplayArgs,
+    output: &Output,
+) -> Result<Exit, Error> {
+    let name = &args.what;
+    let (schedule, expected) = match args.seed {
+        // The schedule runs twice, since no earlier run was recorded.
+        Some(seed) => {
+            let schedule = Arc::new(S::find(name)?.schedule(seed));
+            let first = run_schedule(&schedule, name, false)?;
+            (schedule, Expected::new(first.failure.as_ref(), first.trace_hash, &program::current()))
+        }
+        None => match repro::read(&repro_file(name)) {
+            Ok((schedule, expected)) => (Arc::new(schedule), expected),
+            Err(_) if S::find(name).is_ok() => {
+                return Err(Error::with_remedy(
+                    format!("{name} is a scenario, and stands for many schedules"),
+                    format!("choose one with --seed, as in: quorate replay {name} --seed 42"),
+                ));
+            }
+            Err(error) => return Err(error.into()),
+        },
     };
+    let outcome = run_schedule(&schedule, name, args.out.is_some())?;
     if let Some(out) = &args.out {
-        artifacts::write(out, &again.repro.schedule, &again.replay.outcome, &program::current())
+        campaign::write(out, &*schedule, &outcome, &program::current())
             .map_err(|error| cannot_write(out, &error))?;
     }
+    let again = Again {
+        origin: schedule.origin(),
+        same_violation: outcome.failure.as_ref().map(|it| &it.violation)
+            == expected.violation.as_ref(),
+        same_trace: outcome.trace_hash.to_string() == expected.trace_hash,
+        outcome: &outcome,
+        expected: &expected,
+    };
     if output.is_json() {
-        output.json(&ReplayLine::new(&again));
+        output.json(&in_json(&again));
     } else {
         output.data(in_words(&again, output.paint()));
     }
-    if let (Some(seed), Some(_)) = (args.seed, &again.replay.outcome.failure) {
-        let files = "its history, its trace and a smaller schedule";
-        output.message(format_args!("for {files}: quorate sim {} --seed {seed}", args.what));
+    if let (Some(seed), Some(_)) = (args.seed, &outcome.failure) {
+        let (files, command) =
+            ("its history, its trace and a smaller schedule", S::Schedule::SUBJECT);
+        output.message(format_args!("for {files}: quorate {command} {name} --seed {seed}"));
     }
-    Ok(again.replay.outcome.failure.as_ref().map_or(Exit::Well, |failure| Exit::from(failure.kind)))
+    Ok(outcome.failure.map_or(Exit::Well, |failure| Exit::from(failure.kind)))
 }
 
 /// A replay, and the outcome that it is compared with.
-struct Again {
-    repro: Repro,
-    replay: Replay,
+struct Again<'a> {
+    origin: (&'a str, Seed),
+    outcome: &'a Outcome,
+    expected: &'a Expected,
+    same_violation: bool,
+    same_trace: bool,
 }
 
 fn cannot_write(out: &Path, error: &io::Error) -> Error {
@@ -112,84 +164,36 @@ fn cannot_write(out: &Path, error: &io::Error) -> Error {
     Error::with_remedy(what, "name another folder with --out")
 }
 
-fn replay_file(name: &str, options: RunOptions) -> Result<Again, Error> {
-    // A run's folder stands for the schedule in it.
-    let file = Path::new(name).join("repro.toml");
-    let repro = match Repro::read(if file.is_file() { &file } else { Path::new(name) }) {
-        Ok(repro) => repro,
-        Err(_) if Scenario::find(name).is_ok() => {
-            return Err(Error::with_remedy(
-                format!("{name} is a scenario, and stands for many schedules"),
-                format!("choose one with --seed, as in: quorate replay {name} --seed 42"),
-            ));
-        }
-        Err(error) => return Err(error.into()),
-    };
-    let replay = repro.replay(name, options)?;
-    Ok(Again { repro, replay })
+fn run_schedule(schedule: &Arc<impl Schedule>, name: &str, trace: bool) -> Result<Outcome, Error> {
+    schedule
+        .run(RunOptions { trace })
+        .map_err(|reason| Error::of_sentence(&format!("{name}: {reason}")))
 }
 
-/// Runs the schedule twice, since no earlier run was recorded.
-fn replay_scenario(name: &str, seed: Seed, options: RunOptions) -> Result<Again, Error> {
-    let schedule = Arc::new(generate(&Scenario::find(name)?, seed));
-    let first = run_schedule(&schedule, name)?;
-    let repro = Repro::new(&schedule, &first, &program::current());
-    let replay = repro.replay(name, options)?;
-    Ok(Again { repro, replay })
-}
-
-fn run_schedule(schedule: &Arc<Schedule>, name: &str) -> Result<Outcome, Error> {
-    cluster::run(schedule, RunOptions::default())
-        .map_err(|reason| Error::new(format!("{name}: the schedule is not possible: {reason}")))
-}
-
-#[derive(Serialize)]
-struct ReplayLine<'a> {
-    scenario: &'a str,
-    seed: Seed,
-    violation: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    guarantee: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    message: Option<&'a str>,
-    expected_violation: Option<&'a str>,
-    same_violation: bool,
-    trace_hash: String,
-    expected_trace_hash: &'a str,
-    same_trace: bool,
-    events: u64,
-    virtual_ns: u64,
-}
-
-impl<'a> ReplayLine<'a> {
-    fn new(again: &'a Again) -> Self {
-        let Replay { outcome, same_violation, same_trace } = &again.replay;
-        let expected = &again.repro.expected;
-        let of_failure = |part: fn(&Failure) -> &str| outcome.failure.as_ref().map(part);
-        Self {
-            scenario: &again.repro.schedule.scenario,
-            seed: again.repro.schedule.seed,
-            violation: of_failure(|failure| &failure.violation),
-            guarantee: of_failure(|failure| &failure.statement),
-            message: of_failure(|failure| &failure.message),
-            expected_violation: expected.violation.as_deref(),
-            same_violation: *same_violation,
-            trace_hash: outcome.trace_hash.to_string(),
-            expected_trace_hash: &expected.trace_hash,
-            same_trace: *same_trace,
-            events: outcome.events,
-            virtual_ns: outcome.lived.as_nanos(),
-        }
+fn in_json(again: &Again<'_>) -> serde_json::Value {
+    let Again { origin: (scenario, seed), outcome, expected, same_violation, same_trace } = again;
+    let mut line = json!({
+        "scenario": scenario,
+        "seed": seed,
+        "violation": outcome.failure.as_ref().map(|failure| &failure.violation),
+        "expected_violation": expected.violation,
+        "same_violation": same_violation,
+        "trace_hash": outcome.trace_hash.to_string(),
+        "expected_trace_hash": expected.trace_hash,
+        "same_trace": same_trace,
+        "events": outcome.events,
+        "virtual_ns": outcome.lived.as_nanos(),
+    });
+    if let Some(failure) = &outcome.failure {
+        (line["guarantee"], line["message"]) = (json!(failure.statement), json!(failure.message));
     }
+    line
 }
 
-fn in_words(again: &Again, paint: Paint) -> String {
-    let Replay { outcome, same_violation, same_trace } = &again.replay;
-    let Repro { expected, schedule, .. } = &again.repro;
+fn in_words(again: &Again<'_>, paint: Paint) -> String {
+    let Again { origin: (scenario, seed), outcome, expected, same_violation, same_trace } = again;
     let mut text = format!(
-        "scenario {}, seed {}: {} in {} of simulated time\n",
-        schedule.scenario,
-        schedule.seed,
+        "scenario {scenario}, seed {seed}: {} in {} of simulated time\n",
         plural(outcome.events, "event"),
         Nanos(outcome.lived.as_nanos()),
     );
@@ -231,9 +235,17 @@ pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> 
         let what = format!("{name} is a model's counterexample, not a schedule of the simulator");
         return Err(Error::with_remedy(what, "it has no more steps than it needs"));
     }
-    let Repro { schedule, expected, .. } = Repro::read(&args.repro)?;
-    let outcome = run_schedule(&schedule, &name)?;
-    let Some(failure) = outcome.failure else {
+    with_subject!(&name, shrink_file(&name, args, output))
+}
+
+fn shrink_file<S: Subject<Schedule: DeserializeOwned>>(
+    name: &str,
+    args: &ShrinkArgs,
+    output: &Output,
+) -> Result<Exit, Error> {
+    let (schedule, expected) = repro::read::<S::Schedule>(&repro_file(name))?;
+    let schedule = Arc::new(schedule);
+    let Some(failure) = run_schedule(&schedule, name, false)?.failure else {
         let what = format!("{name} does not fail, so there is nothing to shrink");
         return Err(match expected.violation {
             Some(_) => Error::with_remedy(
@@ -254,7 +266,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> 
     if output.is_json() {
         output.json(&report.to_json());
     } else {
-        output.data(failure::in_words(&report, "1 of 1", output.paint()));
+        output.data(report_in_words(&report, "1 of 1", output));
     }
     Ok(exit)
 }

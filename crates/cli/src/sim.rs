@@ -1,36 +1,12 @@
-//! `quorate sim`: begins campaigns, and resumes them. The simulator carries out and judges the
-//! runs.
-
-use std::collections::BTreeSet;
-use std::hash::{BuildHasher, RandomState};
-use std::num::{NonZeroU64, NonZeroUsize};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::thread;
-use std::time::Duration;
+//! `quorate sim`: campaigns of scenarios.
 
 use clap::Args;
-use quorate_sim::Seed;
-use quorate_sim::campaign::{
-    self, Batch, CampaignOptions, Ended, Plan, Record, Report, Shard, ShardError,
-};
 use quorate_sim::scenario::Scenario;
 
+use crate::campaign::{self, CampaignArgs, Subject};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::interrupt::Interrupt;
-use crate::live::{Campaign, Live};
-use crate::merge;
 use crate::output::Output;
-use crate::program;
-use crate::summary;
-use crate::units::{parse_count, parse_duration, parse_seed, plural};
-
-/// The number of seeds for each scenario when neither a number nor a time is given. A campaign of this
-/// size has to reach every mark, and all shipped scenarios together take a few minutes.
-const DEFAULT_SEEDS: u64 = 200;
-/// A campaign ends after this many different failures if no number is given.
-const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is not zero");
 
 const EXAMPLES: &str = "\
 Examples:
@@ -46,212 +22,25 @@ Examples:
 pub(crate) struct SimArgs {
     /// Names of shipped scenarios, or scenario files [default: all shipped scenarios]
     #[arg(value_name = "SCENARIO")]
-    pub(crate) scenarios: Vec<String>,
-    /// How many seeds of each scenario to run [default: 200; with --for, no limit]
-    ///
-    /// With 200 or more, a scenario that misses a mark which it has to reach goes on until it reaches
-    /// the mark, up to 2,000 seeds.
-    #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>)]
-    pub(crate) seeds: Option<NonZeroU64>,
-    /// The first seed, decimal or 0x… [default: a fresh one, which is printed]
-    #[arg(long, value_name = "S", value_parser = parse_seed)]
-    pub(crate) from: Option<Seed>,
-    /// Run this one seed of each scenario, decimal or 0x…
-    #[arg(
-        long,
-        value_name = "S",
-        value_parser = parse_seed,
-        conflicts_with_all = ["seeds", "from", "time_limit", "shard"]
-    )]
-    pub(crate) seed: Option<Seed>,
-    /// How many seeds to run at the same time [default: the number of processors]
-    #[arg(long, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
-    pub(crate) jobs: Option<NonZeroUsize>,
-    /// Start no more seeds after this time
-    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
-    pub(crate) time_limit: Option<Duration>,
-    /// Run only the K-th of N parts of the seeds, as in 2/8
-    ///
-    /// All parts need the same --from.
-    #[arg(long, value_name = "K/N", value_parser = parse_shard, requires = "from")]
-    pub(crate) shard: Option<Shard>,
-    /// Stop after this many different failures [default: 10]
-    #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroUsize>)]
-    pub(crate) max_failures: Option<NonZeroUsize>,
-    /// Write failing schedules without shrinking them; 'quorate shrink' can do that later
-    #[arg(long)]
-    pub(crate) no_shrink: bool,
-    /// The directory for the history, schedules and trace of failing seeds, and for the results of
-    /// the campaign
-    #[arg(long, value_name = "DIR", default_value = "out")]
-    pub(crate) out: PathBuf,
-    /// Resume the campaign in DIR that ended early [default: out]
-    ///
-    /// The campaign keeps its options. --for gives it more time, and --max-failures allows more
-    /// failures.
-    #[arg(
-        long,
-        value_name = "DIR",
-        num_args = 0..=1,
-        default_missing_value = "out",
-        conflicts_with_all = ["scenarios", "seeds", "from", "seed", "shard", "out"]
-    )]
-    pub(crate) resume: Option<PathBuf>,
-    /// Run nothing, and sum up the campaigns in these directories, such as all shards of one
-    #[arg(
-        long,
-        value_name = "DIR",
-        num_args = 1..,
-        conflicts_with_all = [
-            "scenarios", "seeds", "from", "seed", "shard", "out", "resume", "jobs", "time_limit",
-            "max_failures", "no_shrink"
-        ]
-    )]
-    pub(crate) merge: Vec<PathBuf>,
+    scenarios: Vec<String>,
+    #[command(flatten)]
+    campaign: CampaignArgs,
 }
 
-/// Runs a campaign and reports on it, or merges some.
+impl Subject for Scenario {
+    /// A campaign of this size has to reach every mark, and all shipped scenarios together take a few
+    /// minutes.
+    const DEFAULT_SEEDS: u64 = 200;
+
+    fn find(name: &str) -> Result<Scenario, Error> {
+        Ok(Scenario::find(name)?)
+    }
+}
+
 pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
-    if !args.merge.is_empty() {
-        return merge::run(&args.merge, output);
-    }
-    let campaign = match &args.resume {
-        Some(path) => resume(path, args)?,
-        None => begin(args)?,
-    };
-    Record::try_directory(&campaign.out).map_err(|error| {
-        let what = format!("{}: nothing can be written there: {error}", campaign.out.display());
-        Error::with_remedy(what, "name another directory with --out")
-    })?;
-    let interrupt = Interrupt::listen()?;
-    if let Some(file) = &campaign.file {
-        let done = plural(campaign.report.total().seeds, "schedule");
-        let file = file.display();
-        if campaign.report.ended == Ended::Complete {
-            output.message(format_args!("{file} is complete after {done}: nothing is left to run"));
-        } else {
-            output.message(format_args!("going on with {file} after {done}"));
-        }
-        summary::failed_runs(&campaign.report, output);
-    } else if args.from.is_none() && args.seed.is_none() {
-        output.message(format_args!("the first seed is {}", campaign.options.from));
-    }
-    let mut live = Live::new(&campaign, &interrupt, output);
-    let (report, options) = (campaign.report.clone(), &campaign.options);
-    live.begin(&report);
-    let report = campaign::resume(report, options, interrupt.flag(), &mut |report, failed| {
-        live.follow(report, failed);
-    });
-    let written = live.finish(&report);
-    summary::show(&report, output);
-    Ok(Exit::of_campaign(&report).and(written))
-}
-
-fn begin(args: &SimArgs) -> Result<Campaign, Error> {
-    let scenarios = match &args.scenarios[..] {
+    let names = match &args.scenarios[..] {
         [] => Scenario::shipped_names().map(str::to_owned).collect(),
         named => named.to_vec(),
     };
-    let seeds = match (args.seed, args.seeds, args.time_limit) {
-        (Some(_), ..) => Some(1),
-        (None, Some(seeds), _) => Some(seeds.get()),
-        (None, None, Some(_)) => None,
-        (None, None, None) => Some(DEFAULT_SEEDS),
-    };
-    let plan = Plan {
-        scenarios,
-        seeds,
-        time_limit_ns: args.time_limit.map(nanos),
-        max_failures: args.max_failures.unwrap_or(DEFAULT_MAX_FAILURES),
-        shrink: !args.no_shrink,
-    };
-    let from = args.seed.or(args.from).unwrap_or_else(fresh_seed);
-    let options = options(&plan, from, args.shard.unwrap_or(Shard::WHOLE), args.jobs)?;
-    Ok(Campaign {
-        report: Report::new(&options),
-        plan,
-        options,
-        out: args.out.clone(),
-        file: None,
-        // A shard is there to be merged with others.
-        saved_at_once: args.shard.is_some(),
-    })
-}
-
-/// Resumes a campaign where it ended.
-fn resume(path: &Path, args: &SimArgs) -> Result<Campaign, Error> {
-    let file = Record::find(path)?;
-    let Record { program: theirs, mut plan, report, .. } = Record::read(&file)?;
-    let name = file.display();
-    if theirs != program::current() {
-        let what = format!(
-            "{name}: the campaign is one of quorate at commit {theirs}, this is {}",
-            program::current()
-        );
-        let remedy = "go on with that program, or begin anew: runs of two programs prove nothing \
-                      together";
-        return Err(Error::with_remedy(what, remedy));
-    }
-    if let Some(more) = args.time_limit {
-        plan.time_limit_ns = Some(report.wall_ns.saturating_add(nanos(more)));
-    }
-    plan.max_failures = args.max_failures.unwrap_or(plan.max_failures);
-    plan.shrink &= !args.no_shrink;
-    let mut options = options(&plan, report.from, report.shard, args.jobs)?;
-    let left = |limit: Duration| limit.saturating_sub(Duration::from_nanos(report.wall_ns));
-    options.time_limit = options.time_limit.map(left);
-    let mut scenarios = plan.scenarios.iter().zip(&options.batches).zip(&report.scenarios);
-    let changed = scenarios.find(|((_, now), then)| now.scenario.digest() != then.digest);
-    if let Some(((scenario, _), _)) = changed {
-        let what = format!("{scenario}: the scenario has changed since {name} was written");
-        return Err(Error::with_remedy(what, "put it back as it was, or begin a new campaign"));
-    }
-    let out = file.parent().unwrap_or(Path::new("")).to_owned();
-    Ok(Campaign { plan, options, report, out, file: Some(file), saved_at_once: true })
-}
-
-fn options(
-    plan: &Plan,
-    from: Seed,
-    shard: Shard,
-    jobs: Option<NonZeroUsize>,
-) -> Result<CampaignOptions, Error> {
-    let mut batches = Vec::new();
-    let mut names = BTreeSet::new();
-    for given in &plan.scenarios {
-        let scenario = Scenario::find(given)?;
-        // Reports and files refer to a scenario by its name.
-        if !names.insert(scenario.name().to_owned()) {
-            let what = format!("{given}: there are two scenarios '{}'", scenario.name());
-            return Err(Error::with_remedy(what, "name it once, or rename one of the files"));
-        }
-        let seeds = plan.seeds.unwrap_or(u64::MAX);
-        batches.push(Batch { scenario: Arc::new(scenario), seeds });
-    }
-    Ok(CampaignOptions {
-        batches,
-        from,
-        shard,
-        jobs: jobs.unwrap_or_else(processors),
-        time_limit: plan.time_limit_ns.map(Duration::from_nanos),
-        max_failures: plan.max_failures,
-    })
-}
-
-fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
-
-/// A seed that was not used before. The hasher's keys are random.
-fn fresh_seed() -> Seed {
-    // Short enough to be read out, and far from the largest number.
-    Seed(RandomState::new().hash_one("quorate") >> 16)
-}
-
-fn processors() -> NonZeroUsize {
-    thread::available_parallelism().unwrap_or(NonZeroUsize::MIN)
-}
-
-fn parse_shard(text: &str) -> Result<Shard, String> {
-    text.parse().map_err(|error: ShardError| error.to_string())
+    campaign::run::<Scenario>(names, &args.campaign, output)
 }

@@ -5,6 +5,7 @@
 //! chance and every fault; it never reads a clock, starts a thread or touches a file, and it decides
 //! nothing that depends on an address or on the order of a hash.
 
+pub mod campaign;
 mod clock;
 mod config;
 mod core;

@@ -78,6 +78,12 @@ impl TraceHash {
     }
 }
 
+impl Default for TraceHash {
+    fn default() -> TraceHash {
+        TraceHash::EMPTY
+    }
+}
+
 impl fmt::Display for TraceHash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.value())

@@ -96,6 +96,26 @@ impl<S: System> World<S> {
         })
     }
 
+    /// A [new](World::new) world with these faults, which may [record a trace](World::record_trace).
+    ///
+    /// # Errors
+    /// The text of a [`ConfigError`] or a [`FaultError`].
+    pub fn with_faults(
+        config: &WorldConfig,
+        system: S,
+        faults: &[ScheduledFault],
+        records_trace: bool,
+    ) -> Result<World<S>, String> {
+        let mut world = World::new(config, system).map_err(|error| error.to_string())?;
+        if records_trace {
+            world.record_trace();
+        }
+        for fault in faults {
+            world.inject(fault.clone()).map_err(|error| error.to_string())?;
+        }
+        Ok(world)
+    }
+
     /// Adds a fault to the schedule.
     ///
     /// # Errors

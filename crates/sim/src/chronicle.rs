@@ -4,10 +4,10 @@
 //! handful of events that a person wants to read first, each with its time.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use serde_json::Value;
 
+pub use crate::engine::campaign::Happening;
 use crate::engine::trace::{self, Kind, TraceEvent};
 use crate::engine::{NodeId, WorldTime};
 
@@ -23,27 +23,15 @@ const TELLING: [(&str, &str); 8] = [
     ("transfer-aborted", "keeps its leadership"),
 ];
 
-/// Something that happened in a run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Happening {
-    /// The time of the event; if it went on for a while, the time of its end.
-    pub at: WorldTime,
-    /// The event, in words.
-    pub text: String,
-}
-
-impl fmt::Display for Happening {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let micros = self.at.as_nanos() / 1_000;
-        write!(f, "{:>3}.{:06} s  {}", micros / 1_000_000, micros % 1_000_000, self.text)
-    }
-}
-
 /// The events that matter in the trace of a run, in the order of time.
 #[must_use]
 pub fn chronicle(trace: &[Value]) -> Vec<Happening> {
+    of_events(&trace::from_lines(trace))
+}
+
+pub(crate) fn of_events(trace: &[TraceEvent]) -> Vec<Happening> {
     let mut writer = Writer::default();
-    trace::from_lines(trace).iter().for_each(|event| writer.read(event));
+    trace.iter().for_each(|event| writer.read(event));
     writer.happenings
 }
 

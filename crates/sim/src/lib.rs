@@ -1,17 +1,15 @@
 //! The seeded discrete-event simulator: clocks, network, disks, faults, workloads, invariants.
 //!
-//! The crate has two parts. The [`engine`] is a world in which any system of processes can live: it
-//! owns virtual time, keyed chance, the network, the disks and every fault, and knows neither Raft nor
-//! etcd. The cluster runs our members and their clients in such a world, records the clients' history
-//! and checks the invariants.
+//! The [`engine`] is a world in which any system of processes can live: it owns virtual time, keyed
+//! chance, the network, the disks and every fault, and knows neither Raft nor etcd. This crate runs our
+//! members and their clients in such a world, records the clients' history and checks the invariants.
 //!
-//! Around the cluster, a [`scenario`] and a seed give a [`schedule`] ([`generate`]), and a [`campaign`]
-//! runs many schedules. A failing schedule is made smaller ([`shrink`]) and written down ([`repro`],
-//! [`artifacts`]).
+//! Around the cluster, a [`scenario`] and a seed give a [`schedule`] ([`generate`]), and the engine's
+//! [`campaign`] runs many schedules. A failing schedule is made smaller ([`shrink`]) and written down
+//! ([`repro`], [`artifacts`]).
 //!
 //! A run is a function of its schedule: nothing inside reads a clock, starts a thread or touches a
-//! file. Only the campaign starts threads, only `stopwatch` reads a clock, and only `files` opens
-//! files. All of that happens before and after runs.
+//! file.
 
 pub mod artifacts;
 pub mod campaign;
@@ -38,7 +36,7 @@ pub use quorate_engine::{Seed, SeedError, document, fuzz, panics};
 /// The simulated disks, as a process writes to them and starts from them.
 pub use quorate_vfs as disk;
 
-use quorate_engine::{files, stopwatch};
+use quorate_engine::files;
 
 pub use document::{DocumentError, Place};
 pub use generate::generate;

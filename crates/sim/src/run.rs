@@ -14,18 +14,16 @@ mod system;
 mod told;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 
-use quorate_checker::{Options as CheckOptions, Verdict};
 use quorate_history::History;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::consensus::Violation;
+pub use crate::engine::campaign::{Failure, FailureKind, RunOptions};
 use crate::engine::{
     Counters, Nanos, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Stop, TraceHash, World,
-    WorldConfig, WorldTime,
+    WorldConfig, WorldTime, campaign, trace,
 };
 use crate::invariants;
 use crate::nodes::ClientCounts;
@@ -35,13 +33,6 @@ use crate::schedule::Schedule;
 use self::rewind::Rewound;
 pub use self::rewind::rewind;
 use self::system::Cluster;
-
-/// The records to keep of a run besides its verdict.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct RunOptions {
-    /// Keep a line for each step.
-    pub trace: bool,
-}
 
 /// The outcome of a run.
 #[derive(Debug)]
@@ -77,44 +68,24 @@ pub struct Outcome {
     pub refusals: BTreeMap<NodeId, String>,
 }
 
-/// The failure of a run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
-    /// The kind of the failure.
-    pub kind: FailureKind,
-    /// The name of the invariant, or of the guarantee, that was violated.
-    pub violation: String,
-    /// The rule that should have held, in one sentence.
-    pub statement: String,
-    /// The observation that contradicts the rule.
-    pub message: String,
-    /// The time of the failure.
-    pub at: WorldTime,
-    /// The number of steps up to the failure.
-    pub step: u64,
-}
-
-/// Kinds of failures.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum FailureKind {
-    /// An invariant did not hold after a step.
-    Invariant,
-    /// The history is not one that the store may give its clients.
-    History,
-    /// The code panicked.
-    Panic,
-    /// The event budget was used up.
-    Storm,
-    /// The cluster did not become whole again.
-    Liveness,
-    /// The history could not be judged within the checker's limits.
-    Undecided,
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {} (at {}, step {})", self.violation, self.message, self.at, self.step)
+impl Outcome {
+    /// The outcome as campaigns take it, but for the history, which the caller moves or copies.
+    pub(crate) fn without_history(&self) -> campaign::Outcome {
+        let mut common = campaign::Outcome::default();
+        (common.failure, common.empty) = (self.failure.clone(), self.empty);
+        (common.trace_hash, common.events, common.lived) =
+            (self.trace_hash, self.events, self.lived);
+        common.faults = campaign::owned_names(self.counters.faults());
+        common.marks = campaign::owned_names(self.marks.clone());
+        (common.operations, common.took_effect) =
+            (self.operations.invoked, self.took_effect.clone());
+        common.trace = trace::from_lines(&self.trace);
+        if !self.trace.is_empty()
+            && self.failure.as_ref().is_some_and(|it| it.kind == FailureKind::History)
+        {
+            common.refuting = Failure::of_history(&self.history).map(|it| it.1).unwrap_or_default();
+        }
+        common
     }
 }
 
@@ -128,35 +99,23 @@ pub fn run(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Outcome, Str
     if options.trace {
         world.record_trace();
     }
-    let lived = panics::catch(|| run_to_the_end(&mut world, schedule));
-    let failure = match lived {
-        Ok(Ok(missing)) => missing.map(|missing| liveness_failure(&world, schedule, &missing)),
-        Ok(Err(stop)) => Some(from_stop(&world, stop)),
-        Err(panic) => Some(from_panic(panic, world.now(), world.steps())),
+    let live = |world: &mut _| {
+        Ok(run_to_the_end(world, schedule)?.map(|it| liveness_failure(schedule, &it)))
     };
-    let failure = failure.or_else(|| {
-        let looked = panics::catch(|| final_check(&world));
-        looked.unwrap_or_else(|panic| Some(from_panic(panic, world.now(), world.steps())))
-    });
-    let failure = failure.or_else(|| {
-        match panics::catch(|| altered::check_alteration(&mut world, schedule)) {
-            Ok(Ok(missing)) => missing.map(|missing| alteration_failure(&world, missing)),
-            Ok(Err(stop)) => Some(from_stop(&world, stop)),
-            Err(panic) => Some(from_panic(panic, world.now(), world.steps())),
-        }
-    });
+    // Full scans are too dear for every step.
+    let scan = |world: &mut World<Cluster>| {
+        Ok(world.system().invariants().at_end(&world.view()).err().map(from_violation))
+    };
+    let alter = |world: &mut _| {
+        let failure = |message| {
+            Failure::new(FailureKind::Invariant, altered::NAME, altered::STATEMENT, message)
+        };
+        Ok(altered::check_alteration(world, schedule)?.map(failure))
+    };
+    let failure = Failure::of_phase(&mut world, from_violation, live)
+        .or_else(|| Failure::of_phase(&mut world, from_violation, scan))
+        .or_else(|| Failure::of_phase(&mut world, from_violation, alter));
     Ok(into_outcome(world, failure, schedule))
-}
-
-/// The beginning of a run.
-#[derive(Debug)]
-pub(crate) struct Prefix {
-    /// The failure up to then, if there was one.
-    pub(crate) failure: Option<Failure>,
-    /// Steps taken.
-    pub(crate) events: u64,
-    /// Which of the schedule's faults took effect by then.
-    pub(crate) took_effect: Vec<bool>,
 }
 
 /// Runs a schedule up to a time before its heal. All goes as in a whole [`run`], but only the checks of each
@@ -164,14 +123,14 @@ pub(crate) struct Prefix {
 ///
 /// # Errors
 /// If the schedule does not describe a world.
-pub(crate) fn run_prefix(schedule: &Arc<Schedule>, until: WorldTime) -> Result<Prefix, String> {
+pub(crate) fn run_prefix(
+    schedule: &Arc<Schedule>,
+    until: WorldTime,
+) -> Result<campaign::Outcome, String> {
     let mut world = build(schedule)?;
-    let failure = match panics::catch(|| run_with_faults(&mut world, schedule, until)) {
-        Ok(lived) => lived.err().map(|stop| from_stop(&world, stop)),
-        Err(panic) => Some(from_panic(panic, world.now(), world.steps())),
-    };
-    let took_effect = world.faults().map(|(_, took_effect)| took_effect).collect();
-    Ok(Prefix { failure, events: world.steps(), took_effect })
+    let prefix = |world: &mut _| run_with_faults(world, schedule, until).map(|()| None);
+    let failure = Failure::of_phase(&mut world, from_violation, prefix);
+    Ok(campaign::Outcome::of_world(&mut world, failure))
 }
 
 /// Runs a schedule until `rewound` has seen its step, or to the end.
@@ -187,26 +146,8 @@ fn run_until_rewound(schedule: &Arc<Schedule>, rewound: Rewound) -> Result<Rewou
     Ok(world.system_mut().rewound.take().expect("it was put there"))
 }
 
-fn from_violation(violation: Violation, at: WorldTime, step: u64) -> Failure {
-    Failure {
-        kind: FailureKind::Invariant,
-        violation: violation.invariant.to_owned(),
-        statement: invariants::statement(violation.invariant).to_owned(),
-        message: violation.message,
-        at,
-        step,
-    }
-}
-
-fn from_panic(panic: String, at: WorldTime, step: u64) -> Failure {
-    Failure {
-        kind: FailureKind::Panic,
-        violation: "Panic".to_owned(),
-        statement: "no input makes a member, a check or the simulator panic".to_owned(),
-        message: panic,
-        at,
-        step,
-    }
+fn from_violation(Violation { invariant, message }: Violation) -> Failure {
+    Failure::new(FailureKind::Invariant, invariant, invariants::statement(invariant), message)
 }
 
 fn build(schedule: &Arc<Schedule>) -> Result<World<Cluster>, String> {
@@ -232,12 +173,7 @@ fn build(schedule: &Arc<Schedule>) -> Result<World<Cluster>, String> {
         disk: schedule.disk.clone(),
         event_budget: schedule.phases.event_budget,
     };
-    let system = Cluster::new(Arc::clone(schedule));
-    let mut world = World::new(&config, system).map_err(|error| error.to_string())?;
-    for fault in &schedule.faults {
-        world.inject(fault.clone()).map_err(|error| error.to_string())?;
-    }
-    Ok(world)
+    World::with_faults(&config, Cluster::new(Arc::clone(schedule)), &schedule.faults, false)
 }
 
 /// Why a run ended before its time.
@@ -268,42 +204,11 @@ fn run_with_faults(
     world.run_until(until)
 }
 
-fn from_stop(world: &World<Cluster>, stop: Stopped) -> Failure {
-    match stop {
-        Stop::Violation { step, violation } => from_violation(violation, step.time, step.index),
-        Stop::EventBudget { budget, at } => Failure {
-            kind: FailureKind::Storm,
-            violation: "EventBudget".to_owned(),
-            statement: "a run ends within its event budget".to_owned(),
-            message: format!("{budget} steps were not enough: a message storm or an endless loop"),
-            at,
-            step: world.steps(),
-        },
-    }
-}
-
-fn liveness_failure(world: &World<Cluster>, schedule: &Schedule, missing: &str) -> Failure {
-    Failure {
-        kind: FailureKind::Liveness,
-        violation: "Liveness".to_owned(),
-        statement: "once the faults are over, every member serves every kind of request, and \
-                    all reach the same state, within a bound"
-            .to_owned(),
-        message: format!("after {} without faults, {missing}", schedule.phases.live_within),
-        at: world.now(),
-        step: world.steps(),
-    }
-}
-
-fn alteration_failure(world: &World<Cluster>, message: String) -> Failure {
-    Failure {
-        kind: FailureKind::Invariant,
-        violation: altered::NAME.to_owned(),
-        statement: altered::STATEMENT.to_owned(),
-        message,
-        at: world.now(),
-        step: world.steps(),
-    }
+fn liveness_failure(schedule: &Schedule, missing: &str) -> Failure {
+    let statement = "once the faults are over, every member serves every kind of request, and all \
+                     reach the same state, within a bound";
+    let message = format!("after {} without faults, {missing}", schedule.phases.live_within);
+    Failure::new(FailureKind::Liveness, "Liveness", statement, message)
 }
 
 fn into_outcome(
@@ -329,9 +234,9 @@ fn into_outcome(
     };
     outcome.empty = missed_floor(schedule, &outcome);
     if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Liveness) {
-        let end = (WorldTime::ZERO + outcome.lived, outcome.events);
-        let judged = panics::catch(|| judge(&outcome));
-        let judged = judged.unwrap_or_else(|panic| Some(from_panic(panic, end.0, end.1)));
+        let judged = panics::catch(|| Some(Failure::of_history(&outcome.history)?.0));
+        let judged = judged.unwrap_or_else(|panic| Some(Failure::of_panic(panic)));
+        let judged = judged.map(|it| it.at(WorldTime::ZERO + outcome.lived, outcome.events));
         // A wrong answer weighs more than a late one, and a late one more than an undecided history.
         let undecided = |failure: &Failure| failure.kind == FailureKind::Undecided;
         if outcome.failure.is_none() || judged.as_ref().is_some_and(|failure| !undecided(failure)) {
@@ -352,32 +257,4 @@ fn missed_floor(schedule: &Schedule, outcome: &Outcome) -> Option<&'static str> 
     ]
     .into_iter()
     .find_map(|(missed, floor)| missed.then_some(floor))
-}
-
-/// Checks the invariants that need full scans, too dear for every step.
-fn final_check(world: &World<Cluster>) -> Option<Failure> {
-    let violation = world.system().invariants().at_end(&world.view()).err()?;
-    Some(from_violation(violation, world.now(), world.steps()))
-}
-
-/// Judges the clients' history.
-fn judge(outcome: &Outcome) -> Option<Failure> {
-    let report = quorate_checker::check(&outcome.history, &CheckOptions::default());
-    let (kind, violation, message) = match report.verdict {
-        Verdict::Valid => return None,
-        Verdict::Invalid(finding) => {
-            (FailureKind::History, finding.guarantee.to_string(), finding.message)
-        }
-        Verdict::Unknown { reason } => {
-            (FailureKind::Undecided, "UndecidedHistory".to_owned(), reason)
-        }
-    };
-    Some(Failure {
-        kind,
-        violation,
-        statement: "the clients' history is one that a single, correct store may give".to_owned(),
-        message,
-        at: WorldTime::ZERO + outcome.lived,
-        step: outcome.events,
-    })
 }

@@ -1,25 +1,23 @@
 //! The cluster and its clients in a world: a schedule lived through, and judged.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::Hasher as _;
 
 use protobuf::Message as _;
-use quorate_checker::{Options, Verdict, check};
-use quorate_history::{Event, EventKind, Model, Recorder, Step as Seen};
+use quorate_history::{Model, Recorder};
 use quorate_sim::consensus::{Consensus, Role, Violation};
+use quorate_sim::engine::campaign::{Failure, FailureKind, Outcome, RunOptions};
 use quorate_sim::engine::{
-    DigestHasher, DiskConfig, Input, Io, Nanos, NetworkConfig, NoStart, NodeConfig, NodeId,
-    NoiseSeed, Step, Stop, System, TraceHash, View, World, WorldConfig, WorldTime,
+    DigestHasher, Input, Io, Nanos, NoStart, NodeId, Step, System, View, World, WorldTime,
 };
-use quorate_sim::panics;
 use raft::eraftpb;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::Mistake;
 use crate::client::Client;
 use crate::member::Member;
-use crate::schedule::{FAULTS_END, Operation, Schedule};
+use crate::schedule::{CLIENTS, FAULTS_END, Operation, Schedule};
 
 /// After the faults it has so long to become whole again, and to answer what is still asked.
 const RECOVERY: Nanos = Nanos::from_secs(4);
@@ -39,7 +37,7 @@ pub(crate) enum Message {
     },
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Request {
     Read { key: String },
     Write { key: String, value: i64 },
@@ -61,36 +59,6 @@ pub(crate) enum Answer {
     NoLeader,
 }
 
-/// What became of a schedule.
-#[derive(Debug)]
-pub(crate) struct Outcome {
-    pub(crate) failure: Option<Failure>,
-    pub(crate) steps: u64,
-    pub(crate) hash: TraceHash,
-    pub(crate) commits: u64,
-    pub(crate) elections: u64,
-    /// Operations that were answered.
-    pub(crate) answered: u64,
-    /// Faults that took effect, and their effects.
-    pub(crate) faults: BTreeMap<&'static str, u64>,
-    /// What led to the failure, if that was asked for: each step; if clients saw it, those of theirs.
-    pub(crate) trace: Vec<Value>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Failure {
-    /// What did not hold.
-    pub(crate) violation: String,
-    /// What was seen.
-    pub(crate) message: String,
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.violation, self.message)
-    }
-}
-
 struct Cluster {
     members: u32,
     /// What each client asks; taken when it starts.
@@ -106,81 +74,35 @@ enum Node {
 }
 
 /// Lives through a schedule. The same one gives the same outcome, always.
-pub(crate) fn live(schedule: &Schedule, mistake: Option<Mistake>, trace: bool) -> Outcome {
-    let members = schedule.members as usize;
-    let mut nodes = vec![NodeConfig::with_disk(); members];
-    nodes.resize(members + schedule.clients as usize, NodeConfig::diskless());
-    let config = WorldConfig {
-        noise_seed: NoiseSeed(schedule.seed),
-        nodes,
-        network: NetworkConfig::default(),
-        disk: DiskConfig::default(),
-        event_budget: 1_000_000,
-    };
+pub(crate) fn run(schedule: &Schedule, options: RunOptions) -> Result<Outcome, String> {
+    let members = schedule.world.nodes.iter().filter(|node| node.has_disk).count();
     let of_client = |client| {
         let all = schedule.operations.iter();
         all.filter(|operation| operation.client == client).cloned().collect()
     };
     let cluster = Cluster {
-        members: schedule.members,
-        plans: (0..schedule.clients).map(of_client).collect(),
-        mistake,
+        members: members as u32,
+        plans: (0..CLIENTS).map(of_client).collect(),
+        mistake: schedule.mistake,
         seen: Recorder::new(Model::Register, serde_json::Map::new()),
         consensus: Consensus::new(members),
     };
-    let mut world = World::new(&config, cluster).expect("a world that makes sense");
-    for fault in &schedule.faults {
-        world.inject(fault.clone()).expect("a fault that fits the world");
-    }
-    if trace {
-        world.record_trace();
-    }
-    let failure = match panics::catch(|| go_through(&mut world)) {
-        Ok(lived) => lived.err(),
-        Err(panic) => Some(Failure { violation: "panic".into(), message: panic }),
+    let mut world = schedule.world.build(cluster, options.trace)?;
+    let faults_end = WorldTime::ZERO + schedule.world.fault_time;
+    let name = |Violation { invariant, message }| {
+        Failure::new(FailureKind::Invariant, invariant, "Raft's invariants hold", message)
     };
-    let mut outcome = Outcome {
-        failure,
-        steps: world.steps(),
-        hash: world.trace_hash(),
-        commits: world.system().consensus.commits(),
-        elections: world.system().consensus.elections(),
-        answered: 0,
-        faults: world.counters().faults(),
-        trace: world.take_trace(),
-    };
-    let history = world.into_system().seen.into_history();
-    let is_answer =
-        |event: &&Event| matches!(event.kind, EventKind::Operation { step: Seen::Ok(_), .. });
-    outcome.answered = history.events().iter().filter(is_answer).count() as u64;
-    if outcome.failure.is_none() {
-        let (violation, message) = match check(&history, &Options::default()).verdict {
-            Verdict::Valid => return outcome,
-            Verdict::Invalid(found) => (found.guarantee.to_string(), found.message),
-            Verdict::Unknown { reason } => ("undecided history".into(), reason),
-        };
-        outcome.failure = Some(Failure { violation, message });
-        outcome.trace.retain(|line| line["node"].as_u64() >= Some(schedule.members.into()));
-    }
-    outcome
-}
-
-fn go_through(world: &mut World<Cluster>) -> Result<(), Failure> {
-    let stopped = |stop: Stop<Violation>| match stop {
-        Stop::Violation { step, violation: Violation { invariant, message } } => {
-            Failure { violation: invariant.into(), message: format!("{message} ({step})") }
-        }
-        Stop::EventBudget { .. } => {
-            Failure { violation: "event budget".into(), message: stop.to_string() }
-        }
-    };
-    world.run_until(WorldTime::ZERO + FAULTS_END).map_err(stopped)?;
-    world.heal_all();
-    world.run_until(WorldTime::ZERO + FAULTS_END + RECOVERY).map_err(stopped)?;
-    whole(&world.view()).map_err(|missing| Failure {
-        violation: "liveness".into(),
-        message: format!("{RECOVERY} after the last fault {missing}"),
-    })
+    let failure = Failure::of_phase(&mut world, name, |world: &mut World<Cluster>| {
+        world.run_until(faults_end)?;
+        world.heal_all();
+        world.run_until(WorldTime::ZERO + FAULTS_END + RECOVERY)?;
+        let statement = "the cluster recovers once the faults are over";
+        let late = |missing| Failure::new(FailureKind::Liveness, "Liveness", statement, missing);
+        Ok(whole(&world.view()).err().map(late))
+    });
+    let mut outcome = Outcome::of_world(&mut world, failure);
+    outcome.judge(world.into_system().seen.into_history(), faults_end);
+    Ok(outcome)
 }
 
 /// Whether the members have got over everything: somebody leads, and all hold the same.

@@ -7,17 +7,20 @@ mod client;
 mod cluster;
 mod log;
 mod member;
-mod report;
 mod schedule;
 mod store;
 
+use std::error::Error;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use clap::{Parser, ValueEnum};
+use quorate_sim::Seed;
+use quorate_sim::engine::campaign::{self, Found, Program, Schedule as _, Subject as _};
+use serde::{Deserialize, Serialize};
 
-use cluster::live;
-use report::Total;
-use schedule::Schedule;
+use schedule::{RaftRs, Schedule};
 
 /// Runs clusters of raft-rs nodes under faults, one for each seed, until something is wrong.
 #[derive(Debug, Parser)]
@@ -31,10 +34,13 @@ struct Args {
     /// Plants a mistake, which has to be found.
     #[arg(long, value_enum)]
     mistake: Option<Mistake>,
+    /// Runs the repro file of a failure instead.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "from", "mistake"])]
+    replay: Option<PathBuf>,
 }
 
 /// What users of raft-rs may do wrong.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 enum Mistake {
     /// Votes and acknowledgements go out before what they promise is on the disk.
     SendBeforeSync,
@@ -43,22 +49,31 @@ enum Mistake {
 }
 
 fn main() -> ExitCode {
-    let args = Args::parse();
-    let mut total = Total::new();
-    for seed in args.from..args.from.saturating_add(args.seeds) {
-        let schedule = Schedule::draw(seed);
-        let outcome = live(&schedule, args.mistake, false);
-        total.add(&outcome);
-        if let Some(failure) = outcome.failure {
-            print!("{total}");
-            println!("seed {seed} fails: {failure}");
-            report::explain(&schedule, &failure, args.mistake);
-            return ExitCode::FAILURE;
+    match passes(&Args::parse()) {
+        Ok(true) => println!("Nothing is wrong."),
+        Ok(false) => return ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("error: {error}");
+            return ExitCode::from(2);
         }
     }
-    print!("{total}");
-    println!("Nothing is wrong.");
     ExitCode::SUCCESS
+}
+
+fn passes(args: &Args) -> Result<bool, Box<dyn Error>> {
+    if let Some(file) = &args.replay {
+        let schedule: Arc<Schedule> = Arc::new(campaign::repro::read(file)?.0);
+        let Some(failure) = schedule.run(Default::default())?.failure else { return Ok(true) };
+        println!("{}", Found::new(schedule, failure));
+        return Ok(false);
+    }
+    let subject = RaftRs(args.mistake);
+    let limits = subject.limits().shrink;
+    let (report, found) = campaign::until_failure(subject, Seed(args.from), args.seeds, None);
+    println!("{}", report.summary());
+    let Some(found) = found else { return Ok(!report.proves_nothing()) };
+    println!("\n{}", campaign::investigate(&found, Path::new("out"), limits, &Program::default())?);
+    Ok(false)
 }
 
 #[cfg(test)]

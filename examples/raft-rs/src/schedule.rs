@@ -1,36 +1,45 @@
-//! What one seed decides: what clients ask, and what goes wrong meanwhile.
-//!
-//! Both are lists, so that the shrinker can take entries away.
+//! What one seed decides: the world with its faults, and what clients ask. This makes the cluster a
+//! subject of quorate's campaigns, which run the seeds, and shrink, explain and write down a failure.
 
 use std::fmt;
+use std::path::Path;
+use std::sync::Arc;
 
-use quorate_sim::engine::{
-    DriftPpm, Fault, Nanos, NodeId, Noise, NoiseSeed, ScheduledFault, SignedNanos, Stream,
-    WorldTime,
+use quorate_sim::engine::campaign::{
+    self, Expected, Limits, Outcome, RunOptions, Shrinker, Size, Subject,
 };
+use quorate_sim::engine::nemesis::{Nemesis, WorldPlan};
+use quorate_sim::engine::{Nanos, NodeId, NoiseSeed, ScheduledFault, Seed, Stream, WorldTime};
+use serde::{Deserialize, Serialize};
 
-use crate::cluster::Request;
+use crate::Mistake;
+use crate::cluster::{self, Request};
 
 /// For so long there are faults.
 pub(crate) const FAULTS_END: Nanos = Nanos::from_secs(4);
 
-const CLIENTS: u32 = 4;
+/// Faults are scaled to this time.
+const ELECTION_TIMEOUT: Nanos = Nanos::from_millis(100);
+pub(crate) const CLIENTS: u32 = 4;
 const OPERATIONS: u32 = 60;
 
-#[derive(Clone, Debug)]
+/// Clusters of raft-rs, perhaps with a mistake.
+pub(crate) struct RaftRs(pub(crate) Option<Mistake>);
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Schedule {
-    pub(crate) seed: u64,
-    pub(crate) members: u32,
-    pub(crate) clients: u32,
-    pub(crate) faults: Vec<ScheduledFault>,
+    scenario: String,
+    seed: Seed,
+    pub(crate) mistake: Option<Mistake>,
+    pub(crate) world: WorldPlan,
     /// In the order in which each client asks.
     pub(crate) operations: Vec<Operation>,
 }
 
 /// Something that a client asks.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Operation {
-    /// The how manieth of the clients asks, and whom.
+    /// The number of the client, and the member that it asks.
     pub(crate) client: u32,
     pub(crate) member: NodeId,
     /// When; later if it still waits for an answer then.
@@ -45,13 +54,17 @@ impl fmt::Display for Operation {
     }
 }
 
-impl Schedule {
-    pub(crate) fn draw(seed: u64) -> Schedule {
-        let mut draw = Stream::new(NoiseSeed(seed), "schedule", 0, 0);
+impl Subject for RaftRs {
+    type Schedule = Schedule;
+
+    fn name(&self) -> &str {
+        "raft-rs"
+    }
+
+    fn schedule(&self, seed: Seed) -> Schedule {
+        let mut draw = Stream::new(NoiseSeed(seed.0), "schedule", 0, 0);
         let members = if draw.chance(500_000) { 3 } else { 5 };
-        let faults = 4 + draw.below(12);
-        let mut faults: Vec<_> = (0..faults).map(|_| fault(members, &mut draw)).collect();
-        faults.sort_by_key(|fault| fault.at);
+        let world = Nemesis::swarm(ELECTION_TIMEOUT, FAULTS_END).draw(seed, members, CLIENTS);
         let operations =
             (0..CLIENTS).flat_map(|client| (0..OPERATIONS).map(move |at| (client, at)));
         let operations = operations.map(|(client, at)| {
@@ -65,36 +78,59 @@ impl Schedule {
             }
         });
         let operations = operations.collect();
-        Schedule { seed, members, clients: CLIENTS, faults, operations }
+        Schedule { scenario: self.name().to_owned(), seed, mistake: self.0, world, operations }
+    }
+
+    fn limits(&self) -> Limits {
+        let mut limits = Limits::default();
+        limits.shrink.reruns = 500;
+        limits
+    }
+}
+
+impl campaign::Schedule for Schedule {
+    const SUBJECT: &'static str = "raft-rs";
+
+    fn origin(&self) -> (&str, Seed) {
+        (&self.scenario, self.seed)
+    }
+
+    fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
+        cluster::run(self, options)
+    }
+
+    fn faults(&self) -> &[ScheduledFault] {
+        &self.world.faults
+    }
+
+    fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
+        &mut self.world.faults
+    }
+
+    fn to_text(&self, expected: &Expected) -> String {
+        campaign::repro::to_text(self, expected)
+    }
+
+    fn size(&self) -> Size {
+        Size { faults: self.world.faults.len(), changes: 0, operations: self.operations.len() }
+    }
+
+    fn describe(&self) -> Vec<String> {
+        let faults = self.world.faults.iter().map(ToString::to_string);
+        faults.chain(self.operations.iter().map(ToString::to_string)).collect()
+    }
+
+    fn shrink(shrinker: &mut Shrinker<Schedule>) {
+        shrinker.remove_faults();
+        shrinker.remove_from(|schedule| &mut schedule.operations);
+    }
+
+    fn replay_command(&self, file: &Path) -> String {
+        format!("cargo run --release -- --replay {}", file.display())
     }
 }
 
 fn request(value: i64, draw: &mut Stream) -> Request {
     let key = (*draw.pick(&["x", "y", "z"])).to_owned();
     if draw.chance(500_000) { Request::Read { key } } else { Request::Write { key, value } }
-}
-
-fn fault(members: u32, draw: &mut Stream) -> ScheduledFault {
-    let at = WorldTime::ZERO + draw.between(Nanos::ZERO, FAULTS_END);
-    let lasts = draw.between(Nanos::from_millis(1), Nanos::from_millis(800));
-    let node = NodeId(draw.below(members.into()) as u32);
-    let (some, others): (Vec<_>, Vec<_>) =
-        (0..members).map(NodeId).partition(|_| draw.chance(500_000));
-    let fault = match draw.below(11) {
-        0 => Fault::Crash { node, down_for: lasts },
-        1 | 2 => Fault::PowerLoss { nodes: some, down_for: lasts },
-        3 | 4 => Fault::Pause { node, lasts },
-        5 | 6 => Fault::Partition { groups: vec![some, others], lasts },
-        7 => Fault::OneWay { from: some, to: others, lasts },
-        8 => {
-            let noise = Noise { loss_ppm: 200_000, replay_ppm: 20_000, ..Noise::default() };
-            Fault::Noise { noise, lasts }
-        }
-        9 => {
-            Fault::ClockJump { node, by: SignedNanos::from_millis(draw.below(1_000) as i64 - 500) }
-        }
-        10 if draw.chance(500_000) => Fault::SyncError { node },
-        _ => Fault::ClockDrift { node, ppm: DriftPpm(draw.below(400_000) as i32 - 200_000), lasts },
-    };
-    ScheduledFault { at, on: None, fault }
 }

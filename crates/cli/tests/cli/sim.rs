@@ -157,7 +157,7 @@ fn a_failing_seed_is_reported_in_order_and_leaves_files_that_replay() {
         "Shrunk in",
         "out/storm-5/history.jsonl",
         "quorate replay out/storm-5/repro.toml",
-        "commit ",
+        "\ncommit   ",
         "1 failure in 1 schedule",
     ];
     let places: Vec<_> = parts.iter().map(|part| run.stdout.find(part)).collect();

@@ -1,189 +1,123 @@
-//! The search for a failing seed: it runs many seeds on all processors, shrinks the first failure,
-//! writes it down and reports it.
+//! A campaign inside a test: where it begins, what it prints, and when it fails the test.
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a test talks to a person, and asks its environment which seed to begin with"
+)]
 
-use std::num::NonZeroUsize;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
+use std::hash::{BuildHasher as _, RandomState};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
+use std::{env, thread};
 
-use quorate_checker::{Options, Verdict, check};
-use quorate_history::{History, OperationId};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use super::subject::{Test, TestPlan};
+use super::{Failure, Found, Subject};
+use crate::campaign::{self, Program, Report, Schedule as _, ShrinkLimits, Subject as _};
+use crate::{Seed, document, files};
 
-use super::report;
-use crate::stopwatch::Stopwatch;
-use crate::{ScheduledFault, Seed, WorldTime, minimize};
-
-/// Shrinking tries each candidate with this many noise seeds. A failure that needs two messages to
-/// coincide may need another noise seed once there are fewer faults.
-const FATES: u64 = 8;
-
-/// Seconds between two lines about the progress of a campaign.
-const PROGRESS: u64 = 30;
-
-/// A system that can be fuzzed: a [`Plan`] decides each of its runs.
-pub trait Subject: Sync {
-    /// The plan of a seed.
-    fn plan(&self, seed: u64) -> Plan;
-
-    /// Carries out a run. Only a run that will be reported needs a trace.
-    fn live(&self, plan: &Plan, wants_trace: bool) -> Outcome;
-}
-
-/// All that a run depends on.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Plan {
-    /// The seed of all random draws except those of the faults.
-    pub noise_seed: Seed,
-    /// The faults that strike the servers.
-    #[serde(default, rename = "fault")]
-    pub faults: Vec<ScheduledFault>,
-}
-
-/// The result of a run.
-#[derive(Debug)]
-pub struct Outcome {
-    /// The failure, if there was one.
-    pub failure: Option<Failure>,
-    /// The operations and answers that clients saw.
-    pub history: Option<History>,
-    /// The events, in the form of [`World::take_trace`](crate::World::take_trace).
-    pub trace: Vec<Value>,
-}
-
-impl Outcome {
-    /// Judges the clients' history, unless the run has failed already.
-    #[must_use]
-    pub fn judged(
-        failure: Option<Failure>,
-        history: Option<History>,
-        trace: Vec<Value>,
-    ) -> Outcome {
-        let wrong = history.as_ref().filter(|_| failure.is_none()).and_then(|history| {
-            let Verdict::Invalid(wrong) = check(history, &Options::default()).verdict else {
-                return None;
-            };
-            let (message, operations) = (wrong.to_string(), wrong.operations);
-            Some(Failure { kind: Kind::History, message, at: None, operations })
-        });
-        Outcome { failure: failure.or(wrong), history, trace }
-    }
-}
-
-/// How a run failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
-    /// The kind of failure. Two failures are alike if their kinds are the same.
-    pub kind: Kind,
-    /// A description of the failure.
-    pub message: String,
-    /// When it happened; `None` if only the whole history shows it.
-    pub at: Option<WorldTime>,
-    /// The operations that show it.
-    pub operations: Vec<OperationId>,
-}
-
-/// Kinds of failures.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// [`System::observe`](crate::System::observe) reported a violation.
-    Invariant,
-    /// The system panicked.
-    Panic,
-    /// The run used up its budget of events, as in a message storm.
-    Storm,
-    /// No store could have given the clients' history.
-    History,
-}
-
-/// A failing seed after shrinking.
-#[derive(Clone, Debug)]
-pub struct Found {
-    /// The seed that failed.
-    pub seed: u64,
-    /// The number of faults that the seed had.
-    pub faults: usize,
-    /// The smallest plan that still fails.
-    pub plan: Plan,
-    /// The failure of that plan.
-    pub failure: Failure,
-}
-
-/// Runs this many seeds on all processors, and begins none after `within`.
+/// Runs this many seeds on all processors, and begins none after `within`. Prints what they did.
 ///
 /// # Panics
 /// If a seed fails: with the failure, the fewest faults that show it, and the command that replays
-/// it.
+/// it. And if the seeds [prove nothing](Report::proves_nothing).
+#[track_caller]
 pub fn run(subject: &impl Subject, seeds: u64, within: Option<Duration>) {
-    if let Some(file) = report::to_replay() {
-        let plan = report::read(&file);
-        let lived = subject.live(&plan, true);
-        assert!(lived.failure.is_none(), "{}", report::in_words(&plan, &lived));
-        report::print(&format!("{}: no violation", file.display()));
-        return;
+    let (program, name) = (program(), thread::current().name().map(str::to_owned));
+    // The harness names a test's thread after the test.
+    let name = name.filter(|name| name != "main");
+    let test = Test { subject, name: name.as_ref().unwrap_or(&program.1), is_test: name.is_some() };
+    let mut out = program.0.join("fuzz").join(&program.1);
+    let mut limits = test.limits().shrink;
+    let found = if let Some(file) = env::var("QUORATE_REPLAY").ok().filter(|it| !it.is_empty()) {
+        (out, limits) = (out.join("replayed"), ShrinkLimits { reruns: 1, ..limits });
+        replay(test, &file)
+    } else {
+        let first = first_seed();
+        say(
+            test,
+            &format!("{seeds} seeds from {first} on; QUORATE_SEED={first} runs the same again"),
+        );
+        let (report, found) = campaign::until_failure(test, first, seeds, within);
+        if found.is_none() {
+            assert!(!report.proves_nothing(), "{}\n{}", report.summary(), ADVICE);
+            say(test, &report.summary());
+        }
+        found
+    };
+    let Some(found) = found else { return };
+    let (seed, had) = (found.schedule.seed, found.schedule.faults().len());
+    match campaign::investigate(&found, &out, limits, &Program::default()) {
+        Ok(report) if report.failure.is_nondeterminism() => panic!("seed {seed} fails:\n{report}"),
+        Ok(report) => {
+            let left = report.schedule.faults().len();
+            panic!("seed {seed} fails, with {left} of its {had} faults:\n{report}")
+        }
+        Err(error) => panic!("seed {seed} fails:\n{found}\n{}: {error}", out.display()),
     }
-    let first = report::first_seed();
-    report::print(&format!(
-        "{seeds} seeds from {first} on; QUORATE_SEED={first} runs the same again"
-    ));
-    let Some(found) = find(subject, first, seeds, within) else { return };
-    let lived = subject.live(&found.plan, true);
-    let file = report::write(&found, lived.history.as_ref(), &lived.trace);
-    panic!("{}", report::of_seed(&found, &lived, &file));
 }
 
+const ADVICE: &str = "This test proves nothing. Servers have to start, and clients have to get \
+    answers in the last third of a run, which `lasting` makes longer. Histories are decided sooner \
+    if written values differ, and if few operations have an unknown outcome.";
+
 /// Finds the first seed that fails, and shrinks it. The same seeds give the same answer, at any
-/// number of processors.
+/// number of processors. If none fails and they have tested too little, it prints why.
 #[must_use]
-#[expect(clippy::disallowed_methods, reason = "runs are one thread each, and there are many")]
 pub fn find(
     subject: &impl Subject,
     first: u64,
     seeds: u64,
     within: Option<Duration>,
 ) -> Option<Found> {
-    let (next, reported, begun) = (AtomicU64::new(0), AtomicU64::new(0), Stopwatch::start());
-    let failed: Mutex<Option<(u64, Failure)>> = Mutex::new(None);
-    let best = || failed.lock().unwrap_or_else(PoisonError::into_inner);
-    let hunt = || loop {
-        let number = next.fetch_add(1, Relaxed);
-        // A seed before the one that failed may fail as well, and then counts instead.
-        let is_later = best().as_ref().is_some_and(|(found, _)| number > *found);
-        if number >= seeds || is_later || begun.is_over(within) {
-            return;
-        }
-        let due = begun.elapsed().as_secs() / PROGRESS;
-        if reported.fetch_max(due, Relaxed) < due {
-            report::print(&format!("{number} of {seeds} seeds, {} s", due * PROGRESS));
-        }
-        let plan = subject.plan(first.wrapping_add(number));
-        if let Some(failure) = subject.live(&plan, false).failure {
-            let mut best = best();
-            if best.as_ref().is_none_or(|(found, _)| number < *found) {
-                *best = Some((number, failure));
-            }
-        }
-    };
-    let threads = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(hunt))));
-    let (number, failure) = best().take()?;
-    Some(shrink(subject, first.wrapping_add(number), failure))
+    let thread = thread::current();
+    let test = Test { subject, name: thread.name().unwrap_or("fuzz"), is_test: false };
+    let (report, found) = campaign::until_failure(test, Seed(first), seeds, within);
+    if found.is_none() && !Report::shortcomings(&report).is_empty() {
+        say(test, &report.summary());
+    }
+    let campaign::Found { schedule, failure } = found?;
+    let shrunk = campaign::shrink(&*schedule, &failure, test.limits().shrink).ok()?;
+    Some(Found {
+        seed: schedule.seed.0,
+        faults: schedule.faults().len(),
+        plan: shrunk.schedule.plan.clone(),
+        failure: Failure::of(shrunk.failure, shrunk.outcome.refuting)?,
+    })
 }
 
-fn shrink(subject: &impl Subject, seed: u64, failure: Failure) -> Found {
-    let whole = subject.plan(seed);
-    let fails = |faults: &[ScheduledFault]| {
-        (0..FATES).find_map(|fate| {
-            let noise_seed = Seed(seed.wrapping_add(fate.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
-            let plan = Plan { noise_seed, faults: faults.to_vec() };
-            let other = subject.live(&plan, false).failure?;
-            (other.kind == failure.kind).then_some((plan, other))
-        })
-    };
-    let few = minimize(&whole.faults, |fewer| fails(fewer).is_some());
-    let faults = whole.faults.len();
-    let (plan, failure) = fails(&few).unwrap_or((whole, failure));
-    Found { seed, faults, plan, failure }
+/// Runs the plan in a file, and returns its failure.
+pub(super) fn replay<'a>(test: Test<'a>, file: &str) -> Option<campaign::Found<TestPlan<'a>>> {
+    let text = files::read(Path::new(file)).unwrap_or_else(|error| panic!("{file}: {error}"));
+    let plan: super::Plan = document::read(file, &text).unwrap_or_else(|error| panic!("{error}"));
+    let schedule = Arc::new(TestPlan { test, seed: plan.noise_seed, plan });
+    let failure = schedule.run(Default::default()).ok().and_then(|outcome| outcome.failure);
+    if failure.is_none() {
+        say(test, &format!("{file}: no violation"));
+    }
+    failure.map(|failure| campaign::Found::new(schedule, failure))
+}
+
+/// Prints past the harness, which would hide what a passing test says.
+fn say(test: Test<'_>, text: &str) {
+    // A reader that is gone misses nothing.
+    let _ = writeln!(io::stdout(), "{}: {text}", test.name);
+}
+
+/// The seed in `QUORATE_SEED`, else a fresh one.
+fn first_seed() -> Seed {
+    match env::var("QUORATE_SEED") {
+        Ok(text) => text.parse().unwrap_or_else(|error| panic!("QUORATE_SEED: {error}")),
+        Err(_) => Seed(RandomState::new().hash_one("quorate") >> 16),
+    }
+}
+
+/// The build's own folder, and the name of this program without the hash that cargo adds to a test's.
+fn program() -> (PathBuf, String) {
+    let program = env::current_exe().unwrap_or_default();
+    // Cargo marks its target folder with this file.
+    let target = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").is_file());
+    let name = program.file_stem().unwrap_or_default().to_string_lossy();
+    let name = name.rsplit_once('-').filter(|(_, hash)| hash.len() == 16).map_or(&*name, |it| it.0);
+    (target.map_or_else(env::temp_dir, Path::to_owned), name.to_owned())
 }

@@ -18,20 +18,21 @@
 //! }
 //! ```
 //!
-//! Each seed has faults of its own: crashes, losses of power, pauses, partitions, slow links and
-//! disks, clocks that jump and drift. They strike servers, and are over in the last third of a run.
-//! A seed fails by a violation of [`System::observe`], by a panic, or by a history that no store
-//! could give. A history that the checker cannot decide does not fail its seed.
+//! Each seed has a mixture of faults of its own: crashes, losses of power, pauses, partitions, slow
+//! links and disks, clocks that jump and drift. They strike servers, and are over in the last third of
+//! a run. A seed fails by a violation of [`System::observe`], by a panic, by a history that no store
+//! could give, or because two runs of it differ. The test also fails if most runs prove nothing: no
+//! server booted, no operation was answered after the faults, or the history stayed undecided.
 //!
-//! The fuzzer shrinks a failing seed, writes it down with a page that shows the run, explains it in
-//! the system's own events, and ends the test with the command that replays it.
+//! The fuzzer is a subject of the [`campaign`]. That shrinks a failing seed, writes it down with a page
+//! that shows the run, and explains it. The test ends with the command that replays it.
 //!
 //! The first seed is fresh, and printed; `QUORATE_SEED` sets it. `QUORATE_REPLAY=FILE` runs the
 //! plan that a failure has left.
 
 mod faults;
 mod hunt;
-mod report;
+mod subject;
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -39,21 +40,24 @@ use std::time::Duration;
 use quorate_history::History;
 
 pub use self::faults::{FaultMix, draw as draw_faults};
-pub use self::hunt::{Failure, Found, Kind, Outcome, Plan, Subject, find, run};
+pub use self::hunt::{find, run};
+pub use self::subject::{Failure, Found, Kind, Outcome, Plan, Subject};
+use crate::campaign::{self, FailureKind, RunOptions};
+use crate::nemesis::EVENT_BUDGET;
 pub use crate::nemesis::FaultKind;
 use crate::{
-    DiskConfig, Nanos, NetworkConfig, NodeConfig, NoiseSeed, Seed, Stop, System, World,
+    DiskConfig, Nanos, NetworkConfig, NodeConfig, NodeId, NoiseSeed, Seed, System, World,
     WorldConfig, WorldTime, panics,
 };
 
-/// Judges a system at the end of its run. It returns a history that is still to be judged, if there
-/// is one, or what is wrong.
-type Judge<S> = Box<dyn Fn(S) -> Result<Option<History>, String> + Sync>;
+/// Takes a system apart at the end of its run.
+type Judge<S, T> = Box<dyn Fn(S) -> T + Sync>;
 
 /// A fuzzer for one system.
 pub struct Fuzz<S> {
     build: Box<dyn Fn() -> S + Sync>,
-    judge: Judge<S>,
+    history: Option<Judge<S, History>>,
+    judges: Vec<Judge<S, Result<(), String>>>,
     servers: u32,
     clients: u32,
     faults: FaultMix,
@@ -68,7 +72,8 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     pub fn of(build: impl Fn() -> S + Sync + 'static) -> Fuzz<S> {
         Fuzz {
             build: Box::new(build),
-            judge: Box::new(|_| Ok(None)),
+            history: None,
+            judges: Vec::new(),
             servers: 1,
             clients: 0,
             faults: FaultMix::default(),
@@ -158,21 +163,29 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     /// Judges the clients' history when a run is over.
     #[must_use]
     pub fn judging(self, history: impl Fn(S) -> History + Sync + 'static) -> Fuzz<S> {
-        Fuzz { judge: Box::new(move |system| Ok(Some(history(system)))), ..self }
+        Fuzz { history: Some(Box::new(history)), ..self }
     }
 
     /// Judges the run with a function of your own when it is over: by a model
     /// ([`quorate_checker::object`]), or by what the system has counted. An error fails the seed.
+    ///
+    /// This adds to [`judging`](Fuzz::judging) and to earlier judges. Each of them consumes the
+    /// system, so each further one takes a further run of the seed.
     #[must_use]
-    pub fn judged_by(self, judge: impl Fn(S) -> Result<(), String> + Sync + 'static) -> Fuzz<S> {
-        Fuzz { judge: Box::new(move |system| judge(system).map(|()| None)), ..self }
+    pub fn judged_by(
+        mut self,
+        judge: impl Fn(S) -> Result<(), String> + Sync + 'static,
+    ) -> Fuzz<S> {
+        self.judges.push(Box::new(judge));
+        self
     }
 
-    /// Runs this many seeds on all processors.
+    /// Runs this many seeds on all processors, and prints what they did.
     ///
     /// # Panics
     /// If a seed fails: with the failure, the fewest faults that show it, and the command that
-    /// replays it.
+    /// replays it. And if the seeds [prove nothing](campaign::Report::proves_nothing).
+    #[track_caller]
     pub fn run(&self, seeds: u64) {
         hunt::run(self, seeds, self.within);
     }
@@ -183,15 +196,9 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     pub fn find(&self, first: u64, seeds: u64) -> Option<Found> {
         hunt::find(self, first, seeds, self.within)
     }
-}
 
-impl<S: System<Violation: Display>> Subject for Fuzz<S> {
-    fn plan(&self, seed: u64) -> Plan {
-        let faults = self.faults.draw(seed, self.servers, self.lasts);
-        Plan { noise_seed: Seed(seed), faults }
-    }
-
-    fn live(&self, plan: &Plan, wants_trace: bool) -> Outcome {
+    /// Carries a plan out, and returns the system that is still to be judged.
+    fn carry_out(&self, plan: &Plan, wants_trace: bool) -> (campaign::Outcome, S) {
         let disk = |_| NodeConfig { has_disk: !self.faults.diskless, ..NodeConfig::default() };
         let clients = (0..self.clients).map(|_| NodeConfig::diskless());
         let config = WorldConfig {
@@ -199,51 +206,60 @@ impl<S: System<Violation: Display>> Subject for Fuzz<S> {
             nodes: (0..self.servers).map(disk).chain(clients).collect(),
             network: self.network.clone(),
             disk: DiskConfig::default(),
-            event_budget: 1_000_000,
+            event_budget: EVENT_BUDGET,
         };
-        let mut world = World::new(&config, (self.build)()).expect("there is a node");
-        if wants_trace {
-            world.record_trace();
-        }
-        for fault in &plan.faults {
-            let fits = world.inject(fault.clone());
-            fits.unwrap_or_else(|error| panic!("the fault '{fault}' does not fit: {error}"));
-        }
-        let lived = panics::catch(|| {
-            // Only the end of a fault that waits for a moment is not planned.
-            if plan.faults.iter().any(|fault| fault.on.is_some()) {
-                world.run_until(FaultMix::end(self.lasts))?;
-                world.heal_all();
+        let world = World::with_faults(&config, (self.build)(), &plan.faults, wants_trace);
+        let mut world = world.unwrap_or_else(|error| panic!("the plan does not fit: {error}"));
+        let mut has_booted = false;
+        let name = |violation: S::Violation| campaign::Failure::of_invariant(violation.to_string());
+        let failure = campaign::Failure::of_phase(&mut world, name, |world| {
+            let end = FaultMix::end(self.lasts);
+            for until in [WorldTime::ZERO, end, WorldTime::ZERO + self.lasts] {
+                world.run_until(until)?;
+                has_booted |= world.view().running().any(|(node, _)| node < NodeId(self.servers));
+                // Only the end of a fault that waits for a moment is not planned.
+                if until == end && plan.faults.iter().any(|fault| fault.on.is_some()) {
+                    world.heal_all();
+                }
             }
-            world.run_until(WorldTime::ZERO + self.lasts)
+            Ok(None)
         });
-        let fail = |kind, message, at| {
-            Some(Failure { kind, message, at: Some(at), operations: Vec::new() })
-        };
-        let failure = match lived {
-            Ok(Ok(())) => None,
-            Ok(Err(Stop::Violation { step, violation })) => {
-                fail(Kind::Invariant, violation.to_string(), step.time)
-            }
-            Ok(Err(Stop::EventBudget { budget, at })) => {
-                fail(Kind::Storm, format!("{budget} steps were not enough"), at)
-            }
-            Err(panic) => fail(Kind::Panic, panic, world.now()),
-        };
-        let trace = world.take_trace();
+        let mut outcome = campaign::Outcome::of_world(&mut world, failure);
+        outcome.empty = (!has_booted).then_some(campaign::NO_SERVER);
+        (outcome, world.into_system())
+    }
+}
+
+impl<S: System<Violation: Display>> Subject for Fuzz<S> {
+    fn plan(&self, seed: u64) -> Plan {
+        Plan { noise_seed: Seed(seed), faults: self.faults.draw(seed, self.servers, self.lasts) }
+    }
+
+    fn live(&self, plan: &Plan, wants_trace: bool) -> Outcome {
+        self.outcome(plan, RunOptions { trace: wants_trace }).into()
+    }
+
+    fn outcome(&self, plan: &Plan, options: RunOptions) -> campaign::Outcome {
+        let (mut outcome, system) = self.carry_out(plan, options.trace);
         // A panic may leave the system half changed, so its history proves nothing.
-        let is_whole = failure.as_ref().is_none_or(|failure| failure.kind != Kind::Panic);
-        if !is_whole {
-            return Outcome::judged(failure, None, trace);
+        if outcome.failure.as_ref().is_some_and(|failure| failure.kind == FailureKind::Panic) {
+            return outcome;
         }
-        match (self.judge)(world.into_system()) {
-            Ok(history) => Outcome::judged(failure, history, trace),
-            Err(message) => {
-                let wrong =
-                    Failure { kind: Kind::History, message, at: None, operations: Vec::new() };
-                Outcome::judged(failure.or(Some(wrong)), None, trace)
-            }
+        let mut first = Some(system);
+        let mut system = || first.take().unwrap_or_else(|| self.carry_out(plan, false).1);
+        if let Some(history) = &self.history {
+            outcome.judge(history(system()), plan.faults_end());
         }
+        if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Undecided) {
+            let wrong = self.judges.iter().find_map(|judge| {
+                let system = system();
+                let judged = panics::catch(|| judge(system).err().map(subject::of_judge));
+                judged.unwrap_or_else(|panic| Some(campaign::Failure::of_panic(panic)))
+            });
+            let wrong = wrong.map(|wrong| wrong.at(WorldTime::ZERO + self.lasts, outcome.events));
+            outcome.failure = wrong.or(outcome.failure);
+        }
+        outcome
     }
 }
 

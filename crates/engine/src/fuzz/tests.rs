@@ -1,4 +1,8 @@
+use std::cell::Cell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
 use super::*;
+use crate::history::{ClientId, Model, Recorder, RegisterOp, RegisterResult, Value};
 use crate::{Input, Io, NoStart, NodeId, Step, TimerId, View};
 use quorate_vfs::{Disk as _, DiskOp, DiskPath, ReadDisk as _};
 
@@ -92,15 +96,161 @@ fn a_plan_with_a_mistyped_field_is_refused() {
     assert!(error.contains("unknown field `faults`"), "{error}");
 }
 
+/// The message with which a test would fail.
+fn complaint<S: System<Violation: Display>>(fuzz: &Fuzz<S>, seeds: u64) -> String {
+    let said = catch_unwind(AssertUnwindSafe(|| fuzz.run(seeds))).expect_err("it fails");
+    said.downcast_ref::<String>().expect("it says how").clone()
+}
+
 #[test]
-fn a_failure_names_its_replay_command_and_the_saved_plan_fails_again() {
+fn a_failure_names_its_test_and_the_saved_plan_fails_again() {
     let fuzz = Fuzz::of(|| Counter { syncs: false });
-    let run = std::panic::AssertUnwindSafe(|| fuzz.run(3));
-    let said = std::panic::catch_unwind(run).expect_err("it fails");
-    let said = said.downcast_ref::<String>().expect("it says how");
+    let said = complaint(&fuzz, 3);
     let (_, rest) = said.split_once("QUORATE_REPLAY=").expect("it says how");
-    let (file, _) = rest.split_once(" cargo test").expect("and with what");
-    let plan = report::read(std::path::Path::new(file));
-    let failure = fuzz.live(&plan, false).failure.expect("it fails again");
+    let (file, command) = rest.split_once(" cargo test").expect("and with what");
+    let name = "a_failure_names_its_test_and_the_saved_plan_fails_again";
+    assert!(
+        file.contains(name) && command.contains(&format!("tests::{name} -- --exact")),
+        "{said}"
+    );
+    let test = subject::Test { subject: &fuzz, name, is_test: true };
+    let failure = hunt::replay(test, file).expect("it fails again").failure;
     assert!(said.contains(&failure.message), "{failure:?}");
+}
+
+/// A server, and a client that reads every 50 ms and makes up the answers.
+struct Reader {
+    flaw: Flaw,
+    seen: Recorder,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Flaw {
+    None,
+    NeverBoots,
+    NeverAnswers,
+    AnswersOnlyAtFirst,
+    AnswersWrongly,
+    /// Panics in the first run of each thread.
+    OutlivesItsRun,
+}
+
+impl System for Reader {
+    type Node = ();
+    type Message = ();
+    type Violation = String;
+
+    fn boot(&mut self, io: &mut Io<'_, ()>) -> Result<(), NoStart> {
+        thread_local!(static HAS_RUN: Cell<bool> = const { Cell::new(false) });
+        match (io.node(), self.flaw) {
+            (NodeId(0), Flaw::NeverBoots) => return Err(NoStart::Refused),
+            (NodeId(0), Flaw::OutlivesItsRun) => assert!(HAS_RUN.replace(true), "a cold cache"),
+            (NodeId(0), _) => {}
+            _ => io.set_timer(TimerId(0), Nanos::ZERO),
+        }
+        Ok(())
+    }
+
+    fn handle(&mut self, (): &mut (), _: Input<()>, io: &mut Io<'_, ()>) {
+        let now = io.recorded_at();
+        let id = self.seen.invoke(now, ClientId(1), RegisterOp::Read { key: "x".into() });
+        let read = |value| RegisterResult::Read { value: Some(value) };
+        match self.flaw {
+            Flaw::NeverAnswers => self.seen.info(now, id, "no answer"),
+            Flaw::AnswersOnlyAtFirst if now.0 > 0 => self.seen.info(now, id, "no answer"),
+            Flaw::AnswersWrongly => self.seen.ok(now, id, read(Value::Integer(7))),
+            _ => self.seen.ok(now, id, read(Value::Null)),
+        }
+        io.set_timer(TimerId(0), Nanos::from_millis(50));
+    }
+}
+
+fn reader(flaw: Flaw) -> Fuzz<Reader> {
+    let seen = || Recorder::new(Model::Register, Default::default());
+    Fuzz::of(move || Reader { flaw, seen: seen() }).clients(1).judging(|it| it.seen.into_history())
+}
+
+#[test]
+fn a_campaign_that_tested_nothing_fails_and_says_why() {
+    reader(Flaw::None).run(50);
+    for (fuzz, seeds, why) in [
+        (reader(Flaw::NeverBoots), 1, campaign::NO_SERVER),
+        (reader(Flaw::NeverAnswers), 1, campaign::NO_ANSWER),
+        (reader(Flaw::AnswersOnlyAtFirst), 100, campaign::NO_ANSWER),
+        (reader(Flaw::None), 0, "no schedule was run"),
+        (reader(Flaw::None).within(Duration::ZERO), 50, "no schedule was run"),
+    ] {
+        let said = complaint(&fuzz, seeds);
+        assert!(said.contains(why) && said.contains("proves nothing"), "{said}");
+    }
+}
+
+#[test]
+fn undecided_histories_fail_a_campaign_only_if_most_are() {
+    /// Every n-th seed stays undecided.
+    struct Undecided(u64);
+    impl Subject for Undecided {
+        fn plan(&self, seed: u64) -> Plan {
+            Plan { noise_seed: Seed(seed), faults: Vec::new() }
+        }
+        fn live(&self, plan: &Plan, _: bool) -> Outcome {
+            self.outcome(plan, RunOptions::default()).into()
+        }
+        fn outcome(&self, plan: &Plan, _: RunOptions) -> campaign::Outcome {
+            let failure = campaign::Failure::new(FailureKind::Undecided, "", "", String::new());
+            let failure = plan.noise_seed.0.is_multiple_of(self.0).then_some(failure);
+            campaign::Outcome { failure, ..Default::default() }
+        }
+    }
+    let campaign = |every| {
+        let test = subject::Test { subject: &Undecided(every), name: "test", is_test: true };
+        campaign::until_failure(test, Seed(1), 20, None).0
+    };
+    assert!(campaign(1).proves_nothing() && !campaign(10).proves_nothing());
+    let summary = campaign(10).summary();
+    assert!(
+        summary.ends_with("warning: in 2 of 20 runs, the history stayed undecided"),
+        "{summary}"
+    );
+}
+
+#[test]
+fn a_summary_counts_seeds_answers_and_faults() {
+    let test = subject::Test { subject: &reader(Flaw::None), name: "test", is_test: true };
+    let summary = campaign::until_failure(test, Seed(1), 20, None).0.summary();
+    for part in ["20 seeds", "1220 of 1220 operations answered", "took effect: ", "crash "] {
+        assert!(summary.contains(part), "{part} in {summary}");
+    }
+    assert!(!summary.contains("warning"), "{summary}");
+}
+
+#[test]
+fn a_failure_that_does_not_repeat_is_called_nondeterminism() {
+    let said = complaint(&reader(Flaw::OutlivesItsRun), 5);
+    for part in ["Nondeterminism", "the event 'boot' of n0", "a cold cache", "thread_local"] {
+        assert!(said.contains(part), "{part} in {said}");
+    }
+    assert!(!said.contains(" faults"), "{said}");
+}
+
+#[test]
+fn judges_add_to_each_other_in_any_order() {
+    let message = |fuzz: Fuzz<Reader>| fuzz.find(1, 1).expect("it fails").failure.message;
+    assert!(message(reader(Flaw::AnswersWrongly).judged_by(|_| Ok(()))).contains("answered 7"));
+    let refusing = || reader(Flaw::None).judged_by(|_| Err("mine".to_owned()));
+    assert_eq!(message(refusing().judged_by(|_| Ok(()))), "mine");
+    assert_eq!(message(refusing().judging(|it| it.seen.into_history())), "mine");
+}
+
+#[test]
+fn disks_fail_only_for_a_system_that_allows_for_it() {
+    let has = |fuzz: Fuzz<Reader>, kind: FaultKind| {
+        (0..100).flat_map(|seed| fuzz.plan(seed).faults).any(|it| it.fault.kind() == kind.name())
+    };
+    for kind in FaultKind::DISK_FAILURES {
+        assert!(
+            !has(reader(Flaw::None), *kind) && has(reader(Flaw::None).with_failing_disks(), *kind)
+        );
+    }
+    assert!(!has(reader(Flaw::None).without(FaultKind::Pause), FaultKind::Pause));
 }

@@ -51,9 +51,12 @@ pub use self::seeded::SeededNemesis;
 pub use self::tables::{ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec};
 use crate::quantity::{Ppm, Within};
 use crate::{
-    DiskConfig, Nanos, NetworkConfig, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Seed,
-    WorldConfig,
+    DiskConfig, Nanos, NetworkConfig, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Seed, System,
+    World, WorldConfig,
 };
+
+/// The steps that a run of a small system may take.
+pub(crate) const EVENT_BUDGET: u64 = 1_000_000;
 
 /// A distribution of faults, networks, disks and clocks.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -179,6 +182,14 @@ impl WorldPlan {
             disk: self.disk.clone(),
             event_budget,
         }
+    }
+
+    /// Makes its world for a system, with the faults and a budget of a million steps.
+    ///
+    /// # Errors
+    /// What is impossible in a plan that was read from a file.
+    pub fn build<S: System>(&self, system: S, records_trace: bool) -> Result<World<S>, String> {
+        World::with_faults(&self.config(EVENT_BUDGET), system, &self.faults, records_trace)
     }
 }
 

@@ -1,25 +1,21 @@
 //! The order of a campaign's runs: the seeds of one scenario after the other, or of all in turns.
 
-use std::sync::Arc;
-
-use super::{Batch, Shard};
+use super::Shard;
 use crate::Seed;
-use crate::scenario::Scenario;
 
 /// One seed to be run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Task {
     /// Its place among the tasks that are handed out.
     pub(super) number: u64,
     /// The place of its scenario among the batches.
     pub(super) batch: usize,
-    pub(super) scenario: Arc<Scenario>,
     pub(super) seed: Seed,
 }
 
 /// The runs that are left. The number of seeds that each scenario has had tells which seeds they were,
 /// so a campaign can be resumed from these numbers alone.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Queue {
     from: Seed,
     shard: Shard,
@@ -39,9 +35,8 @@ pub(super) enum Order {
 }
 
 /// How far a scenario is.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Turn {
-    scenario: Arc<Scenario>,
     /// The number of its seeds in this shard that were handed out, now or earlier.
     done: u64,
     /// The number of all its seeds in this shard; `u64::MAX` without an end.
@@ -49,20 +44,16 @@ struct Turn {
 }
 
 impl Queue {
-    /// `done` seeds of each batch were run earlier.
+    /// Of the `seeds` of each batch, `done` were run earlier.
     pub(super) fn new(
-        batches: &[Batch],
+        seeds: &[u64],
         from: Seed,
         shard: Shard,
         order: Order,
         done: impl IntoIterator<Item = u64>,
     ) -> Queue {
-        let turn = |(batch, done): (&Batch, u64)| Turn {
-            scenario: Arc::clone(&batch.scenario),
-            done,
-            share: shard.share(batch.seeds),
-        };
-        let turns = batches.iter().zip(done).map(turn).collect();
+        let turn = |(seeds, done): (&u64, u64)| Turn { done, share: shard.share(*seeds) };
+        let turns = seeds.iter().zip(done).map(turn).collect();
         Queue { from, shard, order, turns, handed_out: 0 }
     }
 
@@ -81,12 +72,8 @@ impl Queue {
             Order::OneByOne => unfinished.next(),
             Order::InTurns => unfinished.min_by_key(|(_, turn)| turn.done),
         }?;
-        let task = Task {
-            number: self.handed_out,
-            batch,
-            scenario: Arc::clone(&turn.scenario),
-            seed: self.shard.seed(self.from, turn.done),
-        };
+        let task =
+            Task { number: self.handed_out, batch, seed: self.shard.seed(self.from, turn.done) };
         self.handed_out += 1;
         turn.done += 1;
         Some(task)
@@ -97,14 +84,8 @@ impl Queue {
 mod tests {
     use super::*;
 
-    fn batches(seeds: &[u64]) -> Vec<Batch> {
-        let scenario = Arc::new(Scenario::find("smoke").expect("it is shipped"));
-        let batch = |seeds: &u64| Batch { scenario: Arc::clone(&scenario), seeds: *seeds };
-        seeds.iter().map(batch).collect()
-    }
-
     fn queue(seeds: &[u64], from: u64, shard: Shard) -> Queue {
-        Queue::new(&batches(seeds), Seed(from), shard, Order::InTurns, vec![0; seeds.len()])
+        Queue::new(seeds, Seed(from), shard, Order::InTurns, vec![0; seeds.len()])
     }
 
     fn all(mut queue: Queue) -> Vec<(usize, u64)> {
@@ -122,7 +103,7 @@ mod tests {
     #[test]
     fn a_queue_in_order_of_scenarios_skips_the_seeds_that_were_run_in_turns() {
         let done = vec![1, 1, 0];
-        let rest = Queue::new(&batches(&[2, 3, 1]), Seed(7), Shard::WHOLE, Order::OneByOne, done);
+        let rest = Queue::new(&[2, 3, 1], Seed(7), Shard::WHOLE, Order::OneByOne, done);
         assert_eq!(all(rest), [(0, 8), (1, 8), (1, 9), (2, 7)]);
     }
 
@@ -135,7 +116,7 @@ mod tests {
             let done = [0, 1, 2].map(|batch| {
                 whole[..stop].iter().filter(|(index, _)| *index == batch).count() as u64
             });
-            let rest = Queue::new(&batches(&seeds), Seed(1), shard, Order::InTurns, done);
+            let rest = Queue::new(&seeds, Seed(1), shard, Order::InTurns, done);
             assert_eq!(rest.left(), Some((whole.len() - stop) as u64));
             assert_eq!(all(rest), whole[stop..]);
         }

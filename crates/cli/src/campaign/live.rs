@@ -2,17 +2,18 @@
 //! progress from time to time. It runs and judges nothing.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::io;
 use std::mem;
 use std::path::PathBuf;
 
-use quorate_sim::artifacts::investigate;
-use quorate_sim::campaign::{CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report};
-use quorate_sim::shrink::ShrinkLimits;
+use quorate_sim::engine::campaign::{
+    CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, Subject,
+    investigate,
+};
 
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::failure;
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::program;
@@ -23,9 +24,9 @@ use crate::units::{count, plural};
 const WRITTEN_EACH_NS: u64 = 10_000_000_000;
 
 /// A campaign that begins or resumes.
-pub(crate) struct Campaign {
+pub(crate) struct Campaign<S> {
     pub(crate) plan: Plan,
-    pub(crate) options: CampaignOptions,
+    pub(crate) options: CampaignOptions<S>,
     /// The results so far.
     pub(crate) report: Report,
     /// The directory of its files.
@@ -37,8 +38,8 @@ pub(crate) struct Campaign {
 }
 
 /// Follows a campaign.
-pub(crate) struct Live<'a> {
-    campaign: &'a Campaign,
+pub(crate) struct Live<'a, S> {
+    campaign: &'a Campaign<S>,
     interrupt: &'a Interrupt,
     output: &'a Output,
     progress: Progress,
@@ -55,12 +56,12 @@ pub(crate) struct Live<'a> {
     exit: Exit,
 }
 
-impl<'a> Live<'a> {
+impl<'a, S: Subject> Live<'a, S> {
     pub(crate) fn new(
-        campaign: &'a Campaign,
+        campaign: &'a Campaign<S>,
         interrupt: &'a Interrupt,
         output: &'a Output,
-    ) -> Live<'a> {
+    ) -> Live<'a, S> {
         Live {
             campaign,
             interrupt,
@@ -87,7 +88,7 @@ impl<'a> Live<'a> {
     }
 
     /// Records a run.
-    pub(crate) fn follow(&mut self, report: &mut Report, failed: Option<Failed>) {
+    pub(crate) fn follow(&mut self, report: &mut Report, failed: Option<Failed<S::Schedule>>) {
         match failed {
             None => {}
             Some(Failed::Anew(found)) => self.report_failure(report, &found),
@@ -167,16 +168,16 @@ impl<'a> Live<'a> {
 
     /// Shrinks a failure, writes it down and reports it. If it cannot be written, it is reported
     /// all the same.
-    fn report_failure(&mut self, report: &mut Report, found: &Found) {
+    fn report_failure(&mut self, report: &mut Report, found: &Found<S::Schedule>) {
         let place = report.failures.len().to_string();
         self.show_progress(report, &format!(", shrinking failure {place}"));
-        let limits = if !self.campaign.plan.shrink || self.interrupt.is_raised() {
-            // After an interrupt the user waits for the end, so the schedule is written without
-            // shrinking.
-            ShrinkLimits { reruns: 1, ..ShrinkLimits::default() }
-        } else {
-            ShrinkLimits::default()
-        };
+        let mut subjects = self.campaign.options.batches.iter().map(|batch| &batch.scenario);
+        let subject = subjects.find(|subject| subject.name() == found.schedule.origin().0);
+        let mut limits = subject.map(|subject| subject.limits().shrink).unwrap_or_default();
+        // After an interrupt the user waits for the end, so the schedule is written without shrinking.
+        if !self.campaign.plan.shrink || self.interrupt.is_raised() {
+            limits.reruns = 1;
+        }
         let (out, output) = (&self.campaign.out, self.output);
         let written = investigate(found, out, limits, &program::current());
         let finding = report.failures.last_mut().expect("it was just found");
@@ -189,8 +190,8 @@ impl<'a> Live<'a> {
         }
         self.progress.aside(|| match &written {
             _ if output.is_json() => output.json(&finding.to_json(&finding.scenario, finding.seed)),
-            Ok(written) => output.data(failure::in_words(written, &place, output.paint())),
-            Err(_) => output.data(failure::unwritten_in_words(found, &place, output.paint())),
+            Ok(written) => output.data(report_in_words(written, &place, output)),
+            Err(_) => output.data(report_in_words(found, &place, output)),
         });
         if let Err(error) = written
             && !found.failure.is_hang()
@@ -220,6 +221,7 @@ impl<'a> Live<'a> {
         self.written_at_ns = report.wall_ns;
         let Campaign { plan, out, .. } = self.campaign;
         let record = Record::new(program::current(), plan.clone(), report.clone());
+        let record = record.of_subject(S::Schedule::SUBJECT);
         match &self.file {
             Some(file) => record.write(file)?,
             None => self.file = Some(record.write_anew(out)?),
@@ -245,9 +247,17 @@ impl<'a> Live<'a> {
             Ended::InPart | Ended::Stopped => Some(String::new()),
         };
         if let (Some(file), Some(more)) = (self.file, more) {
-            let file = file.display();
-            self.output.message(format_args!("to go on: quorate sim --resume {file}{more}"));
+            let (file, command) = (file.display(), S::Schedule::SUBJECT);
+            self.output.message(format_args!("to go on: quorate {command} --resume {file}{more}"));
         }
         self.exit
     }
+}
+
+/// A failure's report, easy to find in a long output. `place` is its number among all failures.
+pub(crate) fn report_in_words(report: &impl Display, place: &str, output: &Output) -> String {
+    let (text, paint) = (report.to_string(), output.paint());
+    let (first, rest) = text.split_once('\n').unwrap_or((&text, ""));
+    let (title, place) = (paint.bold_red("failure"), paint.bold_red(place));
+    format!("{title} {place}\n{}\n{rest}\n\n", paint.bold(first))
 }

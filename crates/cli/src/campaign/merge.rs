@@ -1,14 +1,14 @@
-//! `quorate sim --merge`: the sum of several campaigns, which the simulator adds up.
+//! `--merge`: the sum of several campaigns, which the engine adds up.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use quorate_sim::campaign::{Ended, MergeError, Merged, Overlap, Record, merge, uneven_shards};
 
+use super::summary;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::summary;
 
 /// Sums up the campaigns at these paths.
 pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
@@ -45,8 +45,10 @@ pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
              same seeds, like {seed}"
         ));
     }
-    for file in stopped.into_iter().map(|campaign| &files[campaign]) {
-        output.message(format_args!("{file} has not ended; to go on: quorate sim --resume {file}"));
+    for (file, command) in stopped.into_iter().map(|at| (&files[at], records[at].subject())) {
+        output.message(format_args!(
+            "{file} has not ended; to go on: quorate {command} --resume {file}"
+        ));
     }
     if !missing.is_empty() {
         let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();

@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::Report;
+use super::repro::{default_subject, is_default_subject};
+use super::{Program, Report};
 use crate::files;
-use crate::repro::Program;
 
 /// The value of the field `format`.
 const FORMAT: &str = "quorate-campaign";
@@ -24,6 +24,8 @@ const VERSION: u32 = 1;
 pub struct Record {
     format: String,
     version: u32,
+    #[serde(default = "default_subject", skip_serializing_if = "is_default_subject")]
+    subject: String,
     /// The program that ran it.
     pub program: Program,
     /// The plan of the campaign.
@@ -35,7 +37,7 @@ pub struct Record {
 /// The plan of a campaign, besides the settings that its report holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
-    /// The scenarios, as [`Scenario::find`](crate::scenario::Scenario::find) knows them.
+    /// The scenarios, by the names or files that the user gave.
     pub scenarios: Vec<String>,
     /// How many seeds of each, over all shards; none for no end.
     pub seeds: Option<u64>,
@@ -103,7 +105,25 @@ struct Head {
 impl Record {
     /// The record of a campaign.
     pub fn new(program: Program, plan: Plan, report: Report) -> Record {
-        Record { format: FORMAT.to_owned(), version: VERSION, program, plan, report }
+        Record {
+            format: FORMAT.to_owned(),
+            version: VERSION,
+            subject: default_subject(),
+            program,
+            plan,
+            report,
+        }
+    }
+
+    /// The same record, for another [kind of subject](super::Schedule::SUBJECT) than scenarios.
+    #[must_use]
+    pub fn of_subject(self, subject: &str) -> Record {
+        Record { subject: subject.to_owned(), ..self }
+    }
+
+    /// The kind of its subjects.
+    pub fn subject(&self) -> &str {
+        &self.subject
     }
 
     /// The record file that a path stands for: the file itself, or the newest record in a directory.

@@ -4,20 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::queue::Task;
-use super::signature::signature;
-use super::tally::Tally;
-use super::{CampaignOptions, Shard};
-use crate::Seed;
-use crate::generate::generate;
-use crate::run::{Failure, FailureKind};
-use crate::scenario::Scenario;
-use crate::schedule::Schedule;
+use super::{ANSWERED, NO_ANSWER, NO_SERVER, UNDECIDED};
+use super::{CampaignOptions, Failure, FailureKind, Shard, Subject, Tally};
+use crate::{Count, Seed};
 
 /// A scenario that has not reached a mark in this many runs cannot reach it. A mark that one run in a hundred
 /// reaches stays away for so long twice in a billion campaigns.
@@ -68,7 +62,7 @@ pub enum Ended {
 pub struct ScenarioReport {
     /// Its name.
     pub name: String,
-    /// [`Scenario::digest`].
+    /// [`Subject::digest`].
     pub digest: String,
     /// The sum of its runs.
     pub runs: Tally,
@@ -98,31 +92,6 @@ pub struct Finding {
     pub repro: Option<PathBuf>,
     /// The scenarios and seeds of the other runs.
     pub others: Vec<(String, Seed)>,
-}
-
-/// A failing run, to be looked into.
-#[derive(Clone, Debug)]
-pub struct Found {
-    /// The schedule of the run.
-    pub schedule: Arc<Schedule>,
-    /// The failure of the run.
-    pub failure: Failure,
-}
-
-impl Found {
-    /// The failure of a run.
-    pub fn new(schedule: Arc<Schedule>, failure: Failure) -> Found {
-        Found { schedule, failure }
-    }
-}
-
-/// How the run that was just counted failed.
-#[derive(Debug)]
-pub enum Failed {
-    /// A failure that no run had before. It is the last of the report's failures.
-    Anew(Found),
-    /// A failure like the one at this place among the report's failures.
-    Again(usize),
 }
 
 /// Why a campaign without failures proves nothing.
@@ -191,18 +160,26 @@ impl ScenarioReport {
 
     fn has_too_many_empty(&self) -> bool {
         let seeds = self.runs.seeds;
-        seeds >= ENOUGH_TO_JUDGE_EMPTY && too_many_empty(self.runs.empty_runs(), seeds)
+        let is_judged = seeds >= ENOUGH_TO_JUDGE_EMPTY;
+        self.proves_nothing() || is_judged && too_many_empty(self.runs.empty_runs(), seeds)
+    }
+
+    /// Whether most runs have not just tested little, but nothing. That is no chance, even in a few.
+    fn proves_nothing(&self) -> bool {
+        let runs = [NO_SERVER, NO_ANSWER, UNDECIDED].map(|why| self.runs.empty.get(why));
+        runs.into_iter().flatten().map(|runs| u128::from(*runs) * 2).sum::<u128>()
+            > self.runs.seeds.into()
     }
 }
 
 impl Report {
     /// The report of a campaign that has yet to begin.
-    pub fn new(options: &CampaignOptions) -> Report {
-        let scenario = |scenario: &Scenario| ScenarioReport {
+    pub fn new<S: Subject>(options: &CampaignOptions<S>) -> Report {
+        let scenario = |scenario: &S| ScenarioReport {
             name: scenario.name().to_owned(),
             digest: scenario.digest(),
             runs: Tally::default(),
-            unreached: scenario.must_reach().map(str::to_owned).collect(),
+            unreached: scenario.must_reach(),
         };
         Report {
             from: options.from,
@@ -234,24 +211,27 @@ impl Report {
         }
     }
 
-    /// Counts a run, and returns how it failed, if it did.
-    pub(super) fn count(
-        &mut self,
-        task: &Task,
-        run: &Tally,
-        failure: Option<Failure>,
-    ) -> Option<Failed> {
+    /// Counts a run.
+    pub(super) fn count(&mut self, task: Task, run: &Tally) {
         let scenario = &mut self.scenarios[task.batch];
         scenario.runs.add(run);
         let reached =
             |mark: &String| run.reached.contains_key(mark) || run.faults.contains_key(mark);
         scenario.unreached.retain(|mark| !reached(mark));
-        let failure = failure?;
-        let signature = signature(&failure);
+    }
+
+    /// Notes the failure of a run. If one like it is known, it returns its place among the failures.
+    pub(super) fn note(
+        &mut self,
+        task: Task,
+        failure: &Failure,
+        signature: String,
+    ) -> Option<usize> {
+        let scenario = &self.scenarios[task.batch];
         let known = self.failures.iter().position(|finding| finding.signature == signature);
         if let Some(place) = known {
             self.failures[place].others.push((scenario.name.clone(), task.seed));
-            return Some(Failed::Again(place));
+            return known;
         }
         self.failures.push(Finding {
             signature,
@@ -264,8 +244,7 @@ impl Report {
             repro: None,
             others: Vec::new(),
         });
-        let schedule = Arc::new(generate(&task.scenario, task.seed));
-        Some(Failed::Anew(Found::new(schedule, failure)))
+        None
     }
 
     /// The sum of all runs.
@@ -299,6 +278,36 @@ impl Report {
             }
         }
         found
+    }
+
+    /// Whether no seed was run, or most runs of a scenario had [no server](NO_SERVER),
+    /// [no answer](NO_ANSWER) or [no verdict](UNDECIDED).
+    pub fn proves_nothing(&self) -> bool {
+        self.total().seeds == 0 || self.scenarios.iter().any(ScenarioReport::proves_nothing)
+    }
+
+    /// What the runs did, in two lines, and a warning for each way in which they tested too little.
+    pub fn summary(&self) -> String {
+        let Tally { seeds, compared, events, operations, faults, reached, empty, .. } =
+            self.total();
+        let is_kind = |name: &str| {
+            Count::ALL.iter().any(|count| *count < Count::FaultTriggered && count.name() == name)
+        };
+        let faults = faults.iter().filter(|(name, _)| is_kind(name));
+        let faults: Vec<String> = faults.map(|(name, count)| format!("{name} {count}")).collect();
+        let mut text = format!(
+            "{seeds} seeds, {compared} of them run twice; {events} events; {} of {operations} \
+             operations answered\nfaults that took effect: {}",
+            reached.get(ANSWERED).unwrap_or(&0),
+            if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
+        );
+        let empty = empty.iter().map(|(why, runs)| format!("in {runs} of {seeds} runs, {why}"));
+        let others = self.shortcomings().into_iter();
+        let others = others.filter(|it| !matches!(it, Shortcoming::TooManyEmpty { .. }));
+        for warning in empty.chain(others.map(|it| it.to_string())) {
+            text += &format!("\nwarning: {warning}");
+        }
+        text
     }
 
     /// How many runs failed.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::run::Outcome;
+use super::Outcome;
 
 /// The sum of some runs; a single run is such a sum as well.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,24 +43,21 @@ impl Tally {
     }
 
     /// The tally of one run.
-    pub(super) fn of(outcome: &Outcome, compared: bool, failed: bool, cpu: Duration) -> Tally {
-        let counts = |numbers: BTreeMap<&str, u64>| {
-            numbers.into_iter().map(|(name, number)| (name.to_owned(), number)).collect()
-        };
-        let faults: BTreeMap<String, u64> = counts(outcome.counters.faults());
-        let runs_with: BTreeMap<_, _> = faults.keys().map(|name| (name.clone(), 1)).collect();
+    pub(super) fn of(outcome: Outcome, compared: bool, failed: bool, cpu: Duration) -> Tally {
+        let runs_with: BTreeMap<_, _> =
+            outcome.faults.keys().map(|name| (name.clone(), 1)).collect();
         // A run that failed was cut short; it has tested enough.
-        let empty = outcome.empty.filter(|_| outcome.failure.is_none());
+        let empty = outcome.empty.filter(|_| !failed);
         Tally {
             seeds: 1,
             compared: compared.into(),
             empty: empty.into_iter().map(|floor| (floor.to_owned(), 1)).collect(),
-            operations: outcome.operations.invoked,
+            operations: outcome.operations,
             events: outcome.events,
             virtual_ns: outcome.lived.as_nanos().into(),
             cpu_ns: nanos(cpu),
-            faults,
-            reached: counts(outcome.marks.clone()),
+            faults: outcome.faults,
+            reached: outcome.marks,
             failed_with: if failed { runs_with.clone() } else { BTreeMap::new() },
             runs_with,
         }

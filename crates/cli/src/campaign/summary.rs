@@ -18,7 +18,7 @@ pub(crate) fn failed_runs(report: &Report, output: &Output) {
     }
 }
 
-/// Prints the summary at the end of `quorate sim`.
+/// Prints the summary at the end of a campaign.
 pub(crate) fn show(report: &Report, output: &Output) {
     if output.is_json() {
         output.json(&report.to_json());

@@ -1,0 +1,132 @@
+//! The folder that a campaign leaves of a failure.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use quorate_history::{Model, Recorder};
+use quorate_page::{Finding, TracedRun};
+
+use super::{
+    Expected, Failure, FailureKind, FailureReport, Found, Happening, Outcome, Program, RunOptions,
+    Schedule, ShrinkLimits, Shrunk, shrink,
+};
+use crate::{WorldTime, files, trace};
+
+/// The files of a failure.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Artifacts {
+    /// The directory of the files.
+    pub directory: PathBuf,
+    /// The history of the clients in the shrunk run.
+    pub history: PathBuf,
+    /// The shrunk schedule.
+    pub repro: PathBuf,
+    /// The schedule as it was generated.
+    pub repro_full: PathBuf,
+    /// Every step of the shrunk run.
+    pub trace: PathBuf,
+    /// The shrunk run as a page to look at.
+    pub page: PathBuf,
+}
+
+impl Artifacts {
+    fn at<S: Schedule>(directory: PathBuf) -> Artifacts {
+        Artifacts {
+            history: directory.join("history.jsonl"),
+            repro: directory.join(format!("{}.toml", S::FILE)),
+            repro_full: directory.join(format!("{}-full.toml", S::FILE)),
+            trace: directory.join("trace.jsonl"),
+            page: directory.join("index.html"),
+            directory,
+        }
+    }
+}
+
+/// Shrinks a failure and writes it into the directory `NAME-SEED` below `out`.
+///
+/// # Errors
+/// The operating system's error when a file cannot be written, a time-out for a run that
+/// [hangs](Failure::is_hang), and the reason why a schedule cannot be run.
+pub fn investigate<S: Schedule>(
+    found: &Found<S>,
+    out: &Path,
+    limits: ShrinkLimits,
+    program: &Program,
+) -> io::Result<FailureReport<S>> {
+    let (name, seed) = found.schedule.origin();
+    if found.failure.is_hang() {
+        return Err(io::Error::new(
+            io::ErrorKind::TimedOut,
+            format!("seed {seed} of {name} hangs"),
+        ));
+    }
+    let artifacts = Artifacts::at::<S>(out.join(format!("{}-{seed}", name.replace("::", "-"))));
+    let full = found.schedule.run(RunOptions::default()).map_err(io::Error::other)?;
+    let expected = Expected::new(full.failure.as_ref(), full.trace_hash, program);
+    files::write(&artifacts.repro_full, found.schedule.to_text(&expected).as_bytes())?;
+    // A search that took too long says nothing about the schedule. So there is nothing to shrink it
+    // for.
+    let undecided = found.failure.kind == FailureKind::Undecided;
+    let limits = if undecided { ShrinkLimits { reruns: 1, ..limits } } else { limits };
+    let Shrunk { schedule, outcome, failure, reruns, passing } =
+        shrink(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
+    let happened = write(&artifacts.directory, &*schedule, &outcome, program)?;
+    let ours = S::chronicle(&outcome.trace);
+    let without = passing.map(|(entry, passing)| {
+        let run = (!ours.is_empty()).then(|| passing.run(RunOptions { trace: true }).ok());
+        let mut theirs = run.flatten().map(|run| S::chronicle(&run.trace)).unwrap_or_default();
+        let same = ours.iter().zip(&theirs).take_while(|(one, other)| one == other).count();
+        (entry, theirs.split_off(same))
+    });
+    Ok(FailureReport {
+        not_shrunk: failure.is_nondeterminism().then(|| "its runs differ".to_owned()),
+        failure,
+        original: found.failure.clone(),
+        schedule,
+        before: found.schedule.size(),
+        reruns,
+        happened,
+        without,
+        artifacts,
+        program: program.clone(),
+    })
+}
+
+/// Writes a run into a directory: its schedule, its history, its trace, its page, and the subject's
+/// own files. Returns the steps that explain its failure, on which the page opens.
+///
+/// # Errors
+/// The operating system's error when a file cannot be written.
+pub fn write<S: Schedule>(
+    directory: &Path,
+    schedule: &S,
+    outcome: &Outcome,
+    program: &Program,
+) -> io::Result<Vec<Happening>> {
+    let artifacts = Artifacts::at::<S>(directory.to_owned());
+    let expected = Expected::new(outcome.failure.as_ref(), outcome.trace_hash, program);
+    files::write(&artifacts.repro, schedule.to_text(&expected).as_bytes())?;
+    let nothing = Recorder::new(Model::Register, serde_json::Map::new()).into_history();
+    let history = outcome.history.as_ref().unwrap_or(&nothing);
+    let finding =
+        outcome.failure.as_ref().map(|Failure { violation, statement, message, at, .. }| {
+            let mut finding = Finding::of_violation(violation, message, Some(at.as_nanos()));
+            finding.sentences.push(format!("{statement}."));
+            Finding { operations: outcome.refuting.clone(), ..finding }
+        });
+    let (name, seed) = schedule.origin();
+    let run = TracedRun::new(format!("{name}, seed {seed}"), history, &outcome.trace, finding);
+    let (mut operations, mut page) = (Vec::new(), Vec::new());
+    history.write(&mut operations)?;
+    files::write(&artifacts.history, &operations)?;
+    let lines: String =
+        trace::to_lines(&outcome.trace).iter().map(|it| format!("{it}\n")).collect();
+    files::write(&artifacts.trace, lines.as_bytes())?;
+    run.write_page(&mut page)?;
+    files::write(&artifacts.page, &page)?;
+    for (name, contents) in &outcome.files {
+        files::write(&directory.join(name), contents)?;
+    }
+    let steps = run.explain().steps.into_iter();
+    Ok(steps.map(|it| Happening { at: WorldTime::from_nanos(it.time), text: it.text }).collect())
+}

@@ -1,0 +1,209 @@
+//! The report of a failure: as text for people, and as a line of JSON.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::{Artifacts, Failure, FailureKind, Program, Schedule};
+use crate::WorldTime;
+
+/// A report lists at most this many events of the run that passes: the first ones.
+const MAX_INSTEAD: usize = 6;
+
+/// A failing run, to be looked into.
+#[derive(Clone, Debug)]
+pub struct Found<S> {
+    /// The schedule of the run.
+    pub schedule: Arc<S>,
+    /// The failure of the run.
+    pub failure: Failure,
+}
+
+impl<S> Found<S> {
+    /// The failure of a run.
+    pub fn new(schedule: Arc<S>, failure: Failure) -> Found<S> {
+        Found { schedule, failure }
+    }
+}
+
+/// How the run that was just counted failed.
+#[derive(Debug)]
+pub enum Failed<S> {
+    /// A failure that no run had before. It is the last of the report's failures.
+    Anew(Found<S>),
+    /// A failure like the one at this place among the report's failures.
+    Again(usize),
+}
+
+/// A failure, shrunk and written down.
+///
+/// Its text names, in this order: the violation and its place; the shrunk schedule; the paths; the
+/// command that replays it; the commit.
+#[derive(Debug)]
+pub struct FailureReport<S> {
+    /// How the shrunk schedule fails.
+    pub failure: Failure,
+    /// How the schedule failed as it was generated.
+    pub original: Failure,
+    /// The shrunk schedule.
+    pub schedule: Arc<S>,
+    /// Entries of the schedule as it was generated.
+    pub before: Size,
+    /// How many runs shrinking took.
+    pub reruns: u32,
+    /// Why the schedule could not be shrunk, if it could not.
+    pub not_shrunk: Option<String>,
+    /// The steps of the shrunk run that the failure rests on, in the order of time.
+    pub happened: Vec<Happening>,
+    /// The entry without which the run passes, and the events that matter in that run from where the
+    /// two runs part.
+    pub without: Option<(String, Vec<Happening>)>,
+    /// The files of the failure.
+    pub artifacts: Artifacts,
+    /// The program that found the failure.
+    pub program: Program,
+}
+
+/// The number of a schedule's entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Size {
+    /// Faults.
+    pub faults: usize,
+    /// Changes by the operator.
+    pub changes: usize,
+    /// Operations of all clients.
+    pub operations: usize,
+}
+
+/// Something that happened in a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Happening {
+    /// The time of the event; if it went on for a while, the time of its end.
+    pub at: WorldTime,
+    /// The event, in words.
+    pub text: String,
+}
+
+impl fmt::Display for Happening {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let micros = self.at.as_nanos() / 1_000;
+        write!(f, "{:>3}.{:06} s  {}", micros / 1_000_000, micros % 1_000_000, self.text)
+    }
+}
+
+impl Size {
+    /// The number of a schedule's entries.
+    pub fn of(schedule: impl Into<Size>) -> Size {
+        schedule.into()
+    }
+}
+
+impl<S: Schedule> From<&S> for Size {
+    fn from(schedule: &S) -> Size {
+        schedule.size()
+    }
+}
+
+impl<S: Schedule> From<&Arc<S>> for Size {
+    fn from(schedule: &Arc<S>) -> Size {
+        schedule.size()
+    }
+}
+
+impl<S: Schedule> FailureReport<S> {
+    /// The command that runs the shrunk schedule again.
+    pub fn replay_command(&self) -> String {
+        self.schedule.replay_command(&self.artifacts.repro)
+    }
+
+    /// The line of the JSON format.
+    pub fn to_json(&self) -> Value {
+        let (scenario, seed) = self.schedule.origin();
+        json!({
+            "scenario": scenario,
+            "seed": seed,
+            "violation": self.failure.violation,
+            "guarantee": self.failure.statement,
+            "message": self.failure.message,
+            "out": self.artifacts.directory.display().to_string(),
+            "repro": self.artifacts.repro.display().to_string(),
+            "page": self.artifacts.page.display().to_string(),
+        })
+    }
+
+    fn write_schedule(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (before, now) = (self.before, self.schedule.size());
+        // Most subjects plan nothing but faults.
+        let words =
+            |Size { faults, changes, operations }, [one, two, three]: [&str; 3]| match before
+                .changes
+                + before.operations
+            {
+                0 => format!("{faults}{one}"),
+                _ => format!("{faults}{one}, {changes}{two} and {operations}{three}"),
+            };
+        let had = words(before, [" faults", " changes", " operations"]);
+        match self.reruns {
+            // The one run only repeated the failure.
+            0 | 1 => writeln!(f, "Not shrunk: {had}:")?,
+            runs => writeln!(f, "Shrunk in {runs} runs from {had} to {}:", words(now, [""; 3]))?,
+        }
+        self.schedule.describe().iter().try_for_each(|line| writeln!(f, "  {line}"))
+    }
+
+    /// The steps that led to the failure, and the entry that makes the difference.
+    fn write_happenings(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "\nWhat happened:")?;
+        self.happened.iter().try_for_each(|happening| writeln!(f, "  {happening}"))?;
+        let Some((without, instead)) = &self.without else { return Ok(()) };
+        let instead = instead.iter().filter(|it| it.at <= self.failure.at).take(MAX_INSTEAD);
+        let instead: String = instead.map(|happening| format!("  {happening}\n")).collect();
+        let now = self.schedule.size();
+        if !instead.is_empty() || now.faults + now.changes + now.operations > 1 {
+            writeln!(f, "\nThe run passes without this:\n  {without}")?;
+        }
+        if !instead.is_empty() {
+            write!(f, "It differs by what happens instead, up to that moment:\n{instead}")?;
+        }
+        Ok(())
+    }
+}
+
+/// The violation and its place, in three lines.
+fn write_heading(
+    f: &mut fmt::Formatter<'_>,
+    failure: &Failure,
+    schedule: &impl Schedule,
+) -> fmt::Result {
+    let Failure { kind, violation, statement, message, at, step } = failure;
+    let what = if *kind == FailureKind::Undecided { "left open" } else { "violated" };
+    let (scenario, seed) = schedule.origin();
+    writeln!(f, "{violation} {what}: {statement}\n  {message}")?;
+    write!(f, "  in scenario {scenario}, seed {seed}, at {at}, step {step}")
+}
+
+impl<S: Schedule> fmt::Display for Found<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write_heading(f, &self.failure, &*self.schedule)
+    }
+}
+
+impl<S: Schedule> fmt::Display for FailureReport<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write_heading(f, &self.failure, &*self.schedule)?;
+        writeln!(f, "\n")?;
+        match &self.not_shrunk {
+            Some(reason) => writeln!(f, "Not shrunk: {reason}.")?,
+            None => self.write_schedule(f).and_then(|()| self.write_happenings(f))?,
+        }
+        let Artifacts { directory, history, repro, repro_full, trace, page } = &self.artifacts;
+        let own = S::NAMED_FILES.iter().map(|(label, name)| (*label, directory.join(name)));
+        let usual = [("page", page), ("history", history), ("trace", trace), ("repro", repro)];
+        let usual = usual.into_iter().chain([("unshrunk", repro_full)]);
+        for (label, file) in usual.map(|(label, file)| (label, file.clone())).chain(own) {
+            write!(f, "\n{label:<8} {}", file.display())?;
+        }
+        write!(f, "\n\nreplay   {}\ncommit   {}", self.replay_command(), self.program)
+    }
+}

@@ -1,0 +1,302 @@
+//! Campaigns: the one way from seeds to a report, for any [`Subject`].
+//!
+//! A subject turns seeds into [`Schedule`]s. One thread runs one seed at a time. The thread that began
+//! the campaign counts the [`Outcome`]s in the order of the seeds, so a report does not depend on the
+//! number of threads. A [`Report`] is all that is known of a campaign: a campaign can be [resumed](resume)
+//! from its [`Record`], and several reports can be [merged](merge()). [`investigate`] shrinks a failure
+//! and writes its folder. [`until_failure`] is the short way for a test.
+
+mod artifacts;
+mod failure;
+mod failure_report;
+mod merge;
+mod outcome;
+mod queue;
+mod record;
+mod report;
+pub mod repro;
+mod shard;
+mod shrink;
+mod subject;
+mod tally;
+mod twice;
+mod workers;
+
+use std::io::{self, Write as _};
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use std::{process, thread};
+
+use crate::stopwatch::{CpuStopwatch, Stopwatch};
+use crate::{NoiseSeed, Seed, Stream};
+
+pub use artifacts::{Artifacts, investigate, write};
+pub use failure::{Failure, FailureKind};
+pub use failure_report::{Failed, FailureReport, Found, Happening, Size};
+pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
+pub use outcome::{ANSWERED, NO_ANSWER, NO_SERVER, Outcome, RunOptions, UNDECIDED, owned_names};
+use queue::{Order, Queue, Task};
+pub use record::{Plan, Record, RecordError};
+pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
+pub use repro::{Expected, Program};
+pub use shard::{Shard, ShardError};
+pub use shrink::{ShrinkLimits, Shrinker, Shrunk, shrink};
+pub use subject::{Limits, Schedule, Subject};
+pub use tally::Tally;
+use workers::{Spawn, Workers};
+
+/// [`until_failure`] prints its progress each time this many seconds have passed.
+const PROGRESS_INTERVAL_S: u64 = 30;
+
+/// How many seeds of a scenario to run.
+#[derive(Clone, Debug)]
+pub struct Batch<S> {
+    /// The scenario.
+    pub scenario: Arc<S>,
+    /// How many seeds; `u64::MAX` for no end. From [`Limits::extend_from`] on, more are run while the scenario misses a mark that
+    /// it has to reach or has too many empty runs, up to [`MAX_RUNS_FOR_MARKS`].
+    pub seeds: u64,
+}
+
+/// The runs of a campaign, and its limits.
+#[derive(Clone, Debug)]
+pub struct CampaignOptions<S> {
+    /// The scenarios, which take turns.
+    pub batches: Vec<Batch<S>>,
+    /// The first seed of each; the others follow by ones.
+    pub from: Seed,
+    /// Which part of the seeds to run.
+    pub shard: Shard,
+    /// How many threads to use.
+    pub jobs: NonZeroUsize,
+    /// No run is begun after this time.
+    pub time_limit: Option<Duration>,
+    /// The campaign ends after this many different failures.
+    pub max_failures: NonZeroUsize,
+}
+
+impl<S: Subject> CampaignOptions<S> {
+    /// How many runs there are if no mark is missing after them; `None` without an end.
+    pub fn planned(&self) -> Option<u64> {
+        self.queue(&Report::new(self)).left()
+    }
+
+    /// How many seeds of a scenario there are in this part of the campaign.
+    pub fn share(&self, scenario: usize) -> u64 {
+        self.shard.share(self.batches[scenario].seeds)
+    }
+
+    /// The runs that come next: those of the batches, and then further ones of the first scenario that falls
+    /// short.
+    fn queue(&self, report: &Report) -> Queue {
+        let done = || report.scenarios.iter().map(|scenario| scenario.runs.seeds);
+        let is_endless = self.batches.iter().any(|batch| batch.seeds == u64::MAX);
+        // A campaign that ends with its first failure should find one soon, in any of the scenarios.
+        let is_urgent = self.max_failures == NonZeroUsize::MIN;
+        let order = match self.time_limit {
+            None if !is_endless && !is_urgent => Order::OneByOne,
+            _ => Order::InTurns,
+        };
+        let queue = |seeds: &[u64]| Queue::new(seeds, self.from, self.shard, order, done());
+        let mut seeds: Vec<u64> = self.batches.iter().map(|batch| batch.seeds).collect();
+        if queue(&seeds).left() == Some(0)
+            && let Some(batch) = (0..seeds.len()).find(|batch| self.goes_on(*batch, report))
+        {
+            seeds[batch] = MAX_RUNS_FOR_MARKS;
+        }
+        queue(&seeds)
+    }
+
+    /// Whether a campaign that has not failed falls short, perhaps by chance. A shard does not know what the
+    /// others have reached, so it runs its part of the further seeds until it has reached the mark itself.
+    fn goes_on(&self, batch: usize, report: &Report) -> bool {
+        let scenario = &report.scenarios[batch];
+        scenario.falls_short()
+            && report.failures.is_empty()
+            && self.batches[batch].seeds >= self.batches[batch].scenario.limits().extend_from
+            && scenario.runs.seeds < self.shard.share(MAX_RUNS_FOR_MARKS)
+    }
+}
+
+/// The function that a campaign calls after each counted run. It gets the report up to that run, and
+/// how the run failed, if it did. The campaign goes on meanwhile. The function may add to the report's
+/// entry of a failure.
+pub type Observer<'a, S> = &'a mut dyn FnMut(&mut Report, Option<Failed<S>>);
+
+/// Runs a campaign until all is done, the time is over, there are enough failures, `stop` is set, or a run
+/// [hangs](Failure::is_hang).
+///
+/// # Panics
+/// If a schedule cannot be run.
+pub fn run<S: Subject + 'static>(
+    options: &CampaignOptions<S>,
+    stop: &AtomicBool,
+    observer: Observer<'_, S::Schedule>,
+) -> Report {
+    resume(Report::new(options), options, stop, observer)
+}
+
+/// Resumes a campaign that ended early, as if it had not ended. Its time limit begins anew.
+///
+/// # Panics
+/// Like [`run`], and if the report is of other scenarios.
+pub fn resume<S: Subject + 'static>(
+    mut report: Report,
+    options: &CampaignOptions<S>,
+    stop: &AtomicBool,
+    observer: Observer<'_, S::Schedule>,
+) -> Report {
+    try_resume(&mut report, options, stop, observer).unwrap_or_else(|error| panic!("{error}"));
+    report
+}
+
+/// Like [`resume`], for schedules that may not be able to run.
+///
+/// # Errors
+/// The seed that could not be run, and [why](Schedule::run). The report has the runs before it.
+#[expect(clippy::disallowed_methods, reason = "only the campaign starts threads")]
+pub fn try_resume<S: Subject + 'static>(
+    report: &mut Report,
+    options: &CampaignOptions<S>,
+    stop: &AtomicBool,
+    observer: Observer<'_, S::Schedule>,
+) -> Result<(), String> {
+    carry_out(report, options, stop, observer, &|work| drop(thread::spawn(work))).map(drop)
+}
+
+/// Runs seeds on all processors until one fails, and begins none after `within`. The subject may borrow.
+/// So the thread of a run that hangs cannot be left behind: that ends the process, with a message.
+///
+/// # Panics
+/// Like [`run`].
+#[expect(clippy::disallowed_methods, reason = "only the campaign starts threads")]
+pub fn until_failure<S: Subject>(
+    subject: S,
+    from: Seed,
+    seeds: u64,
+    within: Option<Duration>,
+) -> (Report, Option<Found<S::Schedule>>) {
+    let options = CampaignOptions {
+        batches: vec![Batch { scenario: Arc::new(subject), seeds }],
+        from,
+        shard: Shard::WHOLE,
+        jobs: thread::available_parallelism().unwrap_or(NonZeroUsize::MIN),
+        time_limit: within,
+        max_failures: NonZeroUsize::MIN,
+    };
+    // This goes past a test's harness, which shows what it has captured only when the test ends.
+    let say = |line: String| drop(writeln!(io::stderr(), "{line}"));
+    let (mut report, mut found, mut due) = (Report::new(&options), None, PROGRESS_INTERVAL_S);
+    let mut observer = |report: &mut Report, failed| {
+        if let Some(Failed::Anew(anew)) = failed {
+            found = Some(anew);
+        }
+        if report.wall_ns / 1_000_000_000 >= due {
+            let ScenarioReport { name, runs, .. } = &report.scenarios[0];
+            say(format!("{name}: {} of {seeds} seeds, {due} s", runs.seeds));
+            due += PROGRESS_INTERVAL_S;
+        }
+    };
+    thread::scope(|scope| {
+        let (stop, spawn) = (AtomicBool::new(false), |work| drop(scope.spawn(work)));
+        let ended = carry_out(&mut report, &options, &stop, &mut observer, &spawn);
+        if !ended.unwrap_or_else(|error| panic!("{error}")) {
+            for Finding { scenario, seed, violation, message, .. } in &report.failures {
+                say(format!("{scenario}: seed {seed} fails with {violation}: {message}"));
+            }
+            say("a run hangs, so this process ends".to_owned());
+            process::exit(101);
+        }
+    });
+    (report, found)
+}
+
+/// Returns whether all runs that were begun have ended.
+fn carry_out<'a, S: Subject + 'a>(
+    report: &mut Report,
+    options: &CampaignOptions<S>,
+    stop: &AtomicBool,
+    observer: Observer<'_, S::Schedule>,
+    spawn: Spawn<'_, 'a>,
+) -> Result<bool, String> {
+    let subjects: Vec<Arc<S>> = options.batches.iter().map(|it| Arc::clone(&it.scenario)).collect();
+    assert!(report.scenarios.iter().map(|it| &it.name).eq(subjects.iter().map(|it| it.name())));
+    let hang_after: Vec<Duration> = subjects.iter().map(|it| it.limits().hang_after).collect();
+    let (wall, time_limit) = (Stopwatch::start(), options.time_limit);
+    let earlier = Duration::from_nanos(report.wall_ns);
+    let took = || tally::nanos(earlier.saturating_add(wall.elapsed()));
+    let is_full = |report: &Report| report.failures.len() >= options.max_failures.get();
+    let is_complete = |report: &Report| options.queue(report).left() == Some(0);
+    let (is_time, is_stopped) =
+        (move || !wall.is_over(time_limit), || stop.load(Ordering::Relaxed));
+    report.ended = Ended::Stopped;
+    let mut hangs = false;
+    while !is_full(report) && !hangs && !is_complete(report) && is_time() && !is_stopped() {
+        let shared = subjects.clone();
+        let run = move |task: Task| (task, run_task(&*shared[task.batch], task.seed));
+        let mut workers = Workers::start(options.queue(report), options.jobs, spawn, is_time, run);
+        // Runs after the last failure that counts are left out: their number depends on the threads.
+        while !is_full(report)
+            && !hangs
+            && let Some((task, result)) = workers.next(stop, &hang_after)
+        {
+            let subject = &subjects[task.batch];
+            let (tally, failure) = match result {
+                Ok(run) => run,
+                Err(error) => {
+                    workers.finish(&hang_after);
+                    return Err(format!("{}, seed {}: {error}", subject.name(), task.seed));
+                }
+            };
+            hangs = failure.as_ref().is_some_and(Failure::is_hang);
+            report.count(task, &tally);
+            let failed =
+                failure.map(|it| match report.note(task, &it, S::Schedule::signature(&it)) {
+                    Some(place) => Failed::Again(place),
+                    None => Failed::Anew(Found::new(Arc::new(subject.schedule(task.seed)), it)),
+                });
+            report.wall_ns = took();
+            report.note_pace();
+            if is_full(report) {
+                workers.begin_no_more();
+            }
+            observer(report, failed);
+            let is_further = report.scenarios[task.batch].runs.seeds > options.share(task.batch);
+            if is_further && !options.goes_on(task.batch, report) {
+                break;
+            }
+        }
+        hangs = hangs || !workers.finish(&hang_after);
+    }
+    report.wall_ns = took();
+    report.ended = if is_full(report) {
+        Ended::TooManyFailures
+    } else if is_complete(report) {
+        Ended::Complete
+    } else if hangs || is_stopped() {
+        Ended::Stopped
+    } else {
+        Ended::TimeLimit
+    };
+    Ok(!hangs)
+}
+
+fn run_task(subject: &impl Subject, seed: Seed) -> Result<(Tally, Option<Failure>), String> {
+    let cpu = CpuStopwatch::start();
+    let schedule = Arc::new(subject.schedule(seed));
+    let outcome = schedule.run(RunOptions::default())?;
+    // The choice depends on the seed, so that shards make no difference, and on the name, so that the
+    // seeds differ from subject to subject.
+    let mut stream =
+        Stream::new(NoiseSeed(seed.0), &format!("campaign/twice/{}", subject.name()), 0, 0);
+    let one_in = subject.limits().twice_in;
+    let twice = outcome.failure.is_some() || one_in > 0 && stream.below(one_in) == 0;
+    let differs = if twice { twice::compare(&schedule, &outcome)? } else { None };
+    let failure = differs.or_else(|| outcome.failure.clone());
+    Ok((Tally::of(outcome, twice, failure.is_some(), cpu.elapsed()), failure))
+}
+
+#[cfg(test)]
+mod tests;

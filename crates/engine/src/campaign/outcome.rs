@@ -1,0 +1,120 @@
+//! The outcome of a run, whatever its subject is.
+
+use std::collections::BTreeMap;
+
+use quorate_checker::{Options, Verdict, check};
+use quorate_history::{EventKind, History, OperationId, Step};
+
+use super::{Failure, FailureKind};
+use crate::trace::TraceEvent;
+use crate::{Nanos, System, TraceHash, World, WorldTime};
+
+/// The mark that counts the operations which were answered.
+pub const ANSWERED: &str = "operation-answered";
+/// [`Outcome::empty`] of a run in which no server has started.
+pub const NO_SERVER: &str = "no server booted";
+/// [`Outcome::empty`] of a run whose clients never heard from the system again.
+pub const NO_ANSWER: &str = "no operation was answered after the faults ended";
+/// [`Outcome::empty`] of a run whose history the checker could not decide.
+pub const UNDECIDED: &str = "the history stayed undecided";
+
+/// The records to keep of a run besides its verdict.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RunOptions {
+    /// Keep a line for each step.
+    pub trace: bool,
+}
+
+/// The outcome of a run. A subject begins with the default, or with [`Outcome::of_world`].
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// The run's failure, if it has one.
+    pub failure: Option<Failure>,
+    /// The hash of the run's steps. Two runs of one schedule must have the same.
+    pub trace_hash: TraceHash,
+    /// Steps taken.
+    pub events: u64,
+    /// World time lived through.
+    pub lived: Nanos,
+    /// Faults that took effect, and their effects, by name.
+    pub faults: BTreeMap<String, u64>,
+    /// The marks that the run reached, and how often.
+    pub marks: BTreeMap<String, u64>,
+    /// Operations that clients invoked.
+    pub operations: u64,
+    /// Why the run has tested too little to count, if it has.
+    pub empty: Option<&'static str>,
+    /// The history, as the clients saw it.
+    pub history: Option<History>,
+    /// The operations that refute the history.
+    pub refuting: Vec<OperationId>,
+    /// The run's events, if they were asked for.
+    pub trace: Vec<TraceEvent>,
+    /// Which of the schedule's faults took effect; empty if that is not known.
+    pub took_effect: Vec<bool>,
+    /// Further files for the folder of a traced run: the path within it, and the contents.
+    pub files: Vec<(String, Vec<u8>)>,
+}
+
+impl Outcome {
+    /// All that a world knows of its run.
+    pub fn of_world<S: System>(world: &mut World<S>, failure: Option<Failure>) -> Outcome {
+        Outcome {
+            failure,
+            trace_hash: world.trace_hash(),
+            events: world.steps(),
+            lived: world.now().since(WorldTime::ZERO),
+            faults: owned_names(world.counters().faults()),
+            marks: owned_names(world.marks()),
+            trace: world.take_events(),
+            took_effect: world.faults().map(|(_, took_effect)| took_effect).collect(),
+            ..Outcome::default()
+        }
+    }
+
+    /// Takes in the clients' history, and judges it unless the run has failed already. Without an
+    /// answer after `faults_end` the run is [empty](NO_ANSWER).
+    pub fn judge(&mut self, history: History, faults_end: WorldTime) {
+        let answers = history.events().iter().filter_map(|event| match event.kind {
+            EventKind::Operation { step: Step::Ok(_), .. } => Some(event.time.0),
+            _ => None,
+        });
+        let count = Some(answers.clone().count() as u64).filter(|count| *count > 0);
+        self.marks.extend(count.map(|count| (ANSWERED.to_owned(), count)));
+        if answers.max().is_none_or(|last| last < faults_end.as_nanos()) {
+            self.empty.get_or_insert(NO_ANSWER);
+        }
+        self.operations = history.operations() as u64;
+        if self.failure.is_none()
+            && let Some((failure, refuting)) = Failure::of_history(&history)
+        {
+            self.failure = Some(failure.at(WorldTime::ZERO + self.lived, self.events));
+            self.refuting = refuting;
+        }
+        self.history = Some(history);
+    }
+}
+
+impl Failure {
+    /// Judges a history. A failure comes with the operations that show it.
+    pub fn of_history(history: &History) -> Option<(Failure, Vec<OperationId>)> {
+        let (kind, violation, message, refuting) = match check(history, &Options::default()).verdict
+        {
+            Verdict::Valid => return None,
+            Verdict::Invalid(it) => {
+                (FailureKind::History, it.guarantee.to_string(), it.message, it.operations)
+            }
+            Verdict::Unknown { reason } => {
+                (FailureKind::Undecided, "UndecidedHistory".to_owned(), reason, Vec::new())
+            }
+        };
+        let statement = "the clients' history is one that a single, correct store may give";
+        Some((Failure::new(kind, &violation, statement, message), refuting))
+    }
+}
+
+/// Counts by names that are constants, as an [`Outcome`] has them.
+pub fn owned_names(counts: BTreeMap<&str, u64>) -> BTreeMap<String, u64> {
+    counts.into_iter().map(|(name, count)| (name.to_owned(), count)).collect()
+}

@@ -1,0 +1,218 @@
+//! Repro files: a schedule, and its outcome when the file was written.
+//!
+//! A repro file holds the explicit schedule, so it replays even if the generators change.
+
+use std::path::Path;
+use std::{fmt, io};
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use super::{Failure, Schedule};
+use crate::document::{self, DocumentError};
+use crate::{Seed, TraceHash, files};
+
+/// The version of a repro file's form. A change of meaning raises it.
+pub const FORMAT: u32 = 1;
+/// Files that name no subject are those of quorate's scenarios.
+const DEFAULT_SUBJECT: &str = "sim";
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct File<S> {
+    format: u32,
+    #[serde(default = "default_subject", skip_serializing_if = "is_default_subject")]
+    subject: String,
+    expected: Expected,
+    schedule: S,
+}
+
+/// The fields that every version of a repro file has, whatever its subject is.
+#[derive(Debug, Deserialize)]
+#[non_exhaustive]
+pub struct Head {
+    format: u32,
+    /// The [kind of subject](Schedule::SUBJECT).
+    #[serde(default = "default_subject")]
+    pub subject: String,
+    /// The table `[expected]`.
+    #[serde(default)]
+    pub expected: toml::Table,
+    /// The table `[schedule]`.
+    #[serde(default)]
+    pub schedule: ScheduleHead,
+}
+
+/// The fields that schedules of all subjects have.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ScheduleHead {
+    format: Option<u32>,
+    /// The name of its subject.
+    pub scenario: String,
+    /// The seed that drew it.
+    pub seed: Seed,
+}
+
+impl Head {
+    /// `None` if the file is no repro file.
+    pub fn read(path: &Path) -> Option<Head> {
+        toml::from_str(&files::read(path).ok()?).ok()
+    }
+}
+
+/// The outcome of a schedule when it was written down.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Expected {
+    /// The violation; `None` if the run passed, as it does once the bug is fixed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub violation: Option<String>,
+    /// The failure's message, for people.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// The run's trace hash, as 16 hexadecimal digits. Another version of the program may produce
+    /// another hash.
+    pub trace_hash: String,
+    /// The program's version.
+    pub version: String,
+    /// The commit that the program was built from.
+    pub commit: String,
+}
+
+/// The program that runs, as repro files and reports name it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Program {
+    /// Its version.
+    pub version: String,
+    /// The commit that the program was built from, as far as it is known.
+    pub commit: String,
+}
+
+impl Default for Program {
+    /// This crate's version, and the commit in `QUORATE_COMMIT` when it was built.
+    fn default() -> Program {
+        Program {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            commit: option_env!("QUORATE_COMMIT").unwrap_or("unknown").to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for Program {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} (quorate {})", self.commit, self.version)
+    }
+}
+
+/// Why a repro cannot be read or replayed.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ReproError {
+    /// The file cannot be read.
+    #[error("{file}: the repro file cannot be read: {source}; check the path and its permissions")]
+    Unreadable {
+        /// The file.
+        file: String,
+        /// The operating system's error.
+        source: io::Error,
+    },
+    /// The file is no repro file.
+    #[error(transparent)]
+    Invalid(#[from] DocumentError),
+    /// The schedule describes no world.
+    #[error("{file}: the schedule is not possible: {reason}; correct it there")]
+    Impossible {
+        /// The file.
+        file: String,
+        /// The mistake in the schedule.
+        reason: String,
+    },
+}
+
+impl Expected {
+    /// The outcome of a run of `program`.
+    pub fn new(failure: Option<&Failure>, trace_hash: TraceHash, program: &Program) -> Expected {
+        Expected {
+            violation: failure.map(|failure| failure.violation.clone()),
+            message: failure.map(|failure| failure.message.clone()),
+            trace_hash: trace_hash.to_string(),
+            version: program.version.clone(),
+            commit: program.commit.clone(),
+        }
+    }
+}
+
+/// The text of a schedule's repro file.
+///
+/// # Panics
+/// If the schedule does not fit into a TOML document.
+pub fn to_text<S: Schedule + Serialize>(schedule: &S, expected: &Expected) -> String {
+    let (subject, expected) = (S::SUBJECT.to_owned(), expected.clone());
+    let body = toml::to_string(&File { format: FORMAT, subject, expected, schedule });
+    let (scenario, seed) = schedule.origin();
+    format!(
+        "# A run of quorate's simulator, explicitly: scenario {scenario}, seed {seed}.\n\
+         # Run it again with: {}\n{}",
+        schedule.replay_command(Path::new("THIS-FILE")),
+        body.expect("a schedule fits into a TOML document")
+    )
+}
+
+/// Reads a repro file.
+///
+/// # Errors
+/// If the file cannot be read, or is no repro of this subject; the text names file, line and remedy.
+pub fn read<S: Schedule + DeserializeOwned>(path: &Path) -> Result<(S, Expected), ReproError> {
+    let file = path.display().to_string();
+    match files::read(path) {
+        Ok(text) => Ok(parse(&file, &text)?),
+        Err(source) => Err(ReproError::Unreadable { file, source }),
+    }
+}
+
+/// Reads a repro from the text of `file`.
+///
+/// # Errors
+/// If the text is no repro of this subject; the error names file, line and remedy.
+pub fn parse<S: Schedule + DeserializeOwned>(
+    file: &str,
+    text: &str,
+) -> Result<(S, Expected), DocumentError> {
+    let refuse =
+        |path, what, remedy: &str| Err(document::error_at(file, text, path, what, remedy.into()));
+    if text.trim().is_empty() {
+        let remedy = "name the repro.toml of a failing seed, as 'quorate sim' wrote it";
+        return refuse("", "the file is empty".to_owned(), remedy);
+    }
+    // The versions are read first, since a later version may well have other fields.
+    let Head { format, subject, schedule, .. } = document::read(file, text)?;
+    if subject != S::SUBJECT {
+        let what = format!("this is a run of '{subject}', and one of '{}' is needed", S::SUBJECT);
+        return refuse("subject", what, "replay it with the program that wrote it");
+    }
+    let formats = [
+        ("format", Some(format), FORMAT..=FORMAT),
+        ("schedule.format", schedule.format, S::FORMATS),
+    ];
+    for (path, found, known) in formats {
+        if let Some(found) = found.filter(|found| !known.contains(found)) {
+            let (oldest, newest) = known.into_inner();
+            let from = if oldest == newest { String::new() } else { format!("{oldest} to ") };
+            let what =
+                format!("format {found} is not known to this version, which reads {from}{newest}");
+            return refuse(path, what, "replay it with the version that wrote it");
+        }
+    }
+    document::read(file, text).map(|file: File<S>| (file.schedule, file.expected))
+}
+
+pub(super) fn default_subject() -> String {
+    DEFAULT_SUBJECT.to_owned()
+}
+
+pub(super) fn is_default_subject(subject: &str) -> bool {
+    subject == DEFAULT_SUBJECT
+}

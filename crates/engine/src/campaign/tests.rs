@@ -1,0 +1,175 @@
+//! Campaigns of a subject that has no world. quorate-sim's tests cover threads, shards and records.
+
+use std::sync::atomic::AtomicU64;
+
+use serde::{Deserialize, Serialize};
+
+use super::*;
+use crate::trace::{Kind, TraceEvent};
+use crate::{Fault, Nanos, NodeId, ScheduledFault, WorldTime, files};
+
+/// What seed 3 does; the others pass.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+enum Toy {
+    Passes,
+    FailsByFault,
+    Varies,
+    CannotRun,
+    Hangs,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct ToyRun {
+    scenario: String,
+    seed: Seed,
+    does: Toy,
+    faults: Vec<ScheduledFault>,
+}
+
+impl Subject for Toy {
+    type Schedule = ToyRun;
+
+    fn name(&self) -> &str {
+        "toy"
+    }
+
+    fn schedule(&self, seed: Seed) -> ToyRun {
+        let crash = |node| {
+            let fault = Fault::Crash { node: NodeId(node), down_for: Nanos::from_secs(1) };
+            ScheduledFault { at: WorldTime::ZERO, on: None, fault }
+        };
+        let does = if seed == Seed(3) { *self } else { Toy::Passes };
+        ToyRun { scenario: "toy".to_owned(), seed, does, faults: (0..5).map(crash).collect() }
+    }
+
+    fn limits(&self) -> Limits {
+        let hang_after = Duration::from_secs(if *self == Toy::Hangs { 2 } else { 600 });
+        Limits { hang_after, ..Limits::default() }
+    }
+}
+
+impl Schedule for ToyRun {
+    const SUBJECT: &'static str = "toy";
+    const NAMED_FILES: &'static [(&'static str, &'static str)] = &[("output", "nodes/output.log")];
+
+    fn origin(&self) -> (&str, Seed) {
+        (&self.scenario, self.seed)
+    }
+
+    fn run(self: &Arc<Self>, _: RunOptions) -> Result<Outcome, String> {
+        static RUNS: AtomicU64 = AtomicU64::new(0);
+        let exited =
+            Failure::new(FailureKind::Panic, "NodeExited", "no node ends", "n2".to_owned());
+        let mut outcome = Outcome::default();
+        outcome.files.push(("nodes/output.log".to_owned(), b"bye".to_vec()));
+        outcome.trace.push(TraceEvent::of_node(0, 0, 0, Kind::Run));
+        match self.does {
+            Toy::Passes => {}
+            Toy::FailsByFault => {
+                let strikes = self.faults.iter().any(|it| it.fault.nodes() == [NodeId(2)]);
+                outcome.failure = strikes.then_some(exited);
+            }
+            Toy::Varies => {
+                let run = RUNS.fetch_add(1, Ordering::Relaxed);
+                outcome.trace_hash.mix(run);
+                outcome.trace.push(TraceEvent::of_node(7_000, 1, 4, Kind::Run));
+                outcome.trace[1].state = Some(run.into());
+                outcome.failure = Some(exited);
+            }
+            Toy::CannotRun => return Err("there is no program 'toy'; install it".to_owned()),
+            Toy::Hangs => loop {
+                thread::park();
+            },
+        }
+        Ok(outcome)
+    }
+
+    fn faults(&self) -> &[ScheduledFault] {
+        &self.faults
+    }
+
+    fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
+        &mut self.faults
+    }
+
+    fn to_text(&self, expected: &Expected) -> String {
+        repro::to_text(self, expected)
+    }
+}
+
+fn campaign(toy: Toy) -> (Report, Result<(), String>) {
+    let options = CampaignOptions {
+        batches: vec![Batch { scenario: Arc::new(toy), seeds: 2_000 }],
+        from: Seed(1),
+        shard: Shard::WHOLE,
+        jobs: NonZeroUsize::new(2).expect("it is not zero"),
+        time_limit: None,
+        max_failures: NonZeroUsize::MAX,
+    };
+    let mut report = Report::new(&options);
+    let ran = try_resume(&mut report, &options, &AtomicBool::new(false), &mut |_, _| {});
+    (report, ran)
+}
+
+fn investigated(toy: Toy, out: &tempfile::TempDir) -> FailureReport<ToyRun> {
+    let found = until_failure(toy, Seed(1), 100, None).1.expect("seed 3 fails");
+    investigate(&found, out.path(), ShrinkLimits::default(), &Program::default()).unwrap()
+}
+
+#[test]
+fn about_one_passing_run_in_twenty_is_run_twice() {
+    let compared = campaign(Toy::Passes).0.total().compared;
+    assert!((60..=140).contains(&compared), "{compared}");
+}
+
+#[test]
+fn a_failure_of_the_subjects_own_kind_is_shrunk_and_leaves_its_files() {
+    let out = tempfile::tempdir().unwrap();
+    let report = investigated(Toy::FailsByFault, &out);
+    assert_eq!(report.schedule.describe(), ["at 0.000 s: crash n2 for 1 ms"]);
+    let output = out.path().join("toy-3/nodes/output.log");
+    assert_eq!(files::read(&output).unwrap(), "bye");
+    assert!(report.to_string().contains(&format!("output   {}", output.display())), "{report}");
+    let (schedule, expected) = repro::read::<ToyRun>(&report.artifacts.repro).unwrap();
+    assert_eq!((&schedule, expected.violation.as_deref()), (&*report.schedule, Some("NodeExited")));
+    assert_eq!(repro::Head::read(&report.artifacts.repro).unwrap().subject, "toy");
+}
+
+#[test]
+fn runs_that_differ_are_named_by_their_first_different_event_and_no_fault_is_blamed() {
+    let report = investigated(Toy::Varies, &tempfile::tempdir().unwrap());
+    assert!(report.failure.is_nondeterminism());
+    let text = report.to_string();
+    for part in ["the event 'run' of n4 at 0.000007", "'state' is ", "NodeExited", "HashMap"] {
+        assert!(text.contains(part), "{part} in {text}");
+    }
+    assert!(!text.contains("crash"), "{text}");
+}
+
+#[test]
+fn a_schedule_that_cannot_be_run_ends_the_campaign_and_is_not_counted() {
+    let (report, ran) = campaign(Toy::CannotRun);
+    assert_eq!(ran, Err("toy, seed 3: there is no program 'toy'; install it".to_owned()));
+    assert_eq!((report.total().seeds, report.failed(), report.ended), (2, 0, Ended::Stopped));
+}
+
+#[test]
+fn a_run_that_hangs_is_reported_and_left_behind() {
+    let (report, ran) = campaign(Toy::Hangs);
+    assert_eq!((ran, report.ended), (Ok(()), Ended::Stopped));
+    assert_eq!((report.failures[0].seed, &report.failures[0].violation[..]), (Seed(3), "Hang"));
+}
+
+/// The test runs itself once more, since the process has to end.
+#[test]
+#[expect(clippy::disallowed_methods, reason = "the test tells itself to hang")]
+fn a_borrowed_subject_that_hangs_ends_the_process_with_its_seed() {
+    const TO_HANG: &str = "QUORATE_TEST_HANGS";
+    if std::env::var(TO_HANG).is_ok() {
+        until_failure(Toy::Hangs, Seed(1), 100, None);
+    }
+    let mut again = process::Command::new(std::env::current_exe().unwrap());
+    let ended = again.arg("a_borrowed_subject_that_hangs").env(TO_HANG, "1").output().unwrap();
+    let said = String::from_utf8_lossy(&ended.stderr);
+    assert!(ended.status.code() == Some(101) && said.contains("seed 3 fails with Hang"), "{said}");
+}

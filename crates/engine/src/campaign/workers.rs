@@ -1,0 +1,113 @@
+//! The threads that run a campaign's seeds, and their results in the order of the seeds.
+//!
+//! The event budget ends a run that takes too many steps, but not one that loops within a step. Nothing can
+//! interrupt such a thread. So a campaign counts how long it waits for a run, reports the seed when that is far
+//! too long, and ends without the thread. This is the only verdict that depends on a real clock.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use super::queue::{Queue, Task};
+use super::{Failure, Tally};
+use crate::stopwatch::Stopwatch;
+
+/// The number of runs that may wait to be counted while the campaign looks into a failure. Each takes a
+/// few kilobytes.
+const MAX_WAITING: usize = 10_000;
+/// How often a campaign looks at its runs when no result comes.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A run that is to be counted, or the reason why it could not be run.
+type Done = (Task, Result<(Tally, Option<Failure>), String>);
+/// Starts a thread, which may borrow for `'a`.
+pub(super) type Spawn<'s, 'a> = &'s dyn Fn(Box<dyn FnOnce() + Send + 'a>);
+
+/// Once this is dropped, each thread ends with its present run.
+pub(super) struct Workers {
+    /// The threads have nothing more to do.
+    over: Arc<AtomicBool>,
+    /// How many of the threads share a processor.
+    sharing: u32,
+    results: Receiver<thread::Result<Done>>,
+    /// The runs that were not handed out as results yet.
+    expected: Queue,
+    /// Runs that wait for earlier ones.
+    waiting: BTreeMap<u64, Done>,
+}
+
+impl Workers {
+    /// Starts threads that `run` the queue's tasks for as long as there `is_time`.
+    pub(super) fn start<'a>(
+        queue: Queue,
+        jobs: NonZeroUsize,
+        spawn: Spawn<'_, 'a>,
+        is_time: impl Fn() -> bool + Copy + Send + 'a,
+        run: impl Fn(Task) -> Done + Clone + Send + 'a,
+    ) -> Workers {
+        let (over, tasks) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(queue.clone())));
+        let (sender, results) = mpsc::sync_channel(MAX_WAITING);
+        for _ in 0..jobs.get() {
+            let (over, tasks, sender, run) =
+                (over.clone(), tasks.clone(), sender.clone(), run.clone());
+            let next = move || tasks.lock().unwrap_or_else(PoisonError::into_inner).next();
+            spawn(Box::new(move || {
+                while !over.load(Relaxed)
+                    && is_time()
+                    && let Some(task) = next()
+                    && sender.send(catch_unwind(AssertUnwindSafe(|| run(task)))).is_ok()
+                {
+                }
+            }));
+        }
+        let processors = thread::available_parallelism().map_or(1, NonZeroUsize::get);
+        let sharing = jobs.get().div_ceil(processors) as u32;
+        Workers { over, sharing, results, expected: queue, waiting: BTreeMap::new() }
+    }
+
+    pub(super) fn begin_no_more(&self) {
+        self.over.store(true, Relaxed);
+    }
+
+    /// Waits for the next run, which hangs after the time for its batch; `None` if no other one was
+    /// begun.
+    ///
+    /// # Panics
+    /// If a thread has.
+    pub(super) fn next(&mut self, stop: &AtomicBool, hang_after: &[Duration]) -> Option<Done> {
+        let task = self.expected.next()?;
+        let mut waited = Duration::ZERO;
+        while waited <= hang_after[task.batch] {
+            if stop.load(Relaxed) {
+                self.begin_no_more();
+            }
+            if let Some(done) = self.waiting.remove(&task.number) {
+                return Some(done);
+            }
+            let poll = Stopwatch::start();
+            match self.results.recv_timeout(POLL_INTERVAL) {
+                Ok(Ok(done)) => drop(self.waiting.insert(done.0.number, done)),
+                Ok(Err(panic)) => resume_unwind(panic),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return None,
+            }
+            // A poll that took much longer counts no more than the others: the whole process stood
+            // still. Threads that share a processor get their part of its time.
+            waited += poll.elapsed().min(POLL_INTERVAL) / self.sharing;
+        }
+        Some((task, Ok((Tally::of_hang(waited), Some(Failure::of_hang(hang_after[task.batch]))))))
+    }
+
+    /// Waits for the runs that were begun and do not count, so that they can clean up after
+    /// themselves. Returns `false` if one of them hangs.
+    pub(super) fn finish(mut self, hang_after: &[Duration]) -> bool {
+        let stop = AtomicBool::new(true);
+        let mut runs = std::iter::from_fn(|| self.next(&stop, hang_after));
+        !runs.any(|run| matches!(run, (_, Ok((_, Some(failure)))) if failure.is_hang()))
+    }
+}

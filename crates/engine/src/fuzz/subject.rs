@@ -1,0 +1,260 @@
+//! A fuzzed system as a subject of the [campaign](crate::campaign), and the short forms of plans and
+//! results that its users see.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_history::{History, OperationId};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::campaign::{self, Expected, FailureKind, Limits, RunOptions, ShrinkLimits, Shrinker};
+use crate::{Nanos, ScheduledFault, Seed, WorldTime, minimize, trace};
+
+/// A failure that needs two messages to coincide may need another noise seed once there are fewer
+/// faults.
+const NOISE_SEEDS_PER_CANDIDATE: u64 = 8;
+/// The [`violation`](campaign::Failure::violation) of a judge of the user's.
+pub(super) const JUDGE: &str = "Judge";
+
+/// A system that can be fuzzed: a [`Plan`] decides each of its runs.
+pub trait Subject: Sync {
+    /// The plan of a seed.
+    fn plan(&self, seed: u64) -> Plan;
+
+    /// Carries out a run. Only a run that will be reported needs a trace.
+    fn live(&self, plan: &Plan, wants_trace: bool) -> Outcome;
+
+    /// The whole outcome of a run, of which [`live`](Subject::live) returns a part. By default two
+    /// runs are compared by their histories alone, and no fault is counted.
+    fn outcome(&self, plan: &Plan, options: RunOptions) -> campaign::Outcome {
+        let Outcome { failure, history, trace } = self.live(plan, options.trace);
+        let mut outcome = campaign::Outcome::default();
+        outcome.trace = trace::from_lines(&trace);
+        outcome.lived = Nanos::from_nanos(outcome.trace.last().map_or(0, |last| last.time));
+        if let Some(Failure { kind, message, at, operations }) = failure {
+            let failure = match kind {
+                Kind::Invariant => campaign::Failure::of_invariant(message),
+                Kind::Panic => campaign::Failure::of_panic(message),
+                Kind::Storm => campaign::Failure::of_storm(message),
+                Kind::History => of_judge(message),
+            };
+            outcome.failure = Some(failure.at(at.unwrap_or(WorldTime::ZERO), 0));
+            outcome.refuting = operations;
+        }
+        history.into_iter().for_each(|history| outcome.judge(history, plan.faults_end()));
+        outcome
+    }
+}
+
+/// A failure that a judge of the user's has found.
+pub(super) fn of_judge(message: String) -> campaign::Failure {
+    campaign::Failure::new(FailureKind::History, JUDGE, "the run's judge accepts it", message)
+}
+
+/// All that a run depends on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Plan {
+    /// The seed of all random draws except those of the faults.
+    pub noise_seed: Seed,
+    /// The faults that strike the servers.
+    #[serde(default, rename = "fault")]
+    pub faults: Vec<ScheduledFault>,
+}
+
+/// The result of a run.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The failure, if there was one.
+    pub failure: Option<Failure>,
+    /// The operations and answers that clients saw.
+    pub history: Option<History>,
+    /// The events, in the form of [`World::take_trace`](crate::World::take_trace).
+    pub trace: Vec<Value>,
+}
+
+/// How a run failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failure {
+    /// The kind of failure.
+    pub kind: Kind,
+    /// A description of the failure.
+    pub message: String,
+    /// When it happened; `None` if only the whole history shows it.
+    pub at: Option<WorldTime>,
+    /// The operations that show it.
+    pub operations: Vec<OperationId>,
+}
+
+/// Kinds of failures.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// [`System::observe`](crate::System::observe) reported a violation, or two runs of the plan differed.
+    Invariant,
+    /// The system panicked.
+    Panic,
+    /// The run used up its budget of events, as in a message storm.
+    Storm,
+    /// No store could have given the clients' history.
+    History,
+}
+
+/// A failing seed after shrinking.
+#[derive(Clone, Debug)]
+pub struct Found {
+    /// The seed that failed.
+    pub seed: u64,
+    /// The number of faults that the seed had.
+    pub faults: usize,
+    /// The smallest plan that still fails.
+    pub plan: Plan,
+    /// The failure of that plan.
+    pub failure: Failure,
+}
+
+impl Plan {
+    /// The time by which all faults are over, unless they wait for a moment.
+    #[must_use]
+    pub fn faults_end(&self) -> WorldTime {
+        let end =
+            |it: &ScheduledFault| it.at.saturating_add(it.fault.duration().unwrap_or_default());
+        self.faults.iter().map(end).max().unwrap_or(WorldTime::ZERO)
+    }
+}
+
+impl Outcome {
+    /// Judges the clients' history, unless the run has failed already.
+    #[must_use]
+    pub fn judged(
+        failure: Option<Failure>,
+        history: Option<History>,
+        trace: Vec<Value>,
+    ) -> Outcome {
+        let failure = failure.or_else(|| {
+            let (failure, refuting) = campaign::Failure::of_history(history.as_ref()?)?;
+            Failure::of(failure, refuting)
+        });
+        Outcome { failure, history, trace }
+    }
+}
+
+impl From<campaign::Outcome> for Outcome {
+    fn from(whole: campaign::Outcome) -> Outcome {
+        let failure = whole.failure.and_then(|failure| Failure::of(failure, whole.refuting));
+        Outcome { failure, history: whole.history, trace: trace::to_lines(&whole.trace) }
+    }
+}
+
+impl Failure {
+    /// `None` for an undecided history, which is no failure of the system.
+    pub(super) fn of(failure: campaign::Failure, operations: Vec<OperationId>) -> Option<Failure> {
+        let campaign::Failure { kind, violation, mut message, at, .. } = failure;
+        let kind = match kind {
+            FailureKind::Undecided => return None,
+            FailureKind::Invariant | FailureKind::Liveness => Kind::Invariant,
+            FailureKind::Panic => Kind::Panic,
+            FailureKind::Storm => Kind::Storm,
+            FailureKind::History => Kind::History,
+        };
+        if kind == Kind::History && violation != JUDGE {
+            message = format!("{message}: {violation}");
+        }
+        Some(Failure { kind, message, at: (kind != Kind::History).then_some(at), operations })
+    }
+}
+
+/// A subject in the test that fuzzes it.
+#[derive(Clone, Copy)]
+pub(super) struct Test<'a> {
+    pub(super) subject: &'a dyn Subject,
+    /// The test's name, or that of the program outside of a test.
+    pub(super) name: &'a str,
+    pub(super) is_test: bool,
+}
+
+/// A plan of a test.
+#[derive(Clone)]
+pub(super) struct TestPlan<'a> {
+    pub(super) test: Test<'a>,
+    pub(super) seed: Seed,
+    pub(super) plan: Plan,
+}
+
+impl PartialEq for TestPlan<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        self.plan == other.plan
+    }
+}
+
+impl<'a> campaign::Subject for Test<'a> {
+    type Schedule = TestPlan<'a>;
+
+    fn name(&self) -> &str {
+        self.name
+    }
+
+    fn schedule(&self, seed: Seed) -> TestPlan<'a> {
+        TestPlan { test: *self, seed, plan: self.subject.plan(seed.0) }
+    }
+
+    fn limits(&self) -> Limits {
+        Limits {
+            // Tests are mostly built without optimisation.
+            hang_after: Duration::from_secs(600),
+            extend_from: u64::MAX,
+            shrink: ShrinkLimits { reruns: 1_000, steps: 10_000_000, time: None },
+            ..Limits::default()
+        }
+    }
+}
+
+impl campaign::Schedule for TestPlan<'_> {
+    const SUBJECT: &'static str = "fuzz";
+    const FILE: &'static str = "plan";
+
+    fn origin(&self) -> (&str, Seed) {
+        (self.test.name, self.seed)
+    }
+
+    fn run(self: &Arc<Self>, options: RunOptions) -> Result<campaign::Outcome, String> {
+        let mut outcome = self.test.subject.outcome(&self.plan, options);
+        // The test goes on after an undecided history, and counts it among those that prove nothing.
+        if outcome.failure.take_if(|failure| failure.kind == FailureKind::Undecided).is_some() {
+            outcome.empty = Some(campaign::UNDECIDED);
+        }
+        Ok(outcome)
+    }
+
+    fn faults(&self) -> &[ScheduledFault] {
+        &self.plan.faults
+    }
+
+    fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
+        &mut self.plan.faults
+    }
+
+    fn to_text(&self, _: &Expected) -> String {
+        toml::to_string(&self.plan).expect("a plan is data")
+    }
+
+    fn shrink(shrinker: &mut Shrinker<Self>) {
+        shrinker.remove_faults();
+        let base = shrinker.best.clone();
+        minimize(&base.plan.faults, |faults| {
+            (0..NOISE_SEEDS_PER_CANDIDATE).any(|number| {
+                let noise_seed =
+                    Seed(base.seed.0.wrapping_add(number.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
+                shrinker.attempt_with(|it| it.plan = Plan { noise_seed, faults: faults.to_vec() })
+            })
+        });
+        shrinker.shorten_faults();
+    }
+
+    fn replay_command(&self, file: &Path) -> String {
+        let Test { name, is_test, .. } = self.test;
+        let command = if is_test { format!("test {name} -- --exact") } else { "run".to_owned() };
+        format!("QUORATE_REPLAY={} cargo {command}", file.display())
+    }
+}

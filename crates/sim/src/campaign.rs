@@ -1,0 +1,179 @@
+//! Campaigns of scenarios. The [engine](campaign) runs them; this module makes a [`Scenario`] its
+//! subject, and names its types for scenarios.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use crate::chronicle::{self, Happening};
+use crate::engine::ScheduledFault;
+use crate::engine::campaign::{
+    self, Expected, Failure, Limits, Outcome, RunOptions, Shrinker, Size,
+};
+pub use crate::engine::campaign::{
+    Ended, Finding, MAX_RUNS_FOR_MARKS, MergeError, Merged, Overlap, Plan, Record, RecordError,
+    Report, ScenarioReport, Shard, ShardError, Shortcoming, Tally, merge, resume, run,
+    uneven_shards,
+};
+use crate::engine::trace::TraceEvent;
+use crate::scenario::Scenario;
+use crate::schedule::{
+    self, ClusterPlan, LimitsPlan, PlannedChange, PlannedOperation, Schedule, SnapshotPlan,
+};
+use crate::{Seed, generate::generate, run, shrink};
+
+/// A report lists at most this many operations, and counts the others.
+const MAX_OPERATIONS_LISTED: usize = 10;
+
+/// How many seeds of a scenario to run.
+pub type Batch = campaign::Batch<Scenario>;
+/// The runs of a campaign, and its limits.
+pub type CampaignOptions = campaign::CampaignOptions<Scenario>;
+/// A failing run, to be looked into.
+pub type Found = campaign::Found<Schedule>;
+/// How the run that was just counted failed.
+pub type Failed = campaign::Failed<Schedule>;
+/// The function that a campaign calls after each counted run.
+pub type Observer<'a> = campaign::Observer<'a, Schedule>;
+
+/// The old name of [`resume`].
+#[deprecated(note = "it is called `resume`")]
+pub fn go_on(
+    report: Report,
+    options: &CampaignOptions,
+    stop: &AtomicBool,
+    observer: Observer<'_>,
+) -> Report {
+    resume(report, options, stop, observer)
+}
+
+impl campaign::Subject for Scenario {
+    type Schedule = Schedule;
+
+    fn name(&self) -> &str {
+        self.name()
+    }
+
+    fn schedule(&self, seed: Seed) -> Schedule {
+        generate(self, seed)
+    }
+
+    fn digest(&self) -> String {
+        self.digest()
+    }
+
+    fn must_reach(&self) -> Vec<String> {
+        self.must_reach().map(str::to_owned).collect()
+    }
+
+    /// A run has the usual time for each million steps of its budget: some thirty times what they need.
+    fn limits(&self) -> Limits {
+        let millions = self.spec().phases.event_budget.div_ceil(1_000_000);
+        let mut limits = Limits::default();
+        limits.hang_after *= u32::try_from(millions).unwrap_or(u32::MAX);
+        limits
+    }
+}
+
+impl campaign::Schedule for Schedule {
+    const SUBJECT: &'static str = "sim";
+    const FORMATS: RangeInclusive<u32> = schedule::OLDEST_FORMAT..=schedule::FORMAT;
+
+    fn origin(&self) -> (&str, Seed) {
+        (&self.scenario, self.seed)
+    }
+
+    fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
+        let impossible =
+            |reason| format!("the schedule is not possible: {reason}; correct it there");
+        let outcome = run::run(self, options).map_err(impossible)?;
+        let mut common = outcome.without_history();
+        common.history = Some(outcome.history);
+        Ok(common)
+    }
+
+    fn faults(&self) -> &[ScheduledFault] {
+        &self.faults
+    }
+
+    fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
+        &mut self.faults
+    }
+
+    fn to_text(&self, expected: &Expected) -> String {
+        campaign::repro::to_text(self, expected)
+    }
+
+    fn size(&self) -> Size {
+        Size {
+            faults: self.faults.len(),
+            changes: self.operator.operations.len(),
+            operations: self.clients.iter().map(|client| client.operations.len()).sum(),
+        }
+    }
+
+    fn describe(&self) -> Vec<String> {
+        let mut lines =
+            vec![format!("{}, heal at {}", settings(&self.cluster), self.phases.heal_at)];
+        lines.extend(self.faults.iter().map(ToString::to_string));
+        for PlannedChange { not_before, action } in &self.operator.operations {
+            lines.push(format!("operator, from {not_before} on: {action}"));
+        }
+        let clients = self.clients.iter().enumerate();
+        let mut operations = clients.flat_map(|(index, client)| {
+            client.operations.iter().map(move |PlannedOperation { think, member, action }| {
+                format!("client {index}, after {think}, asks {member}: {action}")
+            })
+        });
+        lines.extend(operations.by_ref().take(MAX_OPERATIONS_LISTED));
+        if let more @ 1.. = operations.count() {
+            lines.push(format!("and {more} operations more, in the repro file"));
+        }
+        lines
+    }
+
+    fn shrink(shrinker: &mut Shrinker<Schedule>) {
+        shrink::search(shrinker);
+    }
+
+    fn run_candidate(self: &Arc<Self>, failure: &Failure) -> Result<Outcome, String> {
+        match shrink::long_enough(self, failure) {
+            Some(until) => run::run_prefix(self, until),
+            None => self.run(RunOptions::default()),
+        }
+    }
+
+    fn without_one_entry(&self) -> impl Iterator<Item = (String, Schedule)> {
+        let without_change = (0..self.operator.operations.len()).rev().map(|at| {
+            let mut less = self.clone();
+            (format!("operator: {}", less.operator.operations.remove(at)), less)
+        });
+        without_change.chain((0..self.clients.len()).rev().filter_map(|client| {
+            let mut less = self.clone();
+            let operation = less.clients[client].operations.pop()?;
+            Some((format!("client {client}: {operation}"), less))
+        }))
+    }
+
+    fn chronicle(trace: &[TraceEvent]) -> Vec<Happening> {
+        chronicle::of_events(trace)
+    }
+}
+
+/// The nodes of a cluster, and its special settings.
+fn settings(cluster: &ClusterPlan) -> String {
+    let ClusterPlan { members, spares, snapshots, limits, lease, priorities, .. } = cluster;
+    let SnapshotPlan { every, keep } = snapshots;
+    let settings = [
+        Some(format!("{members} members")),
+        (*spares > 0).then(|| format!("{spares} spare{}", if *spares == 1 { "" } else { "s" })),
+        (*snapshots != SnapshotPlan::default())
+            .then(|| format!("snapshots every {every} entries keeping {keep}")),
+        (*limits != LimitsPlan::default()).then(|| "limits of its own".to_owned()),
+        lease
+            .as_ref()
+            .map(|lease| format!("leases for clocks within {} ppm", lease.clock_drift_ppm)),
+        (!priorities.is_empty()).then(|| format!("priorities {priorities:?}")),
+    ];
+    Vec::from_iter(settings.into_iter().flatten()).join(", ")
+}

@@ -104,6 +104,13 @@ pub(super) fn answered_ttl(operation: &Operation<'_>) -> Option<i64> {
     }
 }
 
+/// The revision at which an answer shows that its lease was there; 0 if it shows none. etcd reads the
+/// revision for a time to live after it has asked the leader, when the lease may have ended.
+pub(super) fn revision_in_use(operation: &Operation<'_>) -> u64 {
+    let is_late = matches!(op_of(operation), EtcdOp::LeaseTimeToLive { .. });
+    operation.revision().filter(|_| !is_late).unwrap_or(0)
+}
+
 /// Calls `each` with every lease that a write may attach a key to.
 pub(super) fn attachments<'a>(op: &'a EtcdOp, each: &mut impl FnMut(LeaseId, &'a Data)) {
     match op {

@@ -11,11 +11,12 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use quorate_history::{Data, EtcdOp, LeaseId, OpResult};
+use quorate_history::{Data, EtcdOp, LeaseId};
 
 use super::findings::{Finding, LeaseFault};
 use super::lease::{
-    Lease, Shown, answered_ttl, attachments, concerned, end_of, granted, is_concerned, op_of, shown,
+    Lease, Shown, answered_ttl, attachments, concerned, end_of, granted, is_concerned, op_of,
+    revision_in_use, shown,
 };
 use super::store::Base;
 use super::tenures::Tenures;
@@ -119,10 +120,7 @@ impl<'a> Leases<'a> {
             return;
         }
         let op = op_of(operation);
-        let revision = match operation.outcome {
-            Outcome::Ok(OpResult::Etcd(result)) => result.revision.map_or(0, |revision| revision.0),
-            _ => 0,
-        };
+        let revision = revision_in_use(operation);
         let is_answered = matches!(operation.outcome, Outcome::Ok(_));
         if let EtcdOp::LeaseRevoke { id } = op {
             let revoked = &mut self.entry(*id, operation).revoked;

@@ -225,7 +225,7 @@ impl<'a> Plan<'a> {
             call: self.resolve(operation.id, op)?,
             revision: 0,
             response: None,
-            // Of a lease etcd notes the revision before it asks the leader.
+            // Of a lease the revision is that of the member that was asked, which may lag.
             serializable: reads_alone(op)
                 || matches!(op, EtcdOp::LeaseKeepAlive { .. } | EtcdOp::LeaseTimeToLive { .. }),
         };

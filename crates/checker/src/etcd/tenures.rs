@@ -7,9 +7,11 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use quorate_history::{EtcdOp, LeaseId, OpResult, OperationId};
+use quorate_history::{EtcdOp, LeaseId, OperationId};
 
-use super::lease::{Lease, Shown, answered_ttl, concerned, end_of, granted, op_of, shown};
+use super::lease::{
+    Lease, Shown, answered_ttl, concerned, end_of, granted, op_of, revision_in_use, shown,
+};
 use crate::held::NeedsWholeHistory;
 use crate::operations::{NEVER, Operation, Outcome};
 
@@ -71,11 +73,7 @@ impl Tenures {
         if tenure.revoked.1 < invoked {
             return Err(NeedsWholeHistory);
         }
-        let revision = match operation.outcome {
-            Outcome::Ok(OpResult::Etcd(result)) => result.revision.map_or(0, |revision| revision.0),
-            _ => 0,
-        };
-        tenure.used_at = tenure.used_at.max(revision);
+        tenure.used_at = tenure.used_at.max(revision_in_use(operation));
         tenure.lives_until = tenure.lives_until.max(invoked);
         if let (EtcdOp::LeaseKeepAlive { .. }, Some(ttl)) = (op, answered_ttl(operation)) {
             if tenure.time.is_some_and(|time| time != ttl) {

@@ -13,6 +13,7 @@ use crate::etcd_client::EtcdClientArgs;
 use crate::generate::GenerateArgs;
 use crate::model::ModelArgs;
 use crate::output::{ColorWhen, Format};
+use crate::record::RecordArgs;
 use crate::replay::{ReplayArgs, ShrinkArgs};
 use crate::restore::{MigrateArgs, RestoreArgs};
 use crate::serve::ServeArgs;
@@ -47,6 +48,15 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
+impl Cli {
+    pub(crate) fn format(&self) -> Format {
+        match &self.command {
+            Command::Record(args) if args.json => Format::Json,
+            _ => self.global.format,
+        }
+    }
+}
+
 /// What every command understands.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct GlobalArgs {
@@ -70,6 +80,8 @@ pub(crate) enum Command {
     Shrink(ShrinkArgs),
     /// Check recorded histories: could a correct store have given these answers?
     Check(CheckArgs),
+    /// Run clients against a running etcd or quorate cluster, and check what they saw
+    Record(Box<RecordArgs>),
     /// Draw a history or a simulated run as an HTML page
     View(ViewArgs),
     /// Check the proofs that 'check --certificate' wrote, with an independent verifier

@@ -192,9 +192,30 @@ impl Judged {
 
 /// Judges one history as `quorate check` does without options.
 pub(crate) fn judge_alone(file: &Path, from: Option<FormatName>) -> Result<Judged, Error> {
+    judge(file, &CheckArgs { from, ..usual_args() }, false, &Interrupt::listen()?, None)
+}
+
+/// Judges and reports one history as `quorate check` does without options, for a command that already
+/// listens for ^C. If there is a `doubt`, a valid history is reported as unknown for that reason.
+pub(crate) fn check_alone(
+    file: &Path,
+    doubt: Option<String>,
+    interrupt: &Interrupt,
+    output: &Output,
+) -> Result<Exit, Error> {
+    let mut judged = judge(file, &usual_args(), false, interrupt, None)?;
+    if let (Verdict::Valid, Some(reason)) = (&judged.report.verdict, doubt) {
+        judged.report.verdict = Verdict::Unknown { reason };
+    }
+    report(file, &judged, output);
+    let mut tally = Tally::default();
+    tally.add(&Ok(judged));
+    Ok(tally.exit())
+}
+
+fn usual_args() -> CheckArgs {
     let usual = CheckArgs::augment_args(Command::new("check")).get_matches_from(["check", "-"]);
-    let usual = CheckArgs::from_arg_matches(&usual).expect("a file is all that is needed");
-    judge(file, &CheckArgs { from, ..usual }, false, &Interrupt::listen()?, None)
+    CheckArgs::from_arg_matches(&usual).expect("a file is all that is needed")
 }
 
 fn judge(

@@ -159,6 +159,16 @@ pub(crate) fn print_status(status: &str) {
 
 impl From<quorate_record::Error> for Error {
     fn from(error: quorate_record::Error) -> Self {
-        Self::new(error.to_string())
+        use quorate_record::Error::{Certificate, Denied, TwoClusters, Unreachable};
+        let remedy = match error {
+            Certificate { .. } => "--cacert, --cert and --key take files in the format PEM",
+            Unreachable(_) => {
+                "check --endpoints and the options of TLS, and that there is a leader"
+            }
+            Denied { .. } => "name a --user who may read and write all keys under --prefix",
+            TwoClusters { .. } => "name the members of one cluster behind --endpoints",
+            _ => return Self::new(error.to_string()),
+        };
+        Self::with_remedy(error.to_string(), remedy)
     }
 }

@@ -28,6 +28,7 @@ mod output;
 mod place;
 mod program;
 mod progress;
+mod record;
 mod replay;
 mod restore;
 mod room;
@@ -88,7 +89,7 @@ fn main() -> ExitCode {
             return Exit::Bad.into();
         }
     };
-    let output = Output::new(cli.global.format, cli.global.color).with_log_format(log_format);
+    let output = Output::new(cli.format(), cli.global.color).with_log_format(log_format);
     for warning in warnings {
         output.warning(warning);
     }
@@ -144,6 +145,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
         Command::Replay(args) => replay::run(args, output),
         Command::Shrink(args) => replay::shrink(args, output),
         Command::Check(args) => check::run(args, output),
+        Command::Record(args) => record::run(args, output),
         Command::View(args) => view::run(args, output),
         Command::Verify(args) => certificate::run(args, output),
         Command::Convert(args) => convert::run(args, output),

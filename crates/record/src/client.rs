@@ -1,5 +1,6 @@
 //! One client: a requester and its watchers, and what they share.
 
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -27,14 +28,54 @@ pub(crate) struct Run {
     pub(crate) began: Instant,
     /// The store's revision before the run.
     pub(crate) first_revision: u64,
-    /// Differs between runs against the same store, so that their values and leases do.
-    pub(crate) incarnation: u32,
+    /// How often the process was started before, so that its values differ from the earlier ones.
+    pub(crate) start: u32,
+    /// The clients' leases count up from here.
+    pub(crate) first_lease: i64,
     /// True once the clients are to end their usual work.
     pub(crate) is_finishing: watch::Sender<bool>,
     /// No client compacts beyond this revision.
-    pub(crate) max_compaction: watch::Sender<u64>,
-    /// Takes what the final round waits for.
-    pub(crate) status: Box<dyn Fn(&str) + Send + Sync>,
+    pub(crate) max_compaction: AtomicU64,
+    status: StatusSink,
+    /// The last status about each member.
+    last_status: Mutex<Vec<String>>,
+}
+
+/// Takes what the final round waits for.
+pub(crate) type StatusSink = Box<dyn Fn(&str) + Send + Sync>;
+
+impl Run {
+    /// The first run against an empty store.
+    pub(crate) fn new(
+        workload: Workload,
+        cluster: Arc<Cluster>,
+        log: Log,
+        status: StatusSink,
+    ) -> Self {
+        Self {
+            mixture: Arc::new(Mixture::draw(&workload)),
+            last_status: Mutex::new(vec![String::new(); cluster.members()]),
+            workload,
+            cluster,
+            log,
+            began: Instant::now(),
+            first_revision: 1,
+            start: 0,
+            first_lease: 1,
+            is_finishing: watch::Sender::new(false),
+            max_compaction: AtomicU64::new(u64::MAX),
+            status,
+        }
+    }
+
+    /// Passes on what a member has not done, unless that was the last thing said of it.
+    pub(crate) fn report(&self, member: usize, status: String) {
+        let mut last = self.last_status.lock().expect("nobody panics while holding it");
+        if last[member] != status {
+            (self.status)(&status);
+            last[member] = status;
+        }
+    }
 }
 
 /// What the tasks of one client share.
@@ -64,10 +105,10 @@ impl Client {
     }
 
     pub(crate) fn names(&self) -> Names {
-        let Run { incarnation, workload, .. } = &*self.run;
+        let Run { start, first_lease, workload, .. } = &*self.run;
         Names {
-            value_prefix: format!("{}.{incarnation}", self.number),
-            first_lease: (i64::from(*incarnation) << 31) + i64::from(self.number) + 1,
+            value_prefix: format!("{}.{start}", self.number),
+            first_lease: first_lease + i64::from(self.number),
             lease_step: workload.clients.into(),
         }
     }

@@ -15,6 +15,25 @@ pub enum Error {
         /// What is wrong with it.
         problem: String,
     },
+    /// No endpoint answers; for each, what went wrong.
+    #[error("the cluster does not answer\n  {}", .0.join("\n  "))]
+    Unreachable(Vec<String>),
+    /// The user cannot log in, or may not read and write the keys.
+    #[error("{endpoint} refuses the clients: {message}")]
+    Denied {
+        /// The endpoint that refused.
+        endpoint: String,
+        /// The store's words.
+        message: String,
+    },
+    /// The endpoints belong to several clusters.
+    #[error("{one} and {other} are members of different clusters")]
+    TwoClusters {
+        /// An endpoint of one cluster.
+        one: String,
+        /// An endpoint of another.
+        other: String,
+    },
     /// The system refuses what the clients' event loop needs.
     #[error("cannot start the clients: {0}")]
     System(#[from] io::Error),

@@ -93,15 +93,13 @@ impl From<Status> for Failure {
     fn from(status: Status) -> Self {
         let message = status.message();
         let is_among = |texts: &[&str]| texts.iter().any(|text| message.starts_with(text));
-        let kind = match status.source() {
-            Some(source) => return Self::of_transport(source),
-            None if is_among(&REFUSALS) || status.code() == Code::Unimplemented => {
-                FailureKind::Refused
-            }
-            None if is_among(&DENIALS) => FailureKind::Denied,
-            None if is_among(&NOT_PROPOSED) => FailureKind::Unavailable,
-            None if message.starts_with("etcdserver: ") => FailureKind::Undecided,
-            None => FailureKind::Disconnected,
+        let kind = match status.code() {
+            Code::Unimplemented => FailureKind::Refused,
+            _ if is_among(&REFUSALS) => FailureKind::Refused,
+            _ if is_among(&DENIALS) => FailureKind::Denied,
+            _ if is_among(&NOT_PROPOSED) => FailureKind::Unavailable,
+            _ if message.starts_with("etcdserver: ") => FailureKind::Undecided,
+            _ => FailureKind::Disconnected,
         };
         Self { kind, message: message.to_owned() }
     }

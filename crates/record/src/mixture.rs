@@ -104,7 +104,7 @@ const KINDS: [(Kind, u32, &[Feature]); 20] = [
 ];
 
 /// Each feature, and the percentage of runs that have it.
-const FEATURES: [(Feature, u32); 10] = [
+const FEATURES: [(Feature, u32); 11] = [
     (Feature::SerializableReads, 70),
     (Feature::OldRevisions, 70),
     (Feature::Transactions, 85),
@@ -112,6 +112,7 @@ const FEATURES: [(Feature, u32); 10] = [
     (Feature::KeepAlive, 75),
     (Feature::TimeToLive, 50),
     (Feature::Watches, 75),
+    (Feature::WatchesFromNow, 80),
     (Feature::ProgressRequests, 50),
     (Feature::Compaction, 65),
     (Feature::Defragmentation, 35),
@@ -151,6 +152,7 @@ impl Mixture {
         let rng = &mut rng(workload.seed, 0);
         let features = FEATURES.into_iter().filter(|(_, percent)| rng.random_ratio(*percent, 100));
         let mut features: Vec<_> = features.map(|(feature, _)| feature).collect();
+        features.extend(&workload.with);
         features.retain(|feature| !workload.without.contains(feature));
         let weights = KINDS.into_iter().filter_map(|(kind, weight, needs)| {
             let factor = choose(rng, &[0, 1, 2, 4, 4, 8, 16]);

@@ -73,16 +73,20 @@ impl Generator {
     }
 
     /// Transactions that together put every key, so that every watch has an event to wait for.
-    pub(crate) fn final_writes(&mut self) -> Vec<Txn> {
+    pub(crate) fn final_writes(&mut self) -> Vec<EtcdOp> {
         let numbers: Vec<u32> = (0..self.mixture.keys.count).collect();
         let txn = |numbers: &[u32]| {
             let put = |&number: &u32| {
                 let (key, value) = (self.mixture.keys.key(number), self.value_of(0));
                 EtcdOp::Put(Put { key, value, prev_kv: true, ..Put::default() })
             };
-            Txn { then: numbers.iter().map(put).collect(), ..Txn::default() }
+            EtcdOp::Txn(Txn { then: numbers.iter().map(put).collect(), ..Txn::default() })
         };
         numbers.chunks(MAX_PUTS_PER_TXN).map(txn).collect()
+    }
+
+    pub(crate) fn single_write(&mut self) -> Vec<EtcdOp> {
+        vec![EtcdOp::Put(self.put(self.mixture.keys.key(0)))]
     }
 
     /// Follows the client's leases. It keeps using some that are gone, which the store has to refuse.

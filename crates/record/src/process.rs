@@ -6,15 +6,12 @@ use std::sync::Arc;
 use quorate_history::EventKind;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
-use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 
 use crate::client::{Client, Run};
 use crate::connections::Cluster;
 use crate::error::Error;
 use crate::log::Log;
-use crate::mixture::Mixture;
 use crate::requester::{Recovery, Requester};
 use crate::settings::{Access, Feature, Workload};
 use crate::watcher::{self, Watcher};
@@ -49,31 +46,18 @@ pub fn run_client(
     status: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<(), Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let run = Arc::new(Run {
-        mixture: Arc::new(Mixture::draw(&workload)),
-        workload,
-        cluster: Cluster::new(access)?,
-        log: Log::new(event),
-        began: Instant::now(),
-        first_revision: 1,
-        incarnation: process.start,
-        is_finishing: watch::Sender::new(false),
-        max_compaction: watch::Sender::new(u64::MAX),
-        status: Box::new(status),
-    });
+    let mut run = Run::new(workload, Cluster::new(access)?, Log::new(event), Box::new(status));
+    (run.start, run.first_lease) = (process.start, (i64::from(process.start) << 31) + 1);
+    let run = Arc::new(run);
     runtime.block_on(async {
         let mut tasks = JoinSet::new();
         let client = Client::new(&run, process.number);
         watcher::spawn_all(&client, &mut tasks);
         if process.number == 0 && !run.workload.without.contains(&Feature::Watches) {
-            tasks.spawn(Watcher::of_all_keys(&client).run());
+            Watcher::of_all_keys(&client).spawn(&mut tasks);
         }
         let recovery = if process.quorum_only { Recovery::Any } else { Recovery::Every };
-        tasks.spawn(async move {
-            let mut requester = Requester::new(&client);
-            requester.work().await;
-            client.final_revision.send_replace(Some(requester.final_round(recovery).await));
-        });
+        tasks.spawn(Requester::new(&client).run(recovery));
         tasks.spawn(async move {
             wait_for_finish().await;
             run.is_finishing.send_replace(true);

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use quorate_history::{ClientId, EtcdOp, EtcdResponse, EtcdResult, Range, Step};
+use quorate_history::{ClientId, EtcdOp, EtcdResponse, EtcdResult, Range, Revision, Step};
 use rand::RngExt as _;
 use tokio::time::{sleep, timeout};
 
@@ -42,8 +43,6 @@ pub(crate) struct Requester {
     suspects_outage: bool,
     /// The requests that are left of a burst.
     burst: u32,
-    /// What the final round last said that it waits for.
-    last_status: String,
 }
 
 impl Requester {
@@ -62,12 +61,24 @@ impl Requester {
             // The cluster may have no leader yet.
             suspects_outage: true,
             burst: 0,
-            last_status: String::new(),
         }
     }
 
-    /// Sends requests until the run is finishing.
-    pub(crate) async fn work(&mut self) {
+    /// Sends requests until the run is finishing, and then the final round, however long that takes: it
+    /// reads all keys at the endpoints, and writes them all.
+    pub(crate) async fn run(mut self, recovery: Recovery) {
+        self.work().await;
+        self.read_everywhere(recovery).await;
+        let revision = self.write_until_answered(Generator::final_writes).await;
+        self.client.final_revision.send_replace(Some(revision));
+    }
+
+    /// Puts a key, however long that takes, and returns the revision.
+    pub(crate) async fn put_last(mut self) -> u64 {
+        self.write_until_answered(Generator::single_write).await
+    }
+
+    async fn work(&mut self) {
         let run = Arc::clone(&self.client.run);
         let mut is_finishing = run.is_finishing.subscribe();
         while !*is_finishing.borrow() {
@@ -90,12 +101,9 @@ impl Requester {
         }
     }
 
-    /// Reads all keys at the endpoints and then writes them all, however long that takes. Returns the
-    /// revision of the first write.
-    pub(crate) async fn final_round(&mut self, recovery: Recovery) -> u64 {
+    async fn read_everywhere(&mut self, recovery: Recovery) {
         let list = EtcdOp::Range(self.client.run.mixture.keys.list());
         let mut silent: Vec<usize> = (0..self.client.run.cluster.members()).collect();
-        self.route.unstick();
         loop {
             let mut has_answer = false;
             for member in std::mem::take(&mut silent) {
@@ -110,24 +118,31 @@ impl Requester {
             }
             sleep(self.route.back_off(&mut self.rng)).await;
         }
+    }
+
+    /// Returns the revision of the first of the writes, once all are answered.
+    async fn write_until_answered(&mut self, draw: fn(&mut Generator) -> Vec<EtcdOp>) -> u64 {
+        self.route.unstick();
         loop {
-            if let Some(revision) = self.final_writes(&list).await {
-                return revision;
+            let writes = draw(&mut self.generator);
+            if let Some(revision) = self.write_all(&writes).await {
+                return revision.0;
             }
             sleep(self.route.back_off(&mut self.rng)).await;
         }
     }
 
-    async fn final_writes(&mut self, list: &EtcdOp) -> Option<u64> {
+    async fn write_all(&mut self, writes: &[EtcdOp]) -> Option<Revision> {
         let member = self.route.member;
         if self.suspects_outage {
-            self.final_request(member, list).await?;
+            let list = EtcdOp::Range(self.client.run.mixture.keys.list());
+            self.final_request(member, &list).await?;
         }
         let mut first = None;
-        for txn in self.generator.final_writes() {
-            first = first.or(self.final_request(member, &EtcdOp::Txn(txn)).await?.revision);
+        for write in writes {
+            first = first.or(self.final_request(member, write).await?.revision);
         }
-        Some(first.unwrap_or_default().0)
+        first
     }
 
     async fn final_request(&mut self, member: usize, op: &EtcdOp) -> Option<EtcdResult> {
@@ -138,11 +153,7 @@ impl Requester {
         let run = &self.client.run;
         let what = if is_read(op) { "a linearizable read" } else { "a write" };
         let endpoint = &run.cluster.access.endpoints[member];
-        let status = format!("waiting for {endpoint} to answer {what}: {}", failure.message);
-        if status != self.last_status {
-            (run.status)(&status);
-            self.last_status = status;
-        }
+        run.report(member, format!("waiting for {endpoint} to answer {what}: {}", failure.message));
         None
     }
 
@@ -157,7 +168,7 @@ impl Requester {
         };
         let mut action = self.generator.next(&self.client.observed(), is_allowed);
         if let Action::Request(EtcdOp::Compact { at }) = &mut action {
-            at.0 = at.0.min(*run.max_compaction.borrow());
+            at.0 = at.0.min(run.max_compaction.load(Relaxed));
         }
         action
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use hyper::Uri;
+use http::Uri;
 
 /// How clients reach a cluster.
 #[derive(Clone, Debug)]
@@ -130,6 +130,8 @@ pub struct Workload {
     pub keys: Option<u32>,
     /// Every key begins with it.
     pub prefix: String,
+    /// What the clients use whatever the seed, unless they leave it out.
+    pub with: Vec<Feature>,
     /// What the clients leave out, whatever the seed.
     pub without: Vec<Feature>,
 }
@@ -138,7 +140,15 @@ impl Workload {
     /// A workload that leaves nothing out.
     #[must_use]
     pub const fn new(seed: u64, clients: u32, think: Duration) -> Self {
-        Self { seed, clients, think, keys: None, prefix: String::new(), without: Vec::new() }
+        Self {
+            seed,
+            clients,
+            think,
+            keys: None,
+            prefix: String::new(),
+            with: Vec::new(),
+            without: Vec::new(),
+        }
     }
 }
 
@@ -160,6 +170,8 @@ pub enum Feature {
     TimeToLive,
     /// Watches.
     Watches,
+    /// Watches without a first revision.
+    WatchesFromNow,
     /// Requests for a progress notification.
     ProgressRequests,
     /// Compactions.
@@ -169,7 +181,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    const NAMES: [(Self, &str); 10] = [
+    const NAMES: [(Self, &str); 11] = [
         (Self::SerializableReads, "serializable-reads"),
         (Self::OldRevisions, "old-revisions"),
         (Self::Transactions, "transactions"),
@@ -177,6 +189,7 @@ impl Feature {
         (Self::KeepAlive, "keep-alive"),
         (Self::TimeToLive, "time-to-live"),
         (Self::Watches, "watches"),
+        (Self::WatchesFromNow, "watches-from-now"),
         (Self::ProgressRequests, "progress-requests"),
         (Self::Compaction, "compaction"),
         (Self::Defragmentation, "defragmentation"),

@@ -12,6 +12,7 @@ mod generate;
 mod logs;
 mod model;
 mod porcupine;
+mod record;
 mod released;
 mod restore;
 mod serve;

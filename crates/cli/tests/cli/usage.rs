@@ -10,6 +10,7 @@ const COMMANDS: &[&str] = &[
     "replay",
     "shrink",
     "check",
+    "record",
     "view",
     "verify",
     "convert",

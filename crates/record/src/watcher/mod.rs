@@ -4,6 +4,7 @@
 mod stream;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,7 +15,6 @@ use rand::RngExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tonic::Streaming;
 
 use crate::client::{Client, Route};
 use crate::connections::Connections;
@@ -36,10 +36,7 @@ const CATCH_UP_TIMEOUTS: u32 = 5;
 pub(crate) fn spawn_all(client: &Arc<Client>, tasks: &mut JoinSet<()>) {
     let count = choose(&mut client.rng(2), &[0, 1, 1, 2]);
     for number in (0..count).filter(|_| client.run.mixture.has(Feature::Watches)) {
-        let watcher = Watcher::varied(client, client.rng(3 + number));
-        tasks.spawn(async move {
-            watcher.run().await;
-        });
+        Watcher::varied(client, client.rng(3 + number)).spawn(tasks);
     }
 }
 
@@ -52,6 +49,7 @@ pub(crate) struct Watcher {
     /// Whether it changes its watches and its member of its own accord.
     is_varied: bool,
     is_slow: bool,
+    limits_compactions: bool,
     final_revision: watch::Receiver<Option<u64>>,
     /// The watcher gives up at this time, if the final write has been answered.
     deadline: Option<Instant>,
@@ -69,6 +67,17 @@ impl Watcher {
         watcher
     }
 
+    /// No client compacts what this watcher has not received.
+    pub(crate) fn limiting_compactions(self) -> Self {
+        Self { limits_compactions: true, ..self }
+    }
+
+    pub(crate) fn spawn(self, tasks: &mut JoinSet<()>) {
+        tasks.spawn(async move {
+            self.run().await;
+        });
+    }
+
     fn varied(client: &Arc<Client>, mut rng: Rng) -> Self {
         let mixture = &client.run.mixture;
         let is_sticky = rng.random_ratio(mixture.sticky_percent, 100);
@@ -76,7 +85,9 @@ impl Watcher {
         watcher.is_varied = true;
         watcher.is_slow = watcher.rng.random_ratio(mixture.slow_percent, 100);
         watcher.connections.requires_leader = watcher.rng.random_ratio(1, 3);
-        watcher.connections.window_bytes = watcher.is_slow.then_some(SLOW_WINDOW_BYTES);
+        if watcher.is_slow {
+            watcher.connections.window_bytes = SLOW_WINDOW_BYTES;
+        }
         for _ in 0..watcher.rng.random_range(1..=3) {
             watcher.add_watch();
         }
@@ -93,13 +104,15 @@ impl Watcher {
             stream: WatchStream::new(client),
             is_varied: false,
             is_slow: false,
+            limits_compactions: false,
             final_revision: client.final_revision.subscribe(),
             deadline: None,
         }
     }
 
     /// Watches until each watch has caught up with the client's final write, or the time for that is over.
-    pub(crate) async fn run(mut self) {
+    /// Returns the revision up to which its watches have received everything.
+    pub(crate) async fn run(mut self) -> u64 {
         while !self.is_done() {
             let member = self.route.member;
             if let Err(failure) = self.follow(member).await {
@@ -108,12 +121,14 @@ impl Watcher {
                 sleep(self.route.back_off(&mut self.rng)).await;
             }
         }
-        if let Some(revision) =
-            self.final_revision.borrow().filter(|it| !self.stream.has_reached(*it))
-        {
-            (self.client.run.status)(&format!("a watch did not catch up with revision {revision}"));
+        let (run, member) = (&self.client.run, self.route.member);
+        let missed = self.final_revision.borrow().filter(|it| !self.stream.has_reached(*it));
+        if let Some(revision) = missed {
+            let endpoint = &run.cluster.access.endpoints[member];
+            run.report(member, format!("a watch at {endpoint} did not reach revision {revision}"));
         }
         self.stream.close();
+        self.stream.complete_through()
     }
 
     fn is_done(&mut self) -> bool {
@@ -127,11 +142,13 @@ impl Watcher {
     /// Reads one stream until it breaks, the watcher leaves it, or the watcher is done.
     async fn follow(&mut self, member: usize) -> Result<(), Failure> {
         let silence = self.client.run.cluster.access.timeout;
-        let mut responses = self.connections.watch(member, self.stream.open()).await?;
+        self.stream.open();
+        let mut call = self.connections.stream(member, "/etcdserverpb.Watch/Watch").await?;
         let (mut action_at, mut heard_at) = (self.next_action_at(), Instant::now());
         // One timer serves for many responses: setting it anew would cost system calls.
         let mut timer = Box::pin(sleep_until(action_at.min(heard_at + silence)));
         while !self.is_done() {
+            self.stream.take_requests().for_each(|request| call.send(&request, false));
             tokio::select! {
                 biased;
                 _ = self.final_revision.changed() => {}
@@ -148,12 +165,21 @@ impl Watcher {
                     }
                     timer.as_mut().reset(action_at.min(heard_at + silence));
                 }
-                response = next_response(&mut responses) => {
-                    self.stream.receive(&response?)?;
-                    self.route.note_answer();
+                message = call.receive() => {
+                    self.receive(message?)?;
                     heard_at = Instant::now();
                 }
             }
+        }
+        Ok(())
+    }
+
+    fn receive(&mut self, message: Bytes) -> Result<(), Failure> {
+        let response = WatchResponse::decode(message).map_err(|it| Failure::of_transport(&it))?;
+        self.stream.receive(&response)?;
+        self.route.note_answer();
+        if self.limits_compactions {
+            self.client.run.max_compaction.store(self.stream.complete_through(), Relaxed);
         }
         Ok(())
     }
@@ -210,20 +236,15 @@ impl Watcher {
             1 => vec![WatchFilter::NoDelete],
             _ => Vec::new(),
         };
+        let is_from_now = rng.random_ratio(1, 3) && mixture.has(Feature::WatchesFromNow);
         self.stream.add(Watch {
             key,
             range_end,
-            start: rng.random_ratio(3, 4).then_some(start),
+            start: (!is_from_now).then_some(start),
             prev_kv: rng.random(),
             progress: rng.random(),
             fragment: rng.random_ratio(1, 3),
             filters,
         });
     }
-}
-
-async fn next_response(responses: &mut Streaming<Bytes>) -> Result<WatchResponse, Failure> {
-    let message = responses.message().await?;
-    let message = message.ok_or_else(|| Failure::disconnected("the member ended the stream"))?;
-    WatchResponse::decode(message).map_err(|error| Failure::of_transport(&error))
 }

@@ -10,7 +10,6 @@ use quorate_history::{
 };
 use quorate_proto::etcdserverpb::watch_request::RequestUnion;
 use quorate_proto::etcdserverpb::{self as pb, WatchCancelRequest, WatchProgressRequest};
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use crate::client::Client;
 use crate::failure::{Failure, FailureKind};
@@ -26,7 +25,11 @@ pub(super) struct WatchStream {
     watches: Vec<Subscription>,
     /// Numbers in the history that no watch uses.
     idle_clients: Vec<ClientId>,
-    requests: Option<UnboundedSender<Vec<u8>>>,
+    is_open: bool,
+    /// Encoded requests that are still to be sent.
+    requests: Vec<Vec<u8>>,
+    /// The first revision that a watch has missed because of a compaction.
+    first_missed: Option<Revision>,
     /// The watches whose creation is not confirmed. A member confirms them in their order.
     unconfirmed: VecDeque<ClientId>,
     progress_requests: u64,
@@ -50,7 +53,9 @@ impl WatchStream {
             client: Arc::clone(client),
             watches: Vec::new(),
             idle_clients: Vec::new(),
-            requests: None,
+            is_open: false,
+            requests: Vec::new(),
+            first_missed: None,
             unconfirmed: VecDeque::new(),
             progress_requests: 0,
             progress_answers: 0,
@@ -68,13 +73,20 @@ impl WatchStream {
         })
     }
 
-    /// Creates all watches on a new stream, and returns the requests for it.
-    pub(super) fn open(&mut self) -> UnboundedReceiver<Vec<u8>> {
-        let (sender, receiver) = unbounded_channel();
-        self.requests = Some(sender);
-        (self.progress_requests, self.progress_answers) = (0, 0);
+    /// The revision up to which every watch has received all of its events.
+    pub(super) fn complete_through(&self) -> u64 {
+        let next = self.watches.iter().filter_map(|it| it.watch.start).chain(self.first_missed);
+        next.min().map_or(0, |next| next.0 - 1)
+    }
+
+    /// Creates all watches on a new stream.
+    pub(super) fn open(&mut self) {
+        (self.is_open, self.progress_requests, self.progress_answers) = (true, 0, 0);
         (0..self.len()).for_each(|index| self.create(index));
-        receiver
+    }
+
+    pub(super) fn take_requests(&mut self) -> impl Iterator<Item = Vec<u8>> {
+        self.requests.drain(..)
     }
 
     pub(super) fn add(&mut self, watch: Watch) {
@@ -87,7 +99,7 @@ impl WatchStream {
             created,
             earlier_progress_requests,
         });
-        if self.requests.is_some() {
+        if self.is_open {
             self.create(self.len() - 1);
         }
     }
@@ -144,6 +156,9 @@ impl WatchStream {
             self.watches[index].created = Some((message.watch_id, response.revision));
         }
         let is_compacted = response.compact_revision.is_some();
+        if is_compacted {
+            self.first_missed = self.first_missed.or(self.watches[index].watch.start);
+        }
         self.deliver(index, response);
         if is_compacted {
             self.complete(index, closed());
@@ -186,10 +201,8 @@ impl WatchStream {
         self.send(RequestUnion::CreateRequest(wire::watch_request(&self.watches[index].watch)));
     }
 
-    fn send(&self, request: RequestUnion) {
-        let request = pb::WatchRequest { request_union: Some(request) };
-        // The reader of the responses notices a stream that has ended.
-        let _ = self.requests.as_ref().map(|requests| requests.send(request.encode_to_vec()));
+    fn send(&mut self, request: RequestUnion) {
+        self.requests.push(pb::WatchRequest { request_union: Some(request) }.encode_to_vec());
     }
 
     fn complete(&mut self, index: usize, step: Step) {
@@ -201,7 +214,8 @@ impl WatchStream {
     }
 
     fn end(&mut self, step: &Step) {
-        self.requests = None;
+        self.is_open = false;
+        self.requests.clear();
         self.unconfirmed.clear();
         (0..self.len()).for_each(|index| self.complete(index, step.clone()));
     }

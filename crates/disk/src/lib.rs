@@ -78,14 +78,26 @@ impl OpenError {
 #[derive(Debug)]
 pub struct FsDisk {
     root: PathBuf,
-    /// The folder itself, whose handle holds the lock.
-    lock: File,
+    /// The [readers](FsDisk::reader) of this disk share the lock.
+    lock: Arc<Lock>,
     /// Files that were written to, so that writing and syncing do not look names up.
     open: BTreeMap<DiskPath, File>,
     /// Files that were read. The [readers](FsDisk::reader) of this disk share them, so that after a
     /// rename none of them reads the old file under the name. Renaming, removing and opening a file
     /// hold the lock meanwhile; reading does not.
     read: Arc<Mutex<BTreeMap<DiskPath, Arc<File>>>>,
+}
+
+/// The handle that holds a folder's lock.
+#[derive(Debug)]
+struct Lock(File);
+
+impl Drop for Lock {
+    /// Closing the handle is not enough: a child that another thread is starting has a copy of it, which would
+    /// keep the lock until the child runs its program.
+    fn drop(&mut self) {
+        let _ = rustix::fs::flock(&self.0, FlockOperation::Unlock);
+    }
 }
 
 /// The file that is locked where a folder cannot be.
@@ -125,14 +137,11 @@ impl FsDisk {
     /// folder stays locked until both are gone.
     ///
     /// # Errors
-    /// [`OpenError::Io`] if the operating system refuses another handle.
+    /// None at present.
     pub fn reader(&self) -> Result<ReadOnlyDisk, OpenError> {
         let (root, read) = (self.root.clone(), Arc::clone(&self.read));
-        // A copy of the handle shares its lock.
-        match self.lock.try_clone() {
-            Ok(lock) => Ok(ReadOnlyDisk(FsDisk { root, lock, open: BTreeMap::new(), read })),
-            Err(source) => Err(OpenError::Io { root, source }),
-        }
+        let lock = Arc::clone(&self.lock);
+        Ok(ReadOnlyDisk(FsDisk { root, lock, open: BTreeMap::new(), read }))
     }
 
     fn locked(
@@ -152,7 +161,10 @@ impl FsDisk {
             locked => locked.map(|()| handle).map_err(io::Error::from),
         };
         match locked {
-            Ok(lock) => Ok(FsDisk { root, lock, open: BTreeMap::new(), read: Arc::default() }),
+            Ok(handle) => {
+                let lock = Arc::new(Lock(handle));
+                Ok(FsDisk { root, lock, open: BTreeMap::new(), read: Arc::default() })
+            }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 Err(OpenError::Locked { root })
             }

@@ -48,6 +48,19 @@ fn a_root_is_created_with_the_folders_above_it() {
 }
 
 #[test]
+fn a_lock_ends_with_its_disk_though_a_child_process_has_a_copy_of_the_handle() {
+    let folder = folder();
+    let first = disk(&folder);
+    let reader = first.reader().expect("a reader");
+    // A fork copies handles in the same way.
+    let _inherited = first.lock.0.try_clone().expect("a copy");
+    drop(first);
+    assert!(matches!(FsDisk::open(folder.path()), Err(OpenError::Locked { .. })));
+    drop(reader);
+    FsDisk::open(folder.path()).expect("nobody has it");
+}
+
+#[test]
 fn the_file_that_stands_for_a_folder_on_nfs_has_one_writer_and_no_reader_besides() {
     let folder = folder();
     let exclusive = || lock_file(folder.path(), FlockOperation::NonBlockingLockExclusive);
@@ -109,18 +122,6 @@ fn a_reader_follows_renames_although_it_keeps_files_open() {
     assert_eq!(read("b"), Err(DiskError::NotFound { path: path("b") }));
     disk.create(&path("b")).expect("the name is free");
     assert_eq!(read("b").expect("it is there"), &b""[..]);
-}
-
-#[test]
-fn a_process_that_is_killed_leaves_no_lock_behind() {
-    // The lock belongs to the open file, and is no file itself: a process that dies releases it.
-    let folder = folder();
-    let held = disk(&folder);
-    let second = held.lock.try_clone().expect("one more handle");
-    drop(held);
-    assert!(matches!(FsDisk::open(folder.path()), Err(OpenError::Locked { .. })));
-    drop(second);
-    disk(&folder);
 }
 
 #[test]

@@ -197,9 +197,7 @@ fn the_log_of_a_running_member_is_refused() {
         assert!(run.stderr.contains("stop the member"), "{run:?}");
     }
     drop(member);
-    // A process that another test starts inherits the lock, and has it until it runs its program.
-    let is_free = |_| wal("verify", folder.path(), &[]).code == 0;
-    assert!((0..1_000).any(is_free), "the lock is still there");
+    wal("verify", folder.path(), &[]).expect_code(0);
 }
 
 #[test]

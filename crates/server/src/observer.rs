@@ -128,7 +128,7 @@ impl Observer {
             match kind {
                 AlarmKind::NoSpace => warn!(
                     "{whose} has raised the alarm NOSPACE: writes that need space are refused until \
-                     somebody has deleted, compacted and ended the alarm ('etcdctl alarm disarm')"
+                     somebody has deleted keys, and run etcdctl's 'compact', 'defrag' and 'alarm disarm'"
                 ),
                 AlarmKind::Corrupt => warn!(
                     "the alarm CORRUPT is active for {whose}: its store differs from the others', \

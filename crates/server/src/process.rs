@@ -115,6 +115,7 @@ async fn serve_once(
     };
     let stopped = async {
         stopped.await;
+        info!("stops, as a signal has asked");
         systemd::notify("STOPPING=1");
     };
     let ran = tokio::select! {
@@ -125,7 +126,6 @@ async fn serve_once(
         && matches!(ran, Err(RunError::Halted { reason: HaltReason::AlreadyStarted(_), .. }))
     {
         // The directory is as empty again as it was, so that the member can join from it under a new id.
-        #[expect(clippy::disallowed_methods, reason = "the process owns the data directory")]
         let _ = std::fs::remove_dir_all(settings.options.data_dir.join("member"));
     }
     Ok(ran?)

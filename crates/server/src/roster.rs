@@ -68,10 +68,10 @@ impl Roster {
             (*id, urls.iter().filter_map(|url| url.parse().ok()).collect())
         });
         let urls: BTreeMap<NodeId, Vec<Url>> = urls.collect();
+        // A member that has joined publishes its name long after its URLs are known.
+        let name = |id: &NodeId| known.get(id).map_or(String::new(), |known| known.name.clone());
+        self.names.update(members.iter().map(|id| (*id, name(id))));
         if urls != self.urls {
-            let name =
-                |id: &NodeId| known.get(id).map_or(String::new(), |known| known.name.clone());
-            self.names.update(members.iter().map(|id| (*id, name(id))));
             links.update(urls.clone());
             self.urls = urls;
         }

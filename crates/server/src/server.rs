@@ -498,7 +498,6 @@ fn assemble(
         api,
         metrics: metrics.clone(),
         signer,
-        knows_clients: settings.client_certificates.client_cert_auth,
         bcrypt_cost: settings.valid_bcrypt_cost(),
         cors: settings.cors.clone(),
         data_dir: options.data_dir.clone(),

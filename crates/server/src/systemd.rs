@@ -1,8 +1,4 @@
 //! Tells a service manager how far the server is (`sd_notify`), if one asks for that by `NOTIFY_SOCKET`.
-#![expect(
-    clippy::disallowed_methods,
-    reason = "the service manager names its socket in a variable"
-)]
 
 use std::ffi::OsStr;
 use std::io;

@@ -16,8 +16,6 @@ pub(crate) struct Services {
     pub(crate) api: Api,
     pub(crate) metrics: Metrics,
     pub(crate) signer: Option<Arc<Signer>>,
-    /// Whether the names in clients' certificates are logins.
-    pub(crate) knows_clients: bool,
     pub(crate) bcrypt_cost: u32,
     /// The origins whose pages may read the answers of plain HTTP.
     pub(crate) cors: Vec<String>,

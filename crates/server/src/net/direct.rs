@@ -1,6 +1,5 @@
 //! Answers the plainest gRPC calls for keys without tonic: one message that is not compressed, and has arrived
-//! in one frame along with its headers. Nearly every call is one of them. Members that identify callers by
-//! certificates or signed tokens send no call this way.
+//! in one frame along with its headers. Nearly every call is one of them.
 //!
 //! tonic treats each call as a pair of streams, which costs more than the member's work on a put. It still gets
 //! every other call, and so refuses whatever is wrong with a message in its own words.

@@ -17,9 +17,10 @@ use tonic::{Code, Status};
 
 use super::deadline;
 use super::direct::Direct;
-use super::login::Peer;
+use super::login::{self, Peer};
 use super::messages::{Boundaries, Limits, Messages};
 use super::router::{Answer, Client};
+use super::signer::Signer;
 use super::stubs::etcdserverpb::kv_server;
 use super::stubs::etcdserverpb::watch_server::{self, WatchServer};
 use crate::api::watch::WatchService;
@@ -33,9 +34,10 @@ const REFLECTION: &str = "/grpc.reflection.v1.ServerReflection/ServerReflectionI
 /// The gRPC services of one thread.
 pub(crate) struct Grpc {
     pub(crate) routes: Routes,
-    /// The services for keys and watches, unless callers are identified on the way to them. tonic's
-    /// router costs a request as much as its service does, so their requests pass it by.
-    pub(crate) frequent: Option<(Direct, WatchServer<WatchService>)>,
+    /// tonic's router costs a request as much as its service does, so requests for keys and watches pass it by.
+    pub(crate) kv: Direct,
+    pub(crate) watch: WatchServer<WatchService>,
+    pub(crate) signer: Option<Arc<Signer>>,
     pub(crate) limits: Limits,
     pub(crate) metrics: Metrics,
 }
@@ -66,22 +68,23 @@ impl Grpc {
     /// Answers a request that a client has sent as gRPC.
     pub(super) fn answer(&self, request: Request<Incoming>, client: &Client) -> Answer {
         match admit(&request) {
-            Ok(deadline) => self.call(request, deadline, client.connection, Some(&client.peer)),
+            Ok(deadline) => self.call(request, deadline, client.connection, &client.peer),
             Err((code, status)) => refuse(code, status),
         }
     }
 
-    /// Calls a method. The name in the peer's certificate may identify the caller.
+    /// Identifies the caller and calls a method. Every call of every client comes through here.
     pub(super) fn call<B>(
         &self,
-        request: Request<B>,
+        mut request: Request<B>,
         deadline: Option<Instant>,
         connection: ConnectionId,
-        peer: Option<&Peer>,
+        peer: &Peer,
     ) -> Answer
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
+        login::vouch(request.headers_mut(), peer, self.signer.as_deref());
         let path = request.uri().path();
         let method = self.metrics.of_method(path);
         if method.is_none() && path != REFLECTION {
@@ -93,7 +96,7 @@ impl Grpc {
             Some(method) if !method.takes_stream() => Messages::first(body, self.limits),
             _ => Messages::all(body, self.limits, method.cloned()),
         });
-        let answer = self.route(request, method.map(|method| &**method), connection, peer);
+        let answer = self.route(request, method.map(|method| &**method), connection);
         Box::pin(finish(answer, deadline, call))
     }
 
@@ -102,23 +105,16 @@ impl Grpc {
         mut request: Request<Messages<B>>,
         method: Option<&Method>,
         connection: ConnectionId,
-        peer: Option<&Peer>,
     ) -> Answer
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
-        if let (Some((kv, watch)), Some(method)) = (&self.frequent, method) {
-            if method.is_of(kv_server::SERVICE_NAME) {
-                return kv.answer(method.name(), request);
-            }
-            if method.is_of(watch_server::SERVICE_NAME) {
-                request.extensions_mut().insert(connection);
-                return watch.clone().call(request.map(Body::new));
-            }
+        if let Some(method) = method.filter(|method| method.is_of(kv_server::SERVICE_NAME)) {
+            return self.kv.answer(method.name(), request);
         }
         request.extensions_mut().insert(connection);
-        if let Some(peer) = peer {
-            request.extensions_mut().insert(peer.clone());
+        if method.is_some_and(|method| method.is_of(watch_server::SERVICE_NAME)) {
+            return self.watch.clone().call(request.map(Body::new));
         }
         Box::pin(self.routes.clone().call(request.map(Body::new)))
     }

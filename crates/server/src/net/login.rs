@@ -5,12 +5,9 @@
 //! travels from the connection to the service in a header that begins with a secret of this
 //! process, so that no client can forge it.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
-use axum::extract::{Request, State};
-use axum::http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
-use axum::middleware::Next;
-use axum::response::Response;
+use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use quorate_auth::vouched;
 use tonic::metadata::{BinaryMetadataValue, MetadataMap};
 
@@ -49,6 +46,9 @@ fn header(statement: &str) -> HeaderValue {
 /// Adds the statement about the caller, unless it shows a token of a member. A token counts before a
 /// certificate.
 pub(crate) fn vouch(headers: &mut HeaderMap, peer: &Peer, signer: Option<&Signer>) {
+    if signer.is_none() && !peer.is_named() {
+        return;
+    }
     let says = match headers.get("token").or_else(|| headers.get(AUTHORIZATION)) {
         Some(token) => signer.and_then(|signer| {
             let token = token.to_str().ok()?;
@@ -61,17 +61,6 @@ pub(crate) fn vouch(headers: &mut HeaderMap, peer: &Peer, signer: Option<&Signer
     if let Some(says) = says {
         headers.insert(VOUCHED, says);
     }
-}
-
-/// [`vouch`] as a layer of the router.
-pub(crate) async fn identify(
-    State(signer): State<Option<Arc<Signer>>>,
-    mut request: Request,
-    next: Next,
-) -> Response {
-    let peer = request.extensions_mut().remove().unwrap_or_default();
-    vouch(request.headers_mut(), &peer, signer.as_deref());
-    next.run(request).await
 }
 
 /// The statement about the caller that [`vouch`] has added.

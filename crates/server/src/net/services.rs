@@ -4,7 +4,6 @@ use std::io;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use axum::middleware::from_fn_with_state;
 use hyper::Request;
 use hyper::body::Incoming;
 use tokio::sync::{Semaphore, watch};
@@ -21,7 +20,6 @@ use super::grpc::Grpc;
 use super::http::Http;
 use super::listener::Listener;
 use super::listener::Share;
-use super::login;
 use super::messages::Limits;
 use super::router::{Answer, Client, ClientRouter};
 use super::stubs::etcdserverpb::auth_server::AuthServer;
@@ -102,9 +100,7 @@ impl Services {
             .max_encoding_message_size(usize::MAX)
             .accept_compressed(gzip);
         let cluster = ClusterServer::new(ClusterService(api.clone()));
-        let services = Routes::new(kv.clone())
-            .add_service(watch.clone())
-            .add_service(lease)
+        let services = Routes::new(lease)
             .add_service(MaintenanceServer::new(self.maintenance()).accept_compressed(gzip))
             .add_service(AuthServer::new(self.auth()).accept_compressed(gzip))
             .add_service(cluster.accept_compressed(gzip))
@@ -112,14 +108,11 @@ impl Services {
             .add_service(ElectionServer::new(ElectionService(api.clone())))
             .add_service(HealthServer::new(HealthService(api.clone())))
             .add_service(described());
-        let identifies = self.knows_clients || self.signer.is_some();
-        let mut routes = services.into_axum_router();
-        if identifies {
-            routes = routes.layer(from_fn_with_state(self.signer.clone(), login::identify));
-        }
         let grpc = Arc::new(Grpc {
-            routes: Routes::from(routes).prepare(),
-            frequent: (!identifies).then_some((Direct { service: self.kv(), server: kv }, watch)),
+            routes: services.prepare(),
+            kv: Direct { service: self.kv(), server: kv },
+            watch,
+            signer: self.signer.clone(),
             limits: Limits::new(self.max_message),
             metrics: self.metrics.clone(),
         });

@@ -27,7 +27,7 @@ use super::wire;
 use crate::driver::handle::MemberHandle;
 use crate::faults::Faults;
 use crate::metrics::{Metrics, PeerCounts};
-use crate::names::Names;
+use crate::names::{Name, Names};
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
 use crate::net::{self, Certificates, Spawner};
 use crate::options::{Founder, Url};
@@ -96,7 +96,7 @@ struct Queued {
 
 /// A peer, and the greeting that it gets first.
 struct Peer {
-    name: String,
+    names: Names,
     urls: Vec<Url>,
     hello: Hello,
     member: MemberHandle,
@@ -154,7 +154,7 @@ impl Links {
         let (cluster_id, own) = self.own;
         let counts = self.metrics.of_peer(to);
         let peer = Peer {
-            name: self.names.name(to).to_string(),
+            names: self.names.clone(),
             urls: urls.clone(),
             hello: Hello { cluster_id, from: own.0, to: to.0 },
             member: self.member.clone(),
@@ -237,7 +237,7 @@ impl Contact {
         Contact { lost: Some(Instant::now()), reported: false }
     }
 
-    fn failed(&mut self, peer: &str, url: &Url, why: &str) {
+    fn failed(&mut self, peer: &Name, url: &Url, why: &str) {
         let lost = *self.lost.get_or_insert_with(Instant::now);
         if !self.reported && lost.elapsed() >= UNREACHED {
             warn!("{peer} is not reached at {url}: {why}");
@@ -245,7 +245,7 @@ impl Contact {
         }
     }
 
-    fn connected(&mut self, peer: &str) {
+    fn connected(&mut self, peer: &Name) {
         if self.reported {
             info!("{peer} is reached again");
         }
@@ -259,10 +259,14 @@ impl Peer {
         for url in self.urls.iter().cycle() {
             match self.run_connection(url, &mut queue, &mut contact).await {
                 Ending::Done => return,
-                Ending::Lost(why) => contact.failed(&self.name, url, &why),
+                Ending::Lost(why) => contact.failed(&self.name(), url, &why),
             }
             sleep(RETRY).await;
         }
+    }
+
+    fn name(&self) -> Name {
+        self.names.name(NodeId(self.hello.to))
     }
 
     /// Turns the end of a call into the reason why the connection has ended.
@@ -302,7 +306,7 @@ impl Peer {
             let message = tokio::select! {
                 ended = &mut call => return self.ending(ended),
                 () = sleep_until(settles), if settled.is_none() => {
-                    contact.connected(&self.name);
+                    contact.connected(&self.name());
                     settled = Some(self.counts.connected());
                     continue;
                 }
@@ -332,7 +336,7 @@ impl Peer {
                 self.counts.answered(begun.elapsed());
                 let versions = Versions::of(answer.metadata());
                 if std::mem::replace(&mut logged, versions) != versions {
-                    info!("{} speaks {versions}, and this one {}", self.name, Versions::OURS);
+                    info!("{} speaks {versions}, and this one {}", self.name(), Versions::OURS);
                 }
                 if !versions.answers_first_starts() {
                     self.answer_first_start(answer.get_ref()).await;

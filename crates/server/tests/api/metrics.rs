@@ -205,7 +205,6 @@ async fn the_metrics_of_the_store_count_what_clients_have_done() {
     );
     assert!(found["etcd_disk_wal_write_bytes_total"] > 25.0);
     assert!(found["process_open_fds"] < found["process_max_fds"]);
-    #[expect(clippy::disallowed_methods, reason = "the process has started by the real clock")]
     let now = std::time::UNIX_EPOCH.elapsed().expect("it is later").as_secs_f64();
     assert!((-2.0..86_400.0).contains(&(now - found["process_start_time_seconds"])));
     drop(watching);

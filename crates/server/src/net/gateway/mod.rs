@@ -29,6 +29,7 @@ pub(crate) use self::websocket::{Upgrade, is_websocket};
 use super::deadline;
 use super::grpc::Grpc;
 use super::http::in_json;
+use super::login::Peer;
 use super::messages::Limits;
 use super::router::Client;
 use crate::driver::turns::ConnectionId;
@@ -119,7 +120,8 @@ impl Gateway {
             let mut request = Request::post(path).body(messages).expect("the path is valid");
             *request.headers_mut() = metadata(headers);
             // As in etcd, the name in a client's certificate identifies nobody here.
-            let Ok(response) = self.grpc.call(request, deadline, connection, None).await;
+            let Ok(response) =
+                self.grpc.call(request, deadline, connection, &Peer::default()).await;
             Ok((answers::of(method.output(), response)?, permit))
         };
         match called.await {

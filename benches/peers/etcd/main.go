@@ -23,6 +23,7 @@ func main() {
 	fast := flag.Bool("speed", false, "measure what each needs, instead of comparing answers")
 	moves := flag.Bool("move", false, "move a store to quorate and back, instead of comparing answers")
 	nothing := flag.String("nothing", "", "with -speed: the program of ../nothing, to measure it as well")
+	beside := flag.String("handover", "", "measure the gap when a leader stops, beside this program of etcd's")
 	etcd := flag.String("serve-etcd", "", "serve etcd from this directory, for another process of this program")
 	flag.Parse()
 	if *etcd != "" {
@@ -30,7 +31,7 @@ func main() {
 		return
 	}
 	if *quorate == "" {
-		fmt.Fprintln(os.Stderr, "usage: beside-etcd -quorate PATH [-seed N] [-requests N] [-move | -speed [-nothing PATH]]")
+		fmt.Fprintln(os.Stderr, "usage: beside-etcd -quorate PATH [-seed N] [-requests N] [-move | -speed [-nothing PATH] | -handover PATH]")
 		os.Exit(2)
 	}
 	if *fast {
@@ -38,6 +39,13 @@ func main() {
 		must("makes a directory", err)
 		defer os.RemoveAll(dir)
 		speed(*quorate, *nothing, dir)
+		return
+	}
+	if *beside != "" {
+		dir, err := os.MkdirTemp("", "beside-etcd")
+		must("makes a directory", err)
+		defer os.RemoveAll(dir)
+		handover(*quorate, *beside, dir)
 		return
 	}
 	if *seed == 0 {

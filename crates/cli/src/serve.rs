@@ -74,9 +74,14 @@ impl FoundingArgs {
         say("initial-cluster-token", self.initial_cluster_token.clone(), "etcd-cluster");
         let cluster = self.initial_cluster.as_ref().map(ToString::to_string);
         say("initial-cluster", cluster.unwrap_or_default(), "");
-        let urls: Vec<String> =
-            self.initial_advertise_peer_urls.iter().map(Url::to_string).collect();
-        say("initial-advertise-peer-urls", urls.join(","), "");
+        let list = |urls: &[Url]| urls.iter().map(Url::to_string).collect::<Vec<_>>().join(",");
+        say("initial-advertise-peer-urls", list(&self.initial_advertise_peer_urls), "");
+        let own = self.initial_cluster.as_ref().and_then(|cluster| cluster.urls_of(&self.name));
+        let own = own.unwrap_or(&self.initial_advertise_peer_urls);
+        // A member cannot listen at a host's name.
+        if own.iter().all(|url| url.ip().is_some()) {
+            say("listen-peer-urls", list(own), "");
+        }
         command
     }
 }
@@ -209,7 +214,12 @@ enum State {
 pub(crate) fn run(args: &ServeArgs, output: &Output) -> Result<Exit, Error> {
     events::show(args.log_level, args.log_format);
     let settings = to_settings(args)?;
-    let started = |about: &About| warn(about, output);
+    let started = |about: &About| {
+        // Clients see only the version of etcd's API, so the log has to say which release runs.
+        let program = crate::program::current();
+        tracing::info!("starts member {:x} ({}), release {program}", about.member_id, about.name);
+        warn(about, output);
+    };
     let ready = |about: &About| announce(about, &settings.options, output);
     match quorate_server::serve_with(&settings, started, ready) {
         Ok(()) => Ok(Exit::Well),

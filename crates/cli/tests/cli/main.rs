@@ -9,6 +9,7 @@ mod deployments;
 mod explain;
 mod formats;
 mod generate;
+mod guide;
 mod logs;
 mod model;
 mod porcupine;

@@ -68,6 +68,15 @@ fn a_missing_or_wrong_checksum_needs_skip_hash_check() {
 }
 
 #[test]
+fn the_command_that_starts_a_restored_member_listens_where_the_others_look_for_it() {
+    let folder = TempDir::new().expect("a folder");
+    let members = "one=http://127.0.0.1:1,two=http://127.0.0.2:2";
+    let words = ["migrate", &of_etcd("stopped"), "--name", "two", "--initial-cluster", members];
+    let said = finish(quorate().current_dir(folder.path()).args(words), "").expect_code(0).stdout;
+    assert!(said.ends_with(" --listen-peer-urls http://127.0.0.2:2\n"), "{said}");
+}
+
+#[test]
 fn what_would_lose_writes_or_lower_the_revision_is_refused_with_a_remedy() {
     let folder = TempDir::new().expect("a folder");
     let (stopped, killed) = (of_etcd("stopped"), of_etcd("killed"));

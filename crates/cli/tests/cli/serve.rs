@@ -84,7 +84,10 @@ fn serve_prints_one_line_when_ready_and_stops_on_a_signal() {
         assert_eq!(code, Some(0), "{signal:?}: {said}");
         // The log has a line for each event, with its time. It has no warning, and no line from
         // libraries.
-        assert!(said.contains("leads the cluster in term"), "{said}");
+        let release = concat!("(quorate ", env!("CARGO_PKG_VERSION"), ")");
+        for event in [release, "leads the cluster in term", "stops, as a signal"] {
+            assert!(said.contains(event), "{event}: {said}");
+        }
         for line in said.lines() {
             let (time, event) = line.split_once(' ').expect("a time and an event");
             assert!(time.ends_with('Z') && event.trim_start().starts_with("INFO "), "{line}");

@@ -1,0 +1,182 @@
+//! Runs the commands of the operator's guide as they stand in `docs/operating`, page after page in one shell.
+//!
+//! With `QUORATE_RELEASED`, the cluster is founded by that program, and upgraded to this one.
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "real processes, files and time are what this test is about"
+)]
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::net::TcpListener;
+use std::os::unix::fs::symlink;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus, Stdio};
+use std::sync::mpsc;
+use std::time::Duration;
+use std::{env, thread};
+
+use rustix::process::{Pid, Signal, kill_process_group};
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
+const TOOLS: [&str; 4] = ["bash", "curl", "etcdctl", "openssl"];
+const GUIDE_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The pages in the order of the guide. Behind each stand the test's own commands, which check what the page has
+/// done, and bring about what the next one is for.
+const PAGES: [(&str, &str); 7] = [
+    (
+        "cluster.md",
+        r#"
+        ETCDCTL_CERT=shop.crt ETCDCTL_KEY=shop.key refused 'permission denied' etcdctl put /bank/open yes
+        curl -sf --cacert members-ca.crt --cert root.crt --key root.key "$(client_url one)/health"
+        grep 'took new certificates' one.log
+        ln -sf "$new_program" bin/quorate"#,
+    ),
+    (
+        "upgrades.md",
+        r#"
+        for name in one two three; do test "/proc/$(<$name.pid)/exe" -ef "$new_program"; done"#,
+    ),
+    (
+        "members.md",
+        r#"
+        grep 'has already been bootstrapped' three.log
+        grep 'is a voting member' four.log
+        stop three
+        until grep '(three) is not reached' one.log; do sleep 0.2; done
+        start three; ready three"#,
+    ),
+    (
+        "backup.md",
+        r#"
+        test "$(etcdctl get /shop/open -w fields | awk '/"Revision"/ { print $3 }')" -gt 1000000000"#,
+    ),
+    (
+        "sizing.md",
+        r#"curl -sf "$(metrics_url two)/metrics" | grep 'quota_backend_bytes 8589934592'"#,
+    ),
+    (
+        "monitoring.md",
+        r#"
+        for name in one two three; do echo ETCD_QUOTA_BACKEND_BYTES=2000000 >>$name.env; done
+        restart_all
+        while printf %0200000d 0 | etcdctl put /shop/stock; do :; done
+        until etcdctl alarm list | grep NOSPACE; do sleep 0.2; done"#,
+    ),
+    (
+        "troubleshooting.md",
+        r#"
+        printf %0200000d 0 | etcdctl put /shop/stock
+        test -z "$(etcdctl alarm list)""#,
+    ),
+];
+
+const PRELUDE: &str = r#"
+set -euxo pipefail
+refused() { local said; if said=$("${@:2}" 2>&1); then return 1; fi; grep "$1" <<<"$said"; }
+"#;
+
+/// After each page three voters run, and each has the first key and the users.
+const INVARIANT: &str = r#"
+test "$(etcdctl member list | grep -c ', started, .*, false$')" = 3
+for name in one two three; do
+    ETCDCTL_ENDPOINTS=$(client_url $name) ETCDCTL_CERT=shop.crt ETCDCTL_KEY=shop.key \
+        etcdctl get /shop/open --print-value-only | grep -x yes
+done
+etcdctl user get shop | grep 'Roles: shop'
+"#;
+
+fn guide() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/operating")
+}
+
+/// All blocks of `sh` on a page.
+fn commands(page: &str) -> String {
+    let text = fs::read_to_string(guide().join(page)).expect(page);
+    let blocks = text.split("```").skip(1).step_by(2);
+    let commands: String = blocks.filter_map(|block| block.strip_prefix("sh\n")).collect();
+    assert!(!commands.is_empty(), "{page} has no commands");
+    commands
+}
+
+/// Ports that are free at all the guide's addresses. They are below those that the system gives to connections,
+/// which could take one while its member is down.
+fn free_ports() -> impl Iterator<Item = String> {
+    let is_free = |port: &u16| {
+        (1..=4).all(|host| TcpListener::bind((format!("127.0.0.{host}"), *port)).is_ok())
+    };
+    (rand::random_range(26_000..26_800)..).filter(is_free).map(|port| port.to_string())
+}
+
+/// Runs a script, and ends all that it has started. `None` if it does not end in time.
+fn run(script: &str, folder: &Path) -> Option<ExitStatus> {
+    fs::write(folder.join("guide.sh"), script).expect("the folder can be written");
+    let output = File::create(folder.join("guide.log")).expect("the folder can be written");
+    let path = env::var_os("PATH").unwrap_or_default();
+    let path = env::join_paths([folder.join("bin")].into_iter().chain(env::split_paths(&path)));
+    // No setting of the caller's for etcd, etcdctl, curl or a proxy may count.
+    let mut shell = Command::new("bash")
+        .arg("guide.sh")
+        .current_dir(folder)
+        .env_clear()
+        .env("HOME", folder)
+        .env("PATH", path.expect("no folder has a colon"))
+        .env("new_program", PROGRAM)
+        .envs(["client_port", "peer_port", "metrics_port"].into_iter().zip(free_ports()))
+        .stdin(Stdio::null())
+        .stdout(output.try_clone().expect("a second handle"))
+        .stderr(output)
+        .process_group(0)
+        .spawn()
+        .expect("bash starts");
+    let group = Pid::from_child(&shell);
+    let (ends, ended) = mpsc::channel();
+    thread::spawn(move || ends.send(shell.wait().expect("bash ends")));
+    let status = ended.recv_timeout(GUIDE_TIMEOUT).ok();
+    let _ = kill_process_group(group, Signal::KILL);
+    status
+}
+
+/// The last lines of the shell's output, and of each member's.
+fn logs(folder: &Path) -> String {
+    let tail = |name| {
+        let text = fs::read_to_string(folder.join(format!("{name}.log"))).unwrap_or_default();
+        let lines: Vec<&str> = text.lines().collect();
+        format!("== {name}\n{}\n", lines[lines.len().saturating_sub(30)..].join("\n"))
+    };
+    ["one", "two", "three", "four", "guide"].map(tail).concat()
+}
+
+#[test]
+fn the_commands_of_the_guide_do_what_it_says() {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let is_there = |tool| env::split_paths(&path).any(|folder| folder.join(tool).is_file());
+    let missing: Vec<&str> = TOOLS.into_iter().filter(|tool| !is_there(*tool)).collect();
+    if !missing.is_empty() {
+        // The harness would hide a line of `eprintln!`.
+        let _ =
+            writeln!(io::stderr(), "NOT RUN: the guide's commands need {}", missing.join(" and "));
+        return;
+    }
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = folder.path();
+    let first_program = env::var_os("QUORATE_RELEASED").unwrap_or(PROGRAM.into());
+    fs::create_dir(folder.join("bin")).expect("the folder can be written");
+    symlink(first_program, folder.join("bin/quorate")).expect("the folder can be written");
+
+    let pages = PAGES.map(|(page, checks)| format!("{}{checks}{INVARIANT}", commands(page)));
+    let status = run(&format!("{PRELUDE}{}", pages.concat()), folder);
+    assert!(status.is_some_and(|status| status.success()), "{status:?}\n{}", logs(folder));
+}
+
+#[test]
+fn every_page_of_the_guide_is_run_in_the_order_of_its_contents() {
+    let contents = fs::read_to_string(guide().join("README.md")).expect("it has contents");
+    let rows = contents.lines().filter_map(|line| line.strip_prefix("| [")?.split(']').next());
+    assert_eq!(rows.collect::<Vec<_>>(), PAGES.map(|(page, _)| page));
+    let files = fs::read_dir(guide()).expect("it is a folder").count();
+    assert_eq!(files, PAGES.len() + 1, "a page is missing from the contents");
+}

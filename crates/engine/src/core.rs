@@ -9,6 +9,7 @@ use quorate_vfs::{DiskError, DiskOp, Struck};
 
 use super::clock::{Clock, DriftPpm};
 use super::config::WorldConfig;
+use super::connections::ConnectionWatch;
 use super::counters::{Count, Counters};
 use super::disk::{DiskConfig, DiskEpoch, NodeDisk};
 use super::fault::{Fault, ScheduledFault};
@@ -117,6 +118,8 @@ pub(crate) struct Process<M> {
     /// schedule.
     pub(crate) kept_down: bool,
     pub(crate) waiting: VecDeque<Pending<M>>,
+    /// Present while the running process watches its connections.
+    pub(crate) watch: Option<Box<ConnectionWatch>>,
 }
 
 impl<M> Process<M> {
@@ -190,6 +193,7 @@ impl<M: Clone> Core<M> {
             healed: false,
             kept_down: false,
             waiting: VecDeque::new(),
+            watch: None,
         };
         let count = config.nodes.len();
         Core {

@@ -67,6 +67,20 @@ impl<'a, M: Clone> Io<'a, M> {
         self.core.processes[self.node.index()].timers.cancel(timer);
     }
 
+    /// From now on, `timer` fires whenever a connection to another node breaks or is back, and
+    /// [`Io::take_connection_changes`] says which. Two nodes are connected while both run and no fault
+    /// blocks either direction. The process begins without connections, so it hears of each at once.
+    pub fn watch_connections(&mut self, timer: TimerId) {
+        self.core.watch_connections(self.node, timer);
+    }
+
+    /// The changes of [watched](Io::watch_connections) connections since the last call, in their
+    /// order: the other node, and whether it is connected.
+    pub fn take_connection_changes(&mut self) -> Vec<(NodeId, bool)> {
+        let watch = self.core.processes[self.node.index()].watch.as_mut();
+        watch.map(|watch| std::mem::take(&mut watch.changes)).unwrap_or_default()
+    }
+
     /// The node's disk, to recover from: reads and repairs take no time and cannot be interrupted.
     ///
     /// # Panics

@@ -367,6 +367,7 @@ impl<S: System> World<S> {
         match booted {
             Ok(process) => {
                 self.nodes[node.index()] = Some(process);
+                self.core.update_connections();
                 self.end_step(step)?;
                 self.stop_if_halting(node)
             }

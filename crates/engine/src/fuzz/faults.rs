@@ -31,12 +31,15 @@ impl FaultMix {
         WorldTime::from_nanos(lasts.as_nanos() / 3 * 2)
     }
 
+    pub(crate) fn unit_of(&self, lasts: Nanos) -> Nanos {
+        self.unit.unwrap_or(Nanos::from_nanos(lasts.as_nanos() / UNITS_PER_RUN))
+    }
+
     /// Draws the faults of a seed. Clients belong to no side of a partition, so that they reach all.
     #[must_use]
     pub fn draw(&self, seed: u64, servers: u32, lasts: Nanos) -> Vec<ScheduledFault> {
         let end = FaultMix::end(lasts);
-        let unit = self.unit.unwrap_or(Nanos::from_nanos(lasts.as_nanos() / UNITS_PER_RUN));
-        let mut nemesis = Nemesis::swarm(unit, end.since(WorldTime::ZERO));
+        let mut nemesis = Nemesis::swarm(self.unit_of(lasts), end.since(WorldTime::ZERO));
         if !self.packets {
             nemesis = nemesis.over_connections();
         }

@@ -50,18 +50,20 @@ use crate::{
     WorldConfig, WorldTime, panics,
 };
 
+/// Makes the system of a run.
+type Build<S> = Box<dyn Fn(&Fuzz<S>) -> S + Sync>;
 /// Takes a system apart at the end of its run.
 type Judge<S, T> = Box<dyn Fn(S) -> T + Sync>;
 
 /// A fuzzer for one system.
 pub struct Fuzz<S> {
-    build: Box<dyn Fn() -> S + Sync>,
+    build: Build<S>,
     history: Option<Judge<S, History>>,
     judges: Vec<Judge<S, Result<(), String>>>,
-    servers: u32,
+    pub(crate) servers: u32,
     clients: u32,
-    faults: FaultMix,
-    lasts: Nanos,
+    pub(crate) faults: FaultMix,
+    pub(crate) lasts: Nanos,
     network: NetworkConfig,
     within: Option<Duration>,
 }
@@ -70,8 +72,12 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     /// Fuzzes the system that `build` makes anew for each run. A run has one server with a disk and
     /// no client, and lasts for three seconds.
     pub fn of(build: impl Fn() -> S + Sync + 'static) -> Fuzz<S> {
+        Fuzz::new(Box::new(move |_| build()))
+    }
+
+    pub(crate) fn new(build: Build<S>) -> Fuzz<S> {
         Fuzz {
-            build: Box::new(build),
+            build,
             history: None,
             judges: Vec::new(),
             servers: 1,
@@ -208,7 +214,7 @@ impl<S: System<Violation: Display>> Fuzz<S> {
             disk: DiskConfig::default(),
             event_budget: EVENT_BUDGET,
         };
-        let world = World::with_faults(&config, (self.build)(), &plan.faults, wants_trace);
+        let world = World::with_faults(&config, (self.build)(self), &plan.faults, wants_trace);
         let mut world = world.unwrap_or_else(|error| panic!("the plan does not fit: {error}"));
         let mut has_booted = false;
         let name = |violation: S::Violation| campaign::Failure::of_invariant(violation.to_string());

@@ -50,6 +50,7 @@ impl<S: System> World<S> {
             self.wake_now(*node);
         }
         self.core.release_held();
+        self.core.update_connections();
         self.core.record(|| Kind::Healed { nodes: nodes.iter().map(|node| node.0).collect() });
     }
 
@@ -149,6 +150,7 @@ impl<S: System> World<S> {
                 for (from, to) in self.core.pairs().filter(|(from, to)| fault.blocks(*from, *to)) {
                     count(&mut self.core.link_mut(from, to).blocks);
                 }
+                self.core.update_connections();
             }
             Fault::SlowLink { from, to, extra, .. } => {
                 let added = &mut self.core.link_mut(*from, *to).extra;
@@ -298,6 +300,7 @@ impl<S: System> World<S> {
         process.halting = false;
         process.timers.clear();
         process.waiting.clear();
+        process.watch = None;
         if let Some(disk) = &mut process.disk {
             let cut = disk.cut(&self.core.disk_config, now);
             if let Some(recorder) = &mut self.core.recorder {
@@ -307,6 +310,7 @@ impl<S: System> World<S> {
             self.core.count_disk_effects(node);
         }
         self.nodes[node.index()] = None;
+        self.core.update_connections();
     }
 
     /// Replaces the node's machine by one with an empty disk that is ready after `takes`.

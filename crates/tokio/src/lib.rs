@@ -10,8 +10,9 @@
 //! tonic = { package = "madsim-tonic", version = "0.6" }
 //! ```
 //!
-//! The simulation has only a part of tokio's API. It does not cover libraries that depend on tokio
-//! itself, `std::fs`, `std::net`, or threads and processes that the program starts.
+//! It simulates the code of the crates that name this package, and only a part of tokio's API. Libraries
+//! that depend on tokio itself (hyper, axum, reqwest, mini-redis, openraft) do not work in it. `std::fs`,
+//! `std::net`, threads and processes are not simulated.
 //!
 //! `simulation` fuzzes a program with one call; `docs/your-own-system.md` has a complete example.
 //!
@@ -22,4 +23,12 @@ pub use madsim_tokio::*;
 #[cfg(madsim)]
 pub mod fs;
 #[cfg(madsim)]
+pub mod net;
+#[cfg(all(madsim, any(feature = "macros", feature = "full")))]
+mod select;
+#[cfg(madsim)]
 pub mod simulation;
+
+#[cfg(all(madsim, any(feature = "macros", feature = "full")))]
+#[doc(hidden)]
+pub use select::__private;

@@ -35,6 +35,8 @@ pub(crate) struct Disk {
     log: Option<(u32, Seen)>,
     /// How often the machine's process has started.
     starts: u32,
+    /// Whether a process has written to a file.
+    pub(super) is_written: bool,
 }
 
 /// An open file or directory.
@@ -62,6 +64,7 @@ impl Simulator for Disks {
             factor: 1,
             log: None,
             starts: 0,
+            is_written: false,
         };
         lock(&self.0).insert(id, Arc::new(Mutex::new(disk)));
     }
@@ -179,6 +182,7 @@ impl Disk {
                     return Err(io::Error::from(io::ErrorKind::IsADirectory));
                 };
                 self.note(|| DiskOperation::write(&path, at, data.len() as u64));
+                self.is_written = true;
                 self.contents.write(&path, at, data).map_err(error)
             }
         }

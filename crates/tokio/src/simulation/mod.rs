@@ -11,33 +11,41 @@
 //!
 //! Each seed has faults of its own, which strike the servers and are over in the last third of a
 //! run: dead processes, losses of power that take what was not synced, pauses, partitions, slow
-//! networks and disks. A seed fails if a server or a client panics, or if no store could give the
-//! clients' history. The fuzzer then shrinks it, writes it down with a page that shows the run, and
-//! ends the test with the command that replays it, as [`quorate_engine::fuzz`] does for every
-//! system.
+//! networks and disks. A seed fails if a server or a client panics, if no store could give the
+//! clients' history, or if two runs of it differ. The fuzzer then shrinks it, writes it down with a
+//! page that shows the run, and ends the test with the command that replays it, as
+//! [`quorate_engine::fuzz`] does for every system.
 //!
 //! The simulation leaves out what madsim cannot do: clocks that differ from machine to machine, and
-//! delays of single links.
+//! delays of single links. It [warns](Simulation::warnings) where it notices that a program reaches past
+//! it.
 
 mod client;
 pub(crate) mod disks;
+mod escapes;
 mod faults;
 
+use std::collections::BTreeSet;
+use std::io::{self, Write as _};
 use std::net::{IpAddr, Ipv4Addr};
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use madsim::runtime::{Handle, Runtime};
 use madsim::task::NodeId as Machine;
 use madsim::time::{TimeHandle, sleep};
-use quorate_engine::fuzz::{Failure, Kind, Outcome, Plan, Subject};
+use quorate_engine::campaign::{self, Failure, RunOptions};
+use quorate_engine::fuzz::{FaultMix, Outcome, Plan, Subject};
 use quorate_engine::history::Model;
-use quorate_engine::{Nanos, NoiseSeed, Seed, fuzz, panics, trace};
+use quorate_engine::{Nanos, NoiseSeed, Seed, WorldTime, fuzz, panics};
 
 pub use self::client::Client;
 use self::disks::{Disks, lock};
+use self::escapes::Escapes;
 use self::faults::Machines;
+pub use quorate_engine::fuzz::FaultKind;
 /// The code of the clients, and the model that judges their history.
 pub use quorate_engine::history;
 
@@ -52,6 +60,10 @@ pub struct Simulation {
     model: Model,
     lasts: Duration,
     within: Option<Duration>,
+    faults: FaultMix,
+    /// Whether a server of any run has written a file.
+    has_files: AtomicBool,
+    warnings: Mutex<BTreeSet<&'static str>>,
 }
 
 /// The address of a server, from 0.
@@ -75,6 +87,9 @@ impl Simulation {
             model: Model::Register,
             lasts: Duration::from_secs(10),
             within: None,
+            faults: FaultMix::default(),
+            has_files: AtomicBool::new(false),
+            warnings: Mutex::default(),
         }
     }
 
@@ -103,23 +118,121 @@ impl Simulation {
         Simulation { within: Some(limit), ..self }
     }
 
-    /// Runs this many seeds on all processors.
+    /// Says that the servers keep nothing in files, so that no fault strikes their disks.
+    #[must_use]
+    pub fn without_disks(mut self) -> Simulation {
+        self.faults.diskless = true;
+        self
+    }
+
+    /// Leaves a kind of faults out.
+    #[must_use]
+    pub fn without(self, kind: FaultKind) -> Simulation {
+        self.weigh(kind, 0)
+    }
+
+    /// Makes the faults of a kind `weight` times as many.
+    #[must_use]
+    pub fn weigh(mut self, kind: FaultKind, weight: u32) -> Simulation {
+        self.faults.weights.push((kind, weight));
+        self
+    }
+
+    /// Scales the faults to the time after which the program gives a server up, such as its election
+    /// timeout. Otherwise that is taken to be a thirtieth of a run.
+    #[must_use]
+    pub fn time_unit(mut self, unit: Duration) -> Simulation {
+        self.faults.unit = Some(nanos(unit));
+        self
+    }
+
+    /// Runs this many seeds on all processors, and prints what they did.
     ///
     /// # Panics
     /// If a seed fails: with the failure, the fewest faults that show it, and the command that
-    /// replays it.
+    /// replays it. And if the seeds [prove nothing](campaign::Report::proves_nothing).
+    #[track_caller]
     pub fn run(&self, seeds: u64) {
         fuzz::run(self, seeds, self.within);
+        self.warn_without_files();
     }
 
     /// Finds the first seed that fails, and shrinks it.
     #[must_use]
     pub fn find(&self, first: u64, seeds: u64) -> Option<fuzz::Found> {
-        fuzz::find(self, first, seeds, self.within)
+        let found = fuzz::find(self, first, seeds, self.within);
+        if found.is_none() {
+            self.warn_without_files();
+        }
+        found
     }
 
-    /// Starts the machines, applies the faults, and waits for the end of the run.
-    async fn run_plan(&self, plan: &Plan, seen: &client::Seen, wants_trace: bool) {
+    /// The ways in which the runs so far have reached past the simulation: real files, real sockets
+    /// that stay open, and blocking in real time, all on Linux only; and servers that never wrote to their
+    /// simulated disks. Each is printed when it is first noticed.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<&'static str> {
+        lock(&self.warnings).iter().copied().collect()
+    }
+
+    fn warn_without_files(&self) {
+        if !self.faults.diskless && !self.has_files.load(Relaxed) {
+            self.warn(escapes::NO_FILES);
+        }
+    }
+
+    fn warn(&self, warning: &'static str) {
+        if lock(&self.warnings).insert(warning) {
+            // This goes past a test's harness, which would hide what a passing test says.
+            let _ = writeln!(io::stderr(), "warning: quorate-tokio: {warning}");
+        }
+    }
+
+    /// Returns the outcome of a run, and the ways in which it seems to have reached past the simulation.
+    /// madsim does not show its messages, so every fault that began counts as one that took effect.
+    #[expect(clippy::disallowed_methods, reason = "a run has a thread of its own")]
+    fn run_once(&self, plan: &Plan, options: RunOptions) -> (campaign::Outcome, Vec<&'static str>) {
+        if let Some(fault) = plan.faults.iter().find(|fault| !faults::can_strike(&fault.fault)) {
+            panic!("madsim cannot do this: {fault}");
+        }
+        let seen = client::Seen::new(self.model, options.trace);
+        let run = || {
+            let escapes = Escapes::begin();
+            let runtime =
+                Runtime::with_seed_and_config(plan.noise_seed.0, madsim::Config::default());
+            runtime.add_simulator::<Disks>();
+            let clock = runtime.block_on(async { TimeHandle::current() });
+            let ended =
+                panics::catch(|| runtime.block_on(self.run_plan(plan, &seen, options.trace)));
+            let noticed = escapes.end();
+            let lived = nanos(clock.elapsed());
+            // The program's destructors run here, and may panic too.
+            let dropped = panics::catch(|| drop(runtime));
+            (ended.and_then(|is_running| dropped.map(|()| is_running)), lived, noticed)
+        };
+        // Each run has a thread of its own: the order of a hash map depends on the maps that its
+        // thread made before.
+        let run = std::thread::scope(|scope| scope.spawn(run).join());
+        let (ended, lived, noticed) = run.expect("panics are caught");
+        let (history, trace) = seen.take();
+        let mut outcome = campaign::Outcome::default();
+        (outcome.lived, outcome.trace) = (lived, trace);
+        outcome.events = history.events().len() as u64;
+        outcome.empty = (ended == Ok(false)).then_some(campaign::NO_SERVER);
+        let end = WorldTime::ZERO + lived;
+        outcome.failure = ended.err().map(|panic| Failure::of_panic(panic).at(end, outcome.events));
+        for begun in plan.faults.iter().filter(|fault| fault.at <= end) {
+            *outcome.faults.entry(begun.fault.kind().to_owned()).or_default() += 1;
+        }
+        if self.clients > 0 {
+            outcome.judge(history, plan.faults_end());
+        }
+        (outcome, noticed)
+    }
+
+    /// Starts the machines, applies the faults, and waits for the end of the run. Returns whether a
+    /// server still runs.
+    async fn run_plan(&self, plan: &Plan, seen: &client::Seen, wants_trace: bool) -> bool {
         let handle = Handle::current();
         let disks = madsim::plugin::simulator::<Disks>();
         let mut ids: Vec<Machine> = Vec::new();
@@ -140,7 +253,7 @@ impl Simulation {
                 (self.client.clone(), Client::new(number, self.servers, seen.clone()));
             node.init(move || client(it.clone())).build();
         }
-        let mut machines = Machines::new(ids);
+        let mut machines = Machines::new(ids.clone());
         for (at, index, begins) in Machines::events(&plan.faults) {
             sleep(at.saturating_sub(TimeHandle::current().elapsed())).await;
             if begins {
@@ -152,43 +265,37 @@ impl Simulation {
             }
         }
         sleep(self.lasts.saturating_sub(TimeHandle::current().elapsed())).await;
+        if ids.iter().any(|id| lock(&disks.of(*id)).is_written) {
+            self.has_files.store(true, Relaxed);
+        }
+        ids.iter().any(|id| !handle.is_exit(*id))
     }
+}
+
+fn nanos(duration: Duration) -> Nanos {
+    Nanos::from_nanos(duration.as_nanos() as u64)
 }
 
 impl Subject for Simulation {
     fn plan(&self, seed: u64) -> Plan {
-        let lasts = Nanos::from_nanos(self.lasts.as_nanos() as u64);
-        let mut faults = fuzz::draw_faults(seed, self.servers, true, lasts);
+        let mut faults = self.faults.draw(seed, self.servers, nanos(self.lasts));
         faults.retain(|fault| faults::can_strike(&fault.fault));
         Plan { noise_seed: Seed(seed), faults }
     }
 
-    #[expect(clippy::disallowed_methods, reason = "a run has a thread of its own")]
     fn live(&self, plan: &Plan, wants_trace: bool) -> Outcome {
-        if let Some(fault) = plan.faults.iter().find(|fault| !faults::can_strike(&fault.fault)) {
-            panic!("madsim cannot do this: {fault}");
+        self.outcome(plan, RunOptions { trace: wants_trace }).into()
+    }
+
+    fn outcome(&self, plan: &Plan, options: RunOptions) -> campaign::Outcome {
+        let (outcome, mut noticed) = self.run_once(plan, options);
+        noticed.retain(|warning| !lock(&self.warnings).contains(warning));
+        if !noticed.is_empty() {
+            // The allocator reads some files once in a process, and a loaded machine may stall a thread.
+            // What the program itself does shows in a second run as well.
+            let again = self.run_once(plan, RunOptions::default()).1;
+            noticed.into_iter().filter(|it| again.contains(it)).for_each(|it| self.warn(it));
         }
-        let seen = client::Seen::new(self.model, wants_trace);
-        // Each run has a thread of its own: the order of a hash map depends on the maps that its
-        // thread made before.
-        let lived = std::thread::scope(|scope| {
-            let run = || {
-                panics::catch(|| {
-                    let runtime =
-                        Runtime::with_seed_and_config(plan.noise_seed.0, madsim::Config::default());
-                    runtime.add_simulator::<Disks>();
-                    runtime.block_on(self.run_plan(plan, &seen, wants_trace));
-                })
-            };
-            scope.spawn(run).join().expect("panics are caught")
-        });
-        let failure = lived.err().map(|message| Failure {
-            kind: Kind::Panic,
-            message,
-            at: None,
-            operations: Vec::new(),
-        });
-        let (history, trace) = seen.take();
-        Outcome::judged(failure, (self.clients > 0).then_some(history), trace::to_lines(&trace))
+        outcome
     }
 }

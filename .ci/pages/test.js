@@ -27,6 +27,44 @@ const lines = [
   { time: 1_060, client: 2, id: 4, type: "ok", result: { value: null } },
 ];
 
+// A run of real processes: a write that is never synced, much routine, a loss of power, and a stale read.
+function writeProcesses(name) {
+  const events = [], history = [lines[0]];
+  const step = (node, event, more = {}) => events.push({ time: events.length * 1e3, step: events.length, node, event, ...more });
+  const send = (to, message) => {
+    const from = events.at(-1), number = events.length;
+    from.sent = [{ to, number, message }];
+    step(to, "message", { from: from.node, number });
+  };
+  const ask = (id, op, result, disk = []) => {
+    history.push({ time: events.length * 1e3, client: 0, id, type: "invoke", op });
+    step(2, "operation", { id });
+    send(0, EVIL);
+    events.at(-1).disk = disk;
+    history.push({ time: events.length * 1e3, client: 0, id, type: "ok", result });
+    send(2, "+OK");
+  };
+  const idle = (rounds) => {
+    for (let round = 0; round < rounds; round++) {
+      step(0, "timer", { output: [{ stdout: `round ${round}` }] });
+      send(1, "PING");
+      send(0, "PONG");
+    }
+  };
+  for (const node of [0, 1, 2]) step(node, "boot", { incarnation: 1, name: node === 1 ? EVIL : undefined });
+  const write = { action: "write", path: "data/<b>log", offset: 0, bytes: 9 };
+  ask(1, { f: "write", key: "x", value: 1 }, {}, [write]);
+  idle(25_000);
+  step(0, "power_loss", { disk: [{ ...write, fate: "lost" }] });
+  step(0, "boot", { incarnation: 2, output: [{ stderr: `the log is empty ${EVIL}` }] });
+  idle(25_000);
+  ask(2, { f: "read", key: "x" }, { value: null });
+  fs.mkdirSync(file(name));
+  for (const [part, all] of [["trace", events], ["history", history]]) {
+    fs.writeFileSync(file(`${name}/${part}.jsonl`), all.map((line) => JSON.stringify(line)).join("\n"));
+  }
+}
+
 (async () => {
   const browser = await launch();
   const complaints = [];
@@ -69,6 +107,29 @@ const lines = [
   await page.keyboard.press("Escape");
   for (const key of ["+", "+", "ArrowRight", "-", "0"]) await page.keyboard.press(key);
 
+  writeProcesses("processes");
+  page = await view("processes", "processes.html");
+  const cause = await page.locator("#rows li:not(.gap, .violation)").allTextContents();
+  assert.ok(cause.length <= 15, "it opens on a few steps");
+  assert.match(cause.join("\n"), /writes <b>log \(lost with the power[^]*n0 loses power[^]*the log is empty/, "which tell the cause");
+  for (const width of [390, 800, 1440]) {
+    await page.setViewportSize({ width, height: 800 });
+    await page.waitForFunction(() => document.getElementById("sheet").scrollWidth <= innerWidth);
+  }
+  await page.click("#rows li:has-text('loses power')");
+  assert.match(page.url(), /#step-75006$/, "each step has a link");
+  await page.reload();
+  await isReady(page);
+  assert.match(await page.textContent("#rows [aria-current]"), /n0 loses power/, "which leads to it among all events");
+  assert.match(await page.textContent("#rows .stderr"), /the log is empty <script>/, "with the nodes' output beside it");
+  assert.ok((await page.locator("#rows li").count()) < 60, "of 200,000 rows only the visible ones are made");
+  await page.fill("#words", "round 24999");
+  assert.match(await page.textContent("#shown"), /^2 of 200,0\d\d$/);
+  await page.fill("#words", "");
+  await page.locator("#scroller").evaluate((scroller) => scroller.scrollTo(0, scroller.scrollHeight));
+  await page.waitForSelector("#rows li:has-text('for its “read x”')");
+  assert.equal(await page.evaluate(() => window.evil), undefined, "no text of a trace becomes markup");
+
   quorate("replay", "crash-loop", "--seed", "1", "--out", "run");
   page = await open("file://" + file("run/index.html"));
   await isReady(page);
@@ -95,7 +156,7 @@ const lines = [
   await browser.close();
   assert.deepEqual(complaints, [], "the browser has nothing to complain about");
   fs.rmSync(folder, { recursive: true });
-  console.log("pages: opened, searched, linked, read on a phone, travelled in time");
+  console.log("pages: opened, searched, linked, read on a phone, explained, travelled in time");
 })().catch((error) => {
   console.error(error);
   process.exit(1);

@@ -87,7 +87,8 @@ pub(crate) fn write(file: &Path, out: &Path, content: &[u8], output: &Output) ->
 /// The files of a simulated run beside its history.
 #[derive(Default)]
 pub(crate) struct Run {
-    title: Option<String>,
+    /// Its scenario and seed, if it has a repro file.
+    pub(crate) title: Option<String>,
     /// The name of the violated invariant or guarantee, and what was seen instead.
     violated: Option<(String, String)>,
     pub(crate) trace: Vec<TraceEvent>,

@@ -3,13 +3,15 @@
 
 use std::collections::BTreeMap;
 
-use quorate_history::{
-    Data, EtcdOp, EtcdResponse, EventKind, History, KvOp, Op, OpResult, OperationId, Step,
-};
+use quorate_history::{EtcdOp, EtcdResponse, EventKind, History, Op, OpResult, OperationId, Step};
 use serde::Serialize;
 
+use crate::cause::links::Links;
+use crate::cause::{self, sentence};
+use crate::diagram::{self, Diagram};
 use crate::lanes::{self, Member};
 use crate::trace::Kind;
+use crate::wording::key_of as key;
 use crate::{TracedRun, Wording};
 
 /// All times are in nanoseconds.
@@ -24,8 +26,7 @@ pub(crate) struct PageData {
     leases: Vec<Span>,
     notes: Vec<Span>,
     pub(crate) members: Vec<Member>,
-    /// The last events before the violation.
-    before: Vec<Span>,
+    diagram: Option<Diagram>,
     /// When the trace ends.
     pub(crate) until: u64,
     /// Whether the times say more than the order of events.
@@ -97,6 +98,18 @@ struct Found<'h> {
     end: Option<(u64, &'h Step)>,
 }
 
+/// All data of the page.
+pub(crate) fn with_diagram(run: &TracedRun<'_>) -> PageData {
+    let diagram = (!run.events.is_empty()).then(|| {
+        let links = Links::new(run.events, run.history);
+        let sentences = sentence::of_events(&links, Wording::of(run.history));
+        let explanation = cause::of_finding(&links, &sentences, run.finding.as_ref());
+        diagram::of(&links, &sentences, explanation)
+    });
+    PageData { diagram, ..of(run) }
+}
+
+/// The data of the time line.
 pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
     let history = page.history;
     let mut found: BTreeMap<OperationId, usize> = BTreeMap::new();
@@ -155,7 +168,18 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
             _ => 2,
         });
         let (_, end) = end.unzip();
-        let text = wording.operation(op, end);
+        let text = match (op, end) {
+            // In a run, the time line and the explanation use the same words.
+            (Op::Etcd(_), Some(Step::Ok(answer))) if !page.events.is_empty() => {
+                format!("{} → {}", wording.request(op), wording.answer(answer))
+            }
+            (Op::Etcd(_), Some(Step::Fail(error) | Step::Info(error)))
+                if !page.events.is_empty() =>
+            {
+                format!("{} → {error}", wording.request(op))
+            }
+            _ => wording.operation(op, end),
+        };
         columns.text.push(texts.place_of(&match key(op) {
             Some(key) if has_keys => match str::from_utf8(key) {
                 Ok(key) => format!("{key}: {text}"),
@@ -177,10 +201,9 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
         at: finding.at,
         is_sound: finding.is_sound,
     });
-    let before = page.explain().steps.into_iter();
     PageData {
         title: page.title.clone(),
-        before: before.map(|step| Span { from: step.time, to: None, text: step.text }).collect(),
+        diagram: None,
         finding,
         leases: leases(history),
         operations: columns,
@@ -193,23 +216,14 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
     }
 }
 
-/// The key of an operation on a register or a text; the description of other operations names it.
-fn key(op: &Op) -> Option<&Data> {
-    match op {
-        Op::Register(op) => Some(op.key()),
-        Op::Kv(KvOp::Txn { .. }) | Op::Etcd(_) => None,
-        Op::Kv(op) => Some(op.key()),
-    }
-}
-
 #[derive(Default)]
-struct Texts {
-    all: Vec<String>,
+pub(crate) struct Texts {
+    pub(crate) all: Vec<String>,
     places: BTreeMap<String, u32>,
 }
 
 impl Texts {
-    fn place_of(&mut self, text: &str) -> u32 {
+    pub(crate) fn place_of(&mut self, text: &str) -> u32 {
         if let Some(place) = self.places.get(text) {
             return *place;
         }

@@ -1,12 +1,15 @@
-//! A history as a page: one file of HTML that opens from disk and needs nothing else.
+//! Shows histories and runs to people: the [`trace`] of a run, the [explanation](TracedRun::explain)
+//! of its failure, and a page, which is one file of HTML that opens from disk and needs nothing else.
 //!
-//! It has rows of clients with their operations as bars, faults as bands, and a lane for each
-//! member of a simulated cluster. For an invalid history the page opens at the contradiction.
-//! [`Page`] holds the contents; `page.html`, `page.css` and `page.js` draw them, and never more
-//! than can be seen.
+//! The page's time line (`page.js`) has rows of clients with their operations as bars, faults as
+//! bands, and a lane for each member of a simulated cluster; for an invalid history it opens at the
+//! contradiction. A run also has a space-time diagram (`diagram.js`), which opens on the explanation.
+//! Both draw no more than can be seen.
 
 mod cause;
 mod data;
+mod diagram;
+mod etcd_wording;
 mod exports;
 mod lanes;
 pub mod trace;
@@ -127,7 +130,7 @@ impl<'a> TracedRun<'a> {
     /// # Errors
     /// If `out` cannot be written.
     pub fn write_page(&self, out: &mut impl Write) -> io::Result<()> {
-        let data = serde_json::to_vec(&data::of(self))?;
+        let data = serde_json::to_vec(&data::with_diagram(self))?;
         let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
         packed.write_all(&data)?;
         let packed = STANDARD.encode(packed.finish()?);
@@ -136,6 +139,7 @@ impl<'a> TracedRun<'a> {
             ("TITLE", &*title),
             ("STYLE", include_str!("page.css")),
             ("DATA", &packed),
+            ("DIAGRAM", include_str!("diagram.js")),
             ("SCRIPT", include_str!("page.js")),
         ];
         let mut rest = include_str!("page.html");

@@ -1,3 +1,4 @@
+/* global lower, showDiagram -- of diagram.js */
 "use strict";
 (async () => {
   const $ = (id) => document.getElementById(id);
@@ -109,6 +110,7 @@
   function measure() {
     const scale = window.devicePixelRatio || 1, box = canvas.getBoundingClientRect();
     [wide, high] = [box.width, box.height];
+    if (!wide) return;
     canvas.width = Math.round(wide * scale);
     canvas.height = Math.round(high * scale);
     pen.setTransform(scale, 0, 0, scale, 0, 0);
@@ -289,19 +291,10 @@
   }
 
   // ---- Looking things up.
-  /// The first number from which on `holds` is true; `end` if there is none. (A binary search.)
-  function lower(end, holds) {
-    let from = 0;
-    while (from < end) {
-      const middle = (from + end) >> 1;
-      if (holds(middle)) end = middle; else from = middle + 1;
-    }
-    return from;
-  }
   const behind = (places, time) => lower(places.length, (at) => ended[places[at]] >= time);
   const rows = lanes.filter(({ kind }) => kind === "client");
   const rowsOf = new Map();
-  for (const { name, places } of rows) {
+  for (const { places } of rows) {
     const client = operations.client[places[0]];
     if (!rowsOf.has(client)) rowsOf.set(client, []);
     rowsOf.get(client).push(places);
@@ -460,8 +453,9 @@
   }, { passive: false });
   canvas.addEventListener("dblclick", (event) => zoom(0.25, event.clientX - canvas.getBoundingClientRect().left));
 
-  // Shows as much time before the violation as its last events take.
-  const near = told.before.length ? told.before[Math.max(told.before.length - 12, 0)].from : null;
+  const diagram = told.diagram && showDiagram(told.diagram, members, finding && !finding.is_sound ? finding.sentences[0] : null);
+  // Shows as much time before the violation as its explanation takes.
+  const near = diagram?.firstCause ?? null;
   const goWrong = () => {
     if (!finding) return;
     if (forcing.size) return reveal([...forcing], true);
@@ -484,6 +478,7 @@
   };
   document.addEventListener("keydown", (event) => {
     const isTyping = event.target === $("query"), act = keys[event.key];
+    if (document.body.dataset.view !== "timeline") return;
     if (!act || event.ctrlKey || event.metaKey || event.altKey || (isTyping && event.key !== "Escape")) return;
     if (event.target.tagName === "BUTTON" && event.key.length > 1) return;
     event.preventDefault();
@@ -530,32 +525,12 @@
     $("here").hidden = finding.is_sound || !(forcing.size || finding.at != null);
     $("dim").hidden = !forcing.size;
   }
-  if (told.before.length) {
-    const list = document.querySelector("#before ol");
-    for (const { from, text } of told.before) {
-      const item = document.createElement("li"), button = document.createElement("button"), when = document.createElement("time");
-      button.type = "button";
-      when.textContent = inWords(from, 1e3);
-      button.append(when, text);
-      button.onclick = () => {
-        cursor = from;
-        if (from < view.from || from > view.to) show(from - (view.to - view.from) / 2, from + (view.to - view.from) / 2);
-        redraw();
-      };
-      item.append(button);
-      list.append(item);
-    }
-    $("before").hidden = false;
-    // On a phone the drawing needs the room.
-    $("before").open = innerHeight > 700 && innerWidth > 640;
-    $("before").ontoggle = () => { list.scrollTop = list.scrollHeight; };
-    list.scrollTop = list.scrollHeight;
-  }
-  new ResizeObserver(measure).observe($("stage"));
+  new ResizeObserver(measure).observe(canvas);
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", measure);
   measure();
   const follow = () => {
     const [, id] = location.hash.match(/^#op-(\d+)$/) || [], place = id ? placeOf(Number(id)) : -1;
+    if (place >= 0) diagram?.open("timeline");
     if (place >= 0) choose(place, true);
     return place >= 0;
   };
@@ -566,7 +541,10 @@
     if (data && data.view && data.view.every(Number.isFinite)) { [view.from, view.to] = data.view; redraw(); }
   });
   $("detail").textContent = help;
-  if (!follow()) goWrong();
+  if (!follow()) {
+    goWrong();
+    diagram?.start();
+  }
   document.documentElement.dataset.ready = "";
 })();
 

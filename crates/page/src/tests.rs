@@ -61,15 +61,10 @@ fn a_page_has_operations_faults_members_and_what_is_wrong() {
     assert_eq!(members.len(), 1, "clients are none");
     assert_eq!(members[0]["roles"], json!([[0, "follower"], [5, "leader"], [9, "down"]]));
     assert_eq!(members[0]["terms"], json!([[0, 1], [5, 2]]));
-    let before = data["before"].as_array().expect("a list").iter().map(|event| &event["text"]);
-    assert_eq!(
-        before.collect::<Vec<_>>(),
-        [
-            "n0 starts → follower, term 1",
-            "a timer of n0 fires → leader, term 2, committed 3",
-            "n0 crashes",
-        ]
-    );
+    let diagram = &data["diagram"];
+    let lanes = json!([{"name": "n0", "is_server": true}, {"name": "n4", "is_server": true}]);
+    assert_eq!((&diagram["lanes"], &diagram["rows"]["lane"]), (&lanes, &json!([0, 0, 0, 1])));
+    assert!(diagram["cause"].as_array().expect("a list").contains(&json!([2, "n0 crashes"])));
     let text = String::from_utf8(written).expect("it is text");
     assert!(text.contains("<title>a &lt;b></title>"), "the title is text");
     assert!(!text.contains("http://") && !text.contains("https://"), "it needs no network");
@@ -77,6 +72,11 @@ fn a_page_has_operations_faults_members_and_what_is_wrong() {
 
 #[test]
 fn a_page_without_its_data_is_small() {
-    let own = [include_str!("page.html"), include_str!("page.css"), include_str!("page.js")];
+    let own = [
+        include_str!("diagram.js"),
+        include_str!("page.html"),
+        include_str!("page.css"),
+        include_str!("page.js"),
+    ];
     assert!(own.iter().map(|part| part.len()).sum::<usize>() < 100_000);
 }

@@ -3,8 +3,10 @@
 
 use quorate_history::{
     Data, EtcdOp, EtcdResponse, EventKind, History, KvOp, KvResult, Model, Op, OpResult,
-    RegisterOp, RegisterResult, Step, Value,
+    RegisterOp, RegisterResult, Step, Value, WatchResponse,
 };
+
+use crate::etcd_wording;
 
 /// Longer texts are cut in the middle, since mostly their ends differ.
 const LONGEST: usize = 24;
@@ -120,7 +122,48 @@ impl Wording {
         }
     }
 
-    /// The request and, if it is known, the answer. `end` is the last event of the operation.
+    /// A request with its key and all else that the client sent: `put k1 = v7 if version(k1) > 2`.
+    #[must_use]
+    pub fn request(self, op: &Op) -> String {
+        let text = || self.operation(op, Some(&Step::Invoke(op.clone())));
+        match (op, key_of(op)) {
+            (Op::Etcd(op), _) => etcd_wording::request(op),
+            (_, Some(key)) if self != Self::Queues => {
+                let (text, key) = (text(), etcd_wording::data(key));
+                match text.split_once(' ') {
+                    Some(("write", value)) => format!("write {key} = {value}"),
+                    Some((verb, rest)) => format!("{verb} {key} {rest}"),
+                    None => format!("{text} {key}"),
+                }
+            }
+            _ => text(),
+        }
+    }
+
+    /// What an answer says: `k1 = v7 at revision 9`.
+    #[must_use]
+    pub fn answer(self, result: &OpResult) -> String {
+        match result {
+            OpResult::Etcd(result) => etcd_wording::answer(result),
+            OpResult::Register(RegisterResult::Read { value: Some(value) }) => self.value(value),
+            OpResult::Register(RegisterResult::Add { value: Some(value) }) => value.to_string(),
+            OpResult::Register(RegisterResult::Cas { succeeded: Some(false) }) => "no".to_owned(),
+            OpResult::Kv(KvResult::Get { value: Some(value) }) => self.text(value),
+            OpResult::Kv(KvResult::Txn { responses: Some(all) }) => {
+                let all = all.iter().map(|answer| self.answer(&answer.clone().into()));
+                all.collect::<Vec<_>>().join(", ")
+            }
+            _ => "ok".to_owned(),
+        }
+    }
+
+    /// What a watch was told: `put k1 = v7 at revision 9`.
+    #[must_use]
+    pub fn watch_response(self, response: &WatchResponse) -> String {
+        etcd_wording::watch_response(response)
+    }
+
+    /// The request and, if it is known, the answer, in short. `end` is the last event of the operation.
     #[must_use]
     pub fn operation(self, op: &Op, end: Option<&Step>) -> String {
         let answer = match end {
@@ -197,6 +240,15 @@ impl Wording {
     }
 }
 
+/// The key of an operation on a register or a text; the description of other operations names it.
+pub(crate) fn key_of(op: &Op) -> Option<&Data> {
+    match op {
+        Op::Register(op) => Some(op.key()),
+        Op::Kv(KvOp::Txn { .. }) | Op::Etcd(_) => None,
+        Op::Kv(op) => Some(op.key()),
+    }
+}
+
 /// The format that a history was imported from.
 #[must_use]
 pub fn format_of(history: &History) -> Option<&str> {
@@ -230,7 +282,7 @@ fn etcd(op: &EtcdOp, answer: Option<&OpResult>) -> String {
 }
 
 /// A text without its middle, if it is long.
-fn short(text: &str) -> String {
+pub(crate) fn short(text: &str) -> String {
     let length = text.chars().count();
     if length <= LONGEST {
         return text.to_owned();

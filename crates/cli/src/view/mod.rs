@@ -105,7 +105,9 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
     let finding = match run.trace.is_empty() {
         true => check::judge_alone(file, args.from)?.finding(),
         // A shrunk run may have no operation left, and its violation is known.
-        false => None,
+        false if run.title.is_some() => None,
+        // Another program has written this trace.
+        false => check::judge_alone(file, args.from).ok().and_then(|judged| judged.finding()),
     };
     draw_as(args.kind, file, run, args.from, finding, out, output)?;
     Ok(Exit::Well)

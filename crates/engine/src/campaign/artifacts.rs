@@ -4,7 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_history::{Model, Recorder};
-use quorate_page::{Finding, TracedRun};
+use quorate_page::{ExplainedStep, Finding, TracedRun};
+use serde_json::json;
 
 use super::{
     Expected, Failure, FailureKind, FailureReport, Found, Happening, Outcome, Program, RunOptions,
@@ -111,7 +112,7 @@ pub fn write<S: Schedule>(
     let finding =
         outcome.failure.as_ref().map(|Failure { violation, statement, message, at, .. }| {
             let mut finding = Finding::of_violation(violation, message, Some(at.as_nanos()));
-            finding.sentences.push(format!("{statement}."));
+            finding.sentences.push(format!("The rule: {statement}."));
             Finding { operations: outcome.refuting.clone(), ..finding }
         });
     let (name, seed) = schedule.origin();
@@ -127,6 +128,13 @@ pub fn write<S: Schedule>(
     for (name, contents) in &outcome.files {
         files::write(&directory.join(name), contents)?;
     }
-    let steps = run.explain().steps.into_iter();
+    let steps = run.explain().steps;
+    if !steps.is_empty() {
+        let line =
+            |it: &ExplainedStep| json!({ "step": it.step, "time": it.time, "text": it.text });
+        let lines: String = steps.iter().map(|step| format!("{}\n", line(step))).collect();
+        files::write(&directory.join("cause.jsonl"), lines.as_bytes())?;
+    }
+    let steps = steps.into_iter();
     Ok(steps.map(|it| Happening { at: WorldTime::from_nanos(it.time), text: it.text }).collect())
 }

@@ -23,6 +23,8 @@ pub(crate) struct Recorder<M> {
     events: Vec<TraceEvent>,
     /// The number of the last step that has begun.
     step: u64,
+    /// Whether that step has not ended. If nobody is taking it any more, the process has panicked.
+    is_in_step: bool,
     sent: Vec<SentMessage<M>>,
     /// The marks since the last step ended; the world itself sets some between steps.
     marks: Vec<String>,
@@ -61,10 +63,13 @@ impl NodeRecord {
 impl<M> Recorder<M> {
     pub(crate) fn new() -> Recorder<M> {
         let (events, sent, marks) = (Vec::new(), Vec::new(), Vec::new());
-        Recorder { events, step: 0, sent, marks, nodes: BTreeMap::new() }
+        Recorder { events, step: 0, is_in_step: false, sent, marks, nodes: BTreeMap::new() }
     }
 
     pub(crate) fn take(&mut self) -> Vec<TraceEvent> {
+        if std::mem::take(&mut self.is_in_step) {
+            self.current().error = Some("it panics".to_owned());
+        }
         std::mem::take(&mut self.events)
     }
 
@@ -104,7 +109,7 @@ impl<M> Recorder<M> {
         };
         let mut event = TraceEvent::of_node(time.as_nanos(), index, node.0, kind);
         (event.cause, event.disk) = (caused_by, std::mem::take(&mut record.taken));
-        self.step = index;
+        (self.step, self.is_in_step) = (index, true);
         self.events.push(event);
     }
 
@@ -123,6 +128,7 @@ impl<M> Recorder<M> {
             sent
         });
         let (sent, marks) = (described.collect(), std::mem::take(&mut self.marks));
+        self.is_in_step = false;
         let event = self.current();
         (event.sent, event.marks) = (sent, marks);
         event.state = process.map(|process| system.describe_node(process));

@@ -1,0 +1,205 @@
+use quorate_history::{
+    ClientId, History, Model, OperationId, Recorder, RegisterOp, RegisterResult, Time, Value,
+};
+use serde_json::json;
+
+use super::facts::{Fact, of_text};
+use crate::trace::{DiskAction, DiskFate, DiskOperation, Fate, Kind, Output, Sent, TraceEvent};
+use crate::{Finding, TracedRun};
+
+/// Writes a run as a subject without a world does: a millisecond for each event.
+struct Script {
+    events: Vec<TraceEvent>,
+    recorder: Recorder,
+}
+
+impl Script {
+    fn new(nodes: u32) -> Script {
+        let recorder = Recorder::new(Model::Register, serde_json::Map::new());
+        let mut script = Script { events: Vec::new(), recorder };
+        for node in 0..nodes {
+            script.step(node, Kind::Boot { incarnation: 1, name: None });
+        }
+        script
+    }
+
+    fn now(&self) -> u64 {
+        self.events.len() as u64 * 1_000_000
+    }
+
+    fn step(&mut self, node: u32, kind: Kind) -> &mut TraceEvent {
+        let event = TraceEvent::of_node(self.now(), self.events.len() as u64, node, kind);
+        self.events.push(event);
+        self.events.last_mut().expect("it was just added")
+    }
+
+    fn fault(&mut self, fault: serde_json::Value, text: &str) {
+        let kind = Kind::Fault { fault, text: text.to_owned() };
+        self.events.push(TraceEvent::of_world(self.now(), kind));
+    }
+
+    /// Lets the last step send a message, and returns the step in which it arrives.
+    fn send(&mut self, to: u32, text: &str) -> &mut TraceEvent {
+        let number = self.events.len() as u64;
+        let last = self.events.last_mut().expect("there is a step");
+        last.sent.push(Sent::new(to, number, Fate::Sent, text));
+        let from = last.node.expect("it is a step");
+        self.step(to, Kind::message(from, number))
+    }
+
+    fn ping(&mut self, from: u32, to: u32, times: usize) {
+        for _ in 0..times {
+            self.step(from, Kind::Timer { timer: 0, name: None });
+            self.send(to, "ping");
+            self.send(from, "pong");
+        }
+    }
+
+    /// A client, which is node 2, asks node 0; `serve` completes the server's step.
+    fn ask(
+        &mut self,
+        op: RegisterOp,
+        result: RegisterResult,
+        serve: impl FnOnce(&mut TraceEvent),
+    ) -> OperationId {
+        let id = self.recorder.invoke(Time(self.now()), ClientId(7), op);
+        self.step(2, Kind::Operation { id: id.0 });
+        serve(self.send(0, "request"));
+        self.recorder.ok(Time(self.now()), id, result);
+        self.send(2, "reply");
+        id
+    }
+
+    fn explain(self, finding: Finding) -> Vec<String> {
+        let history: History = self.recorder.into_history();
+        let run = TracedRun::new("test", &history, &self.events, Some(finding));
+        run.write_page(&mut Vec::new()).expect("there is room");
+        let steps = run.explain().steps;
+        assert!(steps.len() <= 15 && steps.is_sorted_by_key(|step| step.position), "{steps:#?}");
+        steps.into_iter().map(|step| step.text).collect()
+    }
+}
+
+#[track_caller]
+fn assert_in_order(told: &[String], expected: &[&str]) {
+    let mut rest = told.iter();
+    for text in expected {
+        assert!(rest.any(|line| line == text), "{text:?} is missing or too early in {told:#?}");
+    }
+}
+
+#[test]
+fn a_lost_write_leads_to_the_missing_sync_among_thousands_of_events() {
+    let mut script = Script::new(3);
+    let mut write = |number: u64, syncs: bool| {
+        let (key, value) =
+            (format!("key{}", number % 50).as_str().into(), Value::Integer(number as i64));
+        script.ping(0, 1, 2);
+        script.ask(RegisterOp::Write { key, value }, RegisterResult::Write {}, |step| {
+            step.disk.push(DiskOperation::write("data/log", number * 10, 10));
+            step.disk.extend(syncs.then(|| DiskOperation::new(DiskAction::Sync, "data/log")));
+        })
+    };
+    for number in 0..500 {
+        write(number, true);
+    }
+    let lost = write(500, false);
+    script.ping(0, 1, 300);
+    script.fault(json!({ "kind": "power_loss", "nodes": [0] }), "cut the power of n0");
+    let taken = DiskOperation::write("data/log", 5_000, 10).with_fate(DiskFate::Lost);
+    script.step(0, Kind::PowerLoss).disk.push(taken);
+    let start = script.step(0, Kind::Boot { incarnation: 2, name: None });
+    start.output.push(Output::Stderr("loaded 500 records\u{1b}[2J".to_owned()));
+    script.ping(0, 1, 300);
+    let stale = RegisterResult::Read { value: Some(Value::Integer(450)) };
+    let read = script.ask(RegisterOp::Read { key: "key0".into() }, stale, |_| {});
+    script.ping(0, 1, 300);
+    let finding = Finding::of_violation("linearizability", "a read is stale", None);
+    let told = script.explain(Finding { operations: vec![lost, read], ..finding });
+    assert_in_order(
+        &told,
+        &[
+            "n0 gets “request” from client 7, writes log (lost with the power, since no sync completes), and answers client 7's “write key0 = 500” with “reply”",
+            "n0 loses power, and loses 10 unsynced bytes of log",
+            "n0 starts again, and prints “loaded 500 records\u{fffd}[2J”",
+            "client 7 gets “450” from n0 for its “read key0”",
+        ],
+    );
+    assert!(
+        told.iter().filter(|line| line.contains("“p")).count() <= 2,
+        "pings are routine: {told:#?}"
+    );
+}
+
+#[test]
+fn the_numbers_of_a_violation_lead_to_the_steps_that_changed_them() {
+    let mut script = Script::new(3);
+    let mut grant = |lock: u64, to: u32, holder: u32| {
+        script.ping(1, 2, 10);
+        script.step(to, Kind::Timer { timer: 1, name: Some("retry".to_owned()) });
+        script.send(0, &format!("want lock {lock}")).state = Some(json!({ "holder": holder }));
+        script.send(to, &format!("take lock {lock}")).state = Some(json!({ "lock": lock }));
+    };
+    (0..200).for_each(|lock| grant(lock, 1 + lock as u32 % 2, 1 + lock as u32 % 2));
+    grant(40, 2, 1);
+    let at = script.events.last().map(|event| event.time);
+    let told =
+        script.explain(Finding::of_violation("Exclusion", "n1 and n2 both hold lock 40", at));
+    assert_in_order(
+        &told,
+        &[
+            "n1 gets “take lock 40” from n0, and changes lock from 38 to 40",
+            "n0 gets “want lock 40” from n2, changes holder from 2 to 1, and sends “take lock 40” to n2",
+            "n2 gets “take lock 40” from n0, and changes lock from 199 to 40",
+        ],
+    );
+}
+
+#[test]
+fn a_run_without_progress_shows_the_fault_and_what_repeats() {
+    let mut script = Script::new(3);
+    script.ping(0, 1, 50);
+    script.fault(json!({ "kind": "partition", "groups": [[0], [2]] }), "partition n0 | n2");
+    let offer = Sent::new(2, 0, Fate::Blocked, "offer of the state");
+    script.step(0, Kind::Run).sent.push(offer);
+    for _ in 0..100 {
+        script.ping(0, 1, 3);
+        script.step(2, Kind::Timer { timer: 0, name: Some("retry".to_owned()) });
+        script.send(0, "where is the state?");
+    }
+    let at = Some(script.now());
+    let told = script.explain(Finding::of_violation("Liveness", "n2 has not caught up", at));
+    assert_in_order(
+        &told,
+        &[
+            "fault: partition n0 | n2; it takes “offer of the state” from n0 to n2",
+            "n2 wakes on its retry timer, and sends “where is the state?” to n0 [100 times]",
+            "n0 gets “where is the state?” from n2, and shows no reaction [100 times]",
+        ],
+    );
+}
+
+#[test]
+fn a_trace_that_contradicts_itself_is_explained_all_the_same() {
+    let mut script = Script::new(1);
+    script.step(9, Kind::message(5, 77)).cause = Some(u64::MAX);
+    let huge = DiskOperation::write("", u64::MAX, u64::MAX).with_fate(DiskFate::Damaged);
+    script.step(u32::MAX, Kind::Disk { token: 1 }).disk.push(huge);
+    script.step(0, Kind::Unknown).sent.push(Sent::new(4, 0, Fate::Lost, json!([{}])));
+    script.events[1].time = u64::MAX;
+    let finding = Finding::of_violation("Any", "entries 0 to 18446744073709551615 é", None);
+    assert!(!script.explain(Finding { operations: vec![OperationId(3)], ..finding }).is_empty());
+}
+
+#[test]
+fn a_text_names_numbers_with_their_nouns_and_names_and_files() {
+    let has = |text: &str, fact: Fact| of_text(text).contains(&fact);
+    let entry = |number| Fact::Numbered("entry".to_owned(), number);
+    assert!(has("n1 commits entries 5 to 9", entry(7)) && has("up to entry 7.", entry(7)));
+    assert!(!has("n1 commits entries 5 to 9", entry(4)));
+    assert!(has("LeaseId(7)", Fact::Numbered("leas".to_owned(), 7)));
+    assert!(has("put b\"k1\" = v7", Fact::Name("k1".to_owned())));
+    assert!(has("byte 3 of wal/0000000001-000000000a.wal", Fact::Name("1-a.wal".to_owned())));
+    assert_eq!(of_text("commits"), of_text("committed"));
+    assert_eq!(of_text("after 10 s"), [], "neither a filler nor a duration is a fact");
+}

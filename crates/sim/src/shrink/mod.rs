@@ -1,9 +1,11 @@
 //! From a schedule that fails to a smaller one that fails in the same way.
 //!
 //! The [engine](campaign::shrink) runs the candidates, and this module chooses them. The search
-//! first removes the special settings of the run, as many at once as it can. Then it removes
-//! faults, the plans of the operator, watchers and lockers, clients and their operations, and members.
-//! At last it makes the remaining entries shorter.
+//! first removes the special settings of the run, as many at once as it can, and lowers those that
+//! stay. It removes most operations while the faults are still there, since the runs get cheaper, and
+//! since faults give a failure more chances. Then it removes faults, the plans of the operator,
+//! watchers and lockers, single operations and members, until nothing more goes. At last it makes
+//! the faults shorter.
 //!
 //! Where an invariant broke, a candidate runs only a little further than up to that moment, and not to
 //! its end. So most runs of a search are short.
@@ -18,15 +20,20 @@ use std::sync::Arc;
 pub use crate::engine::campaign::ShrinkLimits;
 use crate::engine::{Nanos, WorldTime, campaign};
 use crate::run::{self, Failure, FailureKind, Outcome, RunOptions};
-use crate::schedule::{ClientPlan, Floors, PlannedOperation, Schedule};
+use crate::schedule::{Action, ClientPlan, Floors, PlannedOperation, Schedule};
 
-use simpler::{SIMPLER, without_last_member};
+use simpler::{LOWER, SIMPLER, lower_file_sizes, without_last_member};
 
 /// The search tries no fault phase shorter than an election: it would not make the failure easier to
 /// understand.
 const SHORTEST_FAULT_PHASE: Nanos = Nanos::from_millis(100);
 /// A candidate may take this much longer than the best schedule did until the violation shows.
 const PATIENCE: Nanos = Nanos::from_millis(500);
+
+/// Single operations are removed last. Before, the search removes no less than this part of them at once.
+const COARSE_PARTS: usize = 8;
+/// Files get smaller only if more operations than this are left: each new file lengthens the trace.
+const FEW_OPERATIONS: usize = 10;
 
 /// The smallest schedule that was found.
 #[derive(Debug)]
@@ -87,14 +94,32 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
     shrinker.best.floors = Floors::default();
     remove_what_comes_later(shrinker);
     shrinker.simplify(&SIMPLER);
+    shrinker.attempt_with(|schedule| schedule.clients.fill(ClientPlan::default()));
+    lower(shrinker, &LOWER);
+    remove_clients(shrinker);
+    remove_operations(shrinker, COARSE_PARTS);
     shrinker.remove_faults();
     heal_earlier(shrinker);
+    lower(shrinker, &LOWER);
     remove_plans(shrinker);
     remove_clients(shrinker);
-    remove_operations(shrinker);
+    remove_reads(shrinker);
+    remove_operations(shrinker, COARSE_PARTS);
     remove_members(shrinker);
-    // Some special settings may no longer be needed now that other entries are gone.
-    shrinker.simplify(&SIMPLER);
+    if places(&shrinker.best).len() > FEW_OPERATIONS {
+        lower(shrinker, &[lower_file_sizes]);
+    }
+    // What was needed may no longer be, now that other entries are gone.
+    let mut before = None;
+    while before.replace(shrinker.best.clone()).as_ref() != Some(&shrinker.best) {
+        remove_operations(shrinker, usize::MAX);
+        remove_what_comes_later(shrinker);
+        shrinker.remove_from(|schedule| &mut schedule.faults);
+        remove_plans(shrinker);
+        remove_members(shrinker);
+        shrinker.simplify(&SIMPLER);
+        lower(shrinker, &LOWER);
+    }
     shrinker.shorten_faults();
 }
 
@@ -150,21 +175,64 @@ fn remove_clients(shrinker: &mut Shrinker) {
     });
 }
 
-fn remove_operations(shrinker: &mut Shrinker) {
-    let plans = shrinker.best.clients.clone();
-    let places = |client: usize| (0..plans[client].operations.len()).map(move |at| (client, at));
-    // The operations are roughly in the order of time, so that a part is a stretch of time.
-    let mut all: Vec<Place> = (0..plans.len()).flat_map(places).collect();
-    all.sort_by_key(|(client, at)| (*at, *client));
-    minimize(&all, |part| {
-        let kept: BTreeSet<Place> = part.iter().copied().collect();
-        shrinker.attempt_with(|schedule| {
-            for (client, plan) in schedule.clients.iter_mut().enumerate() {
-                plan.operations =
-                    keep_operations(&plans[client].operations, |at| kept.contains(&(client, at)));
+/// Lowers each setting as far as it can, if there are operations that this could make needless.
+fn lower(shrinker: &mut Shrinker, settings: &[fn(&mut Schedule, u64)]) {
+    if places(&shrinker.best).is_empty() {
+        return;
+    }
+    for divide in settings {
+        for by in [16, 4, 2] {
+            while shrinker.attempt_with(|schedule| divide(schedule, by)) {
+                remove_what_comes_later(shrinker);
             }
-        })
+        }
+    }
+}
+
+/// Removes stretches of time from the operations: halves, then quarters, down to one of `parts`. Unlike
+/// [`minimize`], it tries all long stretches before any short one.
+fn remove_operations(shrinker: &mut Shrinker, parts: usize) {
+    let count = |shrinker: &Shrinker| places(&shrinker.best).len();
+    let mut length = count(shrinker).div_ceil(2);
+    while length > 0 && count(shrinker) / length <= parts && !shrinker.is_over() {
+        // From the end, so that the stretches before keep their places.
+        for end in (1..=count(shrinker)).rev().step_by(length) {
+            shrinker.attempt_with(|it| remove(it, &places(it)[end.saturating_sub(length)..end]));
+        }
+        length = if length == 1 { 0 } else { length.min(count(shrinker)).div_ceil(2) };
+    }
+}
+
+fn remove_reads(shrinker: &mut Shrinker) {
+    shrinker.attempt_with(|schedule| {
+        let mut reads = places(schedule);
+        reads.retain(|(client, at)| {
+            let action = &schedule.clients[*client].operations[*at].action;
+            action.reading() == *action && !matches!(action, Action::Auth(_))
+        });
+        remove(schedule, &reads);
     });
+}
+
+/// All operations, in the order of the times before which they cannot begin.
+fn places(schedule: &Schedule) -> Vec<Place> {
+    let mut all = Vec::new();
+    for (client, plan) in schedule.clients.iter().enumerate() {
+        let mut time = Nanos::ZERO;
+        for (at, operation) in plan.operations.iter().enumerate() {
+            time += operation.think;
+            all.push((time, (client, at)));
+        }
+    }
+    all.sort_unstable();
+    all.into_iter().map(|(_, place)| place).collect()
+}
+
+fn remove(schedule: &mut Schedule, operations: &[Place]) {
+    let gone: BTreeSet<&Place> = operations.iter().collect();
+    for (client, plan) in schedule.clients.iter_mut().enumerate() {
+        plan.operations = keep_operations(&plan.operations, |at| !gone.contains(&(client, at)));
+    }
 }
 
 /// Removes members, at first two at a time: with one member less, a majority is as large as before.
@@ -180,7 +248,8 @@ fn remove_members(shrinker: &mut Shrinker) {
 }
 
 fn heal_earlier(shrinker: &mut Shrinker) {
-    if is_seen_at_once(shrinker.failure.kind) {
+    let Failure { kind, at, .. } = shrinker.failure;
+    if is_seen_at_once(kind) && at < WorldTime::ZERO + shrinker.best.phases.heal_at {
         // The run ends with the violation anyway.
         return;
     }

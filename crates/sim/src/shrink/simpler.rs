@@ -1,8 +1,8 @@
 //! Changes that make a schedule simpler as a whole, and do not touch single planned entries: less
-//! chance, a cluster with usual settings, fewer members.
+//! chance, a cluster with usual or lower settings, fewer members.
 
 use crate::engine::{Fault, NodeId};
-use crate::schedule::{LimitsPlan, Schedule, SnapshotPlan};
+use crate::schedule::{LimitsPlan, Schedule, SnapshotPlan, WAL_SEGMENT_BYTES};
 
 /// Each function removes one special feature of the run, if the schedule has it.
 pub(super) const SIMPLER: [fn(&mut Schedule); 20] = [
@@ -27,6 +27,32 @@ pub(super) const SIMPLER: [fn(&mut Schedule); 20] = [
     |schedule| schedule.cluster.snapshots = SnapshotPlan::default(),
     |schedule| schedule.clients.iter_mut().for_each(|client| client.user = None),
 ];
+
+/// A store with a smaller quota would be full after its first write.
+const MIN_QUOTA_BYTES: u64 = 128;
+
+/// Each function divides a setting that says how much work comes before something happens: a snapshot, or a
+/// full store. With less of it, fewer operations get there.
+pub(super) const LOWER: [fn(&mut Schedule, u64); 2] = [
+    |schedule, by| {
+        let snapshots = &mut schedule.cluster.snapshots;
+        if *snapshots != SnapshotPlan::default() {
+            *snapshots =
+                SnapshotPlan { every: (snapshots.every / by).max(1), keep: snapshots.keep / by };
+        }
+    },
+    |schedule, by| {
+        if let Some(quota) = &mut schedule.cluster.quota {
+            *quota = (*quota / by).max(MIN_QUOTA_BYTES).min(*quota);
+        }
+    },
+];
+
+/// Divides the size of the log's files, from which those of the store's files and chunks follow.
+pub(super) fn lower_file_sizes(schedule: &mut Schedule, by: u64) {
+    let bytes = &mut schedule.cluster.wal_segment_bytes;
+    *bytes = (*bytes / by).max(*WAL_SEGMENT_BYTES.start());
+}
 
 /// The schedule without the last spare, or if there is none, the last member; `None` if the operator's
 /// plan names that node, or no member would be left.
@@ -91,6 +117,25 @@ fn remove_node(fault: &mut Fault, gone: NodeId) -> bool {
 mod tests {
     use super::*;
     use crate::engine::Nanos;
+
+    #[test]
+    fn lowered_settings_stay_possible_and_usual_ones_stay_as_they_are() {
+        let smoke = crate::scenario::Scenario::find("smoke").expect("it is shipped");
+        let mut schedule = crate::generate(&smoke, crate::Seed(1));
+        let lower = |schedule: &mut Schedule, by| {
+            LOWER.iter().for_each(|lower| lower(schedule, by));
+            lower_file_sizes(schedule, by);
+            schedule.check().expect("it is possible");
+            (schedule.cluster.snapshots.clone(), schedule.cluster.quota)
+        };
+        (schedule.cluster.snapshots, schedule.cluster.quota) = (SnapshotPlan::default(), None);
+        assert_eq!(lower(&mut schedule, 2), (SnapshotPlan::default(), None));
+        schedule.cluster.snapshots = SnapshotPlan { every: 192, keep: 40 };
+        schedule.cluster.quota = Some(16_000);
+        assert_eq!(lower(&mut schedule, 16), (SnapshotPlan { every: 12, keep: 2 }, Some(1_000)));
+        let least = (SnapshotPlan { every: 1, keep: 0 }, Some(MIN_QUOTA_BYTES));
+        assert_eq!(lower(&mut schedule, u64::MAX), least);
+    }
 
     #[test]
     fn a_fault_loses_a_removed_node_and_renumbers_the_later_ones() {

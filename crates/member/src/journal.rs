@@ -38,6 +38,15 @@ pub enum EntryKind {
     Change,
 }
 
+impl Entry {
+    /// The request that the entry holds; `None` if it is empty, changes the membership, or is malformed.
+    #[must_use]
+    pub fn request(&self) -> Option<crate::request::Request> {
+        let payload = Some(&self.payload).filter(|_| self.kind == EntryKind::Request)?;
+        crate::codec::decode(payload).ok().map(|(_, request)| request)
+    }
+}
+
 /// A snapshot, and the manifest of the store at its index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct StoredSnapshot {

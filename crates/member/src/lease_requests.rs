@@ -38,6 +38,14 @@ pub enum LeaseRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checkpoint(pub(crate) Vec<LeaseCheckpoint>);
 
+impl Checkpoint {
+    /// The leases, each with the time that it has left.
+    #[must_use]
+    pub fn leases(&self) -> &[LeaseCheckpoint] {
+        &self.0
+    }
+}
+
 /// The answer to each kind of [`LeaseRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeaseResponse {

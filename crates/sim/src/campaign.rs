@@ -1,7 +1,9 @@
 //! Campaigns of scenarios. The [engine](campaign) runs them; this module makes a [`Scenario`] its
 //! subject, and names its types for scenarios.
 
+use std::cell::LazyCell;
 use std::ops::RangeInclusive;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -17,9 +19,8 @@ pub use crate::engine::campaign::{
 };
 use crate::engine::trace::TraceEvent;
 use crate::scenario::Scenario;
-use crate::schedule::{
-    self, ClusterPlan, LimitsPlan, PlannedChange, PlannedOperation, Schedule, SnapshotPlan,
-};
+use crate::schedule::{self, ClusterPlan, LimitsPlan, Schedule, SnapshotPlan};
+use crate::sent_requests::SentRequests;
 use crate::{Seed, generate::generate, run, shrink};
 
 /// A report lists at most this many operations, and counts the others.
@@ -70,6 +71,8 @@ impl campaign::Subject for Scenario {
     fn limits(&self) -> Limits {
         let millions = self.spec().phases.event_budget.div_ceil(1_000_000);
         let mut limits = Limits::default();
+        // The limit of steps ends the search in large runs long before.
+        limits.shrink.reruns = 1_000;
         limits.hang_after *= u32::try_from(millions).unwrap_or(u32::MAX);
         limits
     }
@@ -116,19 +119,13 @@ impl campaign::Schedule for Schedule {
         let mut lines =
             vec![format!("{}, heal at {}", settings(&self.cluster), self.phases.heal_at)];
         lines.extend(self.faults.iter().map(ToString::to_string));
-        for PlannedChange { not_before, action } in &self.operator.operations {
-            lines.push(format!("operator, from {not_before} on: {action}"));
-        }
-        let clients = self.clients.iter().enumerate();
-        let mut operations = clients.flat_map(|(index, client)| {
-            client.operations.iter().map(move |PlannedOperation { think, member, action }| {
-                format!("client {index}, after {think}, asks {member}: {action}")
-            })
-        });
-        lines.extend(operations.by_ref().take(MAX_OPERATIONS_LISTED));
-        if let more @ 1.. = operations.count() {
-            lines.push(format!("and {more} operations more, in the repro file"));
-        }
+        let sent = SentRequests::of(self);
+        lines.extend(self.operator.operations.iter().map(|change| sent.of_operator(change)));
+        let mut operations = sent.of_clients();
+        operations.truncate(MAX_OPERATIONS_LISTED);
+        let more = self.size().operations - operations.len();
+        lines.extend(operations);
+        lines.extend((more > 0).then(|| format!("and {more} operations more, in the repro file")));
         lines
     }
 
@@ -144,14 +141,16 @@ impl campaign::Schedule for Schedule {
     }
 
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Schedule)> {
-        let without_change = (0..self.operator.operations.len()).rev().map(|at| {
+        let sent = Rc::new(LazyCell::new(|| SentRequests::of(self)));
+        let of_operator = Rc::clone(&sent);
+        let without_change = (0..self.operator.operations.len()).rev().map(move |at| {
             let mut less = self.clone();
-            (format!("operator: {}", less.operator.operations.remove(at)), less)
+            (of_operator.of_operator(&less.operator.operations.remove(at)), less)
         });
-        without_change.chain((0..self.clients.len()).rev().filter_map(|client| {
+        without_change.chain((0..self.clients.len()).rev().filter_map(move |client| {
             let mut less = self.clone();
-            let operation = less.clients[client].operations.pop()?;
-            Some((format!("client {client}: {operation}"), less))
+            less.clients[client].operations.pop()?;
+            Some((sent.of_client(client, less.clients[client].operations.len())?, less))
         }))
     }
 
@@ -162,13 +161,14 @@ impl campaign::Schedule for Schedule {
 
 /// The nodes of a cluster, and its special settings.
 fn settings(cluster: &ClusterPlan) -> String {
-    let ClusterPlan { members, spares, snapshots, limits, lease, priorities, .. } = cluster;
+    let ClusterPlan { members, spares, snapshots, limits, quota, lease, priorities, .. } = cluster;
     let SnapshotPlan { every, keep } = snapshots;
     let settings = [
         Some(format!("{members} members")),
         (*spares > 0).then(|| format!("{spares} spare{}", if *spares == 1 { "" } else { "s" })),
         (*snapshots != SnapshotPlan::default())
             .then(|| format!("snapshots every {every} entries keeping {keep}")),
+        quota.map(|quota| format!("a quota of {quota} bytes")),
         (*limits != LimitsPlan::default()).then(|| "limits of its own".to_owned()),
         lease
             .as_ref()

@@ -131,12 +131,12 @@ impl Writer {
     }
 }
 
-fn entries(first: u64, last: u64) -> String {
+pub(crate) fn entries(first: u64, last: u64) -> String {
     if first == last { format!("entry {last}") } else { format!("entries {first} to {last}") }
 }
 
 /// A configuration as raft writes it, `1 2 | 2 3`, with the names that members have here.
-fn with_names(configuration: &str) -> String {
+pub(crate) fn with_names(configuration: &str) -> String {
     let name = |word: &str| {
         let id = word.parse::<u32>().ok().and_then(|id| id.checked_sub(1));
         id.map_or_else(|| word.to_owned(), |id| NodeId(id).to_string())

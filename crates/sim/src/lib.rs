@@ -22,6 +22,7 @@ pub mod repro;
 mod run;
 pub mod scenario;
 pub mod schedule;
+mod sent_requests;
 pub mod shrink;
 
 /// Quorate's members and their clients in a simulated world, run by a schedule.

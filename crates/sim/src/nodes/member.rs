@@ -688,7 +688,7 @@ fn to_timer_id(timer: Timer) -> TimerId {
     })
 }
 
-fn from_timer_id(timer: TimerId) -> Timer {
+pub(crate) fn from_timer_id(timer: TimerId) -> Timer {
     match timer.0 {
         0 => Timer::Election,
         1 => Timer::Heartbeat,

@@ -26,6 +26,7 @@ mod streams;
 mod trace_message;
 mod translate;
 mod watcher;
+pub(crate) mod wording;
 
 use serde_json::Value;
 
@@ -41,7 +42,8 @@ pub(crate) use locker::{Company, LockerNode, Loss};
 #[cfg(test)]
 pub(crate) use member::Answer;
 pub(crate) use member::{
-    Activity, HEARTBEAT_TIMER, MemberNode, Parcel, Reply, RequestKind, to_node, to_raft_id, to_time,
+    Activity, HEARTBEAT_TIMER, MemberNode, Parcel, Reply, RequestKind, from_timer_id, to_node,
+    to_raft_id, to_time,
 };
 pub use message::Message;
 pub(crate) use operator::{FALSE_ALARM, OperatorNode, Surroundings};

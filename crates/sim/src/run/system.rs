@@ -15,12 +15,14 @@ use super::altered::Altered;
 use super::rewind::Rewound;
 use crate::consensus::Violation;
 use crate::engine::{
-    Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, System, View, WorldTime,
+    Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, System, TimerId, View, WorldTime,
 };
 use crate::invariants::{Invariants, place_kept};
+use crate::nodes::wording::{self, MemberState};
 use crate::nodes::{
     Around, ClientCounts, ClientNode, ClusterNode, Company, LockerNode, MemberNode, Message,
-    OperatorNode, Surroundings, WatcherNode, directory, exposed, refusals, to_node, to_raft_id,
+    OperatorNode, Surroundings, WatcherNode, directory, exposed, from_timer_id, refusals, to_node,
+    to_raft_id,
 };
 use crate::schedule::Schedule;
 
@@ -218,8 +220,12 @@ impl System for Cluster {
             let founds = node.0 < self.schedule.cluster.members && !self.replaced[node.index()];
             let booted = MemberNode::boot(&self.schedule, founds, io);
             return match booted {
-                Ok(member) => Ok(ClusterNode::Member(Box::new(member))),
+                Ok(member) => {
+                    io.note(|| wording::of_start(&member.member).into());
+                    Ok(ClusterNode::Member(Box::new(member)))
+                }
                 Err((NoStart::Refused, reason)) => {
+                    io.note(|| format!("says: {reason}").into());
                     self.refusals.insert(node, reason);
                     Err(NoStart::Refused)
                 }
@@ -259,7 +265,11 @@ impl System for Cluster {
                     return;
                 }
                 let acknowledged = self.invariants.acknowledged();
+                let before = io.is_traced().then(|| MemberState::of(&member.member));
                 member.handle(input, acknowledged, io);
+                if let Some(before) = before {
+                    wording::note_step(&before, member, io);
+                }
             }
             ClusterNode::Client(client) => {
                 client.handle(input, &mut self.recorder, &mut self.counts, io);
@@ -368,5 +378,24 @@ impl System for Cluster {
 
     fn describe_node(&self, node: &ClusterNode) -> Value {
         node.describe()
+    }
+
+    fn message_text(&self, message: &Message) -> Option<String> {
+        Some(wording::of_message(message))
+    }
+
+    fn node_name(&self, node: NodeId) -> Option<String> {
+        let after =
+            |first: usize, what: &str| Some(format!("{what} {}", node.index().checked_sub(first)?));
+        if self.operator() == Some(node) {
+            return Some("the operator".to_owned());
+        }
+        (after(self.first_watcher(), "watcher"))
+            .or_else(|| after(self.first_locker(), "locker"))
+            .or_else(|| after(self.members(), "client"))
+    }
+
+    fn timer_name(&self, node: NodeId, timer: TimerId) -> Option<String> {
+        self.is_member(node).then(|| format!("{:?}", from_timer_id(timer)).to_lowercase())
     }
 }

@@ -3,6 +3,7 @@
 //! `dist` builds the packages that people install, and `pgo` the program for long campaigns. The others plant
 //! mistakes in a copy of the code:
 //! - `canaries` requires that campaigns of seeds report each known mistake;
+//! - `causes` counts the reports that name the step which a known mistake changes;
 //! - `models` requires that searches of the models find the mistakes that the models can express;
 //! - `independent` counts the mistakes that campaigns find among those chosen without a look at the simulator;
 //! - `mutants` generates new mistakes by rule.
@@ -15,6 +16,7 @@
 
 mod canary;
 mod cargo;
+mod causes;
 mod dist;
 mod hunt;
 mod independent;
@@ -46,6 +48,9 @@ use record::{Measured, Record};
 enum Chore {
     /// Plants each mistake of canaries/ in a copy of the code and requires that it is reported
     Canaries(Options),
+    /// Measures how small the canaries' shrunk schedules are, and whether their reports name a step that the
+    /// patch changes
+    Causes(causes::Options),
     /// Requires that searches of the models find the mistakes of the specification, and the canaries
     /// that name a model
     Models {
@@ -155,6 +160,7 @@ fn keep_shard(chosen: &mut Vec<Canary>, (part, parts): (usize, usize)) {
 fn main() -> ExitCode {
     let outcome = match Chore::parse() {
         Chore::Canaries(options) => canaries(&options),
+        Chore::Causes(options) => causes::run(&options),
         Chore::Models { record } => models(record),
         Chore::Independent(options) => independent::run(&options),
         Chore::Mutants(options) => mutants::run(&options),
@@ -277,6 +283,9 @@ fn commit(root: &Path) -> Result<String, Error> {
     Ok(if is_clean { name } else { name + "+" })
 }
 
+/// A change of the files of a copy.
+type Edit = fn(&mut tree::Files) -> Result<(), Error>;
+
 /// `quorate` with all mistakes in it.
 struct Program {
     binary: PathBuf,
@@ -286,7 +295,12 @@ struct Program {
 
 impl Program {
     fn build(root: &Path, canaries: &[Canary]) -> Result<Program, Error> {
-        let (work, tree) = Program::plant(root, canaries)?;
+        Program::build_with(root, canaries, |_| Ok(()))
+    }
+
+    /// Builds it after one more change of the planted files.
+    fn build_with(root: &Path, canaries: &[Canary], edit: Edit) -> Result<Program, Error> {
+        let (work, tree) = Program::plant(root, canaries, edit)?;
         let status = cargo::in_copy(root, &work, &cargo::PROGRAM).status();
         if !status.map_err(Error::io("start cargo in", &tree))?.success() {
             return Err(Error::Build(": see cargo's messages above".to_owned()));
@@ -296,17 +310,18 @@ impl Program {
 
     /// Builds it as the program for long campaigns is built.
     fn build_for_campaigns(root: &Path, canaries: &[Canary]) -> Result<Program, Error> {
-        let (work, tree) = Program::plant(root, canaries)?;
+        let (work, tree) = Program::plant(root, canaries, |_| Ok(()))?;
         let binary = pgo::build(&tree, &work.join("pgo"), pgo::CPU)?;
         Ok(Program { binary, tree, out: work.join("out") })
     }
 
     /// Writes a copy of the code with all these mistakes. Returns the folder to work in, and the copy's.
-    fn plant(root: &Path, canaries: &[Canary]) -> Result<(PathBuf, PathBuf), Error> {
+    fn plant(root: &Path, canaries: &[Canary], edit: Edit) -> Result<(PathBuf, PathBuf), Error> {
         let work = root.join("target").join("canaries");
         let tree = work.join("tree");
         let mut files = tree::tracked(root)?;
         planted::plant(&mut files, canaries)?;
+        edit(&mut files)?;
         tree::rename_versions(&mut files, "canaries");
         tree::write(&tree, &files)?;
         println!("builds quorate with {} canaries in it", canaries.len());

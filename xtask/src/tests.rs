@@ -349,6 +349,17 @@ fn every_canary_of_the_project_is_in_good_form_and_can_be_planted() {
 }
 
 #[test]
+fn the_engine_has_the_places_at_which_a_mistake_can_be_stopped() {
+    let mut tree = tree::tracked(&crate::root()).expect("the tree is readable");
+    let canaries = canary::load(&crate::root().join("canaries")).expect("all are in good form");
+    planted::plant(&mut tree, &canaries[..1]).expect("it fits");
+    crate::causes::count_steps(&mut tree).expect("the engine is as expected");
+    let asks = |content: &&Vec<u8>| String::from_utf8_lossy(content).contains("steps::is_early()");
+    let crates = tree.iter().filter(|(name, _)| name.starts_with("crates/"));
+    assert!(crates.map(|(_, content)| content).any(|content| asks(&content)));
+}
+
+#[test]
 fn packages_of_a_changed_tree_have_versions_of_their_own() {
     let manifest = "[workspace.package]\nversion = \"0.1.0\"\nedition = \"2024\"\n\
                     [workspace.dependencies]\nvote = { path = \"vote\", version = \"0.1.0\" }\n";

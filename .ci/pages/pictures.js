@@ -8,7 +8,7 @@ const { launch, isReady } = require("./browser.js");
 (async () => {
   const [program, run, folder] = process.argv.slice(2).map((name) => path.resolve(name));
   const browser = await launch();
-  const page = await browser.newPage({ viewport: { width: 1200, height: 760 } });
+  const page = await browser.newPage({ viewport: { width: 1200, height: 840 } });
   await page.goto("file://" + path.join(run, "index.html"));
   await isReady(page);
   await page.screenshot({ path: path.join(folder, "a-failing-seed.png") });
@@ -21,6 +21,9 @@ const { launch, isReady } = require("./browser.js");
   }
   await page.goto("file://" + path.join(whole, "index.html"));
   await isReady(page);
+  await page.setViewportSize({ width: 1200, height: 760 });
+  await page.click("#views >> text=Time line");
+  await page.waitForTimeout(500);
   await page.screenshot({ path: path.join(folder, "a-run.png") });
   const server = spawn(program, ["view", run, "--serve"], { stdio: ["ignore", "pipe", "ignore"] });
   const said = await new Promise((resolve) => server.stdout.once("data", resolve));

@@ -168,7 +168,9 @@ impl Member {
                 unreachable!("members ask nobody")
             }
             Input::Timer(_) => {
-                self.raft.tick();
+                if !self.waits_for_snapshot() {
+                    self.raft.tick();
+                }
                 self.give_up_snapshots();
                 io.set_timer(TICK, TICK_TIME);
             }
@@ -185,6 +187,13 @@ impl Member {
         }
         self.patience.impose(&mut self.raft, io);
         self.carry_out(io);
+    }
+
+    /// Whether it follows, and raft-rs has not heard yet that the last snapshot is applied. It must not
+    /// stand for election then: raft-rs would read the entries that the snapshot has replaced, and panic.
+    fn waits_for_snapshot(&self) -> bool {
+        let snapshot = self.raft.store().last_snapshot().get_metadata().index;
+        self.raft.raft.state != StateRole::Leader && self.raft.raft.raft_log.applied < snapshot
     }
 
     fn ask(&mut self, client: NodeId, request: u32, what: Request, io: &mut Io<'_, Message>) {

@@ -122,7 +122,20 @@ impl campaign::Schedule for Schedule {
 
     fn shrink(shrinker: &mut Shrinker<Schedule>) {
         shrinker.remove_faults();
+        // In a world without chance, a removed operation does not change the fate of later messages.
+        shrinker.simplify(&[
+            |it| it.world.network.loss_ppm = 0,
+            |it| it.world.network.duplicate_ppm = 0,
+            |it| it.world.network.reorder_ppm = 0,
+            |it| it.world.network.replay_ppm = 0,
+            |it| it.world.network.tail_ppm = 0,
+            |it| it.world.network.jitter = Nanos::ZERO,
+            |it| it.world.disk.tail_ppm = 0,
+            |it| it.world.disk.jitter = Nanos::ZERO,
+        ]);
         shrinker.remove_from(|schedule| &mut schedule.operations);
+        shrinker.remove_faults();
+        shrinker.shorten_faults();
     }
 
     fn replay_command(&self, file: &Path) -> String {

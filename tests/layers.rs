@@ -27,6 +27,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("embed", &["disk", "server"]),
     ("engine", &["checker", "history", "page", "vfs"]),
     ("tokio", &["engine"]),
+    ("run", &["engine", "history", "vfs"]),
     (
         "sim",
         &[
@@ -39,7 +40,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "cli",
         &[
             "backup", "checker", "disk", "history", "models", "mvcc", "page", "proto", "record",
-            "server", "sim", "spec", "verifier", "vfs", "wal",
+            "run", "server", "sim", "spec", "verifier", "vfs", "wal",
         ],
     ),
 ];

@@ -16,6 +16,7 @@ use crate::output::{ColorWhen, Format};
 use crate::record::RecordArgs;
 use crate::replay::{ReplayArgs, ShrinkArgs};
 use crate::restore::{MigrateArgs, RestoreArgs};
+use crate::run::RunArgs;
 use crate::serve::ServeArgs;
 use crate::sim::SimArgs;
 use crate::store::StoreArgs;
@@ -74,6 +75,8 @@ pub(crate) struct GlobalArgs {
 pub(crate) enum Command {
     /// Run a simulated cluster under seeded schedules of faults, and check every step
     Sim(SimArgs),
+    /// Run unchanged Linux programs as a cluster under seeded faults, and judge what clients see
+    Run(RunArgs),
     /// Run one schedule again, and compare the outcome
     Replay(ReplayArgs),
     /// Find the smallest schedule that still fails in the same way

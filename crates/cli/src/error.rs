@@ -30,10 +30,11 @@ impl Error {
         Self { what: what.into(), excerpt: None, remedy: None, others: Vec::new() }
     }
 
-    /// A message of the libraries, which say what to do after the last semicolon.
+    /// A message of the libraries, which say what to do after the last semicolon of the first line.
     pub(crate) fn of_sentence(message: &str) -> Self {
-        match message.rsplit_once("; ") {
-            Some((what, remedy)) => Error::with_remedy(what, remedy),
+        let (sentence, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
+        match sentence.rsplit_once("; ") {
+            Some((what, remedy)) => Error::with_remedy(format!("{what}{rest}"), remedy),
             None => Error::new(message),
         }
     }

@@ -32,6 +32,7 @@ mod record;
 mod replay;
 mod restore;
 mod room;
+mod run;
 mod serve;
 mod sim;
 mod store;
@@ -141,6 +142,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
             "this program was built for campaigns, without the server and the models",
             "use the one that 'cargo build --release' builds",
         )),
+        Command::Run(args) => run::run(args, output),
         Command::Sim(args) => sim::run(args, output),
         Command::Replay(args) => replay::run(args, output),
         Command::Shrink(args) => replay::shrink(args, output),

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use quorate_run::Cluster;
 use quorate_sim::Seed;
 use quorate_sim::engine::campaign::repro::{self, Head};
 use quorate_sim::engine::campaign::{
@@ -35,7 +36,7 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = REPLAY_EXAMPLES)]
 pub(crate) struct ReplayArgs {
-    /// A repro file, a model's counterexample, or with --seed a scenario
+    /// A repro file, a model's counterexample, or with --seed a scenario or a cluster file
     #[arg(value_name = "REPRO|SCENARIO")]
     pub(crate) what: String,
     /// The seed of the scenario, decimal or 0x…
@@ -44,6 +45,10 @@ pub(crate) struct ReplayArgs {
     /// Write the run's history, trace and schedule into this folder
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
+    /// Stop a run of 'quorate run' at this simulated time, and leave each node's data directory and
+    /// a core file of each process in --out [default there: out/stopped]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub(crate) until: Option<Duration>,
 }
 
 const SHRINK_EXAMPLES: &str = "\
@@ -72,9 +77,10 @@ pub(crate) struct ShrinkArgs {
 /// or what a command takes for a subject. Another kind is another arm here.
 macro_rules! with_subject {
     ($name:expr, $function:ident $arguments:tt) => {
-        match Head::read(&repro_file($name)).as_ref().map(|head| head.subject.as_str()) {
-            Some("sim") | None => $function::<Scenario> $arguments,
-            Some(other) => Err(Error::with_remedy(
+        match subject_of($name).as_str() {
+            "sim" => $function::<Scenario> $arguments,
+            "run" => $function::<Cluster> $arguments,
+            other => Err(Error::with_remedy(
                 format!("{} is a run of '{other}', which this program does not know", $name),
                 "replay it with the program that wrote it",
             )),
@@ -82,8 +88,13 @@ macro_rules! with_subject {
     };
 }
 
+fn subject_of(name: &str) -> String {
+    let other = || if crate::run::is_cluster_file(name) { "run" } else { "sim" }.to_owned();
+    Head::read(&repro_file(name)).map_or_else(other, |head| head.subject)
+}
+
 /// A run's folder stands for the schedule in it.
-fn repro_file(name: &str) -> PathBuf {
+pub(crate) fn repro_file(name: &str) -> PathBuf {
     Some(Path::new(name).join("repro.toml")).filter(|file| file.is_file()).unwrap_or(name.into())
 }
 
@@ -98,7 +109,16 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         }
         return trail.replay(&args.what, output);
     }
-    with_subject!(&args.what, replay(args, output))
+    match args.until {
+        None => with_subject!(&args.what, replay(args, output)),
+        Some(time) if subject_of(&args.what) == "run" => {
+            crate::run::replay_until(args, time, output)
+        }
+        Some(_) => Err(Error::with_remedy(
+            format!("{} is no run of 'quorate run', and --until is for those", args.what),
+            "step through a run of the simulator with 'quorate view --serve'",
+        )),
+    }
 }
 
 fn replay<S: Subject<Schedule: DeserializeOwned>>(

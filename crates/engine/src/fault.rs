@@ -381,7 +381,7 @@ impl Fault {
     }
 
     /// Swaps two nodes in it.
-    pub(super) fn exchange(&mut self, one: NodeId, other: NodeId) {
+    pub fn exchange(&mut self, one: NodeId, other: NodeId) {
         for node in self.nodes_mut() {
             *node = match *node {
                 node if node == one => other,

@@ -112,7 +112,8 @@ impl Noise {
     }
 
     /// The sum of both; rates end at a million.
-    pub(crate) fn plus(self, other: Noise) -> Noise {
+    #[must_use]
+    pub fn plus(self, other: Noise) -> Noise {
         let rate = |a: u32, b: u32| a.saturating_add(b).min(1_000_000);
         Noise {
             loss_ppm: rate(self.loss_ppm, other.loss_ppm),
@@ -145,15 +146,16 @@ impl fmt::Display for Noise {
 
 /// The fate of one message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Fate {
+#[non_exhaustive]
+pub struct Fate {
     /// The delay after which it arrives; `None` when it is lost.
-    pub(crate) arrives: Option<Nanos>,
+    pub arrives: Option<Nanos>,
     /// The delay of a second copy.
-    pub(crate) duplicate: Option<Nanos>,
+    pub duplicate: Option<Nanos>,
     /// The delay of a copy that comes long after.
-    pub(crate) replay: Option<Nanos>,
+    pub replay: Option<Nanos>,
     /// Whether it was held back.
-    pub(crate) held_back: bool,
+    pub held_back: bool,
 }
 
 impl NetworkConfig {
@@ -162,7 +164,7 @@ impl NetworkConfig {
     /// The four words decide loss, copies, jitter and delays. The delays of rare cases (a message
     /// that is held back, a late copy) are mixed out of the same words instead of being drawn, so
     /// that every message takes equally many.
-    pub(crate) fn fate(&self, bits: u128, noise: Noise) -> Fate {
+    pub fn fate(&self, bits: u128, noise: Noise) -> Fate {
         let words = [bits as u32, (bits >> 32) as u32, (bits >> 64) as u32, (bits >> 96) as u32];
         let picks = |word: u32| scale_u32(word, 1_000_000);
         let jitter = scale_u32(words[2], self.jitter.as_nanos() + 1);

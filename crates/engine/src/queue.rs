@@ -20,7 +20,7 @@ type Key = u128;
 
 /// Events in order of their time; those of one instant in the order they were pushed.
 #[derive(Clone, Debug)]
-pub(crate) struct EventQueue<E> {
+pub struct EventQueue<E> {
     heap: BinaryHeap<Reverse<Key>>,
     slots: Vec<Option<E>>,
     /// Those that are empty.
@@ -28,8 +28,15 @@ pub(crate) struct EventQueue<E> {
     pushed: u64,
 }
 
+impl<E> Default for EventQueue<E> {
+    fn default() -> EventQueue<E> {
+        EventQueue::new()
+    }
+}
+
 impl<E> EventQueue<E> {
-    pub(crate) fn new() -> EventQueue<E> {
+    /// An empty queue.
+    pub fn new() -> EventQueue<E> {
         EventQueue { heap: BinaryHeap::new(), slots: Vec::new(), free: Vec::new(), pushed: 0 }
     }
 
@@ -38,7 +45,7 @@ impl<E> EventQueue<E> {
     /// # Panics
     /// With more than 16 million events in flight, or more than 10^12 ever pushed: a run's event
     /// budget ends it long before.
-    pub(crate) fn push(&mut self, time: WorldTime, event: E) {
+    pub fn push(&mut self, time: WorldTime, event: E) {
         assert!(self.pushed < 1 << SEQUENCE_BITS, "the event queue's sequence numbers ran out");
         let slot = self.store(event);
         let order = self.pushed << SLOT_BITS | u64::from(slot);
@@ -47,12 +54,12 @@ impl<E> EventQueue<E> {
     }
 
     /// When the first event is due.
-    pub(crate) fn next_time(&self) -> Option<WorldTime> {
+    pub fn next_time(&self) -> Option<WorldTime> {
         self.heap.peek().map(|Reverse(key)| WorldTime::from_nanos((key >> 64) as u64))
     }
 
     /// Takes the first event if it is due at `until` or before.
-    pub(crate) fn pop_until(&mut self, until: WorldTime) -> Option<(WorldTime, E)> {
+    pub fn pop_until(&mut self, until: WorldTime) -> Option<(WorldTime, E)> {
         let time = self.next_time().filter(|time| *time <= until)?;
         let Reverse(key) = self.heap.pop()?;
         let slot = (key as u32) & ((1 << SLOT_BITS) - 1);

@@ -7,6 +7,7 @@
     reason = "a campaign has a time limit and says how long it took; no run depends on it"
 )]
 
+use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use cpu_time::ThreadTime;
@@ -34,20 +35,32 @@ impl Stopwatch {
     }
 }
 
-/// The processor time of this thread.
+thread_local! {
+    static CHARGED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
+
+/// Counts processor time as this thread's, which other threads or processes have spent for it.
+pub fn charge(time: Duration) {
+    CHARGED.set(CHARGED.get() + time);
+}
+
+/// The processor time of this thread, with what it was [charged](charge).
 #[derive(Debug)]
-pub struct CpuStopwatch(ThreadTime);
+pub struct CpuStopwatch {
+    start: ThreadTime,
+    charged_before: Duration,
+}
 
 impl CpuStopwatch {
     /// Starts now.
     #[must_use]
     pub fn start() -> CpuStopwatch {
-        CpuStopwatch(ThreadTime::now())
+        CpuStopwatch { start: ThreadTime::now(), charged_before: CHARGED.get() }
     }
 
     /// The processor time since the start.
     #[must_use]
     pub fn elapsed(&self) -> Duration {
-        self.0.elapsed()
+        self.start.elapsed() + (CHARGED.get() - self.charged_before)
     }
 }

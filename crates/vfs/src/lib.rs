@@ -31,7 +31,7 @@ use bytes::Bytes;
 #[cfg(any(test, feature = "conformance"))]
 pub use cut_off::CutOff;
 pub use error::DiskError;
-pub use mem::{DiskFailure, MemDisk, PowerLoss, Struck, Unsynced};
+pub use mem::{DiskFailure, MemDisk, MemFile, PowerLoss, Struck, Unsynced};
 pub use op::DiskOp;
 pub use path::DiskPath;
 pub use view::DiskView;

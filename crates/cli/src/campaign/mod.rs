@@ -38,6 +38,11 @@ pub(crate) trait Subject: campaign::Subject + Sized + 'static {
 
     /// The subject that a name or a file on the command line stands for.
     fn find(name: &str) -> Result<Self, Error>;
+
+    /// The same subject in a campaign that writes to this folder.
+    fn writing_to(self, _out: &Path) -> Self {
+        self
+    }
 }
 
 /// The options of a campaign. The command names its subjects by an argument with the id `scenarios`.
@@ -165,7 +170,7 @@ fn begin<S: Subject>(scenarios: Vec<String>, args: &CampaignArgs) -> Result<Camp
         shrink: !args.no_shrink,
     };
     let from = args.seed.or(args.from).unwrap_or_else(fresh_seed);
-    let options = options(&plan, from, args.shard.unwrap_or(Shard::WHOLE), args.jobs)?;
+    let options = options(&plan, from, args.shard.unwrap_or(Shard::WHOLE), args.jobs, &args.out)?;
     Ok(Campaign {
         report: Report::new(&options),
         plan,
@@ -200,7 +205,8 @@ fn resume<S: Subject>(path: &Path, args: &CampaignArgs) -> Result<Campaign<S>, E
     }
     plan.max_failures = args.max_failures.unwrap_or(plan.max_failures);
     plan.shrink &= !args.no_shrink;
-    let mut options = options::<S>(&plan, report.from, report.shard, args.jobs)?;
+    let out = file.parent().unwrap_or(Path::new("")).to_owned();
+    let mut options = options::<S>(&plan, report.from, report.shard, args.jobs, &out)?;
     let left = |limit: Duration| limit.saturating_sub(Duration::from_nanos(report.wall_ns));
     options.time_limit = options.time_limit.map(left);
     let mut scenarios = plan.scenarios.iter().zip(&options.batches).zip(&report.scenarios);
@@ -209,7 +215,6 @@ fn resume<S: Subject>(path: &Path, args: &CampaignArgs) -> Result<Campaign<S>, E
         let what = format!("{scenario}: the scenario has changed since {name} was written");
         return Err(Error::with_remedy(what, "put it back as it was, or begin a new campaign"));
     }
-    let out = file.parent().unwrap_or(Path::new("")).to_owned();
     Ok(Campaign { plan, options, report, out, file: Some(file), saved_at_once: true })
 }
 
@@ -218,11 +223,12 @@ fn options<S: Subject>(
     from: Seed,
     shard: Shard,
     jobs: Option<NonZeroUsize>,
+    out: &Path,
 ) -> Result<CampaignOptions<S>, Error> {
     let mut batches = Vec::new();
     let mut names = BTreeSet::new();
     for given in &plan.scenarios {
-        let scenario = S::find(given)?;
+        let scenario = S::find(given)?.writing_to(out);
         // Reports and files refer to a scenario by its name.
         if !names.insert(scenario.name().to_owned()) {
             let what = format!("{given}: there are two scenarios '{}'", scenario.name());

@@ -16,6 +16,7 @@ mod porcupine;
 mod record;
 mod released;
 mod restore;
+mod run;
 mod serve;
 mod sim;
 mod store;

@@ -7,6 +7,7 @@ use crate::common::{finish, quorate, run, write};
 
 const COMMANDS: &[&str] = &[
     "sim",
+    "run",
     "replay",
     "shrink",
     "check",

@@ -13,13 +13,15 @@ const SECTOR: usize = SECTOR_BYTES as usize;
 /// last sync, the content before is kept beside it, so that writing and syncing cost what the
 /// bytes written cost, however large the file is.
 #[derive(Debug, Clone, Default)]
-pub(super) struct MemFile {
+pub struct MemFile {
     /// The content up to some offset, from which on the file is zero.
     data: Vec<u8>,
     /// The length, at least that of `data`.
     len: u64,
     /// The length after a loss of power that spares nothing.
     durable_len: u64,
+    /// The least length since the last sync.
+    shortest_len: u64,
     /// The sectors written since the last sync, ascending.
     dirty: Vec<DirtySector>,
     /// The contents that they had.
@@ -40,15 +42,39 @@ struct DirtySector {
 }
 
 impl MemFile {
-    pub(super) fn len(&self) -> u64 {
+    /// Its length, as programs see it.
+    #[must_use]
+    #[expect(clippy::len_without_is_empty, reason = "it is no collection")]
+    pub fn len(&self) -> u64 {
         self.len
     }
 
-    pub(super) fn data_end(&self) -> u64 {
+    /// The length that it had at its last sync.
+    #[must_use]
+    pub fn durable_len(&self) -> u64 {
+        self.durable_len
+    }
+
+    /// The least length that it has had since its last sync.
+    #[must_use]
+    pub fn shortest_len(&self) -> u64 {
+        self.shortest_len
+    }
+
+    /// The sectors that were written since its last sync, in the order in which faults ask for them.
+    pub fn unsynced_sectors(&self) -> impl Iterator<Item = u64> {
+        self.dirty.iter().map(|dirty| dirty.sector)
+    }
+
+    /// The offset from which on it is zero.
+    #[must_use]
+    pub fn data_end(&self) -> u64 {
         self.data.len() as u64
     }
 
-    pub(super) fn is_clean(&self) -> bool {
+    /// Whether all of it is synced.
+    #[must_use]
+    pub fn is_clean(&self) -> bool {
         self.dirty.is_empty() && self.stale.is_empty() && self.len == self.durable_len
     }
 
@@ -63,7 +89,9 @@ impl MemFile {
             + self.writes.capacity() * size_of::<(u64, u64)>()
     }
 
-    pub(super) fn read(&self, offset: u64, len: usize) -> Bytes {
+    /// Reads up to `len` bytes.
+    #[must_use]
+    pub fn read(&self, offset: u64, len: usize) -> Bytes {
         let available = self.len.saturating_sub(offset);
         let len = len.min(usize::try_from(available).unwrap_or(usize::MAX));
         let start = usize::try_from(offset).map_or(self.data.len(), |at| at.min(self.data.len()));
@@ -77,7 +105,11 @@ impl MemFile {
         Bytes::from(bytes)
     }
 
-    pub(super) fn write(&mut self, offset: u64, data: &[u8]) {
+    /// Writes, and lengthens it if need be.
+    ///
+    /// # Panics
+    /// If the offset does not fit into memory.
+    pub fn write(&mut self, offset: u64, data: &[u8]) {
         if data.is_empty() {
             return;
         }
@@ -96,18 +128,20 @@ impl MemFile {
         self.len = self.len.max(end as u64);
     }
 
-    pub(super) fn set_len(&mut self, len: u64) {
+    /// Lengthens it with zeros, or cuts it off.
+    pub fn set_len(&mut self, len: u64) {
         if len < self.data_end() {
             // What is cut off reads as zero if the file grows again.
             let len = len as usize;
             self.mark_dirty(len / SECTOR, (self.data.len() - 1) / SECTOR);
             self.data.truncate(len);
         }
-        self.len = len;
+        (self.len, self.shortest_len) = (len, self.shortest_len.min(len));
     }
 
-    pub(super) fn sync(&mut self) {
-        self.durable_len = self.len;
+    /// Makes its content and its length durable.
+    pub fn sync(&mut self) {
+        (self.durable_len, self.shortest_len) = (self.len, self.len);
         self.dirty.clear();
         self.before.clear();
         self.writes.clear();
@@ -115,7 +149,7 @@ impl MemFile {
 
     /// A sync that fails: each dirty sector is as before or as after, and clean. The length is kept
     /// in memory, and so still to be synced.
-    pub(super) fn fail_sync(&mut self, keep: &mut impl FnMut(Unsynced) -> bool) {
+    pub fn fail_sync(&mut self, keep: &mut impl FnMut(Unsynced) -> bool) {
         for DirtySector { sector, before } in std::mem::take(&mut self.dirty) {
             if !keep(Unsynced::Sector) {
                 self.restore(sector as usize, before);
@@ -130,7 +164,7 @@ impl MemFile {
 
     /// A sync that fails and leaves the cache as it is: each dirty sector is clean, whether it has
     /// reached the medium or not.
-    pub(super) fn fail_sync_cached(&mut self, keep: &mut impl FnMut(Unsynced) -> bool) {
+    pub fn fail_sync_cached(&mut self, keep: &mut impl FnMut(Unsynced) -> bool) {
         for DirtySector { sector, before } in std::mem::take(&mut self.dirty) {
             if !keep(Unsynced::Sector) {
                 let durable = match before {
@@ -190,8 +224,9 @@ impl MemFile {
         self.rotten.iter().filter(is_there).map(|(byte, _)| *byte as u64)
     }
 
-    /// Returns how many writes it has torn.
-    pub(super) fn power_loss(&mut self, keep: &mut impl FnMut(Unsynced) -> bool) -> u64 {
+    /// Undoes the sectors and the length that were not synced, unless `keep` says so. Returns how
+    /// many writes it has torn.
+    pub fn power_loss(&mut self, keep: &mut impl FnMut(Unsynced) -> bool) -> u64 {
         let mut lost = Vec::new();
         for DirtySector { sector, before } in std::mem::take(&mut self.dirty) {
             if !keep(Unsynced::Sector) {

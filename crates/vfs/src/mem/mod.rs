@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use self::faults::{Faults, io_error};
-use self::file::MemFile;
+pub use self::file::MemFile;
 use self::names::{FileId, NameChange, Names};
 use super::{Disk, DiskError, DiskPath, ReadDisk, SECTOR_BYTES};
 

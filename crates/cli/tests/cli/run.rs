@@ -1,0 +1,150 @@
+//! Tests `quorate run` as a whole. The supervisor has tests of its own, in `crates/run`.
+#![expect(
+    clippy::disallowed_methods,
+    clippy::print_stderr,
+    reason = "the tests read folders and /proc, and say if they cannot run"
+)]
+
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+
+use crate::common::{Run, finish, quorate, write};
+
+/// A node that overwrites its file without a sync, and ends if the file is gone when it starts again.
+const FORGETFUL: &str = r#"
+length = "1s"
+[nodes]
+command = """
+if [ {start} -gt 0 ] && ! [ -s {data}/state ]; then echo 'the state is gone' >&2; exit 1; fi
+echo up; while echo state > {data}/state; do sleep 0.2; done"""
+ready = "up"
+[clients]
+count = 1
+model = "register"
+operations = ["read"]
+command = '''while read line; do echo '{"type":"ok","result":{"value":null}}'; done'''
+[faults.power_loss]
+count = 2
+down = "10ms"
+[faults.slow_disk]
+count = 3
+lasts = "10ms"
+factor = 2
+"#;
+
+/// A folder with this cluster file, unless the machine forbids ptrace.
+fn folder_with(cluster: &str) -> Option<TempDir> {
+    if let Err(reason) = quorate_run::check_machine() {
+        eprintln!("this test did not run: {reason}");
+        return None;
+    }
+    let folder = TempDir::new().expect("a folder");
+    write(folder.path(), "cluster.toml", cluster);
+    Some(folder)
+}
+
+fn run_in(folder: &TempDir, args: &str) -> Run {
+    finish(quorate().current_dir(folder).args(args.split(' ')), "")
+}
+
+fn text(path: &Path) -> String {
+    std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+#[test]
+fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
+    let Some(folder) = folder_with(FORGETFUL) else { return };
+    let said = run_in(&folder, "run cluster.toml --from 1 --max-failures 1").expect_code(1).stdout;
+    assert!(said.contains("the state is gone"), "{said}");
+    let replay = said.lines().find_map(|line| line.split_once("quorate replay ")).expect(&said).1;
+    let failure = folder.path().join(replay.trim_end_matches("/repro.toml"));
+    let repro = text(&failure.join("repro.toml"));
+    assert!(repro.contains("power_loss") && !repro.contains("slow_disk"), "{repro}");
+    assert!(text(&failure.join("output.log")).contains("n0  the state is gone"));
+    assert!(failure.join("index.html").is_file());
+
+    let again = run_in(&folder, &format!("replay {replay} --format json")).expect_code(1);
+    assert_eq!(again.json_lines()[0]["same_trace"], true);
+
+    let until = format!("replay {replay} --until 50ms --out stopped --format json");
+    let stopped = run_in(&folder, &until).expect_code(0).json_lines().remove(0);
+    assert_eq!(stopped["virtual_ns"], 50_000_000);
+    assert!(folder.path().join("stopped/n0/data").is_dir());
+    assert!(folder.path().join(stopped["cores"][0]["core"].as_str().expect("a core")).is_file());
+    assert!(run_in(&folder, &until).expect_code(2).stderr.contains("another run"));
+}
+
+#[test]
+fn shards_of_our_own_server_merge_into_the_whole_campaign() {
+    let cluster = "length = '500ms'\n[nodes]\nready = '^ready'\n\
+        command = '{quorate} serve --data-dir {data} --listen-client-urls http://{address}:2379 \
+        --advertise-client-urls http://{address}:2379'\n[clients]\nmodel = 'etcd'\ncount = 2\n\
+        [faults.power_loss]\ncount = 1\ndown = '10ms'";
+    let Some(folder) = folder_with(cluster) else { return };
+    let summary = |args: &str| {
+        let run = run_in(&folder, &format!("run {args} --format json")).expect_code(0);
+        let summary = run.json_lines().pop().expect("a summary");
+        [summary["seeds"].clone(), summary["events"].clone(), summary["operations"].clone()]
+    };
+    let whole = summary("cluster.toml --from 1 --seeds 2 --jobs 2 --out whole");
+    assert!(whole.iter().all(|count| !count.is_null()), "{whole:?}");
+    summary("cluster.toml --from 1 --seeds 2 --shard 1/2 --out a");
+    summary("cluster.toml --from 1 --seeds 2 --shard 2/2 --out b");
+    assert_eq!(summary("--merge a b"), whole);
+}
+
+#[test]
+fn bad_input_is_named_and_ends_with_2() {
+    let Some(folder) = folder_with(&FORGETFUL.replace("echo up;", "no-such-program || exit;"))
+    else {
+        return;
+    };
+    write(folder.path(), "typo.toml", "[nodes]\ncomand = 'x'");
+    for (args, expected) in [
+        ("run cluster.toml", "no-such-program"),
+        ("run typo.toml", "command"),
+        ("run missing.toml", "missing.toml"),
+        ("replay smoke --seed 1 --until 1s", "quorate view"),
+    ] {
+        let said = run_in(&folder, args).expect_code(2).stderr;
+        assert!(said.contains(expected), "{args}: {said}");
+    }
+}
+
+/// The living processes whose command line has this word.
+fn processes_with(word: &str) -> usize {
+    let entries = std::fs::read_dir("/proc").expect("Linux").flatten();
+    let lines = entries.filter_map(|entry| std::fs::read(entry.path().join("cmdline")).ok());
+    lines.filter(|line| String::from_utf8_lossy(line).contains(word)).count()
+}
+
+#[test]
+fn no_process_outlives_an_interrupted_or_killed_supervisor() {
+    for signal in [Signal::INT, Signal::KILL] {
+        let word = format!("marked-{}-{}", std::process::id(), signal.as_raw());
+        let cluster = FORGETFUL
+            .replace("echo up;", &format!("sleep 1000 & echo up {word};"))
+            .replace("exit 1", "true");
+        let Some(folder) = folder_with(&cluster) else { return };
+        let mut command = quorate();
+        command.current_dir(&folder).args(["run", "cluster.toml", "--for", "5m"]);
+        let mut child =
+            command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("it starts");
+        let becomes = |condition: &dyn Fn(usize) -> bool| {
+            (0..60_000).any(|_| {
+                std::thread::sleep(Duration::from_millis(1));
+                condition(processes_with(&word))
+            })
+        };
+        let has_run = becomes(&|count| count > 0);
+        kill_process(Pid::from_child(&child), signal).expect("it is there");
+        BufReader::new(child.stdout.take().expect("it was piped")).lines().for_each(drop);
+        child.wait().expect("it ends");
+        assert!(has_run && becomes(&|count| count == 0), "{signal:?}");
+    }
+}

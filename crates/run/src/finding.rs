@@ -1,0 +1,124 @@
+//! Why a run ends early.
+
+use std::collections::VecDeque;
+use std::sync::LazyLock;
+
+use quorate_engine::campaign::{Failure, FailureKind};
+use regex_lite::Regex;
+
+pub(crate) const NODE_ENDED: &str = "NodeEnded";
+/// How much of a program's output a finding quotes.
+const QUOTED_LINES: usize = 8;
+const QUOTED_CHARACTERS: usize = 300;
+
+/// How programs in the common languages say why they give up. Stack frames are indented.
+static ALARM: LazyLock<Regex> = LazyLock::new(|| {
+    let pattern = r#"^(panic: |[\w.]*(Error|Exception)\b)|^\S.*(panicked at|\b(?i:fatal|assertion)\b|"level":"panic")"#;
+    Regex::new(pattern).expect("the pattern is valid")
+});
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Finding {
+    NodeEnded(String),
+    NotReady(String),
+    NoRecovery(String),
+    Storm(String),
+    /// The run says nothing about the system: a command is wrong, or does what is not simulated.
+    CannotRun(String),
+}
+
+impl Finding {
+    /// The error is why the plan cannot be run.
+    pub(crate) fn into_failure(self) -> Result<Failure, String> {
+        let (kind, violation, statement, message) = match self {
+            Finding::NodeEnded(text) => (
+                FailureKind::Panic,
+                NODE_ENDED,
+                "a node ends by itself only if its disk has failed",
+                text,
+            ),
+            Finding::NotReady(text) => {
+                (FailureKind::Liveness, "NotReady", "without faults all nodes get ready", text)
+            }
+            Finding::NoRecovery(text) => (
+                FailureKind::Liveness,
+                "NoRecovery",
+                "after the faults all clients get answers",
+                text,
+            ),
+            Finding::Storm(text) => return Ok(Failure::of_storm(text)),
+            Finding::CannotRun(text) => return Err(text),
+        };
+        Ok(Failure::new(kind, violation, statement, message))
+    }
+}
+
+/// The end of a program's output.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LastLines {
+    lines: VecDeque<String>,
+    /// The last line that sounds like a reason to give up.
+    alarm: Option<String>,
+}
+
+impl LastLines {
+    pub(crate) fn push(&mut self, line: &str) {
+        let line: String = line
+            .chars()
+            .take(QUOTED_CHARACTERS)
+            .map(|it| if it.is_control() { ' ' } else { it })
+            .collect();
+        if ALARM.is_match(&line) {
+            self.alarm = Some(line.clone());
+        }
+        if self.lines.len() == QUOTED_LINES {
+            self.lines.pop_front();
+        }
+        self.lines.push_back(line);
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.lines.is_empty()
+    }
+
+    /// The line that best says why the program has ended.
+    pub(crate) fn reason(&self) -> Option<&str> {
+        self.alarm.as_deref().or(self.lines.back().map(String::as_str))
+    }
+
+    /// Further lines for a message about the program.
+    pub(crate) fn quoted(&self) -> String {
+        match self.lines.is_empty() {
+            true => "\n  It has printed nothing.".to_owned(),
+            false => self
+                .lines
+                .iter()
+                .fold("\n  Its last lines:".to_owned(), |text, line| format!("{text}\n  | {line}")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn reason(output: &str) -> String {
+        let mut lines = LastLines::default();
+        output.lines().for_each(|line| lines.push(line));
+        lines.reason().unwrap().to_owned()
+    }
+
+    #[test]
+    fn the_reason_is_found_above_a_stack_trace() {
+        let frames = "main.step(0x1)\n\t/src/fatal.go:7\n".repeat(20);
+        assert_eq!(
+            reason(&format!("started\npanic: index out of range\n{frames}")),
+            "panic: index out of range"
+        );
+        assert_eq!(
+            reason("java.io.IOException: no epoch\n\tat A.b(A.java:1)"),
+            "java.io.IOException: no epoch"
+        );
+        assert_eq!(reason("started\nbye"), "bye");
+    }
+}

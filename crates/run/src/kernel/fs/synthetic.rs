@@ -1,0 +1,169 @@
+//! The files that describe a machine: `/proc`, `/sys`, `/dev`, and those for looking up names.
+//!
+//! The host's own would differ from run to run. Most are simply not there, as programs expect of containers.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use super::contents::Contents;
+use super::inode::{Device, Inode, InodeKind};
+use super::paths::{Entry, Follow, HostPath, Target};
+use crate::kernel::Kernel;
+use crate::kernel::call::{Answer, Call};
+use crate::kernel::descriptors::FileKind;
+use crate::kernel::system::{KERNEL_RELEASE, MEMORY_BYTES, TICK};
+use crate::kernel::time::SECOND;
+
+/// What the files of `/proc` say that a process uses.
+const USED_PAGES: u64 = 8192;
+
+impl Kernel {
+    /// `None` if the host's file may be used. The path has no dots.
+    pub(super) fn synthetic(
+        &self,
+        call: Call,
+        path: &Path,
+        follow: Follow,
+    ) -> Answer<Option<Target>> {
+        let names: Vec<&str> =
+            path.iter().skip(1).map(|name| name.to_str().unwrap_or("?")).collect();
+        let is_own = |name: &str| {
+            matches!(name, "self" | "thread-self") || name.parse() == Ok(call.process.0)
+        };
+        let kind = match names[..] {
+            ["dev", "null"] => Some(InodeKind::Device(Device::Null)),
+            ["dev", "zero"] => Some(InodeKind::Device(Device::Zero)),
+            ["dev", "random" | "urandom"] => Some(InodeKind::Device(Device::Random)),
+            ["dev", "stdin"] => return self.of_process(call, &["fd", "0"], follow).map(Some),
+            ["dev", "stdout"] => return self.of_process(call, &["fd", "1"], follow).map(Some),
+            ["dev", "stderr"] => return self.of_process(call, &["fd", "2"], follow).map(Some),
+            ["dev", "fd", ..] => return self.of_process(call, &names[1..], follow).map(Some),
+            ["proc", process, ..] if is_own(process) => {
+                return self.of_process(call, &names[2..], follow).map(Some);
+            }
+            ["proc"] | ["sys"] | ["dev"] => Some(InodeKind::Directory([].into())),
+            ["proc" | "sys" | "dev", ..]
+            | [
+                "etc",
+                "hosts" | "hostname" | "resolv.conf" | "nsswitch.conf" | "localtime" | "timezone"
+                | "mtab",
+            ] => self
+                .text_of(call, &names)
+                .map(|text| InodeKind::File(Contents::of(text.as_bytes()))),
+            _ => return Ok(None),
+        };
+        Ok(Some(Entry::fixed(path.to_owned(), kind.map(Inode::detached))))
+    }
+
+    fn text_of(&self, call: Call, names: &[&str]) -> Option<String> {
+        let machine = &self.machines[call.node.index()];
+        let (processors, kibibytes) = (self.config.processors, MEMORY_BYTES / 1024);
+        let uptime = machine.monotonic(self.now) / SECOND;
+        let text = match names {
+            ["etc", "hosts"] => {
+                self.machines.iter().fold("127.0.0.1 localhost".to_owned(), |text, it| {
+                    format!("{text}\n{} {}", it.address, it.name)
+                })
+            }
+            ["etc", "hostname"] | ["proc", "sys", "kernel", "hostname"] => machine.name.clone(),
+            ["etc", "resolv.conf"] => "nameserver 127.0.0.1".to_owned(),
+            ["etc", "nsswitch.conf"] => "passwd: files\ngroup: files\nhosts: files".to_owned(),
+            ["etc", "timezone"] => "Etc/UTC".to_owned(),
+            ["proc", "cpuinfo"] => {
+                (0..processors).map(|id| format!("processor\t: {id}\nflags\t\t:\n\n")).collect()
+            }
+            ["proc", "meminfo"] => {
+                let half = kibibytes / 2;
+                format!(
+                    "MemTotal: {kibibytes} kB\nMemFree: {half} kB\nMemAvailable: {half} kB\nSwapTotal: 0 kB\nSwapFree: 0 kB"
+                )
+            }
+            ["proc", "stat"] => {
+                let names = (0..processors).map(|id| id.to_string());
+                let lines = [" ".to_owned()]
+                    .into_iter()
+                    .chain(names)
+                    .map(|id| format!("cpu{id}{}\n", " 0".repeat(10)));
+                format!("{}btime {}", lines.collect::<String>(), machine.real_time_ahead / SECOND)
+            }
+            ["proc", "uptime"] => format!("{uptime}.00 {uptime}.00"),
+            ["proc", "loadavg"] => "0.00 0.00 0.00 1/1 1".to_owned(),
+            ["proc", "sys", "kernel", "osrelease"] => KERNEL_RELEASE.to_owned(),
+            ["proc", "sys", "net", "core", "somaxconn"] => "4096".to_owned(),
+            ["proc", "sys", "vm", "overcommit_memory"] => "1".to_owned(),
+            ["sys", "devices", "system", "cpu", "online" | "possible" | "present"] => {
+                format!("0-{}", processors - 1)
+            }
+            _ => return None,
+        };
+        Some(text + "\n")
+    }
+
+    /// What has these names below `/proc/self`.
+    fn of_process(&self, call: Call, names: &[&str], follow: Follow) -> Answer<Target> {
+        let (id, process) = (call.process.0, &self.processes[call.process]);
+        let on_host = self.host_proc(call.thread).join(names.join("/"));
+        let text = |text: String| Some(InodeKind::File(Contents::of(text.as_bytes())));
+        let kind = match *names {
+            ["exe" | "auxv" | "cmdline" | "environ" | "comm" | "limits"] | ["fd"] => {
+                return Ok(Target::Host(HostPath { path: on_host, is_as_given: false }));
+            }
+            ["fd", number] => match (number.parse(), follow) {
+                (Ok(descriptor), Follow::Yes) => return self.resolve_descriptor(call, descriptor),
+                (Ok(descriptor), Follow::No) => {
+                    self.link_of_descriptor(call, descriptor).map(InodeKind::Link)
+                }
+                (Err(_), _) => None,
+            },
+            [] => Some(InodeKind::Directory([].into())),
+            ["cwd"] => Some(InodeKind::Link(process.directory.clone())),
+            ["maps"] => text(memory_map(&on_host)),
+            ["statm"] => text(format!("{USED_PAGES} {USED_PAGES} 0 0 0 0 0\n")),
+            ["status"] => {
+                let (name, threads, used) = (&process.name, process.threads.len(), USED_PAGES * 4);
+                text(format!(
+                    "Name:\t{name}\nPid:\t{id}\nVmSize:\t{used} kB\nVmRSS:\t{used} kB\nThreads:\t{threads}\n"
+                ))
+            }
+            ["stat"] => {
+                let real = std::fs::read_to_string(&on_host).unwrap_or_default();
+                // Of the real fields only the start of the stack is needed, and it is the same each time.
+                let stack = real.rsplit(' ').nth(24).unwrap_or("0");
+                let (ticks, threads) =
+                    (self.processor_time(call.process) / TICK, process.threads.len());
+                let (name, bytes, rest) = (&process.name, USED_PAGES * 4096, " 0".repeat(24));
+                text(format!(
+                    "{id} ({name}) R 1 {id} {id} 0 -1 0 0 0 0 0 {ticks} 0 0 0 20 0 {threads} 0 0 \
+                     {bytes} {USED_PAGES} 0 0 0 {stack}{rest}\n"
+                ))
+            }
+            _ => None,
+        };
+        Ok(Entry::fixed(Path::new("/proc/self").join(names.join("/")), kind.map(Inode::detached)))
+    }
+
+    fn link_of_descriptor(&self, call: Call, descriptor: u64) -> Option<PathBuf> {
+        let Ok(file) = self.file(call, descriptor) else {
+            return self.host_proc(call.thread).join(format!("fd/{descriptor}")).read_link().ok();
+        };
+        let path = match &self.files[file].kind {
+            FileKind::Inode(open) => self.machines[call.node.index()].tree.path_of(&open.inode),
+            _ => None,
+        };
+        Some(path.unwrap_or_else(|| format!("anon_inode:[{}]", file.0).into()))
+    }
+}
+
+/// A process's memory map, without the devices and inodes of the host.
+fn memory_map(on_host: &Path) -> String {
+    let real = std::fs::read(on_host).unwrap_or_default();
+    String::from_utf8_lossy(&real).lines().fold(String::new(), |mut text, line| {
+        if let [range, modes, offset, _, inode, ref path @ ..] =
+            line.splitn(6, ' ').collect::<Vec<_>>()[..]
+        {
+            let (inode, path) = (u8::from(inode != "0"), path.concat());
+            let _ = writeln!(text, "{range} {modes} {offset} 00:00 {inode} {}", path.trim_start());
+        }
+        text
+    })
+}

@@ -1,0 +1,49 @@
+//! A map whose entries can be changed by index.
+
+use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut, Index, IndexMut};
+
+/// Things by their ids. Indexing panics for an id that is not there.
+#[derive(Debug)]
+pub(super) struct Table<K, V>(BTreeMap<K, V>);
+
+impl<K, V> Table<K, V> {
+    pub(super) fn new() -> Self {
+        Table(BTreeMap::new())
+    }
+}
+
+impl<K: Copy, V> Table<K, V> {
+    /// The ids of the things that meet a condition.
+    pub(super) fn ids(&self, condition: impl Fn(&V) -> bool) -> Vec<K> {
+        self.0.iter().filter(|(_, value)| condition(value)).map(|(id, _)| *id).collect()
+    }
+}
+
+impl<K, V> Deref for Table<K, V> {
+    type Target = BTreeMap<K, V>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl<K, V> DerefMut for Table<K, V> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.0
+    }
+}
+
+impl<K: Ord, V> Index<K> for Table<K, V> {
+    type Output = V;
+
+    fn index(&self, id: K) -> &V {
+        &self.0[&id]
+    }
+}
+
+impl<K: Ord, V> IndexMut<K> for Table<K, V> {
+    fn index_mut(&mut self, id: K) -> &mut V {
+        self.0.get_mut(&id).expect("the id is in use")
+    }
+}

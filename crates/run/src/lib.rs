@@ -1,0 +1,40 @@
+//! Runs unchanged Linux programs under a seed.
+//!
+//! A [`Cluster`] file names the programs, a seed draws a [`Plan`] from it, and the plan runs:
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `cluster`, `plan` | what is to run, and what is to happen to it |
+//! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
+//! | `kernel` | answers system calls from simulated clocks, disks and a network |
+//! | `tracee` | holds the real threads, by ptrace and seccomp |
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the supervisor is what stands between programs and the real machine"
+)]
+#![cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), allow(dead_code))]
+
+mod cluster;
+mod finding;
+mod plan;
+mod settings;
+mod subject;
+mod template;
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod kernel;
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "elsewhere.rs")]
+mod simulation;
+mod trace;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod tracee;
+
+pub use cluster::Cluster;
+pub use plan::Plan;
+pub use simulation::check_machine;
+
+/// What `{data}` stands for. Each machine has its own.
+const DATA_DIRECTORY: &str = "/quorate/data";
+/// Each machine has these to itself, and they are empty after a loss of power.
+const TEMPORARY_FOLDERS: [&str; 4] = ["/tmp", "/var/tmp", "/dev/shm", "/run"];

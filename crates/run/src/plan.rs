@@ -1,0 +1,159 @@
+//! All that one run consists of: what a seed draws from a cluster file, and what a repro file holds.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use quorate_engine::nemesis::WorldPlan;
+use quorate_engine::{Nanos, NodeId, Seed, WorldTime};
+use quorate_history::Model;
+use serde::{Deserialize, Serialize};
+
+use crate::settings::{FileSystem, Scheduling};
+use crate::template::Machine;
+
+/// The programs of a run, and what happens to them. Its times count from the moment when all nodes are ready.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Plan {
+    /// The name of its cluster file, and the seed that drew it.
+    pub(crate) scenario: String,
+    pub(crate) seed: Seed,
+    /// Where the commands start.
+    pub(crate) directory: PathBuf,
+    /// Where they look for programs. The run's own, if it is left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) path: Option<String>,
+    /// Folders that programs do not see in listings, since campaigns write to them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unlisted: Vec<PathBuf>,
+    /// The seed of the clients' operations, and the value of `{seed}`.
+    pub(crate) workload_seed: Seed,
+    /// The command that runs on the first node's machine before the clients start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) setup: Option<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) variables: BTreeMap<String, String>,
+    pub(crate) machines: Machines,
+    pub(crate) scheduling: Scheduling,
+    #[serde(rename = "node")]
+    pub(crate) nodes: Vec<NodePlan>,
+    pub(crate) clients: ClientsPlan,
+    #[serde(default, rename = "action", skip_serializing_if = "Vec::is_empty")]
+    pub(crate) actions: Vec<ScheduledAction>,
+    pub(crate) world: WorldPlan,
+}
+
+/// What all machines have in common.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Machines {
+    pub(crate) processors: u32,
+    pub(crate) file_system: FileSystem,
+    /// In seconds since 1970.
+    pub(crate) start_date: u64,
+    #[serde(rename = "spin_limit_ns")]
+    pub(crate) spin_limit: Nanos,
+    #[serde(rename = "start_timeout_ns")]
+    pub(crate) start_timeout: Nanos,
+    #[serde(rename = "recovery_timeout_ns")]
+    pub(crate) recovery_timeout: Nanos,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NodePlan {
+    pub(crate) command: String,
+    /// The command that runs before the first start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) prepare: Option<String>,
+    /// What it prints when it is ready. Otherwise it is ready when it listens.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ready: Option<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) environment: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ClientsPlan {
+    pub(crate) model: Model,
+    pub(crate) command: String,
+    pub(crate) protocol: Protocol,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) environment: BTreeMap<String, String>,
+    /// The clients that run. The others have only a machine.
+    pub(crate) running: Vec<u32>,
+    /// The kinds of operations, each as often as its weight says.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) operations: Vec<String>,
+    pub(crate) keys: u32,
+    /// The longest pause between two operations.
+    #[serde(rename = "think_ns")]
+    pub(crate) think: Nanos,
+    #[serde(rename = "timeout_ns")]
+    pub(crate) timeout: Nanos,
+}
+
+/// How a client talks to the supervisor.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Protocol {
+    /// It reads an operation, and prints the answer.
+    #[default]
+    Operations,
+    /// It draws its own operations and prints the events of a history, until it reads `finish`.
+    Events,
+}
+
+/// Something that an operator does to a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ScheduledAction {
+    #[serde(rename = "at_ns")]
+    pub(crate) at: WorldTime,
+    pub(crate) name: String,
+    pub(crate) node: NodeId,
+    /// Whether the node's connections are reset.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) resets: bool,
+    /// The node gets SIGTERM, and stays down for this long after the command.
+    #[serde(rename = "down_ns", skip_serializing_if = "Option::is_none")]
+    pub(crate) down: Option<Nanos>,
+    /// It runs on the node's machine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) command: Option<String>,
+    /// The node's command from its next start on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) then: Option<String>,
+}
+
+impl Plan {
+    /// The clients' machines come after those of the nodes.
+    pub(crate) fn machine(&self, node: NodeId) -> Machine {
+        node.0.checked_sub(self.nodes.len() as u32).map_or(Machine::Node(node.0), Machine::Client)
+    }
+}
+
+impl ClientsPlan {
+    pub(crate) fn lacks_operations(&self) -> bool {
+        self.protocol == Protocol::Operations && self.operations.is_empty()
+    }
+}
+
+impl std::fmt::Display for ScheduledAction {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let parts = [
+            self.resets.then(|| "its connections are reset".to_owned()),
+            self.down.map(|down| format!("it gets SIGTERM and stays down for {down}")),
+            self.command.as_ref().map(|_| "a command runs on its machine".to_owned()),
+            self.then.as_ref().map(|_| "it gets another command".to_owned()),
+        ];
+        write!(
+            f,
+            "{} of {}: {}",
+            self.name,
+            self.node,
+            parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+        )
+    }
+}

@@ -1,0 +1,297 @@
+//! Clients: programs that are handed operations and print answers, or that print the events of their own.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::trace::Kind;
+use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
+use serde_json::{Map, Value, json};
+
+use super::jobs::Role;
+use super::{Due, Phase, Simulation, Step};
+use crate::finding::{Finding, LastLines};
+use crate::kernel::{ExitStatus, JobId};
+use crate::plan::{Plan, Protocol};
+
+/// The least pause after an error, and before a client that has ended starts again.
+const BACK_OFF: Nanos = Nanos::from_millis(100);
+/// A client that ends this often without ever printing a line is taken to be broken.
+const MAX_SILENT_STARTS: u32 = 20;
+const FINISH: &[u8] = b"finish\n";
+const QUOTED_CHARACTERS: usize = 300;
+
+type Event = Map<String, Value>;
+
+#[derive(Debug)]
+pub(super) struct Client {
+    node: NodeId,
+    job: Option<JobId>,
+    starts: u32,
+    chance: Stream,
+    /// Counts the times for which it was put on the agenda. Only the last one is wanted.
+    turn: u64,
+    /// Its open operations by its own ids, each with the history's client and id, and its invocation.
+    open: BTreeMap<u64, (u64, u64, Event)>,
+    /// How many operations of its final round were answered, once that has begun.
+    final_round: Option<u32>,
+    is_done: bool,
+    has_printed: bool,
+    /// The errors that it has answered with, and what its earlier processes printed.
+    last_lines: LastLines,
+}
+
+impl Client {
+    pub(super) fn new(plan: &Plan, id: u32) -> Client {
+        Client {
+            node: NodeId(plan.nodes.len() as u32 + id),
+            job: None,
+            starts: 0,
+            chance: Stream::new(NoiseSeed(plan.workload_seed.0), "operations", id.into(), 0),
+            turn: 0,
+            open: BTreeMap::new(),
+            final_round: None,
+            is_done: false,
+            has_printed: false,
+            last_lines: LastLines::default(),
+        }
+    }
+}
+
+fn event(value: Value) -> Event {
+    match value {
+        Value::Object(event) => event,
+        _ => Event::new(),
+    }
+}
+
+impl Simulation<'_> {
+    fn wake_after(&mut self, index: usize, time: Nanos) {
+        self.clients[index].turn += 1;
+        self.after(time, Due::Client(index, self.clients[index].turn));
+    }
+
+    pub(super) fn wake_client(&mut self, index: usize, turn: u64) -> Step {
+        let client = &mut self.clients[index];
+        if client.turn != turn {
+            return Ok(());
+        }
+        if let Some(job) = client.job.take_if(|_| !client.open.is_empty()) {
+            // Its answer could no longer be told from that to the next operation.
+            self.kernel.kill_job(job);
+            self.jobs.remove(&job);
+            self.give_up(index, &format!("no answer within {}", self.plan.clients.timeout));
+        }
+        self.go_on(index)
+    }
+
+    /// Starts a client unless it runs, and hands it its next operation.
+    pub(super) fn go_on(&mut self, index: usize) -> Step {
+        let (plan, client) = (&self.plan.clients, &mut self.clients[index]);
+        let job = match client.job {
+            Some(job) => job,
+            None => {
+                client.starts += 1;
+                let (node, start) = (client.node, client.starts - 1);
+                self.start_job(node, Role::Client(index), &plan.command, start)?
+            }
+        };
+        let client = &mut self.clients[index];
+        client.job = Some(job);
+        if self.phase == Phase::Recovery {
+            client.final_round.get_or_insert(0);
+        }
+        let operation = match (plan.protocol, client.final_round) {
+            (Protocol::Events, None) => return Ok(()),
+            (Protocol::Events, Some(_)) => {
+                self.kernel.write_input(job, FINISH);
+                return Ok(());
+            }
+            (Protocol::Operations, None) => Some(self.workload.draw(&mut client.chance)),
+            (Protocol::Operations, Some(number)) => {
+                self.workload.final_operation(number, &mut client.chance)
+            }
+        };
+        let Some(operation) = operation else { return self.set_done(index) };
+        self.kernel.write_input(job, format!("{operation}\n").as_bytes());
+        self.invoke(index, 0, 0, event(json!({ "type": "invoke", "op": operation })));
+        self.wake_after(index, plan.timeout);
+        Ok(())
+    }
+
+    pub(super) fn begin_final_round(&mut self) {
+        for client in
+            self.clients.iter_mut().filter(|_| self.plan.clients.protocol == Protocol::Events)
+        {
+            client.final_round = Some(0);
+            client.job.inspect(|job| self.kernel.write_input(*job, FINISH));
+        }
+    }
+
+    fn set_done(&mut self, index: usize) -> Step {
+        self.clients[index].is_done = true;
+        if self.clients.iter().all(|client| client.is_done) {
+            self.phase = Phase::Over;
+        }
+        Ok(())
+    }
+
+    /// `own_client` and `own_id` are the numbers that the program uses.
+    fn invoke(&mut self, index: usize, own_client: u64, own_id: u64, invocation: Event) {
+        let node = self.clients[index].node;
+        let machines = (self.plan.world.nodes.len() - self.nodes.len()) as u64;
+        let number = own_client
+            .wrapping_mul(machines)
+            .wrapping_add((node.index() - self.nodes.len()) as u64);
+        let id = self.history.new_id();
+        self.record(node, number, id, invocation.clone());
+        self.clients[index].open.insert(own_id, (number, id, invocation));
+    }
+
+    fn record(&mut self, node: NodeId, client: u64, id: u64, event: Event) {
+        self.history.push(self.kernel.now(), client, id, event);
+        self.kernel.trace.step(self.kernel.now(), node, Kind::Operation { id }, |_| {});
+    }
+
+    /// Leaves the outcomes of a client's open operations unknown.
+    fn give_up(&mut self, index: usize, why: &str) {
+        let client = &mut self.clients[index];
+        let (node, open) = (client.node, std::mem::take(&mut client.open));
+        client.last_lines.push(why);
+        for (number, id, _) in open.into_values() {
+            self.record(node, number, id, event(json!({ "type": "info", "error": why })));
+        }
+    }
+
+    pub(super) fn handle_client_line(&mut self, index: usize, line: &str) -> Step {
+        if line.trim().is_empty() {
+            return Ok(());
+        }
+        self.clients[index].has_printed = true;
+        let handled = serde_json::from_str(line)
+            .map_err(|_| "it is no JSON object".to_owned())
+            .and_then(|event| match self.plan.clients.protocol {
+                Protocol::Operations => self.handle_answer(index, event),
+                Protocol::Events => self.handle_event(index, event),
+            });
+        handled.map_err(|why| {
+            let node = self.clients[index].node;
+            let (name, line) = (self.plan.machine(node).name(), line.chars().take(QUOTED_CHARACTERS).collect::<String>());
+            let text = format!(
+                "the client {name} has printed `{line}`, but {why}; a client answers each line of its input with one line \
+                 such as {{\"type\":\"ok\",\"result\":{{\"value\":1}}}} or {{\"type\":\"info\",\"error\":\"timeout\"}}, \
+                 and prints all else to standard error"
+            );
+            Finding::CannotRun(text)
+        })
+    }
+
+    fn handle_answer(&mut self, index: usize, mut answer: Event) -> Result<(), String> {
+        let client = &mut self.clients[index];
+        let (number, id, invocation) =
+            client.open.remove(&0).ok_or("it had no operation to answer")?;
+        let (operation, kind) = (&invocation["op"], answer.get("type").and_then(Value::as_str));
+        let is_ok = kind == Some("ok");
+        if !matches!(kind, Some("ok" | "fail" | "info")) {
+            return Err("its \"type\" is not \"ok\", \"fail\" or \"info\"".to_owned());
+        }
+        let (field, empty) = if is_ok { ("result", json!({})) } else { ("error", json!("")) };
+        let content = answer.remove(field).filter(|content| !content.is_null()).unwrap_or(empty);
+        let needed = match operation["f"].as_str() {
+            Some("read" | "get") => Some("value"),
+            Some("cas") => Some("succeeded"),
+            Some("txn") => Some("responses"),
+            _ => None,
+        };
+        if let Some(name) = needed.filter(|name| is_ok && content.get(name).is_none()) {
+            return Err(format!("the result of {operation} needs the field \"{name}\""));
+        }
+        match content.as_str() {
+            Some(error) => client.last_lines.push(error),
+            None => self.workload.observe(operation, &content),
+        }
+        let answer = event(json!({ "type": answer["type"], field: content }));
+        let checked = self.history.check_answer(invocation.clone(), answer.clone());
+        checked.map_err(|problem| format!("that does not answer {operation}: {problem}"))?;
+        client.final_round.iter_mut().for_each(|answered| *answered += u32::from(is_ok));
+        let think =
+            if client.final_round.is_some() { Nanos::ZERO } else { self.plan.clients.think };
+        let (node, pause) = (client.node, client.chance.between(Nanos::ZERO, think));
+        self.record(node, number, id, answer);
+        self.wake_after(index, if is_ok { pause } else { pause + BACK_OFF });
+        Ok(())
+    }
+
+    fn handle_event(&mut self, index: usize, event: Event) -> Result<(), String> {
+        let number = |name| {
+            event.get(name).and_then(Value::as_u64).ok_or(format!("it has no number \"{name}\""))
+        };
+        let client = &mut self.clients[index];
+        match event.get("type").and_then(Value::as_str) {
+            Some("note") => {}
+            Some("invoke") => self.invoke(index, number("client")?, number("id")?, event),
+            kind => {
+                let (node, own_id) = (client.node, number("id")?);
+                let &(number, id, _) =
+                    client.open.get(&own_id).ok_or("no operation with this id is open")?;
+                if kind != Some("watch") {
+                    client.open.remove(&own_id);
+                }
+                event
+                    .get("error")
+                    .and_then(Value::as_str)
+                    .inspect(|error| client.last_lines.push(error));
+                self.record(node, number, id, event);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn handle_end_of_client(
+        &mut self,
+        index: usize,
+        lines: LastLines,
+        status: ExitStatus,
+    ) -> Step {
+        let client = &mut self.clients[index];
+        let (node, is_finished) =
+            (client.node, client.final_round.is_some() && status.is_success());
+        client.job = None;
+        self.kernel.trace.step(self.kernel.now(), node, Kind::Halt, |step| {
+            step.error = Some(status.to_string())
+        });
+        if !client.has_printed && client.starts >= MAX_SILENT_STARTS {
+            let name = self.plan.machine(node).name();
+            let text = format!(
+                "the client {name} keeps ending with {status}, and never answers; correct its command{}",
+                lines.quoted()
+            );
+            return Err(Finding::CannotRun(text));
+        }
+        if client.is_done || (is_finished && self.plan.clients.protocol == Protocol::Events) {
+            return self.set_done(index);
+        }
+        client.last_lines = lines;
+        self.give_up(index, &format!("the client has ended with {status}"));
+        self.wake_after(index, BACK_OFF * 5);
+        Ok(())
+    }
+
+    pub(super) fn no_recovery(&self) -> Finding {
+        let client =
+            self.clients.iter().find(|client| !client.is_done).expect("the run would be over");
+        let (name, timeout) =
+            (self.plan.machine(client.node).name(), self.plan.machines.recovery_timeout);
+        let printed = client.job.and_then(|job| self.jobs.get(&job)).map(|job| &job.last_lines);
+        let lines =
+            printed.filter(|lines| !lines.is_empty()).unwrap_or(&client.last_lines).quoted();
+        if !client.has_printed {
+            let text = format!(
+                "the client {name} has never answered; let it flush its output after each line{lines}"
+            );
+            return Finding::CannotRun(text);
+        }
+        let text = format!(
+            "{timeout} after the faults had ended, the client {name} had not got its last answers{lines}"
+        );
+        Finding::NoRecovery(text)
+    }
+}

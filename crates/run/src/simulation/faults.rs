@@ -1,0 +1,122 @@
+//! When the plan's faults begin and end, and what that means for the nodes.
+
+use quorate_engine::trace::Kind;
+use quorate_engine::{Count, Fault, NodeId, ScheduledFault};
+use regex_lite::Regex;
+use serde_json::Value;
+
+use super::{Due, Simulation, Step};
+use crate::cluster::output_pattern;
+use crate::settings::Moment;
+
+/// A fault that waits for a moment.
+#[derive(Debug)]
+pub(super) struct Waiting {
+    number: usize,
+    moment: String,
+    pattern: Option<Regex>,
+    /// How many such moments are still to come, its own included.
+    left: u32,
+}
+
+impl Waiting {
+    pub(super) fn is_for(&self, moment: Moment) -> bool {
+        self.moment == moment.name()
+    }
+
+    pub(super) fn is_for_line(&self, line: &str) -> bool {
+        self.pattern.as_ref().is_some_and(|pattern| pattern.is_match(line))
+    }
+}
+
+/// The nodes that a fault keeps down.
+fn victims(fault: &Fault) -> &[NodeId] {
+    match fault {
+        Fault::Crash { node, .. } => std::slice::from_ref(node),
+        Fault::PowerLoss { nodes, .. } => nodes,
+        _ => &[],
+    }
+}
+
+impl Simulation<'_> {
+    pub(super) fn begin_or_wait(&mut self, number: usize) -> Step {
+        let planned = &self.plan.world.faults[number];
+        let Some(trigger) = &planned.on else { return self.begin_fault(number, planned.clone()) };
+        let pattern = output_pattern(&trigger.moment).and_then(|pattern| Regex::new(pattern).ok());
+        self.waiting.push(Waiting {
+            number,
+            moment: trigger.moment.clone(),
+            pattern,
+            left: trigger.times,
+        });
+        Ok(())
+    }
+
+    /// Begins the faults for which a node has reached their moment. It takes the place of the first node in each.
+    pub(super) fn reach(&mut self, node: NodeId, is_for_it: impl Fn(&Waiting) -> bool) -> Step {
+        if node.index() >= self.nodes.len() {
+            return Ok(());
+        }
+        let is_due = |waiting: &mut Waiting| {
+            waiting.left = waiting.left.saturating_sub(is_for_it(waiting).into());
+            waiting.left == 0
+        };
+        for Waiting { number, .. } in self.waiting.extract_if(.., is_due).collect::<Vec<_>>() {
+            let mut planned = self.plan.world.faults[number].clone();
+            planned.fault.nodes().first().inspect(|named| planned.fault.exchange(**named, node));
+            self.kernel.count_name(Count::FaultTriggered.name(), 1);
+            self.begin_fault(number, planned)?;
+        }
+        Ok(())
+    }
+
+    fn begin_fault(&mut self, number: usize, mut planned: ScheduledFault) -> Step {
+        planned.at = self.kernel.now();
+        self.record_scheduled(&planned, true);
+        self.kernel.begin_fault(number, &planned.fault);
+        for id in victims(&planned.fault) {
+            self.jobs.retain(|_, job| job.node != *id);
+            let node = &mut self.nodes[id.index()];
+            (node.job, node.holds) = (None, node.holds + 1);
+            node.has_lost_power |= matches!(planned.fault, Fault::PowerLoss { .. });
+            node.action.into_iter().try_for_each(|action| self.finish_action(action, None))?;
+        }
+        if let Some(lasts) = planned.fault.duration() {
+            self.after(lasts, Due::FaultOver(number));
+            self.faults.insert(number, planned);
+        }
+        Ok(())
+    }
+
+    pub(super) fn end_fault(&mut self, number: usize) -> Step {
+        let Some(planned) = self.faults.remove(&number) else { return Ok(()) };
+        self.record_scheduled(&planned, false);
+        self.kernel.end_fault(number);
+        victims(&planned.fault).iter().try_for_each(|node| self.release(*node))
+    }
+
+    pub(super) fn heal(&mut self) -> Step {
+        self.waiting.clear();
+        while let Some(number) = self.faults.keys().next() {
+            self.end_fault(*number)?;
+        }
+        self.kernel.heal();
+        let nodes = (0..self.plan.world.nodes.len() as u32).collect();
+        self.kernel.trace.event(self.kernel.now(), || Kind::Healed { nodes });
+        Ok(())
+    }
+
+    fn record_scheduled(&mut self, planned: &ScheduledFault, begins: bool) {
+        let fault = serde_json::to_value(planned).expect("a fault is data");
+        self.record_fault(fault, planned.fault.to_string(), begins);
+    }
+
+    pub(super) fn record_fault(&mut self, fault: Value, text: String, begins: bool) {
+        if begins {
+            self.history.fault(self.kernel.now(), &fault);
+        }
+        let kind =
+            || if begins { Kind::Fault { fault, text } } else { Kind::FaultOver { fault, text } };
+        self.kernel.trace.event(self.kernel.now(), kind);
+    }
+}

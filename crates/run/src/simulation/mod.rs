@@ -1,0 +1,336 @@
+//! One run of a plan: the nodes start, the clients work while faults strike, and then all has to recover.
+
+mod actions;
+mod clients;
+mod faults;
+mod history;
+mod jobs;
+mod nodes;
+mod workload;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use quorate_engine::campaign::{Outcome, owned_names};
+use quorate_engine::stopwatch::{self, CpuStopwatch};
+use quorate_engine::trace::Kind;
+use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
+
+use self::clients::Client;
+use self::faults::Waiting;
+use self::history::HistoryLines;
+use self::jobs::{Job, Role};
+use self::nodes::Node;
+use self::workload::Workload;
+use crate::finding::Finding;
+use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
+use crate::plan::Plan;
+
+/// A run may have this many steps, and as many more for each second in which faults strike.
+const STEP_BUDGET: u64 = 5_000_000;
+const STEPS_PER_SECOND: u64 = 250_000;
+/// How often the budget is looked at.
+const BUDGET_INTERVAL: Nanos = Nanos::from_millis(100);
+
+/// Where a run is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    Starting,
+    Setup,
+    Faults,
+    Recovery,
+    Over,
+}
+
+/// Something that is due at a time.
+#[derive(Debug)]
+enum Due {
+    /// This phase ends, or should have.
+    EndOf(Phase),
+    /// All nodes have been ready for a moment.
+    Setup,
+    /// The plan's fault with this number begins, or begins to wait.
+    Fault(usize),
+    FaultOver(usize),
+    Action(usize),
+    /// A node that was told to stop has had its time.
+    Kill(JobId),
+    /// One reason less keeps a node down.
+    Release(NodeId),
+    /// A client goes on, unless it has since the turn with this number.
+    Client(usize, u64),
+}
+
+/// Ends a run early.
+type Step = Result<(), Finding>;
+
+struct Simulation<'a> {
+    plan: &'a Plan,
+    quorate: String,
+    kernel: Kernel,
+    agenda: EventQueue<Due>,
+    phase: Phase,
+    /// When the faults have ended.
+    healed: WorldTime,
+    nodes: Vec<Node>,
+    clients: Vec<Client>,
+    jobs: BTreeMap<JobId, Job>,
+    /// The plan's faults as they strike, once their nodes are known.
+    faults: BTreeMap<usize, quorate_engine::ScheduledFault>,
+    waiting: Vec<Waiting>,
+    workload: Workload,
+    history: HistoryLines,
+}
+
+/// How a plan is run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Options<'a> {
+    pub(crate) is_traced: bool,
+    /// The run stops at this time, and leaves each node's directory and core files in this folder.
+    pub(crate) until: Option<(WorldTime, &'a Path)>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Run {
+    pub(crate) outcome: Outcome,
+    /// Each program with its core file.
+    pub(crate) core_files: Vec<(PathBuf, PathBuf)>,
+}
+
+/// Runs a plan. No process is left when it returns. The error says why the plan cannot be run.
+pub(crate) fn simulate(plan: &Plan, options: Options<'_>) -> Result<Run, String> {
+    on_own_thread(|| Simulation::new(plan, options).map_err(cannot_trace)?.run(options))
+}
+
+/// Checks that this machine can run plans.
+///
+/// # Errors
+/// Why it cannot, and after `; ` what to do.
+pub fn check_machine() -> Result<(), String> {
+    on_own_thread(|| crate::tracee::try_tracing().map_err(cannot_trace))
+}
+
+/// A tracer waits for all children of its thread, and keeps that thread on one processor.
+fn on_own_thread<T: Send>(work: impl FnOnce() -> Result<T, String> + Send) -> Result<T, String> {
+    let timed = || {
+        let watch = CpuStopwatch::start();
+        (work(), watch.elapsed())
+    };
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().name("supervisor".to_owned());
+        let thread = thread.spawn_scoped(scope, timed).map_err(cannot_trace)?;
+        let (result, time) = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        stopwatch::charge(time);
+        result
+    })
+}
+
+fn cannot_trace(error: io::Error) -> String {
+    format!(
+        "this machine does not let quorate trace its own child processes ({error}); allow ptrace, seccomp and \
+         personality, in Docker with --security-opt seccomp=unconfined, and set kernel.yama.ptrace_scope to 0 or 1"
+    )
+}
+
+impl<'a> Simulation<'a> {
+    fn new(plan: &'a Plan, options: Options<'_>) -> io::Result<Simulation<'a>> {
+        let quorate = std::env::current_exe()?.display().to_string();
+        let machine = |(clock, node): (&quorate_engine::NodeConfig, u32)| {
+            let machine = plan.machine(NodeId(node));
+            MachineConfig { name: machine.name(), address: machine.address(), clock: clock.clone() }
+        };
+        let config = Config {
+            seed: NoiseSeed(plan.world.noise_seed.0),
+            machines: plan.world.nodes.iter().zip(0..).map(machine).collect(),
+            network: plan.world.network.clone(),
+            disk: plan.world.disk.clone(),
+            file_system: plan.machines.file_system,
+            scheduling: plan.scheduling,
+            processors: plan.machines.processors,
+            start_date: plan.machines.start_date,
+            host_entries: jobs::host_entries(plan, &quorate),
+            unlisted: plan.unlisted.clone(),
+            spin_limit: Duration::from_nanos(plan.machines.spin_limit.as_nanos()),
+            is_traced: options.is_traced,
+        };
+        Ok(Simulation {
+            plan,
+            quorate,
+            kernel: Kernel::new(config)?,
+            agenda: EventQueue::new(),
+            phase: Phase::Starting,
+            healed: WorldTime::ZERO,
+            nodes: plan.nodes.iter().map(Node::new).collect(),
+            clients: plan.clients.running.iter().map(|id| Client::new(plan, *id)).collect(),
+            jobs: BTreeMap::new(),
+            faults: BTreeMap::new(),
+            waiting: Vec::new(),
+            workload: Workload::new(&plan.clients),
+            history: HistoryLines::new(plan.clients.model),
+        })
+    }
+
+    fn run(mut self, options: Options<'_>) -> Result<Run, String> {
+        let until = options.until.map_or(WorldTime::from_nanos(u64::MAX), |(time, _)| time);
+        let failure = self.go_until(until).err().map(Finding::into_failure).transpose()?;
+        let leave = |folder: &Path| {
+            let cannot = |error| {
+                format!("cannot write below {}: {error}; name another folder", folder.display())
+            };
+            self.leave_nodes_in(folder).map_err(cannot)
+        };
+        let core_files = options.until.map_or(Ok(Vec::new()), |(_, folder)| leave(folder))?;
+        let history = self
+            .history
+            .read()
+            .map_err(|error| format!("the clients' events are no history: {error}"))?;
+        let (kernel, mut outcome) = (&mut self.kernel, Outcome::default());
+        outcome.failure = failure.map(|failure| failure.at(kernel.now(), kernel.stops()));
+        (outcome.trace_hash, outcome.events) = (kernel.hash(), kernel.stops());
+        outcome.lived = kernel.now().since(WorldTime::ZERO);
+        outcome.faults = owned_names(kernel.counts().clone());
+        outcome.took_effect =
+            (0..self.plan.world.faults.len()).map(|number| kernel.has_had_effect(number)).collect();
+        outcome.trace = kernel.trace.take();
+        // The programs end before the checker takes its memory.
+        drop(self.kernel);
+        let has_lost_node = self.nodes.iter().any(|node| node.is_lost);
+        outcome.judge(history, if has_lost_node { WorldTime::ZERO } else { self.healed });
+        Ok(Run { outcome, core_files })
+    }
+
+    fn go_until(&mut self, until: WorldTime) -> Step {
+        let budget = STEP_BUDGET + STEPS_PER_SECOND * self.plan.world.fault_time.as_millis() / 1000;
+        self.after(self.plan.machines.start_timeout, Due::EndOf(Phase::Starting));
+        self.node_ids().try_for_each(|node| self.start_node(node))?;
+        while self.phase != Phase::Over && self.kernel.now() < until {
+            let limit = self
+                .agenda
+                .next_time()
+                .unwrap_or(until)
+                .min(until)
+                .min(self.kernel.now() + BUDGET_INTERVAL);
+            match self.kernel.run_until(limit) {
+                Some(notice) => self.handle_notice(notice)?,
+                None => self
+                    .agenda
+                    .pop_until(self.kernel.now())
+                    .map_or(Ok(()), |(_, due)| self.handle_due(due))?,
+            }
+            if self.kernel.stops() > budget {
+                let text = format!(
+                    "the programs have made more than {budget} system calls, and the run is not over"
+                );
+                return Err(Finding::Storm(text));
+            }
+        }
+        Ok(())
+    }
+
+    fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.nodes.len() as u32).map(NodeId)
+    }
+
+    fn after(&mut self, time: Nanos, due: Due) {
+        self.agenda.push(self.kernel.now().saturating_add(time), due);
+    }
+
+    fn note(&mut self, text: impl FnOnce() -> String) {
+        self.kernel.trace.event(self.kernel.now(), || Kind::Note { text: text() });
+    }
+
+    fn handle_notice(&mut self, notice: Notice) -> Step {
+        match notice {
+            Notice::Output { job, stream, line } => self.handle_output(job, stream, line),
+            Notice::Ended { job, status } => self.handle_end(job, status),
+            Notice::Listening { job } => match self.jobs.get(&job) {
+                Some(&Job { node, role: Role::Node, .. })
+                    if self.plan.nodes[node.index()].ready.is_none() =>
+                {
+                    self.set_ready(node)
+                }
+                _ => Ok(()),
+            },
+            Notice::Moment { node, moment } => self.reach(node, |waiting| waiting.is_for(moment)),
+            Notice::Refused(refusal) => Err(Finding::CannotRun(format!(
+                "on {}, {refusal}",
+                self.plan.machine(refusal.node).name()
+            ))),
+        }
+    }
+
+    fn handle_due(&mut self, due: Due) -> Step {
+        match due {
+            Due::EndOf(Phase::Starting) if self.phase < Phase::Faults => Err(self.not_ready()),
+            Due::Setup => self.begin_setup(),
+            Due::EndOf(Phase::Faults) => self.begin_recovery(),
+            Due::EndOf(Phase::Recovery) if self.nodes.iter().any(|node| node.is_lost) => {
+                self.phase = Phase::Over;
+                Ok(())
+            }
+            Due::EndOf(Phase::Recovery) => Err(self.no_recovery()),
+            Due::Fault(number) if self.phase == Phase::Faults => self.begin_or_wait(number),
+            Due::FaultOver(number) => self.end_fault(number),
+            Due::Action(number) if self.phase == Phase::Faults => self.begin_action(number),
+            Due::Kill(job) => self.kill_stopping(job),
+            Due::Release(node) => self.release(node),
+            Due::Client(client, turn) => self.wake_client(client, turn),
+            Due::EndOf(_) | Due::Fault(_) | Due::Action(_) => Ok(()),
+        }
+    }
+
+    fn begin_setup(&mut self) -> Step {
+        match &self.plan.setup {
+            Some(command) => self.start_job(NodeId(0), Role::Setup, command, 0).map(drop),
+            None => self.begin_faults(),
+        }
+    }
+
+    fn begin_faults(&mut self) -> Step {
+        self.phase = Phase::Faults;
+        self.note(|| {
+            "all nodes are ready: the clients start, and the times of faults count from here"
+                .to_owned()
+        });
+        // A cluster has mostly been there for a while before its first fault.
+        self.node_ids().for_each(|node| self.kernel.write_back(node));
+        let plan = self.plan;
+        for (number, fault) in plan.world.faults.iter().enumerate() {
+            self.after(fault.at.since(WorldTime::ZERO), Due::Fault(number));
+        }
+        for (number, action) in plan.actions.iter().enumerate() {
+            self.after(action.at.since(WorldTime::ZERO), Due::Action(number));
+        }
+        self.after(plan.world.fault_time, Due::EndOf(Phase::Faults));
+        (0..self.clients.len()).try_for_each(|client| self.go_on(client))
+    }
+
+    fn begin_recovery(&mut self) -> Step {
+        (self.phase, self.healed) = (Phase::Recovery, self.kernel.now());
+        self.after(self.plan.machines.recovery_timeout, Due::EndOf(Phase::Recovery));
+        self.heal()?;
+        self.begin_final_round();
+        self.shorten_recovery();
+        Ok(())
+    }
+
+    /// Nothing says that the others can do without a node that is lost, so the run does not wait long for them.
+    fn shorten_recovery(&mut self) {
+        if self.phase == Phase::Recovery && self.nodes.iter().any(|node| node.is_lost) {
+            let timeout = self.plan.machines.recovery_timeout.as_nanos();
+            self.after(Nanos::from_nanos(timeout / 10), Due::EndOf(Phase::Recovery));
+        }
+    }
+
+    fn leave_nodes_in(&self, folder: &Path) -> io::Result<Vec<(PathBuf, PathBuf)>> {
+        let mut core_files = Vec::new();
+        for node in self.node_ids() {
+            let folder = folder.join(self.plan.machine(node).name());
+            self.kernel.export_data(node, &folder.join("data"))?;
+            core_files.extend(self.kernel.write_core_files(node, &folder)?);
+        }
+        Ok(core_files)
+    }
+}

@@ -1,0 +1,85 @@
+//! Draws the operations of the models `register` and `kv`.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::Stream;
+use quorate_history::Model;
+use serde_json::{Value, json};
+
+use crate::plan::ClientsPlan;
+
+const MAX_TRANSACTION: u64 = 4;
+
+#[derive(Debug)]
+pub(super) struct Workload {
+    model: Model,
+    operations: Vec<String>,
+    keys: u32,
+    /// Every value is written once, so that a read tells which write it saw.
+    last_value: u64,
+    /// What each register was last meant to hold, so that compare-and-set often succeeds.
+    likely: BTreeMap<String, u64>,
+}
+
+impl Workload {
+    pub(super) fn new(plan: &ClientsPlan) -> Workload {
+        Workload {
+            model: plan.model,
+            operations: plan.operations.clone(),
+            keys: plan.keys,
+            last_value: 0,
+            likely: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn draw(&mut self, chance: &mut Stream) -> Value {
+        let kind = chance.pick(&self.operations).clone();
+        self.of_kind(&kind, chance)
+    }
+
+    fn of_kind(&mut self, kind: &str, chance: &mut Stream) -> Value {
+        let key = format!("k{}", chance.below(self.keys.into()));
+        self.last_value += 1;
+        let value = self.last_value;
+        match kind {
+            "read" | "get" => json!({ "f": kind, "key": key }),
+            "put" | "append" => json!({ "f": kind, "key": key, "value": format!("{value},") }),
+            "add" => json!({ "f": kind, "key": key, "value": 1 + chance.below(9) }),
+            "txn" => {
+                let part = |_| self.of_kind(*chance.pick(&["get", "append"]), chance);
+                json!({ "f": kind, "ops": (0..1 + value % MAX_TRANSACTION).map(part).collect::<Vec<_>>() })
+            }
+            _ => match self.likely.insert(key.clone(), value) {
+                Some(old) if kind == "cas" => {
+                    json!({ "f": kind, "key": key, "old": old, "new": value })
+                }
+                _ if kind == "cas" && !self.operations.iter().any(|other| other == "write") => {
+                    json!({ "f": kind, "key": key, "old": null, "new": value })
+                }
+                _ => json!({ "f": "write", "key": key, "value": value }),
+            },
+        }
+    }
+
+    /// Notes what a read has shown.
+    pub(super) fn observe(&mut self, operation: &Value, result: &Value) {
+        if let (Some(key), Some(value)) = (operation["key"].as_str(), result["value"].as_u64()) {
+            self.likely.insert(key.to_owned(), value);
+        }
+    }
+
+    /// The operation with this number in a client's final round: it reads every key, and then changes one.
+    pub(super) fn final_operation(&mut self, number: u32, chance: &mut Stream) -> Option<Value> {
+        let read = if self.model == Model::Register { "read" } else { "get" };
+        if number < self.keys {
+            return Some(json!({ "f": read, "key": format!("k{number}") }));
+        }
+        let change = self
+            .operations
+            .iter()
+            .find(|kind| *kind != read)
+            .filter(|_| number == self.keys)?
+            .clone();
+        Some(self.of_kind(&change, chance))
+    }
+}

@@ -1,0 +1,288 @@
+//! A cluster as a subject of the engine's campaigns.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_engine::campaign::{
+    Expected, Failure, Limits, Outcome, RunOptions, Schedule, ShrinkLimits, Shrinker, Size,
+    Subject, repro,
+};
+use quorate_engine::trace::{Kind, TraceEvent};
+use quorate_engine::{
+    DigestHasher, Fault, Nanos, NodeConfig, NodeId, ScheduledFault, Seed, WorldTime,
+};
+
+use crate::finding::NODE_ENDED;
+use crate::simulation::{Options, simulate};
+use crate::{Cluster, Plan};
+
+const OUTPUT_FILE: &str = "output.log";
+/// How many words of a node's last message tell its failure from others.
+const SIGNATURE_WORDS: usize = 24;
+
+impl Subject for Cluster {
+    type Schedule = Plan;
+
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn schedule(&self, seed: Seed) -> Plan {
+        self.plan(seed)
+    }
+
+    fn digest(&self) -> String {
+        let mut hasher = DigestHasher::default();
+        std::hash::Hasher::write(&mut hasher, self.text.as_bytes());
+        format!("{:016x}", std::hash::Hasher::finish(&hasher))
+    }
+
+    fn limits(&self) -> Limits {
+        let mut limits = Limits::default();
+        // The watchdog and the budget of steps end a run long before.
+        limits.hang_after = Duration::from_secs(3600);
+        limits.shrink = ShrinkLimits { reruns: 60, steps: 1_500_000, time: None };
+        limits
+    }
+}
+
+impl Schedule for Plan {
+    const SUBJECT: &'static str = "run";
+    const NAMED_FILES: &'static [(&'static str, &'static str)] = &[("output", OUTPUT_FILE)];
+    const NONDETERMINISM: &'static str = "a file of the host that has changed between the runs; the processor's own random \
+        numbers (rdrand, which C++'s random_device uses) or its number (cpuid, rdpid); a signal from outside";
+
+    fn origin(&self) -> (&str, Seed) {
+        (&self.scenario, self.seed)
+    }
+
+    fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
+        self.check()?;
+        let mut outcome =
+            simulate(self, Options { is_traced: options.trace, until: None })?.outcome;
+        if options.trace {
+            outcome
+                .files
+                .push((OUTPUT_FILE.to_owned(), self.merged_output(&outcome.trace).into_bytes()));
+        }
+        Ok(outcome)
+    }
+
+    fn faults(&self) -> &[ScheduledFault] {
+        &self.world.faults
+    }
+
+    fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
+        &mut self.world.faults
+    }
+
+    fn to_text(&self, expected: &Expected) -> String {
+        repro::to_text(self, expected)
+    }
+
+    fn size(&self) -> Size {
+        Size { faults: self.world.faults.len(), changes: self.actions.len(), operations: 0 }
+    }
+
+    fn describe(&self) -> Vec<String> {
+        let faults = self.world.faults.iter().map(|fault| (fault.at, fault.to_string()));
+        let actions =
+            self.actions.iter().map(|action| (action.at, format!("at {}: {action}", action.at)));
+        let mut entries: Vec<_> = faults.chain(actions).collect();
+        entries.sort_by_key(|(at, _)| *at);
+        let (clients, time) = (self.clients.running.len(), self.world.fault_time);
+        let variables = self
+            .variables
+            .iter()
+            .map(|(name, value)| format!(", {name} = {value}"))
+            .collect::<String>();
+        let workload = format!(
+            "{clients} {} for {time}{variables}",
+            if clients == 1 { "client works" } else { "clients work" }
+        );
+        [workload].into_iter().chain(entries.into_iter().map(|(_, text)| text)).collect()
+    }
+
+    /// Any change alters all that happens after it. So the end goes first, which also makes each attempt cheaper.
+    fn shrink(shrinker: &mut Shrinker<Plan>) {
+        cut_end(shrinker);
+        shrinker.remove_faults();
+        shrinker.remove_from(|plan| &mut plan.actions);
+        for _ in 0..2 {
+            while shrinker.attempt_with(Plan::halve_lead) {}
+            cut_end(shrinker);
+            shrinker.remove_from(Plan::faults_mut);
+        }
+        shrinker.remove_from(|plan| &mut plan.clients.running);
+        shrinker.simplify(&[
+            |plan| {
+                plan.world.nodes.iter_mut().for_each(|it| {
+                    *it = NodeConfig { has_disk: it.has_disk, ..NodeConfig::default() }
+                })
+            },
+            |plan| plan.scheduling.stall_ppm = 0,
+            |plan| {
+                (
+                    plan.world.network.loss_ppm,
+                    plan.world.network.tail_ppm,
+                    plan.world.network.reorder_ppm,
+                ) = (0, 0, 0)
+            },
+            |plan| plan.clients.keys = 1,
+        ]);
+        shrinker.shorten_faults();
+    }
+
+    fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
+        (0..self.actions.len()).rev().map(|at| {
+            let mut less = self.clone();
+            (less.actions.remove(at).to_string(), less)
+        })
+    }
+
+    fn signature(failure: &Failure) -> String {
+        if failure.violation != NODE_ENDED {
+            return failure.violation.clone();
+        }
+        // Words with digits are times, ids and places, which differ from run to run.
+        let line = failure.message.lines().next().unwrap_or_default();
+        let words = line
+            .split(|it: char| !it.is_alphanumeric())
+            .filter(|word| word.len() > 1 && !word.contains(char::is_numeric));
+        format!("{NODE_ENDED}: {}", words.take(SIGNATURE_WORDS).collect::<Vec<_>>().join(" "))
+    }
+}
+
+/// Ends the faults as early as the failure allows.
+fn cut_end(shrinker: &mut Shrinker<Plan>) {
+    let (mut too_short, mut enough) = (0_u64, shrinker.best.world.fault_time.as_millis());
+    for _ in 0..4 {
+        let middle = too_short.midpoint(enough).max(1);
+        match shrinker.attempt_with(|plan| plan.end_after(Nanos::from_millis(middle))) {
+            true => enough = middle,
+            false => too_short = middle,
+        }
+    }
+}
+
+impl Plan {
+    fn end_after(&mut self, time: Nanos) {
+        self.world.fault_time = time;
+        self.world.faults.retain(|fault| fault.at < WorldTime::ZERO + time);
+        self.actions.retain(|action| action.at < WorldTime::ZERO + time);
+    }
+
+    /// Leaves out half of the time before the first fault, if that is worth a run.
+    fn halve_lead(&mut self) {
+        let times = self
+            .world
+            .faults
+            .iter_mut()
+            .map(|fault| &mut fault.at)
+            .chain(self.actions.iter_mut().map(|it| &mut it.at));
+        let times: Vec<&mut WorldTime> = times.collect();
+        let cut = times.iter().map(|at| at.as_nanos() / 2).min().unwrap_or(0);
+        if cut > self.world.fault_time.as_nanos() / 10 {
+            times.into_iter().for_each(|at| *at = WorldTime::from_nanos(at.as_nanos() - cut));
+            self.world.fault_time = self.world.fault_time.saturating_sub(Nanos::from_nanos(cut));
+        }
+    }
+
+    /// Runs up to a time of the trace, and leaves each node's data directory and a core file of each of its processes
+    /// in a folder of its name below `folder`. Returns each program with its core file.
+    ///
+    /// # Errors
+    /// Why the plan cannot be run or the folder cannot be written, and after `; ` what to do.
+    pub fn run_until(
+        &self,
+        time: WorldTime,
+        folder: &Path,
+    ) -> Result<(Outcome, Vec<(PathBuf, PathBuf)>), String> {
+        self.check()?;
+        let mut run = simulate(self, Options { is_traced: true, until: Some((time, folder)) })?;
+        run.outcome
+            .files
+            .push((OUTPUT_FILE.to_owned(), self.merged_output(&run.outcome.trace).into_bytes()));
+        Ok((run.outcome, run.core_files))
+    }
+
+    /// What all programs have printed, with the faults between, in simulated time.
+    fn merged_output(&self, trace: &[TraceEvent]) -> String {
+        let mut log = String::new();
+        for event in trace {
+            let name = event
+                .node
+                .map_or_else(|| "--".to_owned(), |node| self.machine(NodeId(node)).name());
+            let own = match &event.kind {
+                Kind::Fault { text, .. } => Some(format!("fault: {text}")),
+                Kind::FaultOver { text, .. } => Some(format!("over: {text}")),
+                Kind::Healed { .. } => Some("all faults are over".to_owned()),
+                Kind::Note { text } => Some(text.clone()),
+                Kind::Halt => event.error.as_ref().map(|status| format!("-- ends with {status}")),
+                _ => event
+                    .notes
+                    .first()
+                    .and_then(|note| note.as_str())
+                    .map(|note| format!("-- {note}")),
+            };
+            for line in
+                own.iter().map(String::as_str).chain(event.output.iter().map(|line| line.text()))
+            {
+                let line = line.replace(|it: char| it.is_control() && it != '\t', " ");
+                let _ = writeln!(
+                    log,
+                    "{:4}.{:06} {name:3} {line}",
+                    event.time / 1_000_000_000,
+                    event.time % 1_000_000_000 / 1000
+                );
+            }
+        }
+        log
+    }
+
+    /// Checks what a user may have got wrong in a repro file.
+    fn check(&self) -> Result<(), String> {
+        let (nodes, machines) = (self.nodes.len(), self.world.nodes.len());
+        let mistake = |what: &str| Err(format!("{what}; correct it in the file"));
+        let is_client = |id: &u32| nodes + (*id as usize) < machines;
+        let is_wrong = |fault: &Fault| {
+            let is_of_links = matches!(
+                fault,
+                Fault::Partition { .. } | Fault::OneWay { .. } | Fault::SlowLink { .. }
+            );
+            fault
+                .nodes()
+                .iter()
+                .any(|node| node.index() >= if is_of_links { machines } else { nodes })
+                || matches!(fault, Fault::SlowDisk { factor: 0, .. })
+        };
+        self.world.config(0).check().or_else(|error| mistake(&error.to_string()))?;
+        if nodes == 0
+            || machines > 500
+            || self.clients.running.is_empty()
+            || !self.clients.running.iter().all(is_client)
+        {
+            mistake("a run needs nodes and clients, and a machine for each")
+        } else if let Some(fault) =
+            self.world.faults.iter().find(|planned| is_wrong(&planned.fault))
+        {
+            mistake(&format!("the fault '{fault}' does not fit the nodes"))
+        } else if let Some(action) = self.actions.iter().find(|action| action.node.index() >= nodes)
+        {
+            mistake(&format!("the action '{action}' names no node"))
+        } else if !(1..=64).contains(&self.machines.processors)
+            || !(1 << 20..1 << 33).contains(&self.machines.start_date)
+        {
+            mistake("the number of processors or the date is out of range")
+        } else if self.scheduling.slice == 0
+            || self.clients.keys == 0
+            || self.clients.lacks_operations()
+        {
+            mistake("the slice, the keys and the operations cannot be none")
+        } else {
+            Ok(())
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! The placeholders in a cluster file's commands, such as `{address}`.
+//!
+//! Other braces are the shell's or the program's and stay as they are: `${HOME}`, `{"a": 1}`, `{ print }`.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use crate::DATA_DIRECTORY;
+
+const EACH: &str = "each:";
+/// The names that every command may use.
+pub(crate) const NAMES: [&str; 9] =
+    ["id", "name", "address", "addresses", "count", "data", "start", "seed", "quorate"];
+
+/// What the placeholders stand for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Values<'a> {
+    pub(crate) machine: Machine,
+    /// The number of nodes.
+    pub(crate) count: u32,
+    /// How often the command was started before.
+    pub(crate) start: u32,
+    pub(crate) seed: u64,
+    /// The path of the program that runs.
+    pub(crate) quorate: &'a str,
+    pub(crate) variables: &'a BTreeMap<String, String>,
+}
+
+/// A machine by its role and its number in that role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Machine {
+    Node(u32),
+    Client(u32),
+}
+
+impl Machine {
+    pub(crate) fn name(self) -> String {
+        match self {
+            Machine::Node(id) => format!("n{id}"),
+            Machine::Client(id) => format!("c{id}"),
+        }
+    }
+
+    pub(crate) fn address(self) -> Ipv4Addr {
+        match self {
+            Machine::Node(id) => Ipv4Addr::new(10, 0, 0, id as u8 + 1),
+            Machine::Client(id) => Ipv4Addr::new(10, 0, 1, id as u8 + 1),
+        }
+    }
+}
+
+impl Values<'_> {
+    /// Replaces the placeholders. The error is the name of one that is unknown.
+    pub(crate) fn expand(self, template: &str) -> Result<String, String> {
+        let (mut text, mut rest) = (String::new(), template);
+        while let Some((before, after)) = rest.split_once('{') {
+            text.push_str(before);
+            match inside_braces(after)
+                .filter(|inside| !before.ends_with('$') && is_placeholder(inside))
+            {
+                Some(inside) => {
+                    text.push_str(&self.value(inside)?);
+                    rest = &after[inside.len() + 1..];
+                }
+                None => {
+                    text.push('{');
+                    rest = after;
+                }
+            }
+        }
+        Ok(text + rest)
+    }
+
+    fn value(self, name: &str) -> Result<String, String> {
+        if let Some(template) = name.strip_prefix(EACH) {
+            let each = (0..self.count)
+                .map(|id| Values { machine: Machine::Node(id), ..self }.expand(template));
+            return Ok(each.collect::<Result<Vec<_>, _>>()?.join(","));
+        }
+        let (Machine::Node(id) | Machine::Client(id)) = self.machine;
+        Ok(match name {
+            "id" => id.to_string(),
+            "name" => self.machine.name(),
+            "address" => self.machine.address().to_string(),
+            "addresses" => self.value("each:{address}")?,
+            "count" => self.count.to_string(),
+            "data" => DATA_DIRECTORY.to_owned(),
+            "start" => self.start.to_string(),
+            "seed" => self.seed.to_string(),
+            "quorate" => format!("'{}'", self.quorate.replace('\'', r"'\''")),
+            _ => self.variables.get(name).cloned().ok_or(name)?,
+        })
+    }
+}
+
+pub(crate) fn is_name(text: &str) -> bool {
+    text.starts_with(|first: char| first.is_ascii_lowercase())
+        && text.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '_')
+}
+
+fn is_placeholder(inside: &str) -> bool {
+    is_name(inside) || inside.starts_with(EACH)
+}
+
+/// The text up to the brace that closes the one before `after`.
+fn inside_braces(after: &str) -> Option<&str> {
+    let mut depth = 1;
+    let closes = |character: char| {
+        depth += i32::from(character == '{') - i32::from(character == '}');
+        depth == 0
+    };
+    after.find(closes).map(|end| &after[..end])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn expand(template: &str) -> Result<String, String> {
+        let variables = BTreeMap::from([("size".to_owned(), "7".to_owned())]);
+        let quorate = "/it's/quorate";
+        Values {
+            machine: Machine::Node(1),
+            count: 3,
+            start: 2,
+            seed: 9,
+            quorate,
+            variables: &variables,
+        }
+        .expand(template)
+    }
+
+    #[test]
+    fn placeholders_are_replaced() {
+        assert_eq!(expand("{name} {id} {address} {start} {size}").unwrap(), "n1 1 10.0.0.2 2 7");
+        assert_eq!(expand("{addresses}").unwrap(), "10.0.0.1,10.0.0.2,10.0.0.3");
+        assert_eq!(expand("{each:{name}=:{size}} {id}").unwrap(), "n0=:7,n1=:7,n2=:7 1");
+        assert_eq!(expand("{quorate}").unwrap(), r"'/it'\''s/quorate'");
+    }
+
+    #[test]
+    fn other_braces_stay() {
+        assert_eq!(
+            expand(r#"${home} {"id": {id}} { print } {} {"#).unwrap(),
+            r#"${home} {"id": 1} { print } {} {"#
+        );
+    }
+
+    #[test]
+    fn an_unknown_name_is_an_error() {
+        assert_eq!(expand("{each:{adress}}"), Err("adress".to_owned()));
+    }
+}

@@ -1,0 +1,169 @@
+//! Starts a program under ptrace and a seccomp filter.
+//!
+//! A child that prepares itself between `fork` and `exec` would take unsafe code. So the child is a shell that
+//! waits for a line. The tracer attaches to it, makes it carry out the preparing calls, and ends its wait.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::ptrace::{self, Options};
+use nix::unistd::Pid;
+use seccompiler::{
+    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
+    SeccompRule, TargetArch,
+};
+use syscalls::Sysno;
+
+use super::{Stop, Tracee, Tracer};
+
+/// Calls that concern only the caller's own memory, never wait, and have the same result each time.
+const UNTRACED: [Sysno; 13] = [
+    Sysno::brk,
+    Sysno::munmap,
+    Sysno::mprotect,
+    Sysno::mremap,
+    Sysno::madvise,
+    Sysno::sigaltstack,
+    Sysno::rt_sigreturn,
+    Sysno::arch_prctl,
+    Sysno::membarrier,
+    Sysno::getuid,
+    Sysno::geteuid,
+    Sysno::getgid,
+    Sysno::getegid,
+];
+/// The size of the stack decides where Linux maps everything else.
+const STACK_BYTES: u64 = 8 << 20;
+const MAX_OPEN_FILES: u64 = 16_384;
+/// The shell's stack is free this far below its pointer.
+const SCRATCH_BELOW_STACK: u64 = 4096;
+
+/// A command line for `/bin/sh`, and its surroundings.
+#[derive(Clone, Debug)]
+pub(crate) struct Program {
+    pub(crate) command: String,
+    pub(crate) directory: PathBuf,
+    pub(crate) environment: BTreeMap<String, String>,
+}
+
+/// Returns the program's first thread, stopped within the `execve` of its shell.
+pub(crate) fn launch(tracer: &mut Tracer, program: &Program) -> io::Result<Tracee> {
+    let mut shell = Command::new("/bin/sh")
+        .args(["-c", r#"read -r line; [ "$line" = go ] && exec /bin/sh -c "$0""#, &program.command])
+        .env_clear()
+        .envs(&program.environment)
+        .current_dir(&program.directory)
+        // ^C at the terminal is for the campaign alone.
+        .process_group(0)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()?;
+    let tid = Pid::from_raw(shell.id() as i32);
+    tracer.adopt(tid);
+    let mut tracee = attach(tracer, tid)?;
+    prepare(&mut tracee, tracer)?;
+    tracee.repeat_call();
+    io::Write::write_all(&mut shell.stdin.take().expect("it was piped"), b"go\n")?;
+    loop {
+        match tracee.resume(tracer, None) {
+            Stop::Exec(_) => return Ok(tracee),
+            Stop::Gone(_) => return Err(io::Error::other("/bin/sh has ended at its start")),
+            _ => {}
+        }
+    }
+}
+
+/// Checks that this machine allows all that a launch takes.
+pub(crate) fn try_tracing() -> io::Result<()> {
+    let program =
+        Program { command: String::new(), directory: "/".into(), environment: BTreeMap::new() };
+    let mut tracer = Tracer::new(std::time::Duration::MAX)?;
+    let mut tracee = launch(&mut tracer, &program)?;
+    Ok(super::SharedPages::new()?.install(&mut tracee, &mut tracer, [0; 16]).map(drop)?)
+}
+
+/// Stops the shell before its `read`.
+fn attach(tracer: &mut Tracer, tid: Pid) -> nix::Result<Tracee> {
+    let options = Options::PTRACE_O_TRACESECCOMP
+        | Options::PTRACE_O_TRACESYSGOOD
+        | Options::PTRACE_O_TRACECLONE
+        | Options::PTRACE_O_TRACEFORK
+        | Options::PTRACE_O_TRACEVFORK
+        | Options::PTRACE_O_TRACEEXEC
+        // Whatever ends the tracer ends the programs.
+        | Options::PTRACE_O_EXITKILL;
+    ptrace::seize(tid, options)?;
+    ptrace::interrupt(tid)?;
+    loop {
+        let stop = tracer.wait_for(tid);
+        let mut tracee = Tracee::stopped(tid, 0)?;
+        let (number, [file, ..]) = tracee.call();
+        let begins = tracee.registers.rax as i64 == -i64::from(libc::ENOSYS);
+        if stop == Stop::CallBoundary && begins && (number, file) == (Sysno::read.id() as u64, 0) {
+            tracee.is_before_call = true;
+            tracee.syscall_at = tracee.registers.rip - super::SYSCALL_BYTES;
+            return Ok(tracee);
+        }
+        ptrace::syscall(tid, None)?;
+    }
+}
+
+/// Takes away what would differ from run to run, and installs the filter.
+fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
+    let (memory, scratch) = (tracee.memory(), tracee.registers.rsp - SCRATCH_BELOW_STACK);
+    let mut execute = |call, arguments: &[u64]| match tracee.execute(tracer, call, arguments) {
+        failed @ ..0 => Err(Errno::from_raw(-failed as i32)),
+        _ => Ok(()),
+    };
+    let limits = [
+        (libc::RLIMIT_STACK, STACK_BYTES),
+        (libc::RLIMIT_NOFILE, MAX_OPEN_FILES),
+        (libc::RLIMIT_CORE, 0),
+    ];
+    for (resource, wanted) in limits {
+        execute(Sysno::getrlimit, &[resource.into(), scratch])?;
+        let [_, hard] = memory.read_words(scratch)?;
+        memory.write_words(scratch, [wanted.min(hard); 2])?;
+        execute(Sysno::setrlimit, &[resource.into(), scratch])?;
+    }
+    // A shell that has started quorate in the background, or under `nohup`, makes it ignore these.
+    memory.write_words(scratch, [0; 4])?;
+    for signal in
+        [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT, libc::SIGTSTP, libc::SIGTTIN, libc::SIGTTOU]
+    {
+        execute(Sysno::rt_sigaction, &[signal as u64, scratch, 0, 8])?;
+    }
+    // Older kernels lack this call, and quorate itself leaves nothing open.
+    let _ = execute(Sysno::close_range, &[3, u32::MAX.into(), 0]);
+    execute(Sysno::personality, &[libc::ADDR_NO_RANDOMIZE as u64])?;
+    execute(Sysno::prctl, &[libc::PR_SET_NO_NEW_PRIVS as u64, 1, 0, 0, 0])?;
+    let filter = filter();
+    memory.write_words(scratch, [filter.len() as u64 / 8, scratch + 16])?;
+    memory.write(scratch + 16, &filter)?;
+    execute(Sysno::prctl, &[libc::PR_SET_SECCOMP as u64, libc::SECCOMP_MODE_FILTER.into(), scratch])
+}
+
+/// The filter's instructions. They stop a thread at every call but the untraced ones and anonymous mappings.
+fn filter() -> Vec<u8> {
+    let anonymous = libc::MAP_ANONYMOUS as u64;
+    let compiled = || {
+        let (len, flag_is_set) = (SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(anonymous));
+        let rule = SeccompRule::new(vec![SeccompCondition::new(3, len, flag_is_set, anonymous)?])?;
+        let rules =
+            UNTRACED.map(|call| (call, vec![])).into_iter().chain([(Sysno::mmap, vec![rule])]);
+        let rules = rules.map(|(call, rules)| (call.id().into(), rules)).collect();
+        let (stop, pass) = (SeccompAction::Trace(0), SeccompAction::Allow);
+        BpfProgram::try_from(SeccompFilter::new(rules, stop, pass, TargetArch::x86_64)?)
+    };
+    let program = compiled().expect("the filter is well formed");
+    let encode = |step: &seccompiler::sock_filter| {
+        [&step.code.to_le_bytes()[..], &[step.jt, step.jf], &step.k.to_le_bytes()].concat()
+    };
+    program.iter().flat_map(encode).collect()
+}

@@ -1,0 +1,223 @@
+//! Gives a program the simulation's clock without a stop for each reading.
+//!
+//! Programs read the clock through the vDSO, and two thirds of their calls would be such readings. So each
+//! function of the vDSO jumps to code of ours, in pages that all processes of a run share with the tracer. Only one
+//! thread runs at a time, and before it does, the tracer writes that thread's time there. Each reading adds a
+//! nanosecond. After a number of readings the code makes the real system call, so that time passes for a thread
+//! that spins on the clock.
+//!
+//! | offset | contents |
+//! | --- | --- |
+//! | 0 | the code |
+//! | 4096 | the monotonic time; what the real-time clock is ahead of it; how many readings are left |
+//! | 8192 | arguments of the calls that the tracer makes a thread carry out |
+
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::FileExt as _;
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::ptrace;
+use rustix::fs::{MemfdFlags, memfd_create};
+use syscalls::Sysno;
+
+use super::{Memory, Tracee, Tracer};
+
+/// The most readings between two stops. A stop takes longer than they add, on the slowest clock too.
+pub(crate) const MAX_CLOCK_READS: u64 = 400;
+
+const CLOCK_OFFSET: u64 = 4096;
+const SCRATCH_OFFSET: u64 = 8192;
+pub(crate) const SCRATCH_BYTES: usize = 64 << 10;
+const SIZE: u64 = SCRATCH_OFFSET + SCRATCH_BYTES as u64;
+/// The vDSO has at least these bytes, among them its symbols and a `syscall`.
+const VDSO_BYTES: usize = 4096;
+
+/// The functions of the vDSO, and where the code has each.
+const FUNCTIONS: [(&str, u64); 5] = [
+    ("__vdso_clock_gettime", 0x00),
+    ("__vdso_gettimeofday", 0x51),
+    ("__vdso_time", 0x75),
+    ("__vdso_getcpu", 0x90),
+    ("__vdso_getrandom", 0xa1),
+];
+/// Where the code has an instruction `syscall`.
+const SYSCALL_OFFSET: u64 = 0x4e;
+
+#[rustfmt::skip]
+const CODE: [u8; 0xa9] = [
+    // clock_gettime(clock, time)
+    0x83, 0xff, 0x07,                          // cmp  edi, 7
+    0x77, 0x44,                                // ja   call
+    0x8d, 0x47, 0xfe,                          // lea  eax, [rdi - 2]    2 and 3 count processor time
+    0x83, 0xf8, 0x02,                          // cmp  eax, 2
+    0x72, 0x3c,                                // jb   call
+    0x48, 0xff, 0x0d, 0xfc, 0x0f, 0x00, 0x00,  // dec  [readings]
+    0x78, 0x33,                                // js   call
+    0x48, 0xff, 0x05, 0xe3, 0x0f, 0x00, 0x00,  // inc  [monotonic]
+    0x48, 0x8b, 0x05, 0xdc, 0x0f, 0x00, 0x00,  // mov  rax, [monotonic]
+    0xb9, 0x21, 0x00, 0x00, 0x00,              // mov  ecx, 0x21         0 and 5 show real time
+    0x0f, 0xa3, 0xf9,                          // bt   ecx, edi
+    0x73, 0x07,                                // jnc  split
+    0x48, 0x03, 0x05, 0xd3, 0x0f, 0x00, 0x00,  // add  rax, [ahead]
+    0x31, 0xd2,                                // split: xor edx, edx
+    0xb9, 0x00, 0xca, 0x9a, 0x3b,              // mov  ecx, 1000000000
+    0x48, 0xf7, 0xf1,                          // div  rcx
+    0x48, 0x89, 0x06,                          // mov  [rsi], rax
+    0x48, 0x89, 0x56, 0x08,                    // mov  [rsi + 8], rdx
+    0x31, 0xc0, 0xc3,                          // return 0
+    0xb8, 0xe4, 0x00, 0x00, 0x00,              // call: mov eax, SYS_clock_gettime
+    0x0f, 0x05, 0xc3,                          // syscall; ret
+    // gettimeofday(time)
+    0x48, 0x85, 0xff, 0x74, 0x1c,              // skip the rest if rdi is null
+    0x48, 0x89, 0xfe, 0x31, 0xff,              // rsi = rdi; edi = CLOCK_REALTIME
+    0xe8, 0xa0, 0xff, 0xff, 0xff,              // call clock_gettime
+    0x48, 0x8b, 0x46, 0x08, 0x31, 0xd2,        // rdx:rax = [rsi + 8]
+    0xb9, 0xe8, 0x03, 0x00, 0x00,              // mov  ecx, 1000
+    0x48, 0xf7, 0xf1,                          // div  rcx
+    0x48, 0x89, 0x46, 0x08,                    // mov  [rsi + 8], rax
+    0x31, 0xc0, 0xc3,                          // return 0
+    // time(seconds)
+    0x57, 0x48, 0x83, 0xec, 0x10,              // push rdi; sub rsp, 16
+    0x48, 0x89, 0xe6, 0x31, 0xff,              // rsi = rsp; edi = CLOCK_REALTIME
+    0xe8, 0x7c, 0xff, 0xff, 0xff,              // call clock_gettime
+    0x58, 0x5f, 0x5f,                          // pop rax; pop rdi; pop rdi
+    0x48, 0x85, 0xff, 0x74, 0x03,              // unless rdi is null:
+    0x48, 0x89, 0x07, 0xc3,                    // mov  [rdi], rax; ret
+    // getcpu(processor, node)
+    0x31, 0xc0,                                // xor  eax, eax
+    0x48, 0x85, 0xff, 0x74, 0x02, 0x89, 0x07,  // unless rdi is null: mov [rdi], eax
+    0x48, 0x85, 0xf6, 0x74, 0x02, 0x89, 0x06,  // unless rsi is null: mov [rsi], eax
+    0xc3,                                      // ret
+    // getrandom: the caller then makes the system call
+    0x48, 0xc7, 0xc0, 0xda, 0xff, 0xff, 0xff,  // mov  rax, -ENOSYS
+    0xc3,                                      // ret
+];
+
+/// The pages that the tracer shares with all processes of a run.
+#[derive(Debug)]
+pub(crate) struct SharedPages(File);
+
+impl SharedPages {
+    pub(crate) fn new() -> io::Result<SharedPages> {
+        let file = File::from(memfd_create("quorate", MemfdFlags::CLOEXEC)?);
+        file.set_len(SIZE)?;
+        file.write_all_at(&CODE, 0)?;
+        Ok(SharedPages(file))
+    }
+
+    /// The path by which a tracee opens a file that the tracer has open, with the zero at its end.
+    pub(crate) fn path_of(file: &File) -> Vec<u8> {
+        format!("/proc/{}/fd/{}\0", std::process::id(), file.as_raw_fd()).into_bytes()
+    }
+
+    /// Sets the clocks for the thread that runs next, and after how many readings it stops.
+    pub(crate) fn set_clocks(&self, monotonic: u64, real_time: u64, readings: u64) {
+        let words = [monotonic, real_time.wrapping_sub(monotonic), readings].map(u64::to_le_bytes);
+        self.0.write_all_at(words.as_flattened(), CLOCK_OFFSET).expect("the pages are in memory");
+    }
+
+    /// Prepares a thread whose `execve` has just loaded a program: its vDSO, its time stamp counter, and the
+    /// random bytes with which it seeds its hash tables. Returns the address of the scratch memory.
+    pub(crate) fn install(
+        &self,
+        tracee: &mut Tracee,
+        tracer: &mut Tracer,
+        random: [u8; 16],
+    ) -> nix::Result<u64> {
+        tracee.finish(tracer);
+        *tracee = Tracee::stopped(tracee.tid, 0)?;
+        let (memory, stack) = (tracee.memory(), tracee.registers.rsp);
+        memory.write(auxiliary_value(memory, stack, libc::AT_RANDOM)?, &random)?;
+        let vdso = auxiliary_value(memory, stack, libc::AT_SYSINFO_EHDR)?;
+        let image = memory.read(vdso, 2 * VDSO_BYTES).or_else(|_| memory.read(vdso, VDSO_BYTES))?;
+        let syscall = image.windows(2).position(|bytes| bytes == [0x0f, 0x05]);
+        tracee.syscall_at = vdso + syscall.ok_or(Errno::ENOEXEC)? as u64;
+        let pages = self.map(tracee, tracer)?;
+        tracee.syscall_at = pages + SYSCALL_OFFSET;
+        for (name, offset) in FUNCTIONS {
+            if let Some(entry) = symbol(&image, name) {
+                jump(tracee, vdso + entry, pages + offset)?;
+            }
+        }
+        let trap = [libc::PR_SET_TSC as u64, libc::PR_TSC_SIGSEGV as u64];
+        tracee.execute(tracer, Sysno::prctl, &trap);
+        tracee.answer(0);
+        Ok(pages + SCRATCH_OFFSET)
+    }
+
+    fn map(&self, tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<u64> {
+        let (memory, mut path) = (tracee.memory(), SharedPages::path_of(&self.0));
+        let on_stack = tracee.registers.rsp - 256;
+        memory.write(on_stack, &path)?;
+        let mut execute = |call, arguments: &[u64]| match tracee.execute(tracer, call, arguments) {
+            failed @ -4095..0 => Err(Errno::from_raw(-failed as i32)),
+            result => Ok(result as u64),
+        };
+        let file = execute(Sysno::open, &[on_stack, libc::O_RDWR as u64])?;
+        let (read_write, shared) =
+            ((libc::PROT_READ | libc::PROT_WRITE) as u64, libc::MAP_SHARED as u64);
+        let pages = execute(Sysno::mmap, &[0, SIZE, read_write, shared, file, 0])?;
+        execute(
+            Sysno::mprotect,
+            &[pages, CLOCK_OFFSET, (libc::PROT_READ | libc::PROT_EXEC) as u64],
+        )?;
+        execute(Sysno::close, &[file])?;
+        // The path has the tracer's process id, which a program might find in uninitialised memory.
+        path.fill(0);
+        memory.write(on_stack, &path)?;
+        Ok(pages)
+    }
+}
+
+/// A value of the auxiliary vector, which lies on a new stack behind the arguments and the environment.
+fn auxiliary_value(memory: Memory, stack: u64, kind: u64) -> nix::Result<u64> {
+    let [arguments] = memory.read_words(stack)?;
+    let mut at = stack + 8 * (arguments + 2);
+    while memory.read_words(at)? != [0] {
+        at += 8;
+    }
+    for pair in (at + 8..).step_by(16) {
+        match memory.read_words(pair)? {
+            [libc::AT_NULL, _] => break,
+            [found, value] if found == kind => return Ok(value),
+            _ => {}
+        }
+    }
+    Err(Errno::ENOEXEC)
+}
+
+/// The offset of a function in the image of the vDSO, by the ELF file's dynamic section.
+fn symbol(image: &[u8], name: &str) -> Option<u64> {
+    const DYNAMIC: u32 = 2;
+    const STRINGS: u64 = 5;
+    const SYMBOLS: u64 = 6;
+    const SYMBOL_BYTES: usize = 24;
+    let word = |at: u64| Some(u64::from_le_bytes(*image.get(at as usize..)?.first_chunk()?));
+    let mut segments = (0..u64::from(word(56)? as u16)).map(|number| Some(word(32)? + 56 * number));
+    let dynamic =
+        segments.find(|at| at.and_then(word).map(|kind| kind as u32) == Some(DYNAMIC))??;
+    let table = |tag| {
+        let mut entries = (word(dynamic + 8)?..).step_by(16).take_while(|at| word(*at) > Some(0));
+        word(entries.find(|at| word(*at) == Some(tag))? + 8)
+    };
+    let (symbols, strings) = (table(SYMBOLS)?, table(STRINGS)?);
+    let wanted = [name.as_bytes(), &[0]].concat();
+    let is_named = |at: &u64| {
+        let text =
+            word(*at).and_then(|name| image.get((strings + (name & 0xffff_ffff)) as usize..));
+        text.is_some_and(|text| text.starts_with(&wanted))
+    };
+    // The strings follow the symbols.
+    word((symbols..strings).step_by(SYMBOL_BYTES).find(is_named)? + 8)
+}
+
+/// Overwrites the first five bytes of a function with a jump.
+fn jump(tracee: &Tracee, from: u64, to: u64) -> nix::Result<()> {
+    let distance = i32::try_from(to.wrapping_sub(from + 5) as i64).map_err(|_| Errno::ERANGE)?;
+    let [old] = tracee.memory().read_words(from)?;
+    let new = old & !0xff_ffff_ffff | u64::from(distance as u32) << 8 | 0xe9;
+    ptrace::write(tracee.tid, from as ptrace::AddressType, new as i64)
+}

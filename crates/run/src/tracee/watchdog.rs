@@ -1,0 +1,90 @@
+//! Kills a thread that does not come back. Only real time can tell that, so this is the one part of a run that
+//! looks at it.
+
+use std::io;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+/// How many looks in a row may find a thread asleep in Linux: half a minute.
+const MAX_LOOKS_ASLEEP: u32 = 300;
+/// The unit of times in `/proc`.
+const TICK: Duration = Duration::from_millis(10);
+
+/// Why a thread did not come back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stuck {
+    /// It computed without any system call.
+    Spinning,
+    /// It waited for something outside of the simulation.
+    Asleep,
+}
+
+#[derive(Debug)]
+pub(super) struct Watchdog {
+    shared: Arc<Shared>,
+    waits: u32,
+    /// The watchdog's thread ends when this is dropped.
+    _running: mpsc::Sender<()>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    /// The number of the tracer's wait, and below it the thread that it waits for, or 0.
+    wait: AtomicU64,
+    stuck: OnceLock<Stuck>,
+}
+
+impl Watchdog {
+    pub(super) fn start(spin_limit: Duration) -> io::Result<Watchdog> {
+        let (shared, (running, ended)) = (Arc::<Shared>::default(), mpsc::channel());
+        let watched = Arc::clone(&shared);
+        let watch = move || {
+            let (mut last, mut used_at_first, mut looks_asleep) = (0, Duration::ZERO, 0);
+            while ended.recv_timeout(LOOK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                let wait = watched.wait.load(Relaxed);
+                let thread = Pid::from_raw(wait as u32 as i32);
+                let Some((is_asleep, used)) = state_of(thread) else { continue };
+                if std::mem::replace(&mut last, wait) != wait {
+                    (used_at_first, looks_asleep) = (used, 0);
+                }
+                looks_asleep = if is_asleep { looks_asleep + 1 } else { 0 };
+                let stuck = match used.saturating_sub(used_at_first) > spin_limit {
+                    true => Stuck::Spinning,
+                    false if looks_asleep > MAX_LOOKS_ASLEEP => Stuck::Asleep,
+                    false => continue,
+                };
+                // While the tracer waits for the thread, the id is no other one's.
+                if watched.wait.load(Relaxed) == wait && watched.stuck.set(stuck).is_ok() {
+                    let _ = kill(thread, Signal::SIGKILL);
+                }
+            }
+        };
+        std::thread::Builder::new().name("watchdog".to_owned()).spawn(watch)?;
+        Ok(Watchdog { shared, waits: 0, _running: running })
+    }
+
+    pub(super) fn waits_for(&mut self, thread: Option<Pid>) {
+        self.waits = self.waits.wrapping_add(1);
+        let thread = thread.map_or(0, |thread| thread.as_raw() as u64);
+        self.shared.wait.store(u64::from(self.waits) << 32 | thread, Relaxed);
+    }
+
+    pub(super) fn stuck(&self) -> Option<Stuck> {
+        self.shared.stuck.get().copied()
+    }
+}
+
+/// Whether a thread sleeps, and the processor time of its process.
+pub(super) fn state_of(thread: Pid) -> Option<(bool, Duration)> {
+    let stat = std::fs::read(format!("/proc/{thread}/stat")).ok()?;
+    let stat = String::from_utf8_lossy(&stat);
+    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
+    let ticks = |field: usize| fields.get(field)?.parse::<u32>().ok();
+    Some((fields.first() == Some(&"S"), TICK * (ticks(11)? + ticks(12)?)))
+}

@@ -1,0 +1,97 @@
+//! Nothing escapes silently, and every mistake of the user's is named.
+
+use std::path::Path;
+
+use libtest_mimic::Trial;
+use quorate_run::Cluster;
+
+use crate::linux::{NO_CLIENT, script};
+use crate::{cluster, run, tests};
+
+pub(crate) fn tests() -> Vec<Trial> {
+    tests![
+        what_is_not_simulated_ends_the_run,
+        a_node_that_ends_or_never_listens_is_a_finding,
+        a_wrong_client_is_named,
+        mistakes_of_a_cluster_file_have_a_place_and_a_remedy,
+    ]
+}
+
+#[track_caller]
+fn assert_has(text: &str, parts: &[&str]) {
+    assert!(parts.iter().all(|part| text.contains(part)), "{parts:?} in {text}");
+}
+
+fn what_is_not_simulated_ends_the_run() {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let (old, new) = (folder.path().join("old"), folder.path().join("new"));
+    std::fs::write(&old, "mine").unwrap();
+    let refusal = |text: &str| run(&script(text), 1).unwrap_err();
+    assert_has(
+        &refusal(&format!("touch {}", new.display())),
+        &["n0", "`touch` creates", "/new", "{data}"],
+    );
+    assert_has(&refusal(&format!("echo > {}", old.display())), &["writes to", "/old"]);
+    assert_has(&refusal(&format!("rm {}", old.display())), &["`rm` removes"]);
+    assert_eq!((std::fs::read_to_string(old).unwrap(), new.exists()), ("mine".to_owned(), false));
+    assert_has(&refusal("mkfifo pipe"), &["`mkfifo` uses the system call mknod"]);
+    assert_has(&refusal("{quorate} @probe spins"), &["without a system call", "spin_limit"]);
+    assert_has(&refusal("no-such-program"), &["exit code 127", "no-such-program"]);
+}
+
+fn a_node_that_ends_or_never_listens_is_a_finding() {
+    let failure = |command: &str| {
+        let cluster = cluster(&format!("[nodes]\ncommand = '{command}'\n{NO_CLIENT}[faults]"));
+        run(&cluster, 1).unwrap().failure.unwrap().to_string()
+    };
+    assert_has(
+        &failure("echo no space; exit 4"),
+        &["NodeEnded: n0 has ended with exit code 4: no space"],
+    );
+    assert_has(&failure("kill -SEGV $$"), &["NodeEnded", "SIGSEGV"]);
+    assert_has(&failure("sleep 1000"), &["NotReady: n0 has not listened on 10.0.0.1"]);
+}
+
+fn a_wrong_client_is_named() {
+    let outcome = |command: &str| {
+        let text = format!(
+            "length = '1s'\n[nodes]\ncommand = 'echo up; sleep 1000'\nready = 'up'\n\
+             [clients]\ncount = 1\nmodel = 'register'\noperations = ['read']\ncommand = '''{command}'''\n[faults]"
+        );
+        run(&cluster(&text), 1)
+    };
+    let answering = |line: &str| outcome(&format!("while read op; do echo '{line}' ; done"));
+    assert_has(&answering("hello").unwrap_err(), &["c0 has printed `hello`", "standard error"]);
+    assert_has(&answering(r#"{"type":"ok"}"#).unwrap_err(), &["needs the field \"value\""]);
+    assert_has(
+        &answering(r#"{"type":"ok","result":{"value":[]}}"#).unwrap_err(),
+        &["does not answer"],
+    );
+    assert_has(&outcome("echo broken >&2; exit 1").unwrap_err(), &["never answers", "broken"]);
+    assert_has(&outcome("sleep 1000").unwrap_err(), &["never answered", "flush"]);
+    let failure = answering(r#"{"type":"fail","error":"refused"}"#).unwrap().failure.unwrap();
+    assert_has(&failure.to_string(), &["NoRecovery", "refused"]);
+}
+
+fn mistakes_of_a_cluster_file_have_a_place_and_a_remedy() {
+    let error = |nodes: &str, rest: &str| {
+        let text = format!("[nodes]\n{nodes}\n[clients]\nmodel = 'etcd'\n{rest}");
+        Cluster::from_text(Path::new("c.toml"), &text).unwrap_err().to_string()
+    };
+    assert_has(
+        &error("command = 'x {adress}'", ""),
+        &["c.toml:2:", "adress", "did you mean 'address'"],
+    );
+    assert_has(&error("cuont = 3\ncommand = 'x'", ""), &["c.toml:2:", "count"]);
+    assert_has(&error("count = 0\ncommand = 'x'", ""), &["c.toml:2:", "0 nodes"]);
+    assert_has(&error("command = 'x'\nready = '('", ""), &["c.toml:3:", "regular expression"]);
+    assert_has(&error("command = 'x'", "[node.3]\ncommand = 'y'"), &["c.toml:5:", "no node '3'"]);
+    assert_has(
+        &error("command = 'x'", "[faults.bit_rot]\ncount = 1\nfiles = 'log'"),
+        &["c.toml:5:", "leave it out"],
+    );
+    assert_has(
+        &error("command = 'x'", "[[triggered]]\nfault = 'crash'\non = 'renam'"),
+        &["did you mean 'rename'"],
+    );
+}

@@ -1,0 +1,137 @@
+//! What programs see of the simulated Linux.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use libtest_mimic::Trial;
+use quorate_engine::campaign::Subject as _;
+use quorate_engine::{Seed, WorldTime};
+use quorate_run::Cluster;
+
+use crate::{cluster, output, run, test, tests};
+
+/// A client that ends at once, so that a run consists of its nodes and its `setup`.
+pub(crate) const NO_CLIENT: &str =
+    "[clients]\ncount = 1\nmodel = 'etcd'\nprotocol = 'events'\ncommand = 'read line'\n";
+
+pub(crate) fn tests() -> Vec<Trial> {
+    let as_linux = ["files", "sockets", "children"]
+        .map(|name| test(&format!("{name} are as in Linux"), || is_as_in_linux(name)));
+    let others = tests![
+        the_seed_chooses_among_threads,
+        all_chance_follows_the_seed,
+        idle_time_passes_at_once,
+        nothing_outside_can_be_reached,
+        datagrams_are_lost_repeated_and_reordered,
+        each_machine_has_its_own_files_name_and_clock,
+        a_fault_waits_for_a_line_of_output,
+        a_run_can_stop_and_leave_files_and_cores,
+    ];
+    as_linux.into_iter().chain(others).collect()
+}
+
+/// A cluster that only runs a script.
+pub(crate) fn script(script: &str) -> Cluster {
+    cluster(&format!(
+        "length = '1ms'\nspin_limit = '300ms'\nsetup = '''cd {{data}}; {script}'''\n\
+         [nodes]\ncommand = 'echo up; exec sleep 1000'\nready = 'up'\n{NO_CLIENT}[faults]"
+    ))
+}
+
+fn printed(text: &str, seed: u64) -> Vec<String> {
+    let outcome = run(&script(text), seed).unwrap();
+    assert_eq!(outcome.failure, None);
+    output(&outcome).into_iter().skip(1).map(str::to_owned).collect()
+}
+
+fn probe(name: &str, seed: u64) -> Vec<String> {
+    printed(&format!("{{quorate}} @probe {name}"), seed)
+}
+
+fn is_as_in_linux(name: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    let real = Command::new(std::env::current_exe().unwrap())
+        .args(["@probe", name])
+        .current_dir(&folder)
+        .output()
+        .unwrap();
+    assert!(real.status.success(), "{real:?}");
+    for seed in 0..3 {
+        assert_eq!(
+            probe(name, seed),
+            String::from_utf8_lossy(&real.stdout).lines().collect::<Vec<_>>()
+        );
+    }
+}
+
+fn the_seed_chooses_among_threads() {
+    let orders: BTreeSet<_> = (0..6).map(|seed| probe("threads", seed)).collect();
+    assert!(orders.len() > 3, "{orders:?}");
+    assert!(orders.contains(&probe("threads", 0)));
+}
+
+fn all_chance_follows_the_seed() {
+    assert_eq!(probe("chance", 1), probe("chance", 1));
+    assert_ne!(probe("chance", 1), probe("chance", 2));
+}
+
+fn idle_time_passes_at_once() {
+    assert_eq!(probe("sleeps", 1), ["31 s"]);
+}
+
+fn nothing_outside_can_be_reached() {
+    assert_eq!(probe("escapes", 1), ["NetworkUnreachable"]);
+}
+
+fn datagrams_are_lost_repeated_and_reordered() {
+    let cluster = cluster(&format!(
+        "length = '1s'\n[nodes]\ncount = 2\ncommand = '{{quorate}} @probe receives-datagrams'\n\
+         [node.1]\ncommand = 'sleep 1; {{quorate}} @probe sends-datagrams; echo sent; sleep 1000'\nready = 'sent'\n\
+         {NO_CLIENT}[faults]\n[network]\nloss = '10%'\nduplicate = '10%'"
+    ));
+    let outcome = run(&cluster, 1).unwrap();
+    let numbers: Vec<u8> = output(&outcome).iter().filter_map(|line| line.parse().ok()).collect();
+    let distinct = numbers.iter().collect::<BTreeSet<_>>().len();
+    assert!(
+        (150..200).contains(&distinct) && distinct < numbers.len() && !numbers.is_sorted(),
+        "{numbers:?}"
+    );
+}
+
+fn each_machine_has_its_own_files_name_and_clock() {
+    let cluster = cluster(&format!(
+        "length = '1ms'\nyear = 2040\n[nodes]\ncount = 2\nready = 'UTC'\nprepare = 'touch /tmp/t{{id}} {{data}}/d{{id}}'\n\
+         command = 'sleep 60; echo $(uname -n) $(ls /tmp | grep ^t.$) $(ls {{data}}) $(date +%F_%Z) $WORD; exec sleep 1000'\n\
+         environment.WORD = '{{word}}'\n[vary]\nword = ['hello']\n{NO_CLIENT}[faults]"
+    ).replace("length", "start_timeout = '2m'\nlength"));
+    let outcome = run(&cluster, 1).unwrap();
+    let lines = BTreeSet::from_iter(output(&outcome));
+    assert_eq!(lines, ["n0 t0 d0 2040-01-01_UTC hello", "n1 t1 d1 2040-01-01_UTC hello"].into());
+}
+
+fn a_fault_waits_for_a_line_of_output() {
+    let cluster = cluster(&format!(
+        "length = '3s'\n[nodes]\nready = 'start'\n\
+         command = 'echo start {{start}}; sleep 1; [ {{start}} = 0 ] && seq 5 | while read n; do echo step $n; done; sleep 1000'\n\
+         {NO_CLIENT}[[triggered]]\nfault = 'crash'\non = 'output:^step [2-9]'\ntimes = 2"
+    ));
+    assert_eq!(
+        output(&run(&cluster, 1).unwrap()),
+        ["start 0", "step 1", "step 2", "step 3", "start 1"]
+    );
+}
+
+fn a_run_can_stop_and_leave_files_and_cores() {
+    let cluster = cluster(&format!(
+        "[nodes]\nready = 'up'\ncommand = 'echo up; for n in 1 2 3 4 5; do echo $n >> {{data}}/log; sleep 1; done'\n\
+         {NO_CLIENT}[faults]"
+    ));
+    let folder = tempfile::tempdir().unwrap();
+    let (_, cores) =
+        cluster.schedule(Seed(1)).run_until(WorldTime::from_millis(2500), folder.path()).unwrap();
+    assert_eq!(std::fs::read_to_string(folder.path().join("n0/data/log")).unwrap(), "1\n2\n3\n");
+    assert_eq!(cores.len(), 2, "the shell and its sleep: {cores:?}");
+    for (program, core) in cores {
+        assert!(program.is_file() && std::fs::read(core).unwrap().starts_with(b"\x7fELF"));
+    }
+}

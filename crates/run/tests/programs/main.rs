@@ -1,0 +1,68 @@
+//! Runs real programs under the supervisor. This executable is both the tests and most of the programs.
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    clippy::print_stdout,
+    clippy::print_stderr,
+    clippy::unwrap_used,
+    reason = "ordinary programs, with files, clocks and threads"
+)]
+
+mod bad_input;
+mod linux;
+mod mistakes;
+mod probes;
+mod store;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use libtest_mimic::{Arguments, Trial};
+use quorate_engine::Seed;
+use quorate_engine::campaign::{Outcome, RunOptions, Schedule as _, Subject as _};
+use quorate_run::Cluster;
+
+fn main() {
+    let arguments: &[String] = Vec::leak(std::env::args().collect());
+    match arguments.iter().map(String::as_str).collect::<Vec<_>>()[1..] {
+        ["@store", id, mistake] => store::serve(id == "0", mistake),
+        ["@client"] => store::client(),
+        ["@probe", name] => probes::run(name),
+        _ => {
+            let forbidden = quorate_run::check_machine().err();
+            forbidden.iter().for_each(|reason| eprintln!("these tests did not run: {reason}"));
+            let tests =
+                [mistakes::tests(), linux::tests(), bad_input::tests()].into_iter().flatten();
+            let tests = tests.map(|test| test.with_ignored_flag(forbidden.is_some())).collect();
+            libtest_mimic::run(&Arguments::from_args(), tests).exit();
+        }
+    }
+}
+
+fn test(name: &str, body: impl FnOnce() + Send + 'static) -> Trial {
+    Trial::test(name, || {
+        body();
+        Ok(())
+    })
+}
+
+/// Makes tests of functions.
+macro_rules! tests {
+    ($($function:ident),+ $(,)?) => {
+        vec![$($crate::test(stringify!($function), $function)),+]
+    };
+}
+use tests;
+
+fn cluster(text: &str) -> Cluster {
+    Cluster::from_text(&Path::new(env!("CARGO_MANIFEST_DIR")).join("test.toml"), text).unwrap()
+}
+
+fn run(cluster: &Cluster, seed: u64) -> Result<Outcome, String> {
+    Arc::new(cluster.schedule(Seed(seed))).run(RunOptions { trace: true })
+}
+
+/// What the programs of a run have printed.
+fn output(outcome: &Outcome) -> Vec<&str> {
+    outcome.trace.iter().flat_map(|event| &event.output).map(|line| line.text()).collect()
+}

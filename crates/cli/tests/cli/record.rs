@@ -137,7 +137,9 @@ impl ClientProcess {
 
     /// Lets it print so many events and its final round, and returns them all.
     fn events(mut self, before_finish: usize) -> Vec<Value> {
-        let mut events = self.lines().map(|line| serde_json::from_str(&line.unwrap()).unwrap());
+        let mut events = self.lines().map(|line| {
+            serde_json::from_str(&line.expect("a line of JSON")).expect("a line of JSON")
+        });
         let mut all: Vec<Value> = events.by_ref().take(before_finish).collect();
         self.finish();
         all.extend(events);
@@ -274,7 +276,10 @@ fn altering_proxy(url: &str, from: &'static [u8], to: &'static [u8]) -> String {
     thread::spawn(move || {
         for client in listener.incoming().flatten() {
             let Ok(store) = TcpStream::connect(&store) else { return };
-            let (to_client, to_store) = (client.try_clone().unwrap(), store.try_clone().unwrap());
+            let (to_client, to_store) = (
+                client.try_clone().expect("a line of JSON"),
+                store.try_clone().expect("a line of JSON"),
+            );
             thread::spawn(move || pass(client, to_store, false));
             thread::spawn(move || pass(store, to_client, true));
         }
@@ -432,7 +437,11 @@ fn the_final_round_waits_for_each_endpoint_unless_a_quorum_is_enough() {
     let mut waiting = ClientProcess::start(&endpoints, Stdio::piped(), &args[..6]);
     waiting.finish();
     let is_refused = |line: &String| line.contains("not connected");
-    assert_eq!(waiting.lines().flatten().filter(is_refused).take(20).count(), 20, "it tries on");
+    assert_eq!(
+        waiting.lines().map_while(Result::ok).filter(is_refused).take(20).count(),
+        20,
+        "it tries on"
+    );
     let said = BufReader::new(waiting.0.stderr.take().unwrap()).lines().next().unwrap().unwrap();
     assert!(
         said.starts_with(&format!("waiting for {closed} to answer a linearizable read")),

@@ -186,7 +186,7 @@ impl ClusterFile {
     fn check_faults(&self) -> Checked {
         let nemesis = self.nemesis();
         let usual = Nemesis::swarm(self.time_unit, self.length).faults.kinds();
-        for kind in nemesis.faults.kinds().into_iter().filter(|kind| !usual.contains(kind)) {
+        if let Some(kind) = nemesis.faults.kinds().into_iter().find(|kind| !usual.contains(kind)) {
             let what = "this fault needs to know a program's files or messages";
             misfit(&format!("faults.{}", kind.name()), what, "leave it out")?;
         }

@@ -46,7 +46,7 @@ impl Workload {
             "put" | "append" => json!({ "f": kind, "key": key, "value": format!("{value},") }),
             "add" => json!({ "f": kind, "key": key, "value": 1 + chance.below(9) }),
             "txn" => {
-                let part = |_| self.of_kind(*chance.pick(&["get", "append"]), chance);
+                let part = |_| self.of_kind(chance.pick::<&str>(&["get", "append"]), chance);
                 json!({ "f": kind, "ops": (0..1 + value % MAX_TRANSACTION).map(part).collect::<Vec<_>>() })
             }
             _ => match self.likely.insert(key.clone(), value) {

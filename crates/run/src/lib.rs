@@ -8,12 +8,15 @@
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
 //! | `kernel` | answers system calls from simulated clocks, disks and a network |
 //! | `tracee` | holds the real threads, by ptrace and seccomp |
-#![expect(
+#![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
     reason = "the supervisor is what stands between programs and the real machine"
 )]
-#![cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), allow(dead_code))]
+#![cfg_attr(
+    not(all(target_os = "linux", target_arch = "x86_64")),
+    allow(dead_code, unused_imports)
+)]
 
 mod cluster;
 mod finding;

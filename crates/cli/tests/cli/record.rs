@@ -276,10 +276,8 @@ fn altering_proxy(url: &str, from: &'static [u8], to: &'static [u8]) -> String {
     thread::spawn(move || {
         for client in listener.incoming().flatten() {
             let Ok(store) = TcpStream::connect(&store) else { return };
-            let (to_client, to_store) = (
-                client.try_clone().expect("a line of JSON"),
-                store.try_clone().expect("a line of JSON"),
-            );
+            let (to_client, to_store) =
+                (client.try_clone().expect("a copy"), store.try_clone().expect("a copy"));
             thread::spawn(move || pass(client, to_store, false));
             thread::spawn(move || pass(store, to_client, true));
         }

@@ -4,8 +4,7 @@ use std::ops;
 
 use quorate_history::{Data, Range};
 use rand::RngExt as _;
-
-use crate::mixture::Rng;
+use rand_chacha::ChaCha8Rng;
 
 /// A first key, and the key after the last; `None` for one key.
 pub(crate) type KeyRange = (Data, Option<Data>);
@@ -27,7 +26,7 @@ impl Keys {
         format!("{}k{number:0width$}", self.prefix).into()
     }
 
-    pub(crate) fn any(&self, rng: &mut Rng) -> Data {
+    pub(crate) fn any(&self, rng: &mut ChaCha8Rng) -> Data {
         self.key(rng.random_range(0..self.count))
     }
 
@@ -47,7 +46,7 @@ impl Keys {
     }
 
     /// A range that holds at least one key; all keys in half of the cases.
-    pub(crate) fn any_range(&self, rng: &mut Rng) -> KeyRange {
+    pub(crate) fn any_range(&self, rng: &mut ChaCha8Rng) -> KeyRange {
         let first = rng.random_range(0..self.count);
         match rng.random_range(0..8) {
             0..4 => self.all(),
@@ -58,7 +57,7 @@ impl Keys {
     }
 
     /// One key, or in one of `one_in` cases a range.
-    pub(crate) fn any_key_or_range(&self, rng: &mut Rng, one_in: u32) -> KeyRange {
+    pub(crate) fn any_key_or_range(&self, rng: &mut ChaCha8Rng, one_in: u32) -> KeyRange {
         if rng.random_ratio(1, one_in) { self.any_range(rng) } else { (self.any(rng), None) }
     }
 

@@ -25,6 +25,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         datagrams_are_lost_repeated_and_reordered,
         each_machine_has_its_own_files_name_and_clock,
         a_fault_waits_for_a_line_of_output,
+        a_write_fails_only_between_sectors,
         a_run_can_stop_and_leave_files_and_cores,
     ];
     as_linux.into_iter().chain(others).collect()
@@ -119,6 +120,17 @@ fn a_fault_waits_for_a_line_of_output() {
         output(&run(&cluster, 1).unwrap()),
         ["start 0", "step 1", "step 2", "step 3", "start 1"]
     );
+}
+
+fn a_write_fails_only_between_sectors() {
+    let cluster = cluster(&format!(
+        "length = '500ms'\n[nodes]\nready = 'up'\n\
+         command = 'echo up; while printf %777s >> {{data}}/log; do sleep 0.1; done; wc -c < {{data}}/log; sleep 1000'\n\
+         {NO_CLIENT}[faults.write_error]\ncount = 1"
+    ));
+    let length = |seed| output(&run(&cluster, seed).unwrap()).last()?.parse::<u64>().ok();
+    let torn: Vec<u64> = (0..20).filter_map(length).filter(|length| length % 777 != 0).collect();
+    assert!(!torn.is_empty() && torn.iter().all(|length| length % 512 == 0), "{torn:?}");
 }
 
 fn a_run_can_stop_and_leave_files_and_cores() {

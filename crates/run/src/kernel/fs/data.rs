@@ -4,6 +4,7 @@ use nix::errno::Errno;
 use nix::libc;
 use quorate_engine::NodeId;
 use quorate_engine::trace::DiskOperation;
+use quorate_vfs::SECTOR_BYTES;
 
 use super::durability::Space;
 use super::inode::{Device, InodeKind, InodeRef, OpenInode};
@@ -104,12 +105,15 @@ impl Kernel {
         self.hash_bytes(bytes);
         let is_on_disk = inode.borrow().is_on_disk;
         let mut failure = self.machine(node).write_error.take_if(|_| is_on_disk);
+        self.machine(node).disk_has_failed |= failure.is_some();
         if failure.is_none()
             && let Some(errno) = self.failure_of(node, inode, Space::Needed)
         {
             // Linux tells of a write that fails half way by a short count, and by an error at the next one.
+            // It gets its pages and blocks one by one, so it never gives up within a sector.
             let machine = self.machine(node);
-            let done = machine.disk_chance.below(2 * bytes.len() as u64) as usize;
+            let end = offset + machine.disk_chance.below(2 * bytes.len() as u64);
+            let done = (end - end % SECTOR_BYTES).saturating_sub(offset) as usize;
             match (1..bytes.len()).contains(&done) {
                 true => (bytes, machine.write_error) = (&bytes[..done], Some(errno)),
                 false => failure = Some(errno),

@@ -92,6 +92,10 @@ impl FirstStart {
         is_harmless
     }
 
+    fn is_new_to_leader(&self, core: &Core) -> bool {
+        core.consensus.raft.view().leader.is_some_and(|leader| self.answered.contains(&leader))
+    }
+
     pub(crate) fn handle(
         &mut self,
         from: NodeId,
@@ -111,6 +115,9 @@ impl FirstStart {
             // The answer is late, and may speak of an announcement of this very life.
             _ if !has_empty_log(core) => {}
             FirstStartMessage::NeverStarted => drop(self.answered.insert(from)),
+            // An id may return after its removal, and a member that has missed both still has the old
+            // announcement. The leader knows better. The sender stays without an answer to its messages.
+            FirstStartMessage::HasStarted if self.is_new_to_leader(core) => {}
             FirstStartMessage::HasStarted => actions.halt(HaltReason::AlreadyStarted(from)),
         }
     }

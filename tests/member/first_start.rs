@@ -23,7 +23,12 @@ fn a_wiped_member_halts_instead_of_electing_a_member_that_lacks_a_write() {
     let mut group = Group::with(3, named);
     group.campaign(0);
     group.settle();
-    group.beat(0);
+    // A member first learns that it has caught up, and then announces itself.
+    for _ in 0..3 {
+        group.now.0 += 1_000_000_000;
+        (0..3).for_each(|member| group.fire(member, Timer::Upkeep));
+        group.beat(0);
+    }
     assert!(group.members.iter().all(Member::is_published));
     let write = group.ask(0, put("k", "acknowledged"));
     group.settle_without(&[NodeId(2)]);

@@ -99,7 +99,7 @@ impl Schedule for Plan {
             .map(|(name, value)| format!(", {name} = {value}"))
             .collect::<String>();
         let workload = format!(
-            "{clients} {} for {time}{variables}",
+            "{clients} {} for {time}{variables}; these times count from when all nodes are ready",
             if clients == 1 { "client works" } else { "clients work" }
         );
         [workload].into_iter().chain(entries.into_iter().map(|(_, text)| text)).collect()

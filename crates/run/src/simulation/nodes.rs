@@ -117,6 +117,9 @@ impl Simulation<'_> {
             text += "\n  Its disk has lost power before, and may lose all that POSIX allows. \
                      To lose only what ext4 does, put `file_system = \"journaled\"` into [nodes].";
         }
+        if self.phase == Phase::Starting {
+            text += "\n  No fault has struck yet. If all seeds fail like this, correct the node's command.";
+        }
         Err(Finding::NodeEnded(text))
     }
 
@@ -137,6 +140,8 @@ impl Simulation<'_> {
             },
         };
         let lines = job.map(|job| job.last_lines.quoted()).unwrap_or_default();
-        Finding::NotReady(format!("{what} within {timeout}{lines}"))
+        Finding::NotReady(format!(
+            "{what} within {timeout}{lines}\n  No fault has struck yet. If all seeds fail like this, correct the cluster file."
+        ))
     }
 }

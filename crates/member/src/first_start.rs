@@ -8,7 +8,7 @@
 //! While its log is empty, a member therefore asks each peer before it votes for it or follows it. It need not ask
 //! a candidate whose log is empty as well, so founders that start together exchange no further message.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use quorate_raft::{Body, Event, LogIndex, Message, NodeId, Term, TimerKind};
@@ -63,10 +63,12 @@ impl FirstStartMessage {
     }
 }
 
-/// The peers that have said that this member never started.
 #[derive(Debug, Default)]
 pub(crate) struct FirstStart {
+    /// The peers that have said that this member never started.
     answered: BTreeSet<NodeId>,
+    /// For each peer, the last term in which its question made this member send a heartbeat early.
+    early_heartbeats: BTreeMap<NodeId, Term>,
 }
 
 impl FirstStart {
@@ -107,8 +109,13 @@ impl FirstStart {
             FirstStartMessage::Question => {
                 let answer = FirstStartMessage::answer(has_started(from, core));
                 actions.push(Action::Output(Output::Send(answer.between(core.config.id, from))));
-                if answer == FirstStartMessage::NeverStarted && core.consensus.leads() {
-                    // The reply to a heartbeat makes the leader repeat what the member has not taken.
+                // The reply to a heartbeat makes the leader repeat what the member has not taken. One in
+                // a term has to do: while answers are lost, each heartbeat causes another question.
+                let term = core.consensus.raft.view().term;
+                if answer == FirstStartMessage::NeverStarted
+                    && core.consensus.leads()
+                    && self.early_heartbeats.insert(from, term) != Some(term)
+                {
                     actions.push(Action::Step(Event::Timer(TimerKind::Heartbeat)));
                 }
             }

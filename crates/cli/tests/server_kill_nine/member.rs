@@ -117,8 +117,13 @@ impl Group {
             sleep(Duration::from_millis(20)).await;
         };
         timeout(PATIENCE, changed(false)).await.expect("it is removed in time");
+        let has_older_members = self.0.iter().any(|it| it.program != Path::new(crate::PROGRAM));
         let member = &mut self.0[member];
         let mut process = member.process.take().expect("it runs");
+        // Members of 2e0a0455 do not tell one that has fallen silent of its removal.
+        if has_older_members {
+            terminate(&process);
+        }
         let ended = timeout(PATIENCE, process.wait()).await.expect("it hears of it");
         let status = ended.expect("it can be waited for");
         assert_eq!(status.code(), Some(0), "{}", member.said());
@@ -137,9 +142,7 @@ impl Group {
     /// Asks members to stop, as an operator would.
     pub(crate) async fn stop(&mut self, members: Range<usize>) {
         for member in &self.0[members.clone()] {
-            let pid = member.process.as_ref().and_then(Child::id).expect("it runs");
-            let pid = Pid::from_raw(pid.cast_signed()).expect("it is no group of processes");
-            kill_process(pid, Signal::TERM).expect("it can be told");
+            terminate(member.process.as_ref().expect("it runs"));
         }
         for member in &mut self.0[members] {
             let mut process = member.process.take().expect("it runs");
@@ -199,6 +202,12 @@ impl Member {
     fn said(&self) -> String {
         std::fs::read_to_string(self.errors()).unwrap_or_default()
     }
+}
+
+fn terminate(process: &Child) {
+    let pid = process.id().expect("nobody has waited for it");
+    let pid = Pid::from_raw(pid.cast_signed()).expect("it is no group of processes");
+    kill_process(pid, Signal::TERM).expect("it can be told");
 }
 
 /// Addresses that were free a moment ago. Their ports are below those that the system gives to

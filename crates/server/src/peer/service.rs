@@ -11,7 +11,7 @@ use quorate_proto::quoratepb::{
 };
 use quorate_raft::NodeId;
 use tokio::sync::watch;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::warn;
 
@@ -102,6 +102,27 @@ impl PeerService {
         }
     }
 
+    /// Waits until a peer is removed. It may have the entry that removes it, and never hear that the entry is
+    /// committed. Then it sends nothing that could be refused.
+    async fn removal(&self, peer: NodeId) -> Status {
+        loop {
+            sleep(REMOVAL_CHECK_INTERVAL).await;
+            if let Err(status) = self.refuse_removed(peer) {
+                return status;
+            }
+        }
+    }
+
+    /// Hands a peer's messages to the member, until the peer closes the connection.
+    async fn receive(&self, peer: NodeId, mut frames: Streaming<Frame>) -> Result<(), Status> {
+        let counts = self.metrics.of_peer(peer);
+        while let Some(frame) = frames.message().await? {
+            counts.received(frame.encoded_len());
+            self.handle_frame(peer, frame).await?;
+        }
+        Ok(())
+    }
+
     /// Logs why a peer's connection was closed, if the peer's own messages were the reason.
     fn log_refusal(&self, peer: Option<NodeId>, status: &Status) {
         match status.code() {
@@ -143,6 +164,8 @@ impl PeerService {
 /// The refusals that were logged, and when.
 type Refused = BTreeMap<String, Instant>;
 
+/// How often a connection without messages is checked for whether its peer was removed.
+const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A refused peer connects again at once, which is not worth a line each time.
 const BETWEEN_REFUSALS: Duration = Duration::from_secs(60);
 /// The largest number of different refusals in that time: any program may connect to a peer's port.
@@ -161,10 +184,10 @@ impl Peer for PeerService {
         let listen = async {
             let greeted = *peer.insert(self.check_greeting(frames.message().await?)?);
             versions.check()?;
-            let counts = self.metrics.of_peer(greeted);
-            while let Some(frame) = frames.message().await? {
-                counts.received(frame.encoded_len());
-                self.handle_frame(greeted, frame).await?;
+            tokio::select! {
+                biased;
+                received = self.receive(greeted, frames) => received?,
+                status = self.removal(greeted) => return Err(status),
             }
             Ok(Response::new(Delivered {}))
         };

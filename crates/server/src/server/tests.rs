@@ -2,7 +2,7 @@ use std::io::Write;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use quorate_proto::etcdserverpb::PutRequest;
+use quorate_proto::etcdserverpb::{MemberRemoveRequest, PutRequest};
 use quorate_proto::quoratepb::{Forward, Frame, Hello, frame};
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
@@ -10,6 +10,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
 use super::*;
+use crate::net::stubs::etcdserverpb::cluster_client::ClusterClient;
 use crate::net::stubs::etcdserverpb::kv_client::KvClient;
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
 use crate::options::Timing;
@@ -146,4 +147,32 @@ async fn a_server_is_ready_when_it_serves_and_not_before() {
         let put = PutRequest { key: "key".into(), value: "value".into(), ..Default::default() };
         client.put(put).await.expect("it is served at once");
     }
+}
+
+#[tokio::test]
+async fn a_peer_that_sends_nothing_is_told_of_its_removal() {
+    let folder = TempDir::new().expect("a folder");
+    let options = cluster(&folder, &["one", "two", "three"]);
+    let one = Server::start(&options[0]).await.expect("it starts");
+    let three = options[2].first_identity().expect("a member");
+    let hello = Hello { cluster_id: three.cluster_id, from: three.id.0, to: one.about().member_id };
+    let (frames, stream) = tokio::sync::mpsc::channel(1);
+    frames.try_send(Frame { frame: Some(frame::Frame::Hello(hello)) }).expect("there is room");
+    let url = one.about().peer_urls[0].to_string();
+    let mut peer = PeerClient::connect(url).await.expect("it listens");
+    let call = tokio::spawn(async move { peer.deliver(ReceiverStream::new(stream)).await });
+
+    // The greeting is accepted long before the two have elected a leader.
+    let _two = Server::start(&options[1]).await.expect("it starts");
+    let url = one.about().client_urls[0].to_string();
+    let mut members = ClusterClient::connect(url).await.expect("it listens");
+    let removal = async {
+        while !call.is_finished() {
+            let _ = members.member_remove(MemberRemoveRequest { id: three.id.0 }).await;
+            sleep(Duration::from_millis(100)).await;
+        }
+    };
+    timeout(PATIENCE, removal).await.expect("it is told in time");
+    let status = call.await.expect("the call does not panic").expect_err("it is refused");
+    assert!(status.message().contains("permanently removed"), "{status}");
 }

@@ -23,6 +23,10 @@ const MAX_IDLE_CALLS: u32 = 16;
 /// The longest pause between two calls of a thread that spins. Without it a simulated second would take a
 /// hundred times as long.
 const MAX_IDLE_PAUSE: Nanos = Nanos::from_millis(1);
+/// A thread that spins on memory pauses for this long, and for twice as long each further time.
+const FIRST_SPIN_PAUSE: Nanos = Nanos::from_micros(500);
+/// It may do so this often in a row, which takes two simulated minutes.
+const MAX_SPINS: u32 = 18;
 
 #[derive(Debug)]
 pub(super) struct Scheduler {
@@ -77,6 +81,8 @@ pub(super) struct Wait {
     /// Whether Linux would show the thread as running or as waiting for a disk.
     is_busy: bool,
     idle_calls: u32,
+    /// How many of its turns in a row have ended in a loop that only waits.
+    spins: u32,
 }
 
 impl Scheduler {
@@ -159,15 +165,24 @@ impl Kernel {
             false => MAX_CLOCK_READS,
         };
         self.pages.set_clocks(machine.monotonic(self.now), machine.real_time(self.now), readings);
-        let stop = thread.tracee.resume(&mut self.tracer, thread.fault_signal.take());
+        let choose = &mut |count| self.scheduler.chance.below(count);
+        let stop = thread.tracee.resume(&mut self.tracer, thread.fault_signal.take(), choose);
         (self.now, self.stops) = (self.now + STEP_TIME, self.stops + 1);
         thread.used += STEP_TIME;
         let registers = &thread.tracee.registers;
         for word in [id.0.into(), registers.orig_rax, registers.rip, registers.rsp] {
             self.hash.mix(word);
         }
-        let process = thread.process;
+        let (process, spins) = (thread.process, std::mem::take(&mut thread.wait.spins));
         match stop {
+            Stop::Spinning if spins < MAX_SPINS => {
+                thread.wait.spins = spins + 1;
+                self.sleep(id, Some(self.now + FIRST_SPIN_PAUSE * (1 << spins)));
+            }
+            Stop::Spinning => {
+                let deed = "spins on memory that no other thread changes".to_owned();
+                self.refuse(process, deed, "look for a deadlock or an endless loop");
+            }
             Stop::Call => thread.call = Some(Progress::default()),
             Stop::Signal(signal) => self.handle_trap(id, signal),
             Stop::Gone(status) => self.handle_death(process, status),

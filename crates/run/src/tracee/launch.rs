@@ -71,7 +71,7 @@ pub(crate) fn launch(tracer: &mut Tracer, program: &Program) -> io::Result<Trace
     tracee.repeat_call();
     io::Write::write_all(&mut shell.stdin.take().expect("it was piped"), b"go\n")?;
     loop {
-        match tracee.resume(tracer, None) {
+        match tracee.resume(tracer, None, &mut |_| 0) {
             Stop::Exec(_) => return Ok(tracee),
             Stop::Gone(_) => return Err(io::Error::other("/bin/sh has ended at its start")),
             _ => {}

@@ -6,6 +6,7 @@
 pub(crate) mod core_dump;
 mod launch;
 mod memory;
+mod spin;
 mod tracer;
 mod vdso;
 mod watchdog;
@@ -100,9 +101,27 @@ impl Tracee {
     }
 
     /// Lets the thread run until its next system call or signal. `signal` is the one at which it has stopped,
-    /// if it is to get that.
-    pub(crate) fn resume(&mut self, tracer: &mut Tracer, signal: Option<Signal>) -> Stop {
-        self.go_on(tracer, |tid| ptrace::cont(tid, signal))
+    /// if it is to get that. `choose` draws a number below the given one, if the thread spins.
+    pub(crate) fn resume(
+        &mut self,
+        tracer: &mut Tracer,
+        mut signal: Option<Signal>,
+        choose: &mut dyn FnMut(u64) -> u64,
+    ) -> Stop {
+        tracer.watchdog.restart();
+        loop {
+            tracer.watchdog.allow_interruptions(true);
+            let stop = self.go_on(tracer, |tid| ptrace::cont(tid, signal));
+            tracer.watchdog.allow_interruptions(false);
+            // Only the watchdog sends this signal.
+            if stop != Stop::Signal(libc::SIGSTOP) {
+                return stop;
+            }
+            if let Some(stop) = self.follow_loop(tracer, choose) {
+                return stop;
+            }
+            signal = None;
+        }
     }
 
     /// Passes on the signal at which the thread has stopped, and stops it again before the first instruction of
@@ -150,6 +169,7 @@ impl Tracee {
         }
         (self.is_before_call, self.is_dirty) = (false, true);
         let _ = ptrace::setregs(self.tid, changed);
+        tracer.watchdog.restart();
         if !was_before_call && let gone @ Stop::Gone(_) = self.next_boundary(tracer) {
             return gone;
         }

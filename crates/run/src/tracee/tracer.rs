@@ -29,6 +29,8 @@ pub(crate) enum Stop {
     Exec(Pid),
     /// The tracer has interrupted it, or it is new.
     Interrupted,
+    /// It goes round a loop that only another thread can end.
+    Spinning,
     /// It has ended, with this status of `wait`.
     Gone(i32),
 }
@@ -43,7 +45,7 @@ pub(crate) struct Tracer {
     alive: BTreeSet<Pid>,
     /// Stops of threads for which nobody has waited yet.
     unseen: BTreeMap<Pid, Stop>,
-    watchdog: Watchdog,
+    pub(super) watchdog: Watchdog,
     processor: Option<usize>,
 }
 

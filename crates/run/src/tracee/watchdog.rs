@@ -1,8 +1,8 @@
-//! Kills a thread that does not come back. Only real time can tell that, so this is the one part of a run that
-//! looks at it.
+//! Interrupts a thread that does not come back, and kills it in the end. Only real time can tell that, so this is the
+//! one part of a run that looks at it.
 
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -11,6 +11,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+/// A thread is interrupted after it has computed for this long, and again whenever that time has doubled.
+const FIRST_INTERRUPTION: Duration = Duration::from_millis(30);
 /// How many looks in a row may find a thread asleep in Linux: half a minute.
 const MAX_LOOKS_ASLEEP: u32 = 300;
 /// The unit of times in `/proc`.
@@ -28,6 +30,7 @@ pub(crate) enum Stuck {
 #[derive(Debug)]
 pub(super) struct Watchdog {
     shared: Arc<Shared>,
+    /// Counts the threads' turns, and the calls that they make for the tracer.
     waits: u32,
     /// The watchdog's thread ends when this is dropped.
     _running: mpsc::Sender<()>,
@@ -35,8 +38,9 @@ pub(super) struct Watchdog {
 
 #[derive(Debug, Default)]
 struct Shared {
-    /// The number of the tracer's wait, and below it the thread that it waits for, or 0.
+    /// The number of the turn or call, and below it the thread that it waits for, or 0.
     wait: AtomicU64,
+    may_interrupt: AtomicBool,
     stuck: OnceLock<Stuck>,
 }
 
@@ -46,15 +50,22 @@ impl Watchdog {
         let watched = Arc::clone(&shared);
         let watch = move || {
             let (mut last, mut used_at_first, mut looks_asleep) = (0, Duration::ZERO, 0);
+            let mut interruption = FIRST_INTERRUPTION;
             while ended.recv_timeout(LOOK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 let wait = watched.wait.load(Relaxed);
                 let thread = Pid::from_raw(wait as u32 as i32);
                 let Some((is_asleep, used)) = state_of(thread) else { continue };
                 if std::mem::replace(&mut last, wait) != wait {
-                    (used_at_first, looks_asleep) = (used, 0);
+                    (used_at_first, looks_asleep, interruption) = (used, 0, FIRST_INTERRUPTION);
+                }
+                let used = used.saturating_sub(used_at_first);
+                let is_due = used >= interruption && watched.wait.load(Relaxed) == wait;
+                if is_due && watched.may_interrupt.load(Relaxed) {
+                    interruption = used * 2;
+                    let _ = kill(thread, Signal::SIGSTOP);
                 }
                 looks_asleep = if is_asleep { looks_asleep + 1 } else { 0 };
-                let stuck = match used.saturating_sub(used_at_first) > spin_limit {
+                let stuck = match used > spin_limit {
                     true => Stuck::Spinning,
                     false if looks_asleep > MAX_LOOKS_ASLEEP => Stuck::Asleep,
                     false => continue,
@@ -69,8 +80,16 @@ impl Watchdog {
         Ok(Watchdog { shared, waits: 0, _running: running })
     }
 
-    pub(super) fn waits_for(&mut self, thread: Option<Pid>) {
+    /// Counts the processor time from zero again.
+    pub(super) fn restart(&mut self) {
         self.waits = self.waits.wrapping_add(1);
+    }
+
+    pub(super) fn allow_interruptions(&self, is_allowed: bool) {
+        self.shared.may_interrupt.store(is_allowed, Relaxed);
+    }
+
+    pub(super) fn waits_for(&mut self, thread: Option<Pid>) {
         let thread = thread.map_or(0, |thread| thread.as_raw() as u64);
         self.shared.wait.store(u64::from(self.waits) << 32 | thread, Relaxed);
     }

@@ -21,6 +21,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         the_seed_chooses_among_threads,
         all_chance_follows_the_seed,
         idle_time_passes_at_once,
+        a_thread_that_spins_lets_others_run_and_repeats,
         nothing_outside_can_be_reached,
         datagrams_are_lost_repeated_and_reordered,
         each_machine_has_its_own_files_name_and_clock,
@@ -34,7 +35,7 @@ pub(crate) fn tests() -> Vec<Trial> {
 /// A cluster that only runs a script.
 pub(crate) fn script(script: &str) -> Cluster {
     cluster(&format!(
-        "length = '1ms'\nspin_limit = '300ms'\nsetup = '''cd {{data}}; {script}'''\n\
+        "length = '1ms'\nspin_limit = '2s'\nsetup = '''cd {{data}}; {script}'''\n\
          [nodes]\ncommand = 'echo up; exec sleep 1000'\nready = 'up'\n{NO_CLIENT}[faults]"
     ))
 }
@@ -78,6 +79,15 @@ fn all_chance_follows_the_seed() {
 
 fn idle_time_passes_at_once() {
     assert_eq!(probe("sleeps", 1), ["31 s"]);
+}
+
+fn a_thread_that_spins_lets_others_run_and_repeats() {
+    let cluster = script("{quorate} @probe waits-by-spinning");
+    for seed in 0..2 {
+        let [first, second] = [(); 2].map(|()| run(&cluster, seed).unwrap());
+        assert_eq!(output(&first), ["up", "done"]);
+        assert_eq!(first.trace_hash, second.trace_hash, "seed {seed}");
+    }
 }
 
 fn nothing_outside_can_be_reached() {

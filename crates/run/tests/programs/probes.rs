@@ -22,9 +22,23 @@ pub(crate) fn run(name: &str) {
         "sends-datagrams" => sends_datagrams(),
         "receives-datagrams" => receives_datagrams(),
         "spins" => while !std::hint::black_box(&AtomicBool::new(false)).load(Ordering::Relaxed) {},
+        "counts" => (0..u64::MAX).for_each(|number| _ = std::hint::black_box(number)),
+        "waits-by-spinning" => waits_by_spinning(),
         "escapes" => println!("{:?}", TcpStream::connect("192.0.2.1:80").unwrap_err().kind()),
         other => panic!("there is no probe {other}"),
     }
+}
+
+fn waits_by_spinning() {
+    let is_done = AtomicBool::new(false);
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            thread::sleep(Duration::from_millis(1));
+            is_done.store(true, Ordering::Relaxed);
+        });
+        while !is_done.load(Ordering::Relaxed) {}
+        println!("done");
+    });
 }
 
 /// The order in which threads get to a channel.

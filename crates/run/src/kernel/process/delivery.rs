@@ -125,7 +125,7 @@ impl Kernel {
             // This call ends at once, and the handler's return restores the thread's own mask.
             tracee.execute(tracer, Sysno::rt_sigsuspend, &[process.scratch + 32, SET_BYTES]);
         }
-        if tracee.resume(tracer, None) == Stop::Signal(stand_in) {
+        if tracee.resume(tracer, None, &mut |_| 0) == Stop::Signal(stand_in) {
             tracee.enter_handler(tracer, STAND_IN);
             tracee.registers_mut().rdi = info.signal as u64;
             let _ = tracee.memory().write_words(tracee.registers.rsi, info.encode());

@@ -41,8 +41,16 @@ pub(crate) struct RunArgs {
     /// Cluster files
     #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge"])]
     clusters: Vec<String>,
+    /// Give a placeholder of [vary] this value in all runs; give it again with --resume
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting, conflicts_with = "merge")]
+    set: Vec<(String, String)>,
     #[command(flatten)]
     campaign: CampaignArgs,
+}
+
+fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
 }
 
 impl Subject for Cluster {
@@ -62,7 +70,17 @@ impl Subject for Cluster {
 }
 
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
-    campaign::run::<Cluster>(args.clusters.clone(), &args.campaign, output)
+    let find = |file: &str| {
+        let mut cluster = Cluster::find(file)?;
+        match args.set.iter().find(|(name, value)| !cluster.set(name, value)) {
+            Some((name, _)) => Err(Error::with_remedy(
+                format!("{file} has no placeholder '{name}' to set"),
+                "name one of its table [vary]",
+            )),
+            None => Ok(cluster),
+        }
+    };
+    campaign::run(args.clusters.clone(), &find, &args.campaign, output)
 }
 
 /// Whether a file has the table that tells a cluster from a scenario.

@@ -42,5 +42,5 @@ pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
         [] => Scenario::shipped_names().map(str::to_owned).collect(),
         named => named.to_vec(),
     };
-    campaign::run::<Scenario>(names, &args.campaign, output)
+    campaign::run(names, &<Scenario as Subject>::find, &args.campaign, output)
 }

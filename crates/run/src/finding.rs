@@ -9,7 +9,7 @@ use regex_lite::Regex;
 pub(crate) const NODE_ENDED: &str = "NodeEnded";
 /// How much of a program's output a finding quotes.
 const QUOTED_LINES: usize = 8;
-const QUOTED_CHARACTERS: usize = 300;
+pub(crate) const QUOTED_CHARACTERS: usize = 300;
 
 /// How programs in the common languages say why they give up. Stack frames are indented.
 static ALARM: LazyLock<Regex> = LazyLock::new(|| {

@@ -1,6 +1,7 @@
 //! All that one run consists of: what a seed draws from a cluster file, and what a repro file holds.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::PathBuf;
 
 use quorate_engine::nemesis::WorldPlan;
@@ -105,7 +106,7 @@ pub(crate) enum Protocol {
     Events,
 }
 
-/// Something that an operator does to a node.
+/// Something that an operator does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ScheduledAction {
@@ -113,6 +114,18 @@ pub(crate) struct ScheduledAction {
     pub(crate) at: WorldTime,
     pub(crate) name: String,
     pub(crate) node: NodeId,
+    /// Whether it waits for other procedures, repeats each command until it succeeds, and outlasts the faults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_procedure: bool,
+    #[serde(rename = "step")]
+    pub(crate) steps: Vec<ActionStep>,
+}
+
+/// What happens to a node in one step of an action.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ActionStep {
+    pub(crate) on: StepNodes,
     /// Whether the node's connections are reset.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) resets: bool,
@@ -125,6 +138,16 @@ pub(crate) struct ScheduledAction {
     /// The node's command from its next start on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) then: Option<String>,
+}
+
+/// The nodes that a step is for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum StepNodes {
+    /// The action's node.
+    #[default]
+    One,
+    All,
 }
 
 impl Plan {
@@ -140,20 +163,25 @@ impl ClientsPlan {
     }
 }
 
-impl std::fmt::Display for ScheduledAction {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl fmt::Display for ScheduledAction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.steps[..] {
+            [step] if step.on == StepNodes::One => {
+                write!(f, "{} of {}: {step}", self.name, self.node)
+            }
+            _ => write!(f, "{} of {}: a procedure", self.name, self.node),
+        }
+    }
+}
+
+impl fmt::Display for ActionStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = [
             self.resets.then(|| "its connections are reset".to_owned()),
             self.down.map(|down| format!("it gets SIGTERM and stays down for {down}")),
             self.command.as_ref().map(|_| "a command runs on its machine".to_owned()),
             self.then.as_ref().map(|_| "it gets another command".to_owned()),
         ];
-        write!(
-            f,
-            "{} of {}: {}",
-            self.name,
-            self.node,
-            parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
-        )
+        f.write_str(&parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
     }
 }

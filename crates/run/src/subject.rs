@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::campaign::{
-    Expected, Failure, Limits, Outcome, RunOptions, Schedule, ShrinkLimits, Shrinker, Size,
-    Subject, repro,
+    Expected, Failure, FailureKind, Limits, Outcome, RunOptions, Schedule, ShrinkLimits, Shrinker,
+    Size, Subject, repro,
 };
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{
@@ -19,7 +19,7 @@ use crate::simulation::{Options, simulate};
 use crate::{Cluster, Plan};
 
 const OUTPUT_FILE: &str = "output.log";
-/// How many words of a node's last message tell its failure from others.
+/// How many words of a message tell its failure from others.
 const SIGNATURE_WORDS: usize = 24;
 
 impl Subject for Cluster {
@@ -143,16 +143,32 @@ impl Schedule for Plan {
     }
 
     fn signature(failure: &Failure) -> String {
-        if failure.violation != NODE_ENDED {
-            return failure.violation.clone();
-        }
-        // Words with digits are times, ids and places, which differ from run to run.
         let line = failure.message.lines().next().unwrap_or_default();
+        // A real system may break one guarantee by several bugs, which the checker's sentence tells apart.
+        let line = match failure.kind {
+            FailureKind::History => without_operations(line),
+            _ if failure.violation == NODE_ENDED => line.to_owned(),
+            _ => return failure.violation.clone(),
+        };
+        // Words with digits are times, ids and places, which differ from run to run.
         let words = line
             .split(|it: char| !it.is_alphanumeric())
             .filter(|word| word.len() > 1 && !word.contains(char::is_numeric));
-        format!("{NODE_ENDED}: {}", words.take(SIGNATURE_WORDS).collect::<Vec<_>>().join(" "))
+        let words: Vec<_> = words.take(SIGNATURE_WORDS).collect();
+        format!("{}: {}", failure.violation, words.join(" "))
     }
+}
+
+/// A sentence of the checker without what stands in parentheses and quotes: operations, keys and values.
+fn without_operations(sentence: &str) -> String {
+    let (mut depth, mut is_quoted) = (0, false);
+    let is_outside = |character: &char| {
+        is_quoted ^= *character == '"';
+        depth +=
+            i32::from(!is_quoted) * (i32::from(*character == '(') - i32::from(*character == ')'));
+        depth == 0 && !is_quoted
+    };
+    sentence.chars().filter(is_outside).collect()
 }
 
 /// Ends the faults as early as the failure allows.
@@ -269,9 +285,10 @@ impl Plan {
             self.world.faults.iter().find(|planned| is_wrong(&planned.fault))
         {
             mistake(&format!("the fault '{fault}' does not fit the nodes"))
-        } else if let Some(action) = self.actions.iter().find(|action| action.node.index() >= nodes)
+        } else if let Some(action) =
+            self.actions.iter().find(|it| it.node.index() >= nodes || it.steps.is_empty())
         {
-            mistake(&format!("the action '{action}' names no node"))
+            mistake(&format!("the action '{action}' names no node, or has no step"))
         } else if !(1..=64).contains(&self.machines.processors)
             || !(1 << 20..1 << 33).contains(&self.machines.start_date)
         {
@@ -284,5 +301,20 @@ impl Plan {
         } else {
             Ok(())
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn histories_are_told_apart_by_the_checkers_sentence() {
+        let signature = |message: &str| {
+            Plan::signature(&Failure::new(FailureKind::History, "watches", "", message.to_owned()))
+        };
+        let missed = signature(r#"operation 9 (watch "a)") was not told of key "abc" (put (7))"#);
+        assert_eq!(missed, signature(r#"operation 12 (watch from "b") was not told of key "xy""#));
+        assert_ne!(missed, signature(r#"operation 9 (watch "a") was told twice of key "abc""#));
     }
 }

@@ -170,7 +170,8 @@ impl<'a, S: Subject> Live<'a, S> {
     /// all the same.
     fn report_failure(&mut self, report: &mut Report, found: &Found<S::Schedule>) {
         let place = report.failures.len().to_string();
-        self.show_progress(report, &format!(", shrinking failure {place}"));
+        let doing = if self.campaign.plan.shrink { "shrinking" } else { "writing" };
+        self.show_progress(report, &format!(", {doing} failure {place}"));
         let mut subjects = self.campaign.options.batches.iter().map(|batch| &batch.scenario);
         let subject = subjects.find(|subject| subject.name() == found.schedule.origin().0);
         let mut limits = subject.map(|subject| subject.limits().shrink).unwrap_or_default();

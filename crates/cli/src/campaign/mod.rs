@@ -111,9 +111,13 @@ pub(crate) struct CampaignArgs {
     pub(crate) merge: Vec<PathBuf>,
 }
 
+/// Turns a name on the command line into a subject, as [`Subject::find`] does.
+type Finder<'a, S> = &'a dyn Fn(&str) -> Result<S, Error>;
+
 /// Runs a campaign and reports on it, or merges some.
 pub(crate) fn run<S: Subject>(
     names: Vec<String>,
+    find: Finder<'_, S>,
     args: &CampaignArgs,
     output: &Output,
 ) -> Result<Exit, Error> {
@@ -121,8 +125,8 @@ pub(crate) fn run<S: Subject>(
         return merge::run(&args.merge, output);
     }
     let campaign = match &args.resume {
-        Some(path) => resume::<S>(path, args)?,
-        None => begin(names, args)?,
+        Some(path) => resume(path, find, args)?,
+        None => begin(names, find, args)?,
     };
     Record::try_directory(&campaign.out).map_err(|error| {
         let what = format!("{}: nothing can be written there: {error}", campaign.out.display());
@@ -155,7 +159,11 @@ pub(crate) fn run<S: Subject>(
     Ok(Exit::of_campaign(&report).and(written))
 }
 
-fn begin<S: Subject>(scenarios: Vec<String>, args: &CampaignArgs) -> Result<Campaign<S>, Error> {
+fn begin<S: Subject>(
+    scenarios: Vec<String>,
+    find: Finder<'_, S>,
+    args: &CampaignArgs,
+) -> Result<Campaign<S>, Error> {
     let seeds = match (args.seed, args.seeds, args.time_limit) {
         (Some(_), ..) => Some(1),
         (None, Some(seeds), _) => Some(seeds.get()),
@@ -170,7 +178,8 @@ fn begin<S: Subject>(scenarios: Vec<String>, args: &CampaignArgs) -> Result<Camp
         shrink: !args.no_shrink,
     };
     let from = args.seed.or(args.from).unwrap_or_else(fresh_seed);
-    let options = options(&plan, from, args.shard.unwrap_or(Shard::WHOLE), args.jobs, &args.out)?;
+    let options =
+        options(&plan, find, from, args.shard.unwrap_or(Shard::WHOLE), args.jobs, &args.out)?;
     Ok(Campaign {
         report: Report::new(&options),
         plan,
@@ -183,7 +192,11 @@ fn begin<S: Subject>(scenarios: Vec<String>, args: &CampaignArgs) -> Result<Camp
 }
 
 /// Resumes a campaign where it ended.
-fn resume<S: Subject>(path: &Path, args: &CampaignArgs) -> Result<Campaign<S>, Error> {
+fn resume<S: Subject>(
+    path: &Path,
+    find: Finder<'_, S>,
+    args: &CampaignArgs,
+) -> Result<Campaign<S>, Error> {
     let file = Record::find(path)?;
     let (record, name) = (Record::read(&file)?, file.display());
     if record.subject() != S::Schedule::SUBJECT {
@@ -206,7 +219,7 @@ fn resume<S: Subject>(path: &Path, args: &CampaignArgs) -> Result<Campaign<S>, E
     plan.max_failures = args.max_failures.unwrap_or(plan.max_failures);
     plan.shrink &= !args.no_shrink;
     let out = file.parent().unwrap_or(Path::new("")).to_owned();
-    let mut options = options::<S>(&plan, report.from, report.shard, args.jobs, &out)?;
+    let mut options = options(&plan, find, report.from, report.shard, args.jobs, &out)?;
     let left = |limit: Duration| limit.saturating_sub(Duration::from_nanos(report.wall_ns));
     options.time_limit = options.time_limit.map(left);
     let mut scenarios = plan.scenarios.iter().zip(&options.batches).zip(&report.scenarios);
@@ -220,6 +233,7 @@ fn resume<S: Subject>(path: &Path, args: &CampaignArgs) -> Result<Campaign<S>, E
 
 fn options<S: Subject>(
     plan: &Plan,
+    find: Finder<'_, S>,
     from: Seed,
     shard: Shard,
     jobs: Option<NonZeroUsize>,
@@ -228,7 +242,7 @@ fn options<S: Subject>(
     let mut batches = Vec::new();
     let mut names = BTreeSet::new();
     for given in &plan.scenarios {
-        let scenario = S::find(given)?.writing_to(out);
+        let scenario = find(given)?.writing_to(out);
         // Reports and files refer to a scenario by its name.
         if !names.insert(scenario.name().to_owned()) {
             let what = format!("{given}: there are two scenarios '{}'", scenario.name());

@@ -138,20 +138,26 @@ fn failures(text: &mut String, report: &Report, paint: Paint) {
 fn pace(text: &mut String, report: &Report, total: &Tally) {
     let (wall, cpu) = (report.wall_ns, total.cpu_ns);
     let virtual_ns = u64::try_from(total.virtual_ns).unwrap_or(u64::MAX);
-    let times = per(total.virtual_ns, wall.into());
+    let times = match per(total.virtual_ns, wall.into()) {
+        0 => "slower than".to_owned(),
+        1 => "about as fast as".to_owned(),
+        times => format!("{} times as fast as", count(times)),
+    };
     let _ = writeln!(
         text,
-        "\n{} simulated in {} ({} of processor time): {} times as fast as real time",
+        "\n{} simulated in {} ({} of processor time): {times} real time",
         Nanos(virtual_ns),
         Nanos(wall),
         Nanos(cpu),
-        count(times),
     );
     let each_second = |number: u64| per(u128::from(number) * 1_000_000_000, cpu.into());
+    let schedules = match each_second(total.seeds) {
+        0 => "less than a schedule".to_owned(),
+        number => plural(number, "schedule"),
+    };
     let _ = writeln!(
         text,
-        "{} and {} a second of processor time; {} run twice and compared",
-        plural(each_second(total.seeds), "schedule"),
+        "{schedules} and {} a second of processor time; {} run twice and compared",
         plural(each_second(total.events), "event"),
         plural(total.compared, "schedule"),
     );

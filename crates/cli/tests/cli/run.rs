@@ -148,3 +148,18 @@ fn no_process_outlives_an_interrupted_or_killed_supervisor() {
         assert!(has_run && becomes(&|count| count == 0), "{signal:?}");
     }
 }
+
+#[test]
+fn a_placeholder_can_be_set_for_a_campaign() {
+    let cluster = FORGETFUL.replace("echo 'the state is gone'", "echo {last_words}");
+    let Some(folder) = folder_with(&format!("{cluster}[vary]\nlast_words = ['bye']")) else {
+        return;
+    };
+    let campaign = "run cluster.toml --from 1 --max-failures 1 --no-shrink --set";
+    let said = run_in(&folder, &format!("{campaign} last_words=farewell")).expect_code(1).stdout;
+    assert!(said.contains("exit code 1: farewell"), "{said}");
+    let said = run_in(&folder, "run --resume").expect_code(2).stderr;
+    assert!(said.contains("has changed"), "{said}");
+    let said = run_in(&folder, &format!("{campaign} words=farewell")).expect_code(2).stderr;
+    assert!(said.contains("no placeholder 'words'"), "{said}");
+}

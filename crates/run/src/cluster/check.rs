@@ -8,7 +8,7 @@ use quorate_engine::nemesis::{FaultKind, Nemesis};
 use quorate_engine::quantity::Choices;
 use quorate_history::{Model, closest};
 
-use super::file::{ClusterFile, RESET, RESTART, output_pattern};
+use super::file::{ClusterFile, RESET, RESTART, StepSpec, output_pattern};
 use crate::plan::Protocol;
 use crate::template::{Machine, NAMES, Values, is_name};
 
@@ -223,18 +223,21 @@ impl ClusterFile {
     fn check_actions(&self) -> Checked {
         for (name, action) in &self.actions {
             let path = format!("actions.{name}");
-            let does_something = action.resets
-                || action.down.is_some()
-                || action.command.is_some()
-                || action.then.is_some();
+            let steps = action.all_steps();
             require(
-                does_something,
+                action.steps.is_empty() || !action.own_step().does_something(),
                 &path,
-                "the action does nothing",
+                "an action with `steps` does nothing beside them",
+                "move `command`, `down`, `then` and `resets` into a step",
+            )?;
+            require(
+                steps.iter().all(StepSpec::does_something),
+                &path,
+                "the action or one of its steps does nothing",
                 "add `command`, `down`, `then` or `resets`",
             )?;
             let fits = action.count.most <= MAX_ACTIONS
-                && action.down.is_none_or(|down| down.most <= MAX_TIME);
+                && steps.iter().filter_map(|step| step.down).all(|down| down.most <= MAX_TIME);
             require(
                 fits,
                 &path,
@@ -326,6 +329,8 @@ impl ClusterFile {
                 (format!("actions.{name}.command"), &action.command),
                 (format!("actions.{name}.then"), &action.then),
             ]);
+            let of_steps = action.steps.iter().flat_map(|step| [&step.command, &step.then]);
+            texts.extend(of_steps.map(|text| (format!("actions.{name}.steps"), text)));
         }
         all.extend(texts.into_iter().filter_map(|(path, text)| Some((path, text.as_ref()?))));
         for (table, environment) in environments {

@@ -7,8 +7,8 @@ use quorate_engine::{
 };
 
 use super::Cluster;
-use super::file::{ClusterFile, NodeSpec, TriggeredKind};
-use crate::plan::{ClientsPlan, Machines, NodePlan, Plan, Protocol, ScheduledAction};
+use super::file::{ClusterFile, NodeSpec, StepSpec, TriggeredKind};
+use crate::plan::{ActionStep, ClientsPlan, Machines, NodePlan, Plan, Protocol, ScheduledAction};
 use crate::settings::Scheduling;
 
 const DEFAULT_ENDPOINTS: &str = "{each:{address}:2379}";
@@ -150,20 +150,22 @@ fn actions(
     for (name, spec) in file.all_actions() {
         let stream = &mut draw.stream(&format!("action/{name}"), 0);
         let is_present = nemesis.swarm.as_ref().is_none_or(|swarm| stream.chance(swarm.kinds.0));
-        let nodes = spec.nodes.unwrap_or_else(|| (0..file.nodes.count).collect());
+        let nodes = spec.nodes.clone().unwrap_or_else(|| (0..file.nodes.count).collect());
         let count = spec.count.draw(stream);
         for _ in 0..if is_present { count } else { spec.count.least } {
             actions.push(ScheduledAction {
                 at: WorldTime::ZERO + stream.between(Nanos::ZERO, fault_time),
                 name: name.clone(),
                 node: NodeId(*stream.pick(&nodes)),
-                resets: spec.resets,
-                down: spec.down.map(|down| down.draw(stream)),
-                command: spec.command.clone(),
-                then: spec.then.clone(),
+                is_procedure: !spec.steps.is_empty(),
+                steps: spec.all_steps().into_iter().map(|spec| step(spec, stream)).collect(),
             });
         }
     }
     actions.sort_by_key(|action| action.at);
     actions
+}
+
+fn step(StepSpec { on, resets, down, command, then }: StepSpec, stream: &mut Stream) -> ActionStep {
+    ActionStep { on, resets, down: down.map(|down| down.draw(stream)), command, then }
 }

@@ -11,7 +11,7 @@ use quorate_engine::quantity::{Choices, Within, single};
 use quorate_history::Model;
 use serde::Deserialize;
 
-use crate::plan::Protocol;
+use crate::plan::{Protocol, StepNodes};
 use crate::settings::{FileSystem, Moment};
 
 /// A moment that begins so is a line of output. A regular expression may follow after a colon.
@@ -129,6 +129,40 @@ pub(super) struct ActionSpec {
     pub(super) down: Option<Within<Nanos>>,
     pub(super) command: Option<String>,
     pub(super) then: Option<String>,
+    /// In place of the four fields above; they make the action a procedure.
+    #[serde(default)]
+    pub(super) steps: Vec<StepSpec>,
+}
+
+/// One of an action's `steps`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct StepSpec {
+    #[serde(default)]
+    pub(super) on: StepNodes,
+    #[serde(default)]
+    pub(super) resets: bool,
+    pub(super) down: Option<Within<Nanos>>,
+    pub(super) command: Option<String>,
+    pub(super) then: Option<String>,
+}
+
+impl ActionSpec {
+    /// The step that the action's own fields describe.
+    pub(super) fn own_step(&self) -> StepSpec {
+        let ActionSpec { resets, down, command, then, .. } = self.clone();
+        StepSpec { on: StepNodes::One, resets, down, command, then }
+    }
+
+    pub(super) fn all_steps(&self) -> Vec<StepSpec> {
+        if self.steps.is_empty() { vec![self.own_step()] } else { self.steps.clone() }
+    }
+}
+
+impl StepSpec {
+    pub(super) fn does_something(&self) -> bool {
+        self.resets || self.down.is_some() || self.command.is_some() || self.then.is_some()
+    }
 }
 
 /// `[[triggered]]`: a fault that every run has, at a moment.
@@ -234,6 +268,7 @@ impl ClusterFile {
             down: None,
             command: None,
             then: None,
+            steps: Vec::new(),
         };
         let down = Some(Within::new(Nanos::ZERO, self.time_unit * 3));
         let defaults = [

@@ -50,6 +50,15 @@ impl Cluster {
         Ok(cluster.without_listing(Path::new("out")))
     }
 
+    /// Gives a placeholder of `[vary]` one value in all runs. Returns false if the file has no such placeholder.
+    pub fn set(&mut self, name: &str, value: &str) -> bool {
+        let Some(values) = self.file.vary.get_mut(name) else { return false };
+        *values = vec![value.into()];
+        // A campaign tells by the text whether it is resumed with the same cluster.
+        self.text += &format!("\n# {name} = {value:?}");
+        true
+    }
+
     /// Keeps a folder out of the programs' listings, since the caller will write to it. A program that lists its own
     /// folder, as Python does, would otherwise not repeat.
     #[must_use]

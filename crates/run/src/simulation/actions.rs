@@ -1,41 +1,70 @@
-//! What operators do to a node: they stop it, run a command on its machine, and start it again.
+//! What operators do to nodes: they stop them, run commands on their machines, and start them again.
 
 use nix::sys::signal::Signal;
-use quorate_engine::Nanos;
+use quorate_engine::{Nanos, NodeId};
 
 use super::jobs::Role;
-use super::{Due, Simulation, Step};
+use super::{Due, Phase, Simulation, Step};
 use crate::kernel::{ExitStatus, JobId};
+use crate::plan::{ActionStep, StepNodes};
 
 /// How long a node may take to stop before it is killed.
 const STOP_TIMEOUT: Nanos = Nanos::from_secs(10);
-/// How long an action waits when its node is down or busy with another one.
+/// How long an action waits when its node is down or busy with another one, or its command has failed.
 const RETRY_DELAY: Nanos = Nanos::from_millis(200);
 
-impl Simulation<'_> {
+/// One step of one of the plan's actions, by their numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct StepId {
+    action: usize,
+    step: usize,
+}
+
+impl<'a> Simulation<'a> {
+    pub(super) fn step(&self, id: StepId) -> &'a ActionStep {
+        &self.plan.actions[id.action].steps[id.step]
+    }
+
     pub(super) fn begin_action(&mut self, number: usize) -> Step {
-        let action = &self.plan.actions[number];
-        let node = &mut self.nodes[action.node.index()];
-        let Some(job) = node.job.filter(|_| node.action.is_none()) else {
+        let is_procedure = |number: &usize| self.plan.actions[*number].is_procedure;
+        if is_procedure(&number) && self.unfinished_nodes.keys().any(is_procedure) {
             self.after(RETRY_DELAY, Due::Action(number));
             return Ok(());
+        }
+        self.begin_step(StepId { action: number, step: 0 })
+    }
+
+    fn begin_step(&mut self, id: StepId) -> Step {
+        let nodes: Vec<_> = match self.step(id).on {
+            StepNodes::One => vec![self.plan.actions[id.action].node],
+            StepNodes::All => self.node_ids().collect(),
         };
-        node.action = Some(number);
-        node.holds += u32::from(action.down.is_some());
-        if let Some(command) = &action.then {
+        self.unfinished_nodes.insert(id.action, nodes.len());
+        nodes.into_iter().try_for_each(|node| self.begin_step_at(id, node))
+    }
+
+    pub(super) fn begin_step_at(&mut self, id: StepId, at: NodeId) -> Step {
+        // A procedure that is left halfway may leave a cluster that cannot recover.
+        if self.phase != Phase::Faults && !self.plan.actions[id.action].is_procedure {
+            return Ok(());
+        }
+        let (step, node) = (self.step(id), &mut self.nodes[at.index()]);
+        let Some(job) = node.job.filter(|_| node.step.is_none()) else {
+            self.after(RETRY_DELAY, Due::ActionStep(id, at));
+            return Ok(());
+        };
+        node.step = Some(id);
+        node.holds += u32::from(step.down.is_some());
+        if let Some(command) = &step.then {
             node.command.clone_from(command);
         }
-        self.record_fault(
-            serde_json::json!({ "kind": action.name, "node": action.node }),
-            action.to_string(),
-            true,
-        );
-        if action.resets {
-            let connections = self.kernel.reset_connections(action.node);
+        self.record_step(id, at, true);
+        if step.resets {
+            let connections = self.kernel.reset_connections(at);
             self.kernel.count_name("connection_reset", connections as u64);
         }
-        if action.down.is_none() {
-            return self.run_action_command(number);
+        if step.down.is_none() {
+            return self.run_step_command(id, at);
         }
         self.kernel.count_name("stop", 1);
         self.kernel.signal_job(job, Signal::SIGTERM);
@@ -48,33 +77,62 @@ impl Simulation<'_> {
         Ok(())
     }
 
-    pub(super) fn run_action_command(&mut self, number: usize) -> Step {
-        let action = &self.plan.actions[number];
-        match &action.command {
-            Some(command) => {
-                self.start_job(action.node, Role::Action(number), command, number as u32).map(drop)
-            }
-            None => self.finish_action(number, None),
+    /// Runs a step's command as soon as no fault keeps the machine down.
+    pub(super) fn run_step_command(&mut self, id: StepId, at: NodeId) -> Step {
+        let (step, node) = (self.step(id), &self.nodes[at.index()]);
+        let is_running = self.jobs.values().any(|job| job.node == at && job.role == Role::Action);
+        if node.step != Some(id) || is_running {
+            return Ok(());
         }
+        let Some(command) = &step.command else { return self.finish_step(id, at) };
+        if node.holds > u32::from(step.down.is_some()) {
+            self.after(RETRY_DELAY, Due::ActionCommand(id, at));
+            return Ok(());
+        }
+        self.start_job(at, Role::Action, command, id.action as u32).map(drop)
     }
 
-    /// `status` is that of the action's command, if that has ended by itself. It may well fail while faults strike.
-    pub(super) fn finish_action(&mut self, number: usize, status: Option<ExitStatus>) -> Step {
-        let action = &self.plan.actions[number];
-        self.nodes[action.node.index()].action = None;
+    /// `status` is that of the step's command, unless a fault has ended all on the machine.
+    pub(super) fn handle_end_of_step(&mut self, at: NodeId, status: Option<ExitStatus>) -> Step {
+        let Some(id) = self.nodes[at.index()].step else { return Ok(()) };
+        let action = &self.plan.actions[id.action];
         if let Some(status) = status {
-            self.kernel
-                .count_name(if status.is_success() { "command_done" } else { "command_failed" }, 1);
-            self.note(|| format!("the command of '{}' has ended with {status}", action.name));
+            let count = if status.is_success() { "command_done" } else { "command_failed" };
+            self.kernel.count_name(count, 1);
+            self.note(|| {
+                format!("the command of '{}' on {at} has ended with {status}", action.name)
+            });
         }
-        self.record_fault(
-            serde_json::json!({ "kind": action.name, "node": action.node }),
-            action.to_string(),
-            false,
-        );
-        if let Some(down) = action.down {
-            self.after(down, Due::Release(action.node));
+        if action.is_procedure && !status.is_some_and(ExitStatus::is_success) {
+            self.after(RETRY_DELAY, Due::ActionCommand(id, at));
+            return Ok(());
         }
+        self.finish_step(id, at)
+    }
+
+    fn finish_step(&mut self, id: StepId, at: NodeId) -> Step {
+        self.nodes[at.index()].step = None;
+        self.record_step(id, at, false);
+        if let Some(down) = self.step(id).down {
+            self.after(down, Due::Release(at));
+        }
+        let left = self.unfinished_nodes.entry(id.action).or_default();
+        *left -= 1;
+        if *left > 0 {
+            return Ok(());
+        }
+        let action = &self.plan.actions[id.action];
+        if id.step + 1 < action.steps.len() {
+            return self.begin_step(StepId { step: id.step + 1, ..id });
+        }
+        self.unfinished_nodes.remove(&id.action);
+        self.kernel.count_name("procedure_done", action.is_procedure.into());
         Ok(())
+    }
+
+    fn record_step(&mut self, id: StepId, at: NodeId, begins: bool) {
+        let name = &self.plan.actions[id.action].name;
+        let text = format!("{name} of {at}: {}", self.step(id));
+        self.record_fault(serde_json::json!({ "kind": name, "node": at }), text, begins);
     }
 }

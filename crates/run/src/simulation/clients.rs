@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::jobs::Role;
 use super::{Due, Phase, Simulation, Step};
-use crate::finding::{Finding, LastLines};
+use crate::finding::{Finding, LastLines, QUOTED_CHARACTERS};
 use crate::kernel::{ExitStatus, JobId};
 use crate::plan::{Plan, Protocol};
 
@@ -17,7 +17,6 @@ const BACK_OFF: Nanos = Nanos::from_millis(100);
 /// A client that ends this often without ever printing a line is taken to be broken.
 const MAX_SILENT_STARTS: u32 = 20;
 const FINISH: &[u8] = b"finish\n";
-const QUOTED_CHARACTERS: usize = 300;
 
 type Event = Map<String, Value>;
 

@@ -79,7 +79,7 @@ impl Simulation<'_> {
             let node = &mut self.nodes[id.index()];
             (node.job, node.holds) = (None, node.holds + 1);
             node.has_lost_power |= matches!(planned.fault, Fault::PowerLoss { .. });
-            node.action.into_iter().try_for_each(|action| self.finish_action(action, None))?;
+            self.handle_end_of_step(*id, None)?;
         }
         if let Some(lasts) = planned.fault.duration() {
             self.after(lasts, Due::FaultOver(number));

@@ -43,8 +43,7 @@ pub(super) enum Role {
     Setup,
     /// With its place among the clients that run.
     Client(usize),
-    /// With its number in the plan.
-    Action(usize),
+    Action,
 }
 
 impl Simulation<'_> {
@@ -140,7 +139,7 @@ impl Simulation<'_> {
             Role::Setup => self.begin_faults(),
             Role::Node => self.handle_end_of_node(&job, status),
             Role::Client(client) => self.handle_end_of_client(client, job.last_lines, status),
-            Role::Action(number) => self.finish_action(number, Some(status)),
+            Role::Action => self.handle_end_of_step(job.node, Some(status)),
         }
     }
 }

@@ -18,6 +18,7 @@ use quorate_engine::stopwatch::{self, CpuStopwatch};
 use quorate_engine::trace::Kind;
 use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
 
+use self::actions::StepId;
 use self::clients::Client;
 use self::faults::Waiting;
 use self::history::HistoryLines;
@@ -55,6 +56,9 @@ enum Due {
     Fault(usize),
     FaultOver(usize),
     Action(usize),
+    /// A step of an action tries again to begin at a node, or to run its command there.
+    ActionStep(StepId, NodeId),
+    ActionCommand(StepId, NodeId),
     /// A node that was told to stop has had its time.
     Kill(JobId),
     /// One reason less keeps a node down.
@@ -80,6 +84,8 @@ struct Simulation<'a> {
     /// The plan's faults as they strike, once their nodes are known.
     faults: BTreeMap<usize, quorate_engine::ScheduledFault>,
     waiting: Vec<Waiting>,
+    /// For each action that is under way, the number of nodes that have not finished its present step.
+    unfinished_nodes: BTreeMap<usize, usize>,
     workload: Workload,
     history: HistoryLines,
 }
@@ -167,6 +173,7 @@ impl<'a> Simulation<'a> {
             jobs: BTreeMap::new(),
             faults: BTreeMap::new(),
             waiting: Vec::new(),
+            unfinished_nodes: BTreeMap::new(),
             workload: Workload::new(&plan.clients),
             history: HistoryLines::new(plan.clients.model),
         })
@@ -274,6 +281,8 @@ impl<'a> Simulation<'a> {
             Due::Fault(number) if self.phase == Phase::Faults => self.begin_or_wait(number),
             Due::FaultOver(number) => self.end_fault(number),
             Due::Action(number) if self.phase == Phase::Faults => self.begin_action(number),
+            Due::ActionStep(step, node) => self.begin_step_at(step, node),
+            Due::ActionCommand(step, node) => self.run_step_command(step, node),
             Due::Kill(job) => self.kill_stopping(job),
             Due::Release(node) => self.release(node),
             Due::Client(client, turn) => self.wake_client(client, turn),

@@ -4,6 +4,7 @@ use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Nanos, NodeId};
 use regex_lite::Regex;
 
+use super::actions::StepId;
 use super::jobs::{Job, Role};
 use super::{Due, Phase, Simulation, Step};
 use crate::finding::Finding;
@@ -31,8 +32,8 @@ pub(super) struct Node {
     pub(super) has_lost_power: bool,
     /// Whether it has refused its damaged disk, and stays down.
     pub(super) is_lost: bool,
-    /// The action that is under way at it.
-    pub(super) action: Option<usize>,
+    /// The step of an action that is under way at it.
+    pub(super) step: Option<StepId>,
 }
 
 impl Node {
@@ -47,7 +48,7 @@ impl Node {
             is_ready: false,
             has_lost_power: false,
             is_lost: false,
-            action: None,
+            step: None,
         }
     }
 
@@ -92,10 +93,10 @@ impl Simulation<'_> {
         self.kernel
             .trace
             .step(self.kernel.now(), id, Kind::Halt, |step| step.error = Some(status.to_string()));
-        if let Some(action) = node.action.filter(|action| self.plan.actions[*action].down.is_some())
-        {
-            return self.run_action_command(action);
+        if let Some(step) = node.step.filter(|step| self.step(*step).down.is_some()) {
+            return self.run_step_command(step, id);
         }
+        let node = &mut self.nodes[id.index()];
         if self.kernel.take_disk_failure(id) {
             self.kernel.count_name(Count::Halt.name(), 1);
             node.holds += 1;

@@ -35,7 +35,8 @@ fn what_is_not_simulated_ends_the_run() {
     assert_has(&refusal(&format!("rm {}", old.display())), &["`rm` removes"]);
     assert_eq!((std::fs::read_to_string(old).unwrap(), new.exists()), ("mine".to_owned(), false));
     assert_has(&refusal("mkfifo pipe"), &["`mkfifo` uses the system call mknod"]);
-    assert_has(&refusal("{quorate} @probe spins"), &["without a system call", "spin_limit"]);
+    assert_has(&refusal("{quorate} @probe counts"), &["without a system call", "spin_limit"]);
+    assert_has(&refusal("{quorate} @probe spins"), &["spins on memory"]);
     assert_has(&refusal("no-such-program"), &["exit code 127", "no-such-program"]);
 }
 
@@ -81,6 +82,10 @@ fn mistakes_of_a_cluster_file_have_a_place_and_a_remedy() {
     assert_has(
         &error("command = 'x {adress}'", ""),
         &["c.toml:2:", "adress", "did you mean 'address'"],
+    );
+    assert_has(
+        &error("command = 'x'", "[actions.a]\ncount = 1\ndown = '1s'\nsteps = [{ command = 'y' }]"),
+        &["c.toml:5:", "into a step"],
     );
     assert_has(&error("cuont = 3\ncommand = 'x'", ""), &["c.toml:2:", "count"]);
     assert_has(&error("count = 0\ncommand = 'x'", ""), &["c.toml:2:", "0 nodes"]);

@@ -12,6 +12,7 @@ mod bad_input;
 mod linux;
 mod mistakes;
 mod probes;
+mod procedures;
 mod store;
 
 use std::path::Path;
@@ -32,7 +33,9 @@ fn main() {
             let forbidden = quorate_run::check_machine().err();
             forbidden.iter().for_each(|reason| eprintln!("these tests did not run: {reason}"));
             let tests =
-                [mistakes::tests(), linux::tests(), bad_input::tests()].into_iter().flatten();
+                [mistakes::tests(), linux::tests(), procedures::tests(), bad_input::tests()]
+                    .into_iter()
+                    .flatten();
             let tests = tests.map(|test| test.with_ignored_flag(forbidden.is_some())).collect();
             libtest_mimic::run(&Arguments::from_args(), tests).exit();
         }

@@ -45,6 +45,11 @@ pub(crate) fn load(folder: &Path) -> Result<Vec<Canary>, Error> {
     Ok(canaries)
 }
 
+/// The canaries of the core and those of the server's shell, which one program has together.
+pub(crate) fn load_all(root: &Path) -> Result<Vec<Canary>, Error> {
+    Ok([load(&root.join("canaries"))?, load(&root.join("canaries/server"))?].concat())
+}
+
 /// Those of `canaries` called `names`, or all if there are no names.
 pub(crate) fn choose(canaries: &[Canary], names: &[String]) -> Result<Vec<Canary>, Error> {
     let is_known = |name: &&String| canaries.iter().any(|canary| canary.name == **name);
@@ -95,6 +100,11 @@ impl Canary {
             exit_code,
             diff: diff.to_owned(),
         })
+    }
+
+    /// Whether its scenarios are cluster files, so that `quorate run` hunts it.
+    pub(crate) fn is_of_server(&self) -> bool {
+        self.scenarios.iter().all(|scenario| scenario.starts_with("examples/run/"))
     }
 
     /// Whether this changes nothing of substance, so that no campaign may report it.

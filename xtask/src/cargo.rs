@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-/// Campaigns and searches run none of these, and optimising them would take a third of the build.
+/// Only the hunts of the server's canaries spend time in these, and optimising them would take a third of the build.
 const IDLE: [&str; 2] = ["quorate-server", "quorate-cli"];
 /// The arguments with which cargo builds the program.
 pub(crate) const PROGRAM: [&str; 5] = ["build", "--package", "quorate-cli", "--bin", "quorate"];

@@ -14,6 +14,8 @@ use crate::canary::Canary;
 
 /// A campaign has to report a mistake within this number of runs.
 pub(crate) const MOST_RUNS: u64 = 10_000;
+/// The same for a mistake in the server, of which a run takes a hundred times as long.
+const MAX_RUNS_OF_THE_SERVER: u64 = 1_000;
 /// No campaign may report a control within this number of runs.
 const RUNS_OF_A_CONTROL: u64 = 500;
 /// The distance between the first seeds of a canary's campaigns.
@@ -76,13 +78,23 @@ pub(crate) fn hunt(
     out: &Path,
     quorate: Quorate<'_>,
 ) -> Result<Campaign, Error> {
-    let most_runs = if canary.is_control() { RUNS_OF_A_CONTROL } else { MOST_RUNS };
+    let most_runs = match canary {
+        _ if canary.is_control() => RUNS_OF_A_CONTROL,
+        _ if canary.is_of_server() => MAX_RUNS_OF_THE_SERVER,
+        _ => MOST_RUNS,
+    };
     let scenarios = canary.scenarios.len() as u64;
     let mut from = number * APART + 1;
     let end = from + most_runs / scenarios;
     let mut campaign = Campaign::default();
     while from < end && campaign.others.len() < MOST_OTHERS {
-        let arguments = until_first_report(&canary.scenarios, from..end, NonZeroUsize::MIN, out);
+        let mut arguments =
+            until_first_report(&canary.scenarios, from..end, NonZeroUsize::MIN, out);
+        if canary.is_of_server() {
+            // The nodes' programs do not get the campaign's environment.
+            "run".clone_into(&mut arguments[0]);
+            arguments.push(format!("--set=canary={}", canary.name));
+        }
         let answer = quorate(&arguments)?;
         // A campaign goes on for a mark that the mistake prevents; what it finds then comes too late.
         let report = first_report(&arguments, &answer, &mut campaign)?;

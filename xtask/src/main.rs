@@ -91,6 +91,9 @@ struct Options {
     /// unless they are named
     #[arg(long)]
     record: bool,
+    /// Hunt the canaries in the server's shell, with 'quorate run', in place of those in the core
+    #[arg(long, conflicts_with_all = ["quick", "record"])]
+    server: bool,
 }
 
 /// Why a chore could not judge a canary. Such a canary counts as not caught.
@@ -183,8 +186,11 @@ fn canaries(options: &Options) -> Result<bool, Error> {
     let root = root();
     let page = root.join("docs/track-record.md");
     let commit = commit(&root)?;
-    let all = canary::load(&root.join("canaries"))?;
-    let mut chosen = canary::choose(&all, &options.names)?;
+    let planted = canary::load_all(&root)?;
+    let mut chosen = canary::choose(&planted, &options.names)?;
+    chosen.retain(|canary| !options.names.is_empty() || canary.is_of_server() == options.server);
+    // The track record is that of the simulator.
+    let all: Vec<_> = planted.iter().filter(|canary| !canary.is_of_server()).cloned().collect();
     let known = record::read(&page)?;
     let row = |canary: &Canary| known.get(&canary.name);
     if options.quick {
@@ -194,7 +200,7 @@ fn canaries(options: &Options) -> Result<bool, Error> {
         chosen.retain(|canary| row(canary).is_none_or(|row| row.commit != commit));
     }
     keep_shard(&mut chosen, options.shard);
-    let program = Program::build(&root, &all)?;
+    let program = Program::build(&root, &planted)?;
     println!("hunts {} canaries", chosen.len());
     let measured = Mutex::new(Record::new());
     in_parallel(options.jobs, &chosen, |canary| {
@@ -238,7 +244,7 @@ fn in_parallel<T: Sync>(
 /// Builds the code with all canaries in it, and searches the models. True if the searches find all mistakes.
 fn models(is_recorded: bool) -> Result<bool, Error> {
     let root = root();
-    let all = canary::load(&root.join("canaries"))?;
+    let all = canary::load_all(&root)?;
     let program = Program::build(&root, &all)?;
     let searches = models::searches(&all, &mut |arguments| program.run(None, arguments))?;
     let (mut rows, mut are_well) = (Vec::new(), true);

@@ -341,7 +341,7 @@ fn no_independent_mistake_counts_twice() {
 fn every_canary_of_the_project_is_in_good_form_and_can_be_planted() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the project");
     let tree = tree::tracked(root).expect("the tree is readable");
-    let canaries = canary::load(&root.join("canaries")).expect("all are in good form");
+    let canaries = canary::load_all(root).expect("all are in good form");
     let plant = |canary| planted::plant(&mut tree.clone(), &[canary]).err();
     let wrong: Vec<String> =
         canaries.into_iter().filter_map(plant).map(|error| error.to_string()).collect();

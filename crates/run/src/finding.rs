@@ -22,6 +22,7 @@ pub(crate) enum Finding {
     NodeEnded(String),
     NotReady(String),
     NoRecovery(String),
+    CheckFailed(String),
     Storm(String),
     /// The run says nothing about the system: a command is wrong, or does what is not simulated.
     CannotRun(String),
@@ -46,6 +47,9 @@ impl Finding {
                 "after the faults all clients get answers",
                 text,
             ),
+            Finding::CheckFailed(text) => {
+                (FailureKind::Invariant, "CheckFailed", "the cluster's own check succeeds", text)
+            }
             Finding::Storm(text) => return Ok(Failure::of_storm(text)),
             Finding::CannotRun(text) => return Err(text),
         };

@@ -32,6 +32,9 @@ pub struct Plan {
     /// The command that runs on the first node's machine before the clients start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) setup: Option<String>,
+    /// The command that runs there after the clients have ended, and has to succeed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) check: Option<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) variables: BTreeMap<String, String>,
     pub(crate) machines: Machines,
@@ -50,6 +53,9 @@ pub struct Plan {
 pub(crate) struct Machines {
     pub(crate) processors: u32,
     pub(crate) file_system: FileSystem,
+    /// Whether only syncs make a node's first files durable, and a node has to start after a failed sync.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) strict_disks: bool,
     /// In seconds since 1970.
     pub(crate) start_date: u64,
     #[serde(rename = "spin_limit_ns")]

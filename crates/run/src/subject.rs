@@ -159,7 +159,7 @@ impl Schedule for Plan {
     }
 }
 
-/// A sentence of the checker without what stands in parentheses and quotes: operations, keys and values.
+/// The main clause of a sentence of the checker, without what stands in parentheses and quotes: operations, keys and values.
 fn without_operations(sentence: &str) -> String {
     let (mut depth, mut is_quoted) = (0, false);
     let is_outside = |character: &char| {
@@ -168,7 +168,7 @@ fn without_operations(sentence: &str) -> String {
             i32::from(!is_quoted) * (i32::from(*character == '(') - i32::from(*character == ')'));
         depth == 0 && !is_quoted
     };
-    sentence.chars().filter(is_outside).collect()
+    sentence.chars().filter(is_outside).take_while(|character| *character != ',').collect()
 }
 
 /// Ends the faults as early as the failure allows.

@@ -55,6 +55,7 @@ client-options)
     ;;
 prepare)
     mkdir "$DATA/operator" "$DATA/members"
+    sync "$DATA"
     generation=0 port=2380 state=new members=$(founders)
     save settings
     ;;
@@ -64,6 +65,15 @@ enable-users)
         ask "$ADDRESS:2379" user add root:secret
         ask "$ADDRESS:2379" user grant-role root root
         ask "$ADDRESS:2379" auth enable
+    fi
+    ;;
+check) # Whatever has happened, a wrong password lets nobody in.
+    if [ "$SECURITY" = passwords ] || [ "$SECURITY" = certificates ]; then
+        SECURITY=tls
+        if ask "$ENDPOINTS" --user root:wrong get nothing; then
+            echo "a wrong password was accepted"
+            exit 1
+        fi
     fi
     ;;
 serve) # PROGRAM CLIENT_PORT

@@ -307,6 +307,7 @@ impl ClusterFile {
         let (nodes, clients) = (&self.nodes, &self.clients);
         let mut texts = vec![
             ("setup".to_owned(), &self.setup),
+            ("check".to_owned(), &self.check),
             ("nodes.command".to_owned(), &nodes.command),
             ("nodes.prepare".to_owned(), &nodes.prepare),
             ("clients.command".to_owned(), &clients.command),

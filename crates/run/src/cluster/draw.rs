@@ -42,10 +42,12 @@ impl Cluster {
             // A command may hand it to a program that reads 32 bits.
             workload_seed: Seed(draw.stream("workload", 0).next_u64() >> 33),
             setup: file.setup.clone(),
+            check: file.check.clone(),
             variables: file.vary.iter().map(variable).collect(),
             machines: Machines {
                 processors: *file.nodes.processors.draw(&mut draw.stream("processors", 0)),
                 file_system: file.nodes.file_system,
+                strict_disks: file.nodes.strict_disks,
                 start_date: start_of_year(file.year),
                 spin_limit: file.spin_limit,
                 start_timeout: file.start_timeout,

@@ -41,6 +41,7 @@ pub(super) struct ClusterFile {
     #[serde(default = "year::<2030>")]
     pub(super) year: u32,
     pub(super) setup: Option<String>,
+    pub(super) check: Option<String>,
     /// Kinds of faults that the default mixture is not to have.
     #[serde(default)]
     pub(super) leave_out: Vec<String>,
@@ -80,6 +81,8 @@ pub(super) struct NodesSpec {
     pub(super) processors: Choices<u32>,
     #[serde(default)]
     pub(super) file_system: FileSystem,
+    #[serde(default)]
+    pub(super) strict_disks: bool,
 }
 
 /// `[node.ID]`: what differs for one node.

@@ -6,7 +6,7 @@ use quorate_engine::{Nanos, NodeId};
 use super::jobs::Role;
 use super::{Due, Phase, Simulation, Step};
 use crate::kernel::{ExitStatus, JobId};
-use crate::plan::{ActionStep, StepNodes};
+use crate::plan::{ActionStep, ScheduledAction, StepNodes};
 
 /// How long a node may take to stop before it is killed.
 const STOP_TIMEOUT: Nanos = Nanos::from_secs(10);
@@ -25,9 +25,13 @@ impl<'a> Simulation<'a> {
         &self.plan.actions[id.action].steps[id.step]
     }
 
+    pub(super) fn procedure_under_way(&self) -> Option<&'a ScheduledAction> {
+        let mut actions = self.unfinished_nodes.keys().map(|number| &self.plan.actions[*number]);
+        actions.find(|action| action.is_procedure)
+    }
+
     pub(super) fn begin_action(&mut self, number: usize) -> Step {
-        let is_procedure = |number: &usize| self.plan.actions[*number].is_procedure;
-        if is_procedure(&number) && self.unfinished_nodes.keys().any(is_procedure) {
+        if self.plan.actions[number].is_procedure && self.procedure_under_way().is_some() {
             self.after(RETRY_DELAY, Due::Action(number));
             return Ok(());
         }
@@ -127,6 +131,7 @@ impl<'a> Simulation<'a> {
         }
         self.unfinished_nodes.remove(&id.action);
         self.kernel.count_name("procedure_done", action.is_procedure.into());
+        self.recover_after_procedures();
         Ok(())
     }
 

@@ -127,10 +127,8 @@ impl Simulation<'_> {
 
     fn set_done(&mut self, index: usize) -> Step {
         self.clients[index].is_done = true;
-        if self.clients.iter().all(|client| client.is_done) {
-            self.phase = Phase::Over;
-        }
-        Ok(())
+        let are_done = self.clients.iter().all(|client| client.is_done);
+        if are_done && self.phase == Phase::Recovery { self.begin_check() } else { Ok(()) }
     }
 
     /// `own_client` and `own_id` are the numbers that the program uses.
@@ -274,7 +272,7 @@ impl Simulation<'_> {
         Ok(())
     }
 
-    pub(super) fn no_recovery(&self) -> Finding {
+    pub(super) fn clients_not_done(&self) -> Finding {
         let client =
             self.clients.iter().find(|client| !client.is_done).expect("the run would be over");
         let (name, timeout) =

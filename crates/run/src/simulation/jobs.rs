@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use quorate_engine::NodeId;
 use quorate_engine::trace::{Kind, Output};
 
-use super::{Simulation, Step};
+use super::{Phase, Simulation, Step};
 use crate::TEMPORARY_FOLDERS;
 use crate::finding::{Finding, LastLines};
 use crate::kernel::{ExitStatus, JobId, OutputStream};
@@ -41,6 +41,7 @@ pub(super) enum Role {
     Prepare,
     Node,
     Setup,
+    Check,
     /// With its place among the clients that run.
     Client(usize),
     Action,
@@ -135,6 +136,14 @@ impl Simulation<'_> {
             }
             Role::Prepare if !status.is_success() => Err(fails(&format!("`prepare` on {name}"))),
             Role::Setup if !status.is_success() => Err(fails("`setup`")),
+            Role::Check if !status.is_success() => Err(Finding::CheckFailed(format!(
+                "`check` has ended with {status}{}",
+                job.last_lines.quoted()
+            ))),
+            Role::Check => {
+                self.phase = Phase::Over;
+                Ok(())
+            }
             Role::Prepare => self.start_node(job.node),
             Role::Setup => self.begin_faults(),
             Role::Node => self.handle_end_of_node(&job, status),

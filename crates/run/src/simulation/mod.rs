@@ -41,7 +41,10 @@ enum Phase {
     Starting,
     Setup,
     Faults,
+    /// The faults are over, and a procedure is not.
+    Healed,
     Recovery,
+    Check,
     Over,
 }
 
@@ -272,7 +275,7 @@ impl<'a> Simulation<'a> {
         match due {
             Due::EndOf(Phase::Starting) if self.phase < Phase::Faults => Err(self.not_ready()),
             Due::Setup => self.begin_setup(),
-            Due::EndOf(Phase::Faults) => self.begin_recovery(),
+            Due::EndOf(Phase::Faults) => self.end_faults(),
             Due::EndOf(Phase::Recovery) if self.nodes.iter().any(|node| node.is_lost) => {
                 self.phase = Phase::Over;
                 Ok(())
@@ -304,7 +307,9 @@ impl<'a> Simulation<'a> {
                 .to_owned()
         });
         // A cluster has mostly been there for a while before its first fault.
-        self.node_ids().for_each(|node| self.kernel.write_back(node));
+        if !self.plan.machines.strict_disks {
+            self.node_ids().for_each(|node| self.kernel.write_back(node));
+        }
         let plan = self.plan;
         for (number, fault) in plan.world.faults.iter().enumerate() {
             self.after(fault.at.since(WorldTime::ZERO), Due::Fault(number));
@@ -316,18 +321,44 @@ impl<'a> Simulation<'a> {
         (0..self.clients.len()).try_for_each(|client| self.go_on(client))
     }
 
-    fn begin_recovery(&mut self) -> Step {
-        (self.phase, self.healed) = (Phase::Recovery, self.kernel.now());
+    fn end_faults(&mut self) -> Step {
+        (self.phase, self.healed) = (Phase::Healed, self.kernel.now());
         self.after(self.plan.machines.recovery_timeout, Due::EndOf(Phase::Recovery));
         self.heal()?;
-        self.begin_final_round();
+        self.recover_after_procedures();
         self.shorten_recovery();
         Ok(())
     }
 
+    fn recover_after_procedures(&mut self) {
+        if self.phase == Phase::Healed && self.procedure_under_way().is_none() {
+            self.phase = Phase::Recovery;
+            self.begin_final_round();
+        }
+    }
+
+    fn begin_check(&mut self) -> Step {
+        self.phase = Phase::Over;
+        // Nothing is promised of a cluster that has lost a node.
+        let is_whole = self.nodes.iter().all(|node| !node.is_lost);
+        let Some(command) = self.plan.check.as_ref().filter(|_| is_whole) else { return Ok(()) };
+        self.phase = Phase::Check;
+        self.start_job(NodeId(0), Role::Check, command, 0).map(drop)
+    }
+
+    fn no_recovery(&self) -> Finding {
+        let what = match self.procedure_under_way() {
+            Some(action) => format!("the procedure '{}' of {}", action.name, action.node),
+            None if self.phase == Phase::Check => "`check`".to_owned(),
+            None => return self.clients_not_done(),
+        };
+        let timeout = self.plan.machines.recovery_timeout;
+        Finding::NoRecovery(format!("{timeout} after the faults had ended, {what} had not ended"))
+    }
+
     /// Nothing says that the others can do without a node that is lost, so the run does not wait long for them.
     fn shorten_recovery(&mut self) {
-        if self.phase == Phase::Recovery && self.nodes.iter().any(|node| node.is_lost) {
+        if self.phase >= Phase::Healed && self.nodes.iter().any(|node| node.is_lost) {
             let timeout = self.plan.machines.recovery_timeout.as_nanos();
             self.after(Nanos::from_nanos(timeout / 10), Due::EndOf(Phase::Recovery));
         }

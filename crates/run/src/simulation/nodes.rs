@@ -103,7 +103,7 @@ impl Simulation<'_> {
             self.after(RESTART_DELAY, Due::Release(id));
             return Ok(());
         }
-        if self.kernel.has_lost_data(id) {
+        if self.kernel.has_lost_data(id) && !self.plan.machines.strict_disks {
             self.kernel.count_name(Count::StartRefused.name(), 1);
             (node.holds, node.is_lost) = (node.holds + 1, true);
             self.note(|| {

@@ -135,6 +135,9 @@ pub(crate) struct ActionStep {
     /// Whether the node's connections are reset.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) resets: bool,
+    /// Which of the next reads of the node's disk fails, counted from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fails_read: Option<u32>,
     /// The node gets SIGTERM, and stays down for this long after the command.
     #[serde(rename = "down_ns", skip_serializing_if = "Option::is_none")]
     pub(crate) down: Option<Nanos>,
@@ -184,6 +187,7 @@ impl fmt::Display for ActionStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = [
             self.resets.then(|| "its connections are reset".to_owned()),
+            self.fails_read.map(|number| format!("read {number} of its disk from now on fails")),
             self.down.map(|down| format!("it gets SIGTERM and stays down for {down}")),
             self.command.as_ref().map(|_| "a command runs on its machine".to_owned()),
             self.then.as_ref().map(|_| "it gets another command".to_owned()),

@@ -228,13 +228,13 @@ impl ClusterFile {
                 action.steps.is_empty() || !action.own_step().does_something(),
                 &path,
                 "an action with `steps` does nothing beside them",
-                "move `command`, `down`, `then` and `resets` into a step",
+                "move its other fields into a step",
             )?;
             require(
                 steps.iter().all(StepSpec::does_something),
                 &path,
                 "the action or one of its steps does nothing",
-                "add `command`, `down`, `then` or `resets`",
+                "add `command`, `down`, `then`, `resets` or `fails_read`",
             )?;
             let fits = action.count.most <= MAX_ACTIONS
                 && steps.iter().filter_map(|step| step.down).all(|down| down.most <= MAX_TIME);

@@ -168,6 +168,8 @@ fn actions(
     actions
 }
 
-fn step(StepSpec { on, resets, down, command, then }: StepSpec, stream: &mut Stream) -> ActionStep {
-    ActionStep { on, resets, down: down.map(|down| down.draw(stream)), command, then }
+fn step(spec: StepSpec, stream: &mut Stream) -> ActionStep {
+    let StepSpec { on, resets, fails_read, down, command, then } = spec;
+    let (down, fails_read) = (down.map(|it| it.draw(stream)), fails_read.map(|it| it.draw(stream)));
+    ActionStep { on, resets, fails_read, down, command, then }
 }

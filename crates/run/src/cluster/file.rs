@@ -129,10 +129,11 @@ pub(super) struct ActionSpec {
     pub(super) nodes: Option<Vec<u32>>,
     #[serde(default)]
     pub(super) resets: bool,
+    pub(super) fails_read: Option<Within<u32>>,
     pub(super) down: Option<Within<Nanos>>,
     pub(super) command: Option<String>,
     pub(super) then: Option<String>,
-    /// In place of the four fields above; they make the action a procedure.
+    /// In place of the five fields above; they make the action a procedure.
     #[serde(default)]
     pub(super) steps: Vec<StepSpec>,
 }
@@ -145,6 +146,7 @@ pub(super) struct StepSpec {
     pub(super) on: StepNodes,
     #[serde(default)]
     pub(super) resets: bool,
+    pub(super) fails_read: Option<Within<u32>>,
     pub(super) down: Option<Within<Nanos>>,
     pub(super) command: Option<String>,
     pub(super) then: Option<String>,
@@ -153,8 +155,8 @@ pub(super) struct StepSpec {
 impl ActionSpec {
     /// The step that the action's own fields describe.
     pub(super) fn own_step(&self) -> StepSpec {
-        let ActionSpec { resets, down, command, then, .. } = self.clone();
-        StepSpec { on: StepNodes::One, resets, down, command, then }
+        let ActionSpec { resets, fails_read, down, command, then, .. } = self.clone();
+        StepSpec { on: StepNodes::One, resets, fails_read, down, command, then }
     }
 
     pub(super) fn all_steps(&self) -> Vec<StepSpec> {
@@ -164,7 +166,11 @@ impl ActionSpec {
 
 impl StepSpec {
     pub(super) fn does_something(&self) -> bool {
-        self.resets || self.down.is_some() || self.command.is_some() || self.then.is_some()
+        self.resets
+            || self.fails_read.is_some()
+            || self.down.is_some()
+            || self.command.is_some()
+            || self.then.is_some()
     }
 }
 
@@ -268,6 +274,7 @@ impl ClusterFile {
             count: Within::new(0, 3),
             nodes: None,
             resets: false,
+            fails_read: None,
             down: None,
             command: None,
             then: None,

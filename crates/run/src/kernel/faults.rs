@@ -62,7 +62,9 @@ impl Kernel {
         while let Some(active) = self.faults.last() {
             self.end_fault(active.number);
         }
-        self.machines.iter_mut().for_each(|machine| machine.write_error = None);
+        for machine in &mut self.machines {
+            (machine.write_error, machine.reads_until_error) = (None, 0);
+        }
         self.retransmit_now();
     }
 

@@ -33,6 +33,8 @@ pub(super) struct Machine {
     pub(super) has_lost_data: bool,
     /// The error of the next write, after one that was cut short by it.
     pub(super) write_error: Option<Errno>,
+    /// The number of the read that fails, counted from 1; or 0.
+    pub(super) reads_until_error: u32,
     /// The sockets that have an address of their own choice, or take datagrams.
     pub(super) bound: Vec<FileId>,
     pub(super) last_port: u16,
@@ -58,6 +60,7 @@ impl Machine {
             disk_has_failed: false,
             has_lost_data: false,
             write_error: None,
+            reads_until_error: 0,
             bound: Vec::new(),
             last_port: 0,
         }
@@ -73,6 +76,14 @@ impl Machine {
 
     pub(super) fn set_real_time_by(&mut self, by: SignedNanos) {
         self.real_time_ahead = self.real_time_ahead.saturating_add_signed(by.as_nanos());
+    }
+
+    /// Counts a read of the disk.
+    pub(super) fn next_read_fails(&mut self) -> bool {
+        let fails = self.reads_until_error == 1;
+        self.reads_until_error = self.reads_until_error.saturating_sub(1);
+        self.disk_has_failed |= fails;
+        fails
     }
 
     pub(super) fn random_bytes(&mut self, len: usize) -> Vec<u8> {

@@ -67,6 +67,9 @@ impl<'a> Simulation<'a> {
             let connections = self.kernel.reset_connections(at);
             self.kernel.count_name("connection_reset", connections as u64);
         }
+        if let Some(number) = step.fails_read.filter(|_| self.phase == Phase::Faults) {
+            self.kernel.fail_read(at, number);
+        }
         if step.down.is_none() {
             return self.run_step_command(id, at);
         }

@@ -27,6 +27,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         each_machine_has_its_own_files_name_and_clock,
         a_fault_waits_for_a_line_of_output,
         a_write_fails_only_between_sectors,
+        an_action_lets_one_read_fail,
         a_run_can_stop_and_leave_files_and_cores,
     ];
     as_linux.into_iter().chain(others).collect()
@@ -141,6 +142,20 @@ fn a_write_fails_only_between_sectors() {
     let length = |seed| output(&run(&cluster, seed).unwrap()).last()?.parse::<u64>().ok();
     let torn: Vec<u64> = (0..20).filter_map(length).filter(|length| length % 777 != 0).collect();
     assert!(!torn.is_empty() && torn.iter().all(|length| length % 512 == 0), "{torn:?}");
+}
+
+fn an_action_lets_one_read_fail() {
+    let cluster = cluster(&format!(
+        "length = '1s'\n[nodes]\nready = 'up'\n\
+         command = 'echo up; echo x > {{data}}/file; while sleep 0.02; do head -c 1 {{data}}/file > /dev/null; done'\n\
+         {NO_CLIENT}[faults]\n[actions.unreadable]\ncount = 1\nfails_read = 2"
+    ));
+    let outcome = run(&cluster, 1).unwrap();
+    let lines = output(&outcome);
+    assert!(
+        matches!(lines[..], ["up", error] if error.contains("Input/output error")),
+        "{lines:?}"
+    );
 }
 
 fn a_run_can_stop_and_leave_files_and_cores() {

@@ -40,6 +40,11 @@ impl Kernel {
     ) -> Answer<Vec<u8>> {
         let (node, open) = (self.files[file].node, self.open_inode(file, Errno::EINVAL)?);
         let inode = open.inode.clone();
+        if inode.borrow().is_on_disk && self.machine(node).next_read_fails() {
+            self.count_name("read_error", 1);
+            return fail(Errno::EIO);
+        }
+        let open = self.open_inode(file, Errno::EINVAL)?;
         let bytes = match &inode.borrow().kind {
             InodeKind::File(contents) => contents.read(offset.unwrap_or(open.offset), len),
             InodeKind::Device(Device::Null) => Vec::new(),
@@ -53,6 +58,11 @@ impl Kernel {
             open.offset += bytes.len() as u64;
         }
         Ok(bytes)
+    }
+
+    /// Lets the read of a machine's disk with this number fail, counted from 1.
+    pub(crate) fn fail_read(&mut self, node: NodeId, number: u32) {
+        self.machine(node).reads_until_error = number;
     }
 
     pub(in crate::kernel) fn write_inode(

@@ -36,7 +36,9 @@ fn waits_by_spinning() {
             thread::sleep(Duration::from_millis(1));
             is_done.store(true, Ordering::Relaxed);
         });
-        while !is_done.load(Ordering::Relaxed) {}
+        while !is_done.load(Ordering::Relaxed) {
+            std::hint::spin_loop();
+        }
         println!("done");
     });
 }

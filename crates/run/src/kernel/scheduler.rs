@@ -25,8 +25,8 @@ const MAX_IDLE_CALLS: u32 = 16;
 const MAX_IDLE_PAUSE: Nanos = Nanos::from_millis(1);
 /// A thread that spins on memory pauses for this long, and for twice as long each further time.
 const FIRST_SPIN_PAUSE: Nanos = Nanos::from_micros(500);
-/// It may do so this often in a row, which takes two simulated minutes.
-const MAX_SPINS: u32 = 18;
+/// It may do so this often in a row, which takes half a simulated minute.
+const MAX_SPINS: u32 = 16;
 
 #[derive(Debug)]
 pub(super) struct Scheduler {

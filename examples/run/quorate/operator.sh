@@ -70,10 +70,12 @@ enable-users)
 check) # Whatever has happened, a wrong password lets nobody in.
     if [ "$SECURITY" = passwords ] || [ "$SECURITY" = certificates ]; then
         SECURITY=tls
-        if ask "$ENDPOINTS" --user root:wrong get nothing; then
-            echo "a wrong password was accepted"
-            exit 1
-        fi
+        while ! said=$(ask "$ENDPOINTS" --user root:wrong get nothing 2>&1); do
+            case $said in *"authentication failed"*) exit 0 ;; esac
+            sleep 1
+        done
+        echo "a wrong password was accepted"
+        exit 1
     fi
     ;;
 serve) # PROGRAM CLIENT_PORT

@@ -41,7 +41,7 @@ pub(crate) struct RunArgs {
     /// Cluster files
     #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge"])]
     clusters: Vec<String>,
-    /// Give a placeholder of [vary] this value in all runs; give it again with --resume
+    /// Give a placeholder of the table 'vary' this value in all runs; give it again with --resume
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting, conflicts_with = "merge")]
     set: Vec<(String, String)>,
     #[command(flatten)]

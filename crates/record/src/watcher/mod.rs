@@ -49,6 +49,8 @@ pub(crate) struct Watcher {
     /// Whether it changes its watches and its member of its own accord.
     is_varied: bool,
     is_slow: bool,
+    /// Whether it reads the whole history again after a break, which shows what a recovery has kept of it.
+    rewinds: bool,
     limits_compactions: bool,
     final_revision: watch::Receiver<Option<u64>>,
     /// The watcher gives up at this time, if the final write has been answered.
@@ -84,6 +86,7 @@ impl Watcher {
         let mut watcher = Self::new(client, rng, is_sticky);
         watcher.is_varied = true;
         watcher.is_slow = watcher.rng.random_ratio(mixture.slow_percent, 100);
+        watcher.rewinds = watcher.rng.random();
         watcher.connections.requires_leader = watcher.rng.random_ratio(1, 3);
         if watcher.is_slow {
             watcher.connections.window_bytes = SLOW_WINDOW_BYTES;
@@ -104,6 +107,7 @@ impl Watcher {
             stream: WatchStream::new(client),
             is_varied: false,
             is_slow: false,
+            rewinds: false,
             limits_compactions: false,
             final_revision: client.final_revision.subscribe(),
             deadline: None,
@@ -117,6 +121,9 @@ impl Watcher {
             let member = self.route.member;
             if let Err(failure) = self.follow(member).await {
                 self.stream.break_off(&failure);
+                if self.rewinds {
+                    self.stream.rewind(Revision(self.client.run.first_revision + 1));
+                }
                 self.connections.recover(member, &failure);
                 sleep(self.route.back_off(&mut self.rng)).await;
             }

@@ -128,6 +128,11 @@ impl WatchStream {
         self.end(&step(failure.message.clone().into()));
     }
 
+    /// Lets the first watch of the next stream begin at this revision, or at the compaction behind it.
+    pub(super) fn rewind(&mut self, start: Revision) {
+        self.watches[0].watch.start = Some(start);
+    }
+
     /// Records a response for the watches that it is meant for.
     ///
     /// # Errors

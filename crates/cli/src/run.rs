@@ -70,15 +70,23 @@ impl Subject for Cluster {
 }
 
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
+    let clusters = args.clusters.iter().map(|file| Cluster::find(file));
+    let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
+    for (name, value) in &args.set {
+        // A campaign that is resumed names no files.
+        if !clusters.is_empty() && !clusters.iter_mut().any(|cluster| cluster.set(name, value)) {
+            return Err(Error::with_remedy(
+                format!("there is no placeholder '{name}' to set in {}", args.clusters.join(", ")),
+                "name one of the table [vary]",
+            ));
+        }
+    }
     let find = |file: &str| {
         let mut cluster = Cluster::find(file)?;
-        match args.set.iter().find(|(name, value)| !cluster.set(name, value)) {
-            Some((name, _)) => Err(Error::with_remedy(
-                format!("{file} has no placeholder '{name}' to set"),
-                "name one of its table [vary]",
-            )),
-            None => Ok(cluster),
+        for (name, value) in &args.set {
+            cluster.set(name, value);
         }
+        Ok(cluster)
     };
     campaign::run(args.clusters.clone(), &find, &args.campaign, output)
 }

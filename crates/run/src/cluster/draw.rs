@@ -1,10 +1,11 @@
 //! Draws the plan of a seed from a cluster file.
 
-use quorate_engine::nemesis::Nemesis;
+use quorate_engine::nemesis::{Nemesis, WorldPlan};
 use quorate_engine::quantity::Within;
 use quorate_engine::{
-    Fault, Nanos, NodeId, NoiseSeed, ScheduledFault, Seed, Stream, Trigger, WorldTime,
+    DriftPpm, Fault, Nanos, NodeId, NoiseSeed, ScheduledFault, Seed, Stream, Trigger, WorldTime,
 };
+use quorate_history::Model;
 
 use super::Cluster;
 use super::file::{ClusterFile, NodeSpec, StepSpec, TriggeredKind};
@@ -29,6 +30,9 @@ impl Cluster {
         let mut world = nemesis.draw(seed, file.nodes.count, file.clients.count);
         world.faults.extend(triggered_faults(file, draw));
         world.faults.sort_by_key(|fault| fault.at);
+        if file.clients.model == Model::Etcd {
+            drift_by_slowing(&mut world);
+        }
         let variable = |(name, values): (&String, &Vec<toml::Value>)| {
             let value = draw.stream(&format!("vary/{name}"), 0).pick(values);
             (name.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned))
@@ -59,6 +63,18 @@ impl Cluster {
             actions: actions(file, &nemesis, world.fault_time, draw),
             world,
         }
+    }
+}
+
+/// A store counts a lease's time on its own clock, and the checker on the history's. So the history needs the
+/// fastest clock, or a lease that has had its time would seem to end early.
+fn drift_by_slowing(world: &mut WorldPlan) {
+    let of_faults = world.faults.iter_mut().filter_map(|planned| match &mut planned.fault {
+        Fault::ClockDrift { ppm, .. } => Some(ppm),
+        _ => None,
+    });
+    for drift in world.nodes.iter_mut().map(|node| &mut node.clock_drift).chain(of_faults) {
+        *drift = DriftPpm(-drift.0.abs()).max(DriftPpm::SLOWEST);
     }
 }
 
@@ -172,4 +188,33 @@ fn step(spec: StepSpec, stream: &mut Stream) -> ActionStep {
     let StepSpec { on, resets, fails_read, down, command, then } = spec;
     let (down, fails_read) = (down.map(|it| it.draw(stream)), fails_read.map(|it| it.draw(stream)));
     ActionStep { on, resets, fails_read, down, command, then }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    /// The drifts of the nodes and of the faults in some runs.
+    fn drifts(clients: &str) -> Vec<i32> {
+        let text = format!("[nodes]\ncount = 3\ncommand = 'server'\n[clients]\n{clients}");
+        let cluster = Cluster::from_text(Path::new("cluster.toml"), &text).unwrap();
+        let mut drifts = Vec::new();
+        for world in (0..50).map(|seed| cluster.plan(Seed(seed)).world) {
+            drifts.extend(world.nodes.iter().map(|node| node.clock_drift.0));
+            drifts.extend(world.faults.iter().filter_map(|planned| match planned.fault {
+                Fault::ClockDrift { ppm, .. } => Some(ppm.0),
+                _ => None,
+            }));
+        }
+        drifts
+    }
+
+    #[test]
+    fn where_there_are_leases_clocks_drift_as_far_but_none_outruns_the_history() {
+        let (leases, others) = (drifts("model = 'etcd'"), drifts("model = 'kv'\ncommand = 'ask'"));
+        assert!(others.iter().any(|ppm| *ppm > 100_000));
+        assert_eq!(leases, others.iter().map(|ppm| -ppm.abs()).collect::<Vec<_>>());
+    }
 }

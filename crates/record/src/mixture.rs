@@ -103,6 +103,10 @@ const KINDS: [(Kind, u32, &[Feature]); 20] = [
     (Kind::Defragment, 1, &[Feature::Defragmentation]),
 ];
 
+/// The least usual weight where the clients have the whole store and disturb nobody. A simulated run has only
+/// some hundred requests, and its faults would hardly ever meet a rarer kind.
+const MIN_UNSHARED_WEIGHT: u32 = 10;
+
 /// Each feature, and the percentage of runs that have it.
 const FEATURES: [(Feature, u32); 11] = [
     (Feature::SerializableReads, 70),
@@ -154,6 +158,7 @@ impl Mixture {
         let mut features: Vec<_> = features.map(|(feature, _)| feature).collect();
         features.extend(&workload.with);
         features.retain(|feature| !workload.without.contains(feature));
+        let least_weight = if workload.prefix.is_empty() { MIN_UNSHARED_WEIGHT } else { 0 };
         let weights = KINDS.into_iter().filter_map(|(kind, weight, needs)| {
             let factor = choose(rng, &[0, 1, 2, 4, 4, 8, 16]);
             // Every run writes and reads, and a feature that was drawn is used.
@@ -161,7 +166,7 @@ impl Mixture {
                 kind,
                 Kind::Put | Kind::Get | Kind::PutWithLease | Kind::Compact | Kind::Defragment
             );
-            let weight = weight * factor.max(u32::from(is_needed));
+            let weight = weight.max(least_weight) * factor.max(u32::from(is_needed));
             let is_there = weight > 0 && needs.iter().all(|need| features.contains(need));
             is_there.then_some((kind, weight))
         });

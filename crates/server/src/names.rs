@@ -5,55 +5,60 @@ use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use quorate_raft::NodeId;
+use tokio::sync::watch;
 
 use crate::options::Founder;
 
 /// The cluster's members, shared by all code that needs them. They change while the member runs.
 #[derive(Clone, Debug)]
-pub(crate) struct Names(Arc<RwLock<Known>>);
-
-#[derive(Debug, Default)]
-struct Known {
-    names: BTreeMap<NodeId, String>,
-    /// Members that have left since this member started.
-    left: BTreeSet<NodeId>,
+pub(crate) struct Names {
+    names: Arc<RwLock<BTreeMap<NodeId, String>>>,
+    /// The members whose removal this one knows to be committed.
+    removed: watch::Sender<BTreeSet<NodeId>>,
 }
 
 impl Names {
     pub(crate) fn of(members: &[Founder]) -> Names {
         let names = members.iter().map(|member| (member.id, member.name.clone())).collect();
-        Names(Arc::new(RwLock::new(Known { names, left: BTreeSet::new() })))
+        Names { names: Arc::new(RwLock::new(names)), removed: watch::Sender::default() }
     }
 
-    fn read(&self) -> RwLockReadGuard<'_, Known> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    fn read(&self) -> RwLockReadGuard<'_, BTreeMap<NodeId, String>> {
+        self.names.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Replaces the members. One that has no name yet keeps the name by which it was known.
     pub(crate) fn update(&self, members: impl IntoIterator<Item = (NodeId, String)>) {
-        let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        let Known { names, left } = &mut *known;
-        let mut before = std::mem::take(names);
+        let mut names = self.names.write().unwrap_or_else(PoisonError::into_inner);
+        let mut before = std::mem::take(&mut *names);
         for (id, name) in members {
             let earlier = before.remove(&id).unwrap_or_default();
             names.insert(id, if name.is_empty() { earlier } else { name });
-            left.remove(&id);
         }
-        left.extend(before.into_keys());
     }
 
     pub(crate) fn contains(&self, member: NodeId) -> bool {
-        self.read().names.contains_key(&member)
+        self.read().contains_key(&member)
     }
 
-    /// Whether the member has belonged to the cluster, and no longer does.
-    pub(crate) fn has_left(&self, member: NodeId) -> bool {
-        self.read().left.contains(&member)
+    /// Records a removal that is committed. A member that is told of it ends, so a guess will not do.
+    pub(crate) fn mark_removed(&self, member: NodeId) {
+        self.removed.send_if_modified(|removed| removed.insert(member));
+    }
+
+    pub(crate) fn is_removed(&self, member: NodeId) -> bool {
+        self.removed.borrow().contains(&member)
+    }
+
+    /// Waits until the member is removed.
+    pub(crate) async fn removal(&self, member: NodeId) {
+        // The wait fails only without a sender, and `self` has one.
+        let _ = self.removed.subscribe().wait_for(|removed| removed.contains(&member)).await;
     }
 
     /// The member's name for messages.
     pub(crate) fn name(&self, member: NodeId) -> Name {
-        let name = self.read().names.get(&member).cloned().filter(|name| !name.is_empty());
+        let name = self.read().get(&member).cloned().filter(|name| !name.is_empty());
         Name { id: member, name }
     }
 }

@@ -18,6 +18,8 @@ pub(crate) struct Roster {
     names: Names,
     /// The members that this one knew at its first start.
     first: Vec<Founder>,
+    /// The members of the last configuration that was seen committed.
+    committed: Vec<NodeId>,
     /// The URLs of each member at the last update.
     urls: BTreeMap<NodeId, Vec<Url>>,
     /// Whether the member has belonged to the cluster. If so, a configuration without it means that
@@ -28,8 +30,10 @@ pub(crate) struct Roster {
 }
 
 impl Roster {
-    pub(crate) fn new(names: Names, first: Vec<Founder>) -> Roster {
-        Roster { names, first, urls: BTreeMap::new(), belonged: false, gone_for: 0 }
+    pub(crate) fn new(names: Names, first: Vec<Founder>, joins: bool) -> Roster {
+        // A member that joins may have been introduced to some that its log has yet to add.
+        let committed = first.iter().map(|founder| founder.id).filter(|_| !joins).collect();
+        Roster { names, first, committed, urls: BTreeMap::new(), belonged: false, gone_for: 0 }
     }
 
     /// Fills in the names and URLs of founders that have not published them yet. A member that joins
@@ -71,6 +75,12 @@ impl Roster {
         // A member that has joined publishes its name long after its URLs are known.
         let name = |id: &NodeId| known.get(id).map_or(String::new(), |known| known.name.clone());
         self.names.update(members.iter().map(|id| (*id, name(id))));
+        // An entry that removes a member may still be overwritten until it is committed.
+        if view.membership.current_index() <= view.commit {
+            let removed = self.committed.iter().filter(|id| !members.contains(id));
+            removed.for_each(|id| self.names.mark_removed(*id));
+            self.committed = members;
+        }
         if urls != self.urls {
             links.update(urls.clone());
             self.urls = urls;

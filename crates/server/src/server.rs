@@ -475,7 +475,7 @@ fn assemble(
         streams: BTreeMap::new(),
         outbox: Outbox::default(),
         observer,
-        roster: Roster::new(names.clone(), identity.members.clone()),
+        roster: Roster::new(names.clone(), identity.members.clone(), identity.joins),
         faults: faults.clone(),
     };
     // No removed member may be heard, not even before the driver's thread runs.

@@ -11,7 +11,7 @@ use quorate_proto::quoratepb::{
 };
 use quorate_raft::NodeId;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::warn;
 
@@ -93,24 +93,7 @@ impl PeerService {
 
     /// Refuses a peer that was removed from the cluster. It may not know that yet.
     fn refuse_removed(&self, peer: NodeId) -> Result<(), Status> {
-        match self.members.has_left(peer) {
-            true => {
-                let text = "the member has been permanently removed from the cluster";
-                Err(Status::new(EXPELLED, text))
-            }
-            false => Ok(()),
-        }
-    }
-
-    /// Waits until a peer is removed. It may have the entry that removes it, and never hear that the entry is
-    /// committed. Then it sends nothing that could be refused.
-    async fn removal(&self, peer: NodeId) -> Status {
-        loop {
-            sleep(REMOVAL_CHECK_INTERVAL).await;
-            if let Err(status) = self.refuse_removed(peer) {
-                return status;
-            }
-        }
+        if self.members.is_removed(peer) { Err(expelled()) } else { Ok(()) }
     }
 
     /// Hands a peer's messages to the member, until the peer closes the connection.
@@ -161,11 +144,13 @@ impl PeerService {
     }
 }
 
+fn expelled() -> Status {
+    Status::new(EXPELLED, "the member has been permanently removed from the cluster")
+}
+
 /// The refusals that were logged, and when.
 type Refused = BTreeMap<String, Instant>;
 
-/// How often a connection without messages is checked for whether its peer was removed.
-const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A refused peer connects again at once, which is not worth a line each time.
 const BETWEEN_REFUSALS: Duration = Duration::from_secs(60);
 /// The largest number of different refusals in that time: any program may connect to a peer's port.
@@ -187,7 +172,9 @@ impl Peer for PeerService {
             tokio::select! {
                 biased;
                 received = self.receive(greeted, frames) => received?,
-                status = self.removal(greeted) => return Err(status),
+                // A peer may have the entry that removes it, and never hear that the entry is
+                // committed. Then it sends nothing that could be refused.
+                () = self.members.removal(greeted) => return Err(expelled()),
             }
             Ok(Response::new(Delivered {}))
         };

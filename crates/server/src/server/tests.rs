@@ -150,7 +150,7 @@ async fn a_server_is_ready_when_it_serves_and_not_before() {
 }
 
 #[tokio::test]
-async fn a_peer_that_sends_nothing_is_told_of_its_removal() {
+async fn a_peer_that_sends_nothing_is_told_of_its_removal_once_that_is_committed() {
     let folder = TempDir::new().expect("a folder");
     let options = cluster(&folder, &["one", "two", "three"]);
     let one = Server::start(&options[0]).await.expect("it starts");
@@ -163,9 +163,18 @@ async fn a_peer_that_sends_nothing_is_told_of_its_removal() {
     let call = tokio::spawn(async move { peer.deliver(ReceiverStream::new(stream)).await });
 
     // The greeting is accepted long before the two have elected a leader.
-    let _two = Server::start(&options[1]).await.expect("it starts");
+    let two = Server::start(&options[1]).await.expect("it starts");
     let url = one.about().client_urls[0].to_string();
     let mut members = ClusterClient::connect(url).await.expect("it listens");
+    timeout(PATIENCE, one.ready()).await.expect("the two are a quorum");
+
+    // The one that stays leads for a moment, and logs a removal that it cannot commit.
+    two.run(async {}).await.expect("it stops");
+    let request = members.member_remove(MemberRemoveRequest { id: three.id.0 });
+    let _ = timeout(Duration::from_secs(2), request).await;
+    assert!(!call.is_finished(), "it was told of a removal that may be overwritten");
+
+    let _two = Server::start(&options[1]).await.expect("it starts again");
     let removal = async {
         while !call.is_finished() {
             let _ = members.member_remove(MemberRemoveRequest { id: three.id.0 }).await;

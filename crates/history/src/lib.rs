@@ -26,6 +26,7 @@ mod sequence;
 mod spelling;
 mod start;
 mod unread;
+mod workload;
 mod writer;
 
 pub use answer::{
@@ -52,4 +53,5 @@ pub use register::{RegisterOp, RegisterResult};
 pub use remarks::Remarks;
 #[doc(hidden)]
 pub use spelling::closest;
+pub use workload::WorkloadKind;
 pub use writer::{write_event, write_header};

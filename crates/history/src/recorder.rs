@@ -139,7 +139,7 @@ impl Recorder {
         self.invocations[self.position(id)].0
     }
 
-    fn invoked(&self, id: OperationId) -> &Op {
+    pub(crate) fn invoked(&self, id: OperationId) -> &Op {
         let (_, at) = self.invocations[self.position(id)];
         match &self.events[at].kind {
             EventKind::Operation { step: Step::Invoke(op), .. } => op,

@@ -71,7 +71,8 @@ impl Remarks {
     /// Counts the answer to an operation.
     pub(crate) fn count(&mut self, answer: &OpResult, op: &Op) {
         let has_revision = matches!(answer, OpResult::Etcd(answer) if answer.revision.is_some());
-        self.is_anything_observed |= has_revision || shows_state(answer, op);
+        self.is_anything_observed =
+            self.is_anything_observed || has_revision || shows_state(answer, op);
         if asks_something(op) {
             self.answers += 1;
             self.unobserved += u64::from(!is_observed(answer, op));
@@ -108,16 +109,17 @@ impl Remarks {
         is_all_known
     }
 
-    /// Counts what was observed of a whole history.
+    /// Counts what was observed of a whole history, whose ids count up from 1 as the recorder's do.
     pub(crate) fn count_all(&mut self, history: &History) {
-        let mut sequence = Sequence::new(history.model());
+        let mut asked = Vec::with_capacity(history.operations());
         for event in history.events() {
-            if let EventKind::Operation { client, id, step: Step::Ok(answer) } = &event.kind
-                && let Some(op) = sequence.open(*client, *id)
-            {
-                self.count(answer, op);
+            match &event.kind {
+                EventKind::Operation { step: Step::Invoke(op), .. } => asked.push(op),
+                EventKind::Operation { id, step: Step::Ok(answer), .. } => {
+                    self.count(answer, asked[id.0 as usize - 1])
+                }
+                _ => {}
             }
-            sequence.accept(event).expect("it is a history");
         }
     }
 }

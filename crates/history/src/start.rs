@@ -68,7 +68,9 @@ impl History {
     /// null.
     pub(crate) fn shown_start(&self) -> Option<ShownStart> {
         let asked = || self.events().iter().filter_map(invoked);
-        if asked().any(|op| matches!(op, Op::Register(RegisterOp::Add { .. }))) {
+        if self.model() == Model::Register
+            && asked().any(|op| matches!(op, Op::Register(RegisterOp::Add { .. })))
+        {
             return Some(ShownStart::Counter);
         }
         if !self.has_registers() {
@@ -78,14 +80,14 @@ impl History {
         let is_written = asked().any(|op| writes(op).iter().any(|(_, written)| *written == value));
         // Most stores answer 0 before the first write.
         let is_seen = clients > 1 || value == Value::Integer(0);
-        match value {
-            Value::Null => None,
-            value if is_written || !is_seen => Some(ShownStart::Doubtful(value)),
-            value => Some(ShownStart::Agreed(value)),
-        }
+        Some(if is_written || !is_seen {
+            ShownStart::Doubtful(value)
+        } else {
+            ShownStart::Agreed(value)
+        })
     }
 
-    /// The value on which all reads before the first writes agree, and how many clients saw it.
+    /// The value on which all reads before the first writes agree, unless it is null, and how many clients saw it.
     fn read_at_first(&self) -> Option<(Value, usize)> {
         let (mut begun, mut written) = (BTreeMap::<_, Vec<Value>>::new(), BTreeSet::new());
         let mut open: BTreeMap<OperationId, &Op> = BTreeMap::new();
@@ -107,7 +109,7 @@ impl History {
                     continue;
                 }
                 clients.insert(client);
-                if *start.get_or_insert_with(|| value.clone()) != value {
+                if value == Value::Null || *start.get_or_insert_with(|| value.clone()) != value {
                     return None;
                 }
             }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use super::Fault;
 use super::edn::{Form, Kind};
-use super::events::{Event, Type, Workload, key};
+use super::events::{Event, Type, Workload};
+use super::values::key;
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const COUNTER: Data = Data::short(b"counter");
@@ -26,9 +27,9 @@ impl Counters {
         let mut is_repeated = false;
         for event in events.iter().filter(|event| event.process.is_some()) {
             if event.f == "read" && event.kind == Type::Ok {
-                match this.place(&event.value).1.kind {
-                    Kind::Integer(_) => return true,
-                    Kind::Set(_) | Kind::Sequence(_) => return false,
+                match this.place(event.value).1.kind {
+                    Kind::Number => return true,
+                    Kind::Set | Kind::Sequence => return false,
                     _ => {}
                 }
             } else if CHANGES[1..].contains(&event.f) {
@@ -47,7 +48,7 @@ impl Counters {
     }
 
     /// Which counter a value is about, and what it says of it.
-    fn place<'f, 'a>(&self, value: &'f Form<'a>) -> (Data, &'f Form<'a>) {
+    fn place<'a>(&self, value: Form<'a>) -> (Data, Form<'a>) {
         match value.pair().filter(|_| self.is_keyed) {
             Some((name, value)) => (key(name), value),
             None => (COUNTER, value),
@@ -58,17 +59,17 @@ impl Counters {
 impl Workload for Counters {
     const MODEL: Model = Model::Register;
 
-    fn ask(&self, event: &Event<'_>) -> Result<Op, Fault> {
-        let (key, value) = self.place(&event.value);
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+        let (key, value) = self.place(event.value);
         if event.f == "read" {
             return Ok(RegisterOp::Read { key }.into());
         }
         if !CHANGES.contains(&event.f) {
             return Err(event.unknown_function(":add, :increment, :decrement and :read"));
         }
-        let more = match value.kind {
-            Kind::Nil => 1,
-            Kind::Integer(more) => more,
+        let more = match value.integer() {
+            None if value.is_nil() => 1,
+            Some(more) => more,
             _ => {
                 let what = format!("{} is no whole number to add to a counter", value.text);
                 return Err(value.fault(what));
@@ -79,15 +80,15 @@ impl Workload for Counters {
         Ok(RegisterOp::Add { key, value }.into())
     }
 
-    fn answer(&self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
         if let Op::Register(RegisterOp::Add { .. }) = asked {
             // Some tests repeat what was added, others tell the sum, and none says which.
             return Ok(RegisterResult::Add { value: None }.into());
         }
-        let read = self.place(&event.value).1;
-        let value = match read.kind {
-            Kind::Nil => None,
-            Kind::Integer(number) => Some(Value::Integer(number)),
+        let read = self.place(event.value).1;
+        let value = match read.integer() {
+            None if read.is_nil() => None,
+            Some(number) => Some(Value::Integer(number)),
             _ => return Err(read.fault(format!("{} is no number of a counter", read.text))),
         };
         Ok(RegisterResult::Read { value }.into())

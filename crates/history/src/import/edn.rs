@@ -1,8 +1,8 @@
 //! Reads EDN, the notation of Clojure's data, in which Jepsen and Porcupine's test data are written; and
 //! JSON, which is nearly the same: it has strings for keywords, and colons where EDN has blanks.
 //!
-//! Every form knows where it stands, so that an error can name the place. Histories hold few kinds of
-//! values; whatever else EDN has (symbols, characters, decimal numbers) is kept as it is written.
+//! A form is a checked piece of the text, and knows where it stands, so that an error can name the place. It
+//! allocates nothing: the items of a collection are parsed when somebody asks for them.
 
 use std::borrow::Cow;
 
@@ -10,77 +10,172 @@ use super::Fault;
 use crate::ids::as_whole;
 
 /// Deeper than any history: a deeper text would only exhaust the stack.
-const MOST_DEPTH: usize = 100;
+const MAX_DEPTH: usize = 100;
 
 /// A value, and where it stands.
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Form<'a> {
     /// Its first byte in the text.
     pub(super) at: usize,
     /// How it is written.
     pub(super) text: &'a str,
-    pub(super) kind: Kind<'a>,
+    pub(super) kind: Kind,
+    /// So many bytes of `text` are a tag, as `#uuid`.
+    tag_bytes: u32,
+    is_json: bool,
 }
 
-#[derive(Clone, Debug)]
-pub(super) enum Kind<'a> {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
     Nil,
-    Bool(bool),
-    Integer(i64),
-    Text(Cow<'a, str>),
-    /// Without its colon.
-    Keyword(&'a str),
+    Bool,
+    Number,
+    Text,
+    Keyword,
     /// A vector or a list.
-    Sequence(Vec<Form<'a>>),
-    Set(Vec<Form<'a>>),
-    Map(Vec<(Form<'a>, Form<'a>)>),
-    /// Whatever histories need not understand.
+    Sequence,
+    Set,
+    Map,
+    /// A symbol, a character or a regular expression.
     Other,
 }
 
 impl<'a> Form<'a> {
-    /// What a map holds under a keyword.
-    pub(super) fn get(&self, name: &str) -> Option<&Form<'a>> {
-        let Kind::Map(entries) = &self.kind else { return None };
-        entries.iter().find(|(key, _)| key.word() == Some(name)).map(|(_, value)| value)
+    /// Stands for a value that the text omits.
+    pub(super) const fn nil(at: usize) -> Self {
+        Self { at, text: "nil", kind: Kind::Nil, tag_bytes: 0, is_json: false }
     }
 
-    /// A keyword, or the string that stands for it in JSON.
-    pub(super) const fn word(&self) -> Option<&'a str> {
+    pub(super) fn tag(self) -> &'a str {
+        self.text[..self.tag_bytes as usize].trim_end()
+    }
+
+    /// The text behind the tag.
+    #[inline]
+    pub(super) fn body(self) -> &'a str {
+        &self.text[self.tag_bytes as usize..]
+    }
+
+    /// The text between the brackets of a collection. Other forms have none.
+    #[inline]
+    pub(super) fn inside(self) -> &'a str {
+        let body = self.body();
         match self.kind {
-            Kind::Keyword(word) | Kind::Text(Cow::Borrowed(word)) => Some(word),
+            Kind::Sequence | Kind::Map => &body[1..body.len() - 1],
+            Kind::Set => &body[2..body.len() - 1],
+            _ => "",
+        }
+    }
+
+    /// The forms in a collection.
+    #[inline]
+    pub(super) fn items(self) -> impl Iterator<Item = Self> {
+        let inside = self.inside();
+        let offset = self.at + self.text.len() - 1 - inside.len();
+        let mut forms = Forms { is_json: self.is_json, ..Forms::from(inside, 0) };
+        std::iter::from_fn(move || {
+            let item = forms.form(0).expect("the collection was checked when it was read")?;
+            Some(Form { at: offset + item.at, ..item })
+        })
+    }
+
+    /// The keys and values of a map.
+    pub(super) fn entries(self) -> impl Iterator<Item = (Self, Self)> {
+        let mut items = self.items().take_while(move |_| self.kind == Kind::Map);
+        std::iter::from_fn(move || items.next().zip(items.next()))
+    }
+
+    /// What a map holds under a keyword.
+    pub(super) fn get(self, name: &str) -> Option<Self> {
+        self.entries().find(|(key, _)| key.word() == Some(name)).map(|(_, value)| value)
+    }
+
+    /// The forms of a vector or a list that has just `N`.
+    #[inline]
+    pub(super) fn tuple<const N: usize>(self) -> Option<[Self; N]> {
+        let (mut items, mut tuple) = (self.items(), [self; N]);
+        for item in &mut tuple {
+            *item = items.next()?;
+        }
+        (self.kind == Kind::Sequence && items.next().is_none()).then_some(tuple)
+    }
+
+    pub(super) fn pair(self) -> Option<(Self, Self)> {
+        self.tuple().map(|[first, second]| (first, second))
+    }
+
+    /// A keyword without its colon, or the string that stands for it in JSON.
+    #[inline]
+    pub(super) fn word(self) -> Option<&'a str> {
+        let body = self.body();
+        match self.kind {
+            Kind::Keyword => Some(&body[1..]),
+            Kind::Text => Some(&body[1..body.len() - 1]),
             _ => None,
         }
     }
 
-    /// The forms of a vector or a list.
-    pub(super) fn sequence(&self) -> Option<&[Form<'a>]> {
-        match &self.kind {
-            Kind::Sequence(items) => Some(items),
-            _ => None,
+    /// What a string says.
+    pub(super) fn string(self) -> Option<Cow<'a, str>> {
+        let written = self.word().filter(|_| self.kind == Kind::Text)?;
+        match written.contains('\\') {
+            true => unescape(written, 0).ok().map(Cow::Owned),
+            false => Some(written.into()),
         }
     }
 
-    /// The two forms of a vector or a list that has just two.
-    pub(super) fn pair(&self) -> Option<(&Form<'a>, &Form<'a>)> {
-        match self.sequence() {
-            Some([first, second]) => Some((first, second)),
-            _ => None,
+    pub(super) fn integer(self) -> Option<i64> {
+        let body = self.body();
+        // An `N` makes a number of any size.
+        let digits = body.strip_suffix('N').unwrap_or(body);
+        // A table or a script may have put `.0` behind a whole number.
+        let decimal = || body.parse().ok().filter(|_| self.is_json).and_then(as_whole);
+        digits.parse().ok().or_else(decimal)
+    }
+
+    /// Whether this is a keyword or a natural number in its only usual spelling.
+    #[inline]
+    pub(super) fn is_canonical(self) -> bool {
+        match self.text.as_bytes() {
+            [b':', ..] | [b'0'] => true,
+            [b'1'..=b'9', rest @ ..] => rest.iter().all(u8::is_ascii_digit),
+            _ => false,
         }
     }
 
-    pub(super) const fn is_nil(&self) -> bool {
+    pub(super) const fn is_nil(self) -> bool {
         matches!(self.kind, Kind::Nil)
     }
 
+    /// Whether this is a vector, a list, a set, or `nil`, which stands for an empty one.
+    pub(super) const fn is_collection(self) -> bool {
+        matches!(self.kind, Kind::Nil | Kind::Sequence | Kind::Set)
+    }
+
     /// What it says is wrong.
-    pub(super) fn fault(&self, message: impl Into<String>) -> Fault {
+    pub(super) fn fault(self, message: impl Into<String>) -> Fault {
         Fault::new(self.at, message)
     }
 }
 
+/// The bytes at which a token ends, or may end: white space beyond ASCII takes a closer look.
+const ENDS_TOKEN: [bool; 256] = table(b" \t\n\x0b\x0c\r()[]{}\",;");
+/// The bytes that may open or close something, or hide a bracket.
+const IS_SYNTAX: [bool; 256] = table(b"()[]{}\";#\\");
+
+/// Marks `bytes`, and all bytes beyond ASCII.
+const fn table(bytes: &[u8]) -> [bool; 256] {
+    let (mut table, mut at) = ([false; 256], 0);
+    while at < 128 {
+        table[128 + at] = true;
+        table[bytes[at % bytes.len()] as usize] = true;
+        at += 1;
+    }
+    table
+}
+
 /// The forms of a text one by one. Where all of it is a single vector or list, those in it.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Forms<'a> {
     text: &'a str,
     at: usize,
@@ -115,6 +210,26 @@ impl<'a> Forms<'a> {
         Self { text, at, around: None, has_failed: false, is_json: false }
     }
 
+    /// The next form. If it is a map, `entry` gets its keys and values, which saves a second pass over it.
+    pub(super) fn next_with(
+        &mut self,
+        mut entry: impl FnMut(Form<'a>, Form<'a>),
+    ) -> Option<Result<Form<'a>, Fault>> {
+        if self.has_failed {
+            return None;
+        }
+        self.skip_blank();
+        let at = self.at;
+        let form = if self.peek() == Some(b'{') {
+            self.map(0, entry).map(|()| self.since(at, Kind::Map))
+        } else {
+            let form = self.advance().transpose()?;
+            form.inspect(|tagged| tagged.entries().for_each(|(key, value)| entry(key, value)))
+        };
+        self.has_failed = form.is_err();
+        Some(form)
+    }
+
     fn advance(&mut self) -> Result<Option<Form<'a>>, Fault> {
         if let Some(form) = self.form(0)? {
             return Ok(Some(form));
@@ -139,48 +254,59 @@ impl<'a> Forms<'a> {
     }
 
     /// The next form, or `None` before a closing bracket and at the end.
+    #[inline(always)]
     fn form(&mut self, depth: usize) -> Result<Option<Form<'a>>, Fault> {
-        loop {
-            self.skip_blank();
-            let at = self.at;
-            let Some(first) = self.peek() else { return Ok(None) };
-            if depth > MOST_DEPTH {
-                return Err(Fault::new(at, format!("this is nested more than {MOST_DEPTH} deep")));
+        self.skip_blank();
+        let at = self.at;
+        let kind = match self.peek() {
+            None | Some(b')' | b']' | b'}') => return Ok(None),
+            Some(first @ (b':' | b'0'..=b'9')) => {
+                self.skip_token();
+                if first == b':' { Kind::Keyword } else { Kind::Number }
             }
-            let kind = match first {
-                b')' | b']' | b'}' => return Ok(None),
-                b'(' | b'[' => Kind::Sequence(self.items(closing(first), depth)?),
-                b'{' => Kind::Map(self.entries(depth)?),
-                b'"' => {
-                    let written = self.quoted()?;
-                    match written.contains('\\') {
-                        true => Kind::Text(unescape(written, at + 1)?.into()),
-                        false => Kind::Text(written.into()),
-                    }
-                }
-                b'#' if self.follows("#{") => {
-                    self.at += 1;
-                    Kind::Set(self.items(b'}', depth)?)
-                }
-                b'#' if self.follows("#_") => {
-                    self.at += 2;
-                    self.needed(at, depth)?;
-                    continue;
-                }
-                b'#' if self.follows("#\"") => {
-                    self.at += 1;
-                    self.quoted()?;
-                    Kind::Other
-                }
-                b'#' if !self.follows("##") => {
-                    // A tag says what type a value has in Clojure: an operation is a map for us.
-                    self.token();
-                    self.needed(at, depth)?.kind
-                }
-                _ => self.atom(),
-            };
-            return Ok(Some(Form { at, text: &self.text[at..self.at], kind }));
+            Some(b'"') => self.string().map(|()| Kind::Text)?,
+            Some(open @ (b'(' | b'[')) => {
+                self.list(closing(open), depth).map(|()| Kind::Sequence)?
+            }
+            Some(b'{') => self.map(depth, |_, _| {}).map(|()| Kind::Map)?,
+            Some(b'#') if !self.follows("##") => return self.dispatch(depth),
+            Some(_) => self.atom(),
+        };
+        Ok(Some(self.since(at, kind)))
+    }
+
+    #[inline]
+    fn since(&self, at: usize, kind: Kind) -> Form<'a> {
+        Form { at, text: &self.text[at..self.at], kind, tag_bytes: 0, is_json: self.is_json }
+    }
+
+    /// The next form, where a `#` is next.
+    #[cold]
+    fn dispatch(&mut self, depth: usize) -> Result<Option<Form<'a>>, Fault> {
+        self.check_depth(depth)?;
+        let at = self.at;
+        if self.follows("#_") {
+            while self.follows("#_") {
+                self.at += 2;
+                self.needed(self.at - 2, depth)?;
+                self.skip_blank();
+            }
+            return self.form(depth);
         }
+        self.at += 1;
+        let kind = match self.peek() {
+            Some(b'{') => self.list(b'}', depth).map(|()| Kind::Set)?,
+            Some(b'"') => self.quoted().map(|_| Kind::Other)?,
+            _ => {
+                // A tag says what type a value has in Clojure: an operation is a map for us.
+                self.skip_token();
+                let tagged = self.needed(at, depth)?;
+                let tag_bytes = u32::try_from(self.at - at - tagged.body().len())
+                    .map_err(|_| Fault::new(at, "this tag is too long"))?;
+                return Ok(Some(Form { tag_bytes, ..self.since(at, tagged.kind) }));
+            }
+        };
+        Ok(Some(self.since(at, kind)))
     }
 
     /// The form that has to follow what began at `from`.
@@ -189,100 +315,142 @@ impl<'a> Forms<'a> {
         form.ok_or_else(|| Fault::new(from, "a value has to follow this"))
     }
 
-    /// What is in brackets, of which the first is next.
-    fn items(&mut self, end: u8, depth: usize) -> Result<Vec<Form<'a>>, Fault> {
+    #[inline]
+    fn check_depth(&self, depth: usize) -> Result<(), Fault> {
+        if depth > MAX_DEPTH {
+            return Err(Fault::new(self.at, format!("this is nested more than {MAX_DEPTH} deep")));
+        }
+        Ok(())
+    }
+
+    /// Passes what is in brackets, of which the first is next. No plain token can be wrong, so it tells tokens
+    /// apart only from where it meets something else.
+    fn list(&mut self, end: u8, depth: usize) -> Result<(), Fault> {
+        self.check_depth(depth)?;
         let open = self.at;
         self.at += 1;
-        let mut items = Vec::new();
-        while let Some(item) = self.form(depth + 1)? {
-            items.push(item);
+        loop {
+            let from = self.at;
+            match self.skip_to(&IS_SYNTAX) {
+                Some(b'[') => self.list(b']', depth + 1)?,
+                Some(b'"') => self.string()?,
+                None | Some(b')' | b']' | b'}') => return self.close(open, end),
+                Some(_) => {
+                    self.at = from;
+                    while self.form(depth + 1)?.is_some() {}
+                }
+            }
         }
+    }
+
+    fn map(
+        &mut self,
+        depth: usize,
+        mut entry: impl FnMut(Form<'a>, Form<'a>),
+    ) -> Result<(), Fault> {
+        self.check_depth(depth)?;
+        let open = self.at;
+        self.at += 1;
+        while let Some(key) = self.form(depth + 1)? {
+            let Some(value) = self.form(depth + 1)? else {
+                self.close(open, b'}')?;
+                return Err(key.fault(format!("{} has no value in this map", key.text)));
+            };
+            entry(key, value);
+        }
+        self.close(open, b'}')
+    }
+
+    #[inline]
+    fn close(&mut self, open: usize, end: u8) -> Result<(), Fault> {
         match self.peek() {
             Some(found) if found == end => {
                 self.at += 1;
-                Ok(items)
+                Ok(())
             }
             Some(_) => Err(self.closes_nothing()),
             None => Err(self.never_closed(open)),
         }
     }
 
-    fn entries(&mut self, depth: usize) -> Result<Vec<(Form<'a>, Form<'a>)>, Fault> {
-        let mut items = self.items(b'}', depth)?.into_iter();
-        let mut entries = Vec::with_capacity(items.len() / 2);
-        while let Some(key) = items.next() {
-            let Some(value) = items.next() else {
-                return Err(key.fault(format!("{} has no value in this map", key.text)));
-            };
-            entries.push((key, value));
+    #[inline]
+    fn string(&mut self) -> Result<(), Fault> {
+        let start = self.at + 1;
+        if self.quoted()? {
+            unescape(&self.text[start..self.at - 1], start)?;
         }
-        Ok(entries)
+        Ok(())
     }
 
-    /// What is between two quotation marks, as it is written.
-    fn quoted(&mut self) -> Result<&'a str, Fault> {
-        let open = self.at;
-        self.at += 1;
+    /// Passes two quotation marks and what is between them. Returns whether that has an escape.
+    #[inline]
+    fn quoted(&mut self) -> Result<bool, Fault> {
+        let (mut at, mut has_escape) = (self.at + 1, false);
         loop {
-            match self.peek() {
-                None => return Err(self.never_closed(open)),
+            match self.text.as_bytes().get(at) {
+                None => return Err(self.never_closed(self.at)),
                 Some(b'"') => break,
-                Some(b'\\') => self.at += 2,
-                Some(_) => self.at += 1,
+                Some(b'\\') => (at, has_escape) = (at + 2, true),
+                Some(_) => at += 1,
             }
         }
-        self.at += 1;
-        Ok(&self.text[open + 1..self.at - 1])
+        self.at = at + 1;
+        Ok(has_escape)
     }
 
-    /// A number, a keyword, a symbol: all that has no end of its own.
-    fn atom(&mut self) -> Kind<'a> {
+    /// A symbol, a character or a number with a sign.
+    fn atom(&mut self) -> Kind {
         let at = self.at;
-        if let Some(character) = self.text[at..].strip_prefix('\\').and_then(|c| c.chars().next()) {
+        if self.peek() == Some(b'\\') {
             // `\(` is a character, and opens nothing.
-            self.at += 1 + character.len_utf8();
-            self.token();
-            return Kind::Other;
+            self.at += 1;
+            self.skip_char(|_| true);
         }
-        let token = self.token();
-        if let Some(name) = token.strip_prefix(':') {
-            return Kind::Keyword(name);
-        }
-        match token {
-            "nil" => Kind::Nil,
-            "null" if self.is_json => Kind::Nil,
-            "true" => Kind::Bool(true),
-            "false" => Kind::Bool(false),
-            // An `N` makes a number of any size.
-            _ => {
-                let digits = token.strip_suffix('N').unwrap_or(token);
-                // A table or a script may have put `.0` behind a whole number.
-                let decimal = || token.parse().ok().filter(|_| self.is_json).and_then(as_whole);
-                digits.parse().ok().or_else(decimal).map_or(Kind::Other, Kind::Integer)
-            }
+        self.skip_token();
+        match &self.text.as_bytes()[at..self.at] {
+            b"nil" => Kind::Nil,
+            b"null" if self.is_json => Kind::Nil,
+            b"true" | b"false" => Kind::Bool,
+            [b'+' | b'-', b'0'..=b'9', ..] => Kind::Number,
+            _ => Kind::Other,
         }
     }
 
-    fn token(&mut self) -> &'a str {
-        let rest = &self.text[self.at..];
-        let ends = |c: char| c.is_whitespace() || "()[]{}\",;".contains(c);
-        let token = &rest[..rest.find(ends).unwrap_or(rest.len())];
-        self.at += token.len();
-        token
+    #[inline(always)]
+    fn skip_token(&mut self) {
+        while self.skip_to(&ENDS_TOKEN).is_some_and(|byte| !byte.is_ascii())
+            && self.skip_char(|next| !next.is_whitespace())
+        {}
     }
 
     /// Commas are blank, and so is what follows a semicolon in its line.
+    #[inline(always)]
     fn skip_blank(&mut self) {
-        loop {
-            let rest = &self.text[self.at..];
-            let is_blank = |c: char| c.is_whitespace() || c == ',' || self.is_json && c == ':';
-            let trimmed = rest.trim_start_matches(is_blank);
-            self.at += rest.len() - trimmed.len();
-            if !trimmed.starts_with(';') {
+        while let Some(byte) = self.peek() {
+            if matches!(byte, b' ' | b',' | b'\t'..=b'\r') || self.is_json && byte == b':' {
+                self.at += 1;
+            } else if byte == b';' {
+                while self.skip_char(|next| next != '\n') {}
+            } else if byte.is_ascii() || !self.skip_char(char::is_whitespace) {
                 return;
             }
-            self.at += trimmed.find('\n').unwrap_or(trimmed.len());
         }
+    }
+
+    /// Goes to the next byte that a table marks, and returns it.
+    #[inline(always)]
+    fn skip_to(&mut self, table: &[bool; 256]) -> Option<u8> {
+        let rest = &self.text.as_bytes()[self.at..];
+        self.at += rest.iter().position(|byte| table[usize::from(*byte)]).unwrap_or(rest.len());
+        self.peek()
+    }
+
+    /// Passes the next character if it fits, and says whether it did.
+    #[cold]
+    fn skip_char(&mut self, fits: fn(char) -> bool) -> bool {
+        let next = self.text[self.at..].chars().next().filter(|next| fits(*next));
+        self.at += next.map_or(0, char::len_utf8);
+        next.is_some()
     }
 
     fn peek(&self) -> Option<u8> {
@@ -311,12 +479,7 @@ impl<'a> Iterator for Forms<'a> {
     type Item = Result<Form<'a>, Fault>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.has_failed {
-            return None;
-        }
-        let form = self.advance();
-        self.has_failed = form.is_err();
-        form.transpose()
+        self.next_with(|_, _| {})
     }
 }
 
@@ -385,10 +548,11 @@ mod tests {
         {
             let forms = read(text);
             assert_eq!(forms.len(), 3, "{forms:?}");
-            assert!(matches!(forms[0].kind, Kind::Integer(1)), "{forms:?}");
-            assert!(matches!(forms[1].kind, Kind::Keyword("a")), "{forms:?}");
+            assert!(forms[0].integer() == Some(1), "{forms:?}");
+            assert!(forms[1].word() == Some("a"), "{forms:?}");
             let inner = forms[2].get("b").expect("the map has :b");
-            assert!(matches!(&inner.kind, Kind::Text(text) if text == "c"), "{inner:?}");
+            assert_eq!(inner.string().as_deref(), Some("c"));
+            assert_eq!(text.find('"'), Some(inner.at));
         }
     }
 
@@ -398,17 +562,19 @@ mod tests {
         let kinds: Vec<String> = read(text)
             .iter()
             .map(|form| match &form.kind {
-                Kind::Sequence(items) => format!("sequence of {}", items.len()),
-                Kind::Set(items) => format!("set of {}", items.len()),
+                Kind::Sequence => format!("sequence of {}", form.items().count()),
+                Kind::Set => format!("set of {}", form.items().count()),
+                Kind::Text => format!("Text({:?})", form.string().unwrap()),
+                Kind::Number => format!("Number({:?})", form.integer()),
                 kind => format!("{kind:?}"),
             })
             .collect();
         let expected = [
             "Nil",
-            "Bool(true)",
-            "Integer(-5)",
-            "Integer(7)",
-            "Other",
+            "Bool",
+            "Number(Some(-5))",
+            "Number(Some(7))",
+            "Number(None)",
             "Other",
             "Other",
             "Other",

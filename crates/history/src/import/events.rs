@@ -2,15 +2,17 @@
 //! Porcupine have in common. It pairs completions with invocations; what an operation means is its
 //! workload's business.
 
+use std::borrow::Cow;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value as Json};
-
-use super::Fault;
-use super::edn::{Form, Kind};
+use super::edn::{Form, Forms, Kind};
+use super::transactions::is_transaction;
+use super::{Fault, Import};
 use crate::spelling::closest;
+use crate::workload::WORKLOAD;
 use crate::{
-    ClientId, Data, History, Model, Op, OpResult, OperationId, Place, Recorder, Time, Value,
+    ClientId, History, Model, Op, OpResult, OperationId, Place, Recorder, Time, WorkloadKind,
 };
 
 /// What an event says of its operation.
@@ -25,13 +27,15 @@ pub(super) enum Type {
 }
 
 /// One event of a process.
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Event<'a> {
     pub(super) at: usize,
     /// How it is written.
     pub(super) text: &'a str,
     /// Whose it is; `None` for the nemesis, which brings the faults about.
     pub(super) process: Option<u64>,
+    /// Events without a `:process` count as those of process 0.
+    pub(super) names_process: bool,
     pub(super) kind: Type,
     /// Which function of the workload.
     pub(super) f: &'a str,
@@ -44,52 +48,77 @@ pub(super) struct Event<'a> {
     pub(super) error: Option<&'a str>,
 }
 
+/// The events that a text of maps says.
+pub(super) fn events_of(mut forms: Forms<'_>) -> impl Iterator<Item = Result<Event<'_>, Fault>> {
+    std::iter::from_fn(move || {
+        let mut fields = Fields::default();
+        let map = forms.next_with(|name, value| fields.set(name, value))?;
+        Some(map.and_then(|map| Event::of_map(map, &fields)))
+    })
+}
+
+/// The events that are not the nemesis'.
+pub(super) fn of_clients<'e, 'a>(events: &'e [Event<'a>]) -> impl Iterator<Item = &'e Event<'a>> {
+    events.iter().filter(|event| event.process.is_some())
+}
+
+/// The entries of an event's map that mean something here.
+#[derive(Default)]
+pub(super) struct Fields<'a> {
+    pub(super) process: Option<Form<'a>>,
+    pub(super) kind: Option<Form<'a>>,
+    pub(super) f: Option<Form<'a>>,
+    pub(super) value: Option<Form<'a>>,
+    pub(super) key: Option<Form<'a>>,
+    pub(super) time: Option<Form<'a>>,
+    pub(super) index: Option<Form<'a>>,
+    pub(super) error: Option<Form<'a>>,
+}
+
+impl<'a> Fields<'a> {
+    #[inline]
+    fn set(&mut self, name: Form<'a>, value: Form<'a>) {
+        let field = match name.word() {
+            Some("value") => &mut self.value,
+            Some("key") => &mut self.key,
+            // Jepsen's records write nil for a field that was omitted.
+            _ if value.is_nil() => return,
+            Some("process") => &mut self.process,
+            Some("type") => &mut self.kind,
+            Some("f") => &mut self.f,
+            Some("time") => &mut self.time,
+            Some("index") => &mut self.index,
+            Some("error") => &mut self.error,
+            _ => return,
+        };
+        field.get_or_insert(value);
+    }
+}
+
 impl<'a> Event<'a> {
-    /// The event that a map says.
-    pub(super) fn of_map(map: &Form<'a>) -> Result<Self, Fault> {
-        let Kind::Map(_) = &map.kind else {
+    fn of_map(map: Form<'a>, fields: &Fields<'a>) -> Result<Self, Fault> {
+        if map.kind != Kind::Map {
             return Err(
                 map.fault("an operation has to be a map, as in {:process 0, :type :invoke, …}")
             );
-        };
-        let need = |name: &str| {
-            map.get(name).ok_or_else(|| map.fault(format!("this operation has no :{name}")))
-        };
-        let nil = Form { at: map.at, text: "nil", kind: Kind::Nil };
-        let value = map.get("value");
-        let given = value.cloned().unwrap_or(nil);
-        let mut event = Self::new(need("process")?, need("type")?, need("f")?, given)?;
-        if value.is_none() && event.process.is_some() {
+        }
+        let event = Self::new(map.at, map.text, fields)?;
+        if fields.value.is_none() && event.process.is_some() {
             event.expect_no_value(map)?;
         }
-        (event.at, event.text) = (map.at, map.text);
-        event.key = map.get("key").cloned();
-        event.error = map.get("error").filter(|error| !error.is_nil()).map(|error| error.text);
-        event.index = map.get("index").and_then(|index| index.text.parse().ok());
-        event.time = match map.get("time") {
-            None => None,
-            Some(Form { kind: Kind::Nil, .. }) => None,
-            Some(Form { kind: Kind::Integer(time), .. }) if *time >= 0 => Some(*time as u64),
-            // Tables and scripts may have written it with a fraction.
-            Some(other) => match other.text.parse::<f64>() {
-                Ok(time) if time >= 0.0 => Some(time as u64),
-                _ => return Err(other.fault("a time is a number of nanoseconds")),
-            },
-        };
         Ok(event)
     }
 
     /// Refuses an event that needs a value and has none, or has it under a misspelt name.
-    fn expect_no_value(&self, map: &Form<'a>) -> Result<(), Fault> {
-        let Kind::Map(entries) = &map.kind else { return Ok(()) };
+    fn expect_no_value(&self, map: Form<'a>) -> Result<(), Fault> {
         let is_near = |name: &&str| closest(name, ["value"].into_iter()).is_some();
-        if let Some(name) = entries.iter().filter_map(|(key, _)| key.word()).find(is_near) {
+        if let Some(name) = map.entries().filter_map(|(key, _)| key.word()).find(is_near) {
             let what = format!("this :{} has no :value, but a :{name}: is it misspelt?", self.f);
             return Err(map.fault(what));
         }
         let is_needed = match self.kind {
             Type::Invoke => ["write", "cas", "txn", "enqueue", "put", "append"].contains(&self.f),
-            Type::Ok => ["read", "txn", "dequeue", "drain", "get"].contains(&self.f),
+            Type::Ok => ["read", "txn", "dequeue", "drain", "get", "generate"].contains(&self.f),
             Type::Fail | Type::Info => false,
         };
         if is_needed {
@@ -98,13 +127,10 @@ impl<'a> Event<'a> {
         Ok(())
     }
 
-    /// The event that these four say.
-    pub(super) fn new(
-        process: &Form<'a>,
-        kind: &Form<'a>,
-        f: &Form<'a>,
-        value: Form<'a>,
-    ) -> Result<Self, Fault> {
+    /// The event that is written as `text` from the byte `at` on.
+    pub(super) fn new(at: usize, text: &'a str, fields: &Fields<'a>) -> Result<Self, Fault> {
+        let missing = |name: &str| Fault::new(at, format!("this operation has no :{name}"));
+        let kind = fields.kind.ok_or_else(|| missing("type"))?;
         let kind = match kind.word() {
             Some("invoke") => Type::Invoke,
             Some("ok") => Type::Ok,
@@ -112,24 +138,27 @@ impl<'a> Event<'a> {
             Some("info") => Type::Info,
             _ => return Err(kind.fault("a type is :invoke, :ok, :fail or :info")),
         };
-        let f = f.word().ok_or_else(|| f.fault("a function is a keyword, as in :read"))?;
-        let (at, text) = (process.at, process.text);
-        let process = match process.kind {
-            Kind::Integer(number) if number >= 0 => Some(number as u64),
-            Kind::Keyword(_) | Kind::Text(_) => None,
-            _ => return Err(process.fault("a process is a number, or :nemesis")),
+        let process = fields.process.map_or(Ok(Some(0)), process)?;
+        let value = fields.value.unwrap_or(Form::nil(at));
+        let f = match fields.f {
+            Some(f) if process.is_none() => f.text,
+            Some(f) => f.word().ok_or_else(|| f.fault("a function is a keyword, as in :read"))?,
+            None if process.is_none() || matches!(kind, Type::Fail | Type::Info) => "txn",
+            None if is_transaction(value) || value.tuple::<0>().is_some() => "txn",
+            None => return Err(missing("f")),
         };
         Ok(Self {
             at,
             text,
             process,
+            names_process: fields.process.is_some(),
             kind,
             f,
             value,
-            key: None,
-            time: None,
-            index: None,
-            error: None,
+            key: fields.key,
+            time: fields.time.map_or(Ok(None), time)?,
+            index: fields.index.and_then(|index| index.integer()?.try_into().ok()),
+            error: fields.error.map(|error| error.text),
         })
     }
 
@@ -140,15 +169,35 @@ impl<'a> Event<'a> {
     }
 }
 
+/// The number of a client, or `None` for the nemesis.
+fn process(form: Form<'_>) -> Result<Option<u64>, Fault> {
+    match form.integer() {
+        Some(number @ 0..) => Ok(Some(number as u64)),
+        _ if form.word().is_some() => Ok(None),
+        _ => Err(form.fault("a process is a number, or :nemesis")),
+    }
+}
+
+fn time(form: Form<'_>) -> Result<Option<u64>, Fault> {
+    // Tables and scripts may have written it with a fraction.
+    let fraction = || form.text.parse::<f64>().ok().filter(|time| *time >= 0.0);
+    match form.integer().or_else(|| Some(fraction()? as i64)) {
+        Some(time @ 0..) => Ok(Some(time as u64)),
+        // jepsen.history writes this for an event without a time.
+        Some(-1) => Ok(None),
+        _ => Err(form.fault("a time is a number of nanoseconds")),
+    }
+}
+
 /// What the operations of a kind of test are in one of our models.
 pub(super) trait Workload {
     const MODEL: Model;
 
     /// What an invocation asks.
-    fn ask(&self, event: &Event<'_>) -> Result<Op, Fault>;
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault>;
 
     /// What an `:ok` answers.
-    fn answer(&self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault>;
+    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault>;
 
     /// What a `:fail` answers, where it is an answer and not an error.
     fn refuse(&self, _asked: &Op, _event: &Event<'_>) -> Option<OpResult> {
@@ -177,114 +226,97 @@ fn is_paired(events: &[Event<'_>]) -> bool {
     )
 }
 
-/// An operation that was not completed yet.
-struct Open<'a> {
-    id: OperationId,
-    f: &'a str,
-    op: Op,
+/// Finds the lines of events.
+struct Lines {
+    breaks: Vec<usize>,
+    /// How many of them come before the last event.
+    before: usize,
 }
 
-/// Makes a history of the events of `text`.
-///
-/// Their order is the order in which they happened. So each gets a time of its own: the one that it
-/// says, or its line, but always one after its predecessor's. Those that one
-/// event of the text became are at the same time.
-pub(super) fn record<'a, W: Workload>(
-    workload: &W,
-    text: &str,
-    events: impl IntoIterator<Item = Result<Event<'a>, Fault>>,
-    source: Map<String, Json>,
-) -> Result<History, Fault> {
-    let mut recorder = Recorder::new(W::MODEL, source);
-    let mut open: BTreeMap<u64, Open<'a>> = BTreeMap::new();
-    let breaks: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
-    let (mut now, mut places, mut last) = (0, Vec::new(), None);
-    for event in events {
-        let event = event?;
-        // Sorted events may stand anywhere.
-        let line = 1 + breaks.partition_point(|at| *at < event.at) as u64;
-        let is_more = last.replace(event.at) == Some(event.at);
-        if !is_more {
-            now = event.time.unwrap_or(line).max(now + 1);
-        }
-        let (index, is_timed) = (event.index, event.time.is_some());
-        places.push(Place { line: line as u32, index, is_timed, is_more });
-        let Some(process) = event.process else {
-            recorder.note(Time(now), event.text);
-            continue;
+impl Lines {
+    fn of(text: &str) -> Self {
+        Self { breaks: text.match_indices('\n').map(|(at, _)| at).collect(), before: 0 }
+    }
+
+    fn line(&mut self, at: usize) -> u64 {
+        self.before = match self.breaks[self.before..] {
+            [end, next_end, ..] if end < at && at <= next_end => self.before + 1,
+            // Sorted events may stand anywhere.
+            _ => self.breaks.partition_point(|end| *end < at),
         };
-        if event.kind == Type::Invoke {
-            if open.contains_key(&process) {
-                return Err(Fault::new(
-                    event.at,
-                    format!(
-                        "process {process} begins an operation before its last one is complete"
-                    ),
-                ));
+        1 + self.before as u64
+    }
+}
+
+impl Import<'_> {
+    /// Makes a history of the events of the text, whose header gives `name` as its workload.
+    ///
+    /// Their order is the order in which they happened. So each gets a time of its own: the one that it
+    /// says, or its line, but always one after its predecessor's. Those that one event of the text became are
+    /// at the same time. Without real time all are at the same time, and so all are concurrent.
+    pub(super) fn record<'a, W: Workload>(
+        &self,
+        name: Option<WorkloadKind>,
+        mut workload: W,
+        events: impl Iterator<Item = Result<Event<'a>, Fault>>,
+    ) -> Result<History, Fault> {
+        let mut source = self.source.clone();
+        source.extend(name.map(|name| (WORKLOAD.to_owned(), name.name().into())));
+        let mut recorder = Recorder::new(W::MODEL, source);
+        let mut open: BTreeMap<u64, (OperationId, &str)> = BTreeMap::new();
+        let mut lines = Lines::of(self.text);
+        let (mut now, mut places, mut last) = (0, Vec::new(), None);
+        for event in events {
+            let event = event?;
+            let line = lines.line(event.at);
+            let is_more = last.replace(event.at) == Some(event.at);
+            if !is_more && self.has_real_time {
+                now = event.time.unwrap_or(line).max(now + 1);
             }
-            let op = workload.ask(&event)?;
-            let id = recorder.invoke(Time(now), ClientId(process), op.clone());
-            open.insert(process, Open { id, f: event.f, op });
-            continue;
+            let (index, is_timed) = (event.index, event.time.is_some() && self.has_real_time);
+            places.push(Place { line: line as u32, index, is_timed, is_more });
+            let Some(process) = event.process else {
+                recorder.note(Time(now), event.text);
+                continue;
+            };
+            if event.kind == Type::Invoke {
+                let Entry::Vacant(idle) = open.entry(process) else {
+                    return Err(unpaired(&event, process));
+                };
+                let id = recorder.invoke(Time(now), ClientId(process), workload.ask(&event)?);
+                idle.insert((id, event.f));
+                continue;
+            }
+            let Some((id, _)) = open.remove(&process).filter(|(_, f)| *f == event.f) else {
+                return Err(unpaired(&event, process));
+            };
+            let reason = || {
+                event
+                    .error
+                    .map_or("no reason was recorded".into(), |error| Cow::Owned(error.to_owned()))
+            };
+            let answer = match event.kind {
+                Type::Ok => Some(workload.answer(recorder.invoked(id), &event)?),
+                Type::Fail => workload.refuse(recorder.invoked(id), &event),
+                _ => None,
+            };
+            match answer {
+                Some(answer) => recorder.ok(Time(now), id, answer),
+                None if event.kind == Type::Fail => recorder.fail(Time(now), id, reason()),
+                None => recorder.info(Time(now), id, reason()),
+            }
         }
-        let Some(Open { id, op, .. }) = open.remove(&process).filter(|open| open.f == event.f)
-        else {
-            return Err(Fault::new(
-                event.at,
-                format!("process {process} completes a :{} that it has not begun", event.f),
-            ));
-        };
-        let reason = || event.error.unwrap_or("no reason was recorded").to_owned();
-        let answer = match event.kind {
-            Type::Ok => Some(workload.answer(&op, &event)?),
-            Type::Fail => workload.refuse(&op, &event),
-            _ => None,
-        };
-        match answer {
-            Some(answer) => recorder.ok(Time(now), id, answer),
-            None if event.kind == Type::Fail => recorder.fail(Time(now), id, reason()),
-            None => recorder.info(Time(now), id, reason()),
-        }
+        Ok(recorder.into_history().with_places(places))
     }
-    Ok(recorder.into_history().with_places(places))
 }
 
-/// A key as text: numbers and keywords as they are written.
-pub(super) fn key(form: &Form<'_>) -> Data {
-    match &form.kind {
-        Kind::Text(text) => (&**text).into(),
-        _ => form.text.into(),
-    }
-}
-
-/// A value that a register can hold.
-pub(super) fn value(form: &Form<'_>) -> Result<Value, Fault> {
-    Ok(match &form.kind {
-        Kind::Nil => Value::Null,
-        Kind::Bool(value) => Value::Bool(*value),
-        Kind::Integer(value) => Value::Integer(*value),
-        Kind::Text(text) => Value::Data((&**text).into()),
-        Kind::Keyword(_) => Value::Data(form.text.into()),
-        _ => {
-            return Err(form.fault(format!(
-                "a register holds nil, a truth value, a whole number or text, not {}",
-                form.text
-            )));
-        }
-    })
-}
-
-/// The elements of a list as one text: each ends with a space.
-pub(super) fn text_of<'f, 'a: 'f>(
-    elements: impl IntoIterator<Item = &'f Form<'a>>,
-) -> Result<String, Fault> {
-    let mut text = String::new();
-    for element in elements {
-        if matches!(element.kind, Kind::Sequence(_) | Kind::Set(_) | Kind::Map(_) | Kind::Nil) {
-            return Err(element.fault(format!("{} is no element, but none or many", element.text)));
-        }
-        text += element.text;
-        text.push(' ');
-    }
-    Ok(text)
+fn unpaired(event: &Event<'_>, process: u64) -> Fault {
+    let what = if !event.names_process {
+        "this operation has no :process, which it needs unless each invocation is followed by its completion".to_owned()
+    } else if event.kind == Type::Invoke {
+        format!("process {process} begins an operation before its last one is complete")
+    } else {
+        format!("process {process} completes a :{} that it has not begun", event.f)
+    };
+    Fault::new(event.at, what)
 }

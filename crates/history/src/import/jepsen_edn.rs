@@ -1,21 +1,69 @@
 //! Jepsen's `history.edn`: a map for each event, one after another or in one vector. The same in JSON, as
 //! elle-cli takes it.
+//!
+//! Elle does without `:f`, `:process` and invocations, and so does this module.
 
-use serde_json::{Map, Value as Json};
-
-use super::Fault;
 use super::edn::Forms;
-use super::events::{Event, sort};
-use super::workloads;
+use super::events::{Event, Type, events_of, of_clients, sort};
+use super::transactions::{self, Transactions};
+use super::{Fault, Import, workloads};
 use crate::History;
 
-pub(super) fn read(
-    text: &str,
-    forms: Forms<'_>,
-    source: Map<String, Json>,
-) -> Result<History, Fault> {
-    let events = forms.map(|form| Event::of_map(&form?));
-    let mut events: Vec<Event<'_>> = events.collect::<Result<_, _>>()?;
+/// So many events at the beginning of a file decide whether it is streamed.
+const HEAD_EVENTS: usize = 256;
+
+pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History, Fault> {
+    if let Some(history) = stream(forms, import) {
+        return Ok(history);
+    }
+    let mut events: Vec<Event<'_>> = events_of(forms).collect::<Result<_, _>>()?;
+    if let Some(unnamed) = of_clients(&events).find(|event| !event.names_process)
+        && of_clients(&events).any(|event| event.names_process)
+    {
+        return Err(Fault::new(unnamed.at, "this operation has no :process, and others have one"));
+    }
     sort(&mut events);
-    workloads::read(text, events, false, source)
+    if of_clients(&events).all(|event| event.kind != Type::Invoke) {
+        import.has_real_time = false;
+        import.leave_out("real-time order (the file has no invocations)");
+        events = with_invocations(events);
+    }
+    workloads::read(events, false, import)
+}
+
+/// Reads transactions without holding their events, which is how large histories are read. It gives up on a file
+/// that is out of order or has any fault: the caller then sorts it, or reports the fault.
+fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
+    let head: Vec<Event<'_>> = events_of(forms).take(HEAD_EVENTS).collect::<Result<_, _>>().ok()?;
+    let workload = transactions::workload_by_writes(&head)?;
+    let chosen = import.workload.unwrap_or_else(|| workloads::detect(&head));
+    if chosen != workload || !transactions::are_joint(&head) {
+        return None;
+    }
+    import.starts_as_nil = transactions::are_of_elle(&head);
+    let mut previous = None;
+    let events = events_of(forms).map(|event| {
+        let event = event?;
+        if !event.names_process || std::mem::replace(&mut previous, event.index) > event.index {
+            return Err(Fault::new(event.at, "this event cannot be streamed"));
+        }
+        Ok(event)
+    });
+    import.record(Some(workload), Transactions::new(workload, true), events).ok()
+}
+
+/// Puts an invocation before each completion.
+fn with_invocations(completions: Vec<Event<'_>>) -> Vec<Event<'_>> {
+    let mut events = Vec::with_capacity(2 * completions.len());
+    for (number, mut event) in (0..).zip(completions) {
+        // Nothing says that two such operations belong to one session.
+        if !event.names_process {
+            event.process = Some(number);
+        }
+        if event.process.is_some() {
+            events.push(Event { kind: Type::Invoke, ..event });
+        }
+        events.push(event);
+    }
+    events
 }

@@ -4,12 +4,9 @@
 //! `INFO  jepsen.util - 3 :invoke :cas [0 2]`, with tabs between the four; or only these four, as in the
 //! `history.txt` of a test.
 
-use serde_json::{Map, Value as Json};
-
-use super::Fault;
 use super::edn::{Form, Forms, Kind};
-use super::events::{Event, Type};
-use super::workloads;
+use super::events::{Event, Fields, Type};
+use super::{Fault, Import, workloads};
 use crate::{History, Remarks};
 
 /// The logger that writes the lines with events.
@@ -17,12 +14,8 @@ pub(super) const MARK: &str = "jepsen.util";
 
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
 
-pub(super) fn read(
-    text: &str,
-    source: Map<String, Json>,
-    remarks: &mut Remarks,
-) -> Result<History, Fault> {
-    let mut end = 0;
+pub(super) fn read(import: &mut Import<'_>, remarks: &mut Remarks) -> Result<History, Fault> {
+    let (text, mut end) = (import.text, 0);
     let lines = text.split_inclusive('\n').map(|line| {
         end += line.len();
         (end - line.len(), line)
@@ -45,7 +38,7 @@ pub(super) fn read(
         ));
     }
     // These tests say `:fail` when the compare did not hold, and `:info` when they do not know.
-    workloads::read(text, events, true, source)
+    workloads::read(events, true, import)
 }
 
 /// Whether a line is one of a `history.txt`, which has the events and nothing else.
@@ -100,10 +93,16 @@ fn fields(text: &str, at: usize) -> Result<Event<'_>, Fault> {
              copy it again",
         ));
     };
-    let mut event = Event::new(process, kind, f, value.clone())?;
-    event.text = &text[at..];
+    let named = Fields {
+        process: Some(*process),
+        kind: Some(*kind),
+        f: Some(*f),
+        value: Some(*value),
+        ..Fields::default()
+    };
+    let mut event = Event::new(process.at, &text[at..], &named)?;
     if matches!(event.kind, Type::Fail | Type::Info) {
-        let is_reason = matches!(value.kind, Kind::Keyword(_));
+        let is_reason = value.kind == Kind::Keyword;
         event.error = rest.first().or(is_reason.then_some(value)).map(|reason| reason.text);
     }
     Ok(event)

@@ -9,7 +9,6 @@ mod edn;
 mod events;
 mod jepsen_edn;
 mod jepsen_log;
-mod lists;
 mod mutex;
 mod porcupine;
 mod queues;
@@ -17,6 +16,7 @@ mod register;
 mod report;
 mod sets;
 mod transactions;
+mod values;
 mod workloads;
 
 #[cfg(test)]
@@ -32,7 +32,8 @@ use edn::Forms;
 
 use crate::error::{Problem, ReadError};
 use crate::start::ShownStart;
-use crate::{History, Remarks, Value};
+use crate::workload::NOT_JUDGED;
+use crate::{History, Remarks, Value, WorkloadKind};
 
 /// So much of a file's beginning is looked at to find out its format.
 const LOOKED_AT_BYTES: u64 = 64 << 10;
@@ -75,12 +76,18 @@ impl FileFormat {
         if text.is_empty() || first_line.contains("\"format\"") {
             return Some(Self::Quorate);
         }
-        if text.starts_with(['{', '[', '(', '#', ';']) && text.contains(":process") {
-            let first = text.split('}').next().unwrap_or(text);
-            let has_key = first.contains(":key ");
+        let has = |part: &str| text.contains(part);
+        let is_json = text.trim_start_matches(['[', '{', ' ', '\t', '\r', '\n']).starts_with('"');
+        let is_edn = text.starts_with(['{', '[', '(', '#', ';']) && !is_json;
+        if is_edn && (has(":process") || has(":type") && !has(jepsen_log::MARK)) {
+            let first = Forms::of(text).next().and_then(Result::ok);
+            let has_key = first.is_some_and(|event| event.get("key").is_some());
             return Some(if has_key { Self::PorcupineKv } else { Self::JepsenEdn });
         }
-        if text.starts_with(['{', '[']) && text.contains("\"process\"") {
+        // Our own events have a type as well, and a client.
+        let has_events =
+            has("\"process\"") || has("\"type\"") && has("\"value\"") && !has("\"client\"");
+        if text.starts_with(['{', '[']) && has_events {
             return Some(Self::JepsenJson);
         }
         if text.contains(jepsen_log::MARK) || jepsen_log::is_event(first_line) {
@@ -151,12 +158,14 @@ impl History {
             }
         };
         let source = format.source(name);
+        let mut import =
+            Import { text, source, workload: None, has_real_time: true, starts_as_nil: false };
         let history = match format {
             FileFormat::Quorate => unreachable!("it was read above"),
-            FileFormat::JepsenLog => jepsen_log::read(text, source, remarks),
-            FileFormat::JepsenEdn => jepsen_edn::read(text, Forms::of(text), source),
-            FileFormat::JepsenJson => jepsen_edn::read(text, Forms::of_json(text), source),
-            FileFormat::PorcupineKv => porcupine::read(text, source),
+            FileFormat::JepsenLog => jepsen_log::read(&mut import, remarks),
+            FileFormat::JepsenEdn => jepsen_edn::read(Forms::of(text), &mut import),
+            FileFormat::JepsenJson => jepsen_edn::read(Forms::of_json(text), &mut import),
+            FileFormat::PorcupineKv => porcupine::read(&import),
             FileFormat::EtcdReport => Err(Fault::new(
                 0,
                 "this is what one client of etcd's robustness tests saw: it takes the whole report, \
@@ -165,19 +174,7 @@ impl History {
         };
         let history = history.map_err(|fault| fault.locate(&bytes))?;
         remarks.count_all(&history);
-        Ok(match history.shown_start() {
-            Some(ShownStart::Counter) => history.starting_with(&Value::Integer(0)),
-            Some(ShownStart::Agreed(start)) => {
-                let history = history.starting_with(&start);
-                remarks.initial = Some(start);
-                history
-            }
-            Some(ShownStart::Doubtful(start)) => {
-                remarks.doubtful_initial = Some(start);
-                history
-            }
-            None => history,
-        })
+        Ok(import.with_start(history, remarks))
     }
 
     /// Reads a report of etcd's robustness tests: the files `operations.json` and `watch.json` of
@@ -190,17 +187,57 @@ impl History {
     }
 }
 
+/// A text that is being imported, and what is known of it.
+struct Import<'a> {
+    text: &'a str,
+    source: Map<String, Json>,
+    /// The workload that the caller chose.
+    workload: Option<WorkloadKind>,
+    /// Whether the text says when operations began.
+    has_real_time: bool,
+    /// Whether the workload rules out any other initial value, as Elle's do.
+    starts_as_nil: bool,
+}
+
+impl Import<'_> {
+    /// Notes in the header that no verdict on the history covers a property.
+    fn leave_out(&mut self, property: &str) {
+        if let Json::Array(list) = self.source.entry(NOT_JUDGED).or_insert_with(|| json!([])) {
+            list.push(property.into());
+        }
+    }
+
+    /// Gives registers the initial value that the history shows.
+    fn with_start(&self, history: History, remarks: &mut Remarks) -> History {
+        match history.shown_start() {
+            Some(ShownStart::Counter) => history.starting_with(&Value::Integer(0)),
+            Some(ShownStart::Agreed(start)) if !self.starts_as_nil => {
+                let history = history.starting_with(&start);
+                remarks.initial = Some(start);
+                history
+            }
+            Some(ShownStart::Agreed(start) | ShownStart::Doubtful(start)) => {
+                remarks.doubtful_initial = Some(start);
+                history
+            }
+            None => history,
+        }
+    }
+}
+
 /// What is wrong with a text, and where.
 #[derive(Debug)]
 struct Fault {
     /// The byte of the text.
     at: usize,
-    problem: Problem,
+    /// It is boxed, so that the results of the parser stay small.
+    problem: Box<Problem>,
 }
 
 impl Fault {
+    #[cold]
     fn new(at: usize, message: impl Into<String>) -> Self {
-        Self { at, problem: Problem::Foreign { message: message.into() } }
+        Self { at, problem: Box::new(Problem::Foreign { message: message.into() }) }
     }
 
     /// Counts lines and columns.
@@ -210,7 +247,7 @@ impl Fault {
         ReadError::Line {
             line: 1 + before.iter().filter(|byte| **byte == b'\n').count() as u64,
             column: Some(self.at - start + 1),
-            problem: self.problem,
+            problem: *self.problem,
         }
     }
 }

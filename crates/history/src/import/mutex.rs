@@ -2,7 +2,8 @@
 //! locked. An acquire found it free, and a release found it locked, by any process.
 
 use super::Fault;
-use super::events::{Event, Workload, key};
+use super::events::{Event, Workload};
+use super::values::key;
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const LOCK: Data = Data::short(b"lock");
@@ -13,7 +14,7 @@ pub(super) struct Mutex;
 impl Workload for Mutex {
     const MODEL: Model = Model::Register;
 
-    fn ask(&self, event: &Event<'_>) -> Result<Op, Fault> {
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
         let (free, locked) = (Value::Null, Value::Data(LOCKED));
         let (old, new) = match event.f {
             "acquire" | "lock" => (free, locked),
@@ -25,7 +26,7 @@ impl Workload for Mutex {
         Ok(RegisterOp::Cas { key, old, new }.into())
     }
 
-    fn answer(&self, _asked: &Op, _event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn answer(&mut self, _asked: &Op, _event: &Event<'_>) -> Result<OpResult, Fault> {
         Ok(RegisterResult::Cas { succeeded: Some(true) }.into())
     }
 }

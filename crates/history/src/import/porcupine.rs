@@ -1,15 +1,14 @@
 //! The `kv` histories among Porcupine's test data: clients of a store of texts, who put, append and
 //! get. They look like Jepsen's, with the key beside the value.
 
-use serde_json::{Map, Value as Json};
-
-use super::Fault;
-use super::edn::{Form, Forms, Kind};
-use super::events::{Event, Workload, key, record};
+use super::edn::{Form, Forms};
+use super::events::{Event, Workload, events_of};
+use super::values::key;
+use super::{Fault, Import};
 use crate::{Data, History, KvOp, KvResult, Model, Op, OpResult};
 
-pub(super) fn read(text: &str, source: Map<String, Json>) -> Result<History, Fault> {
-    record(&Kv, text, Forms::of(text).map(|form| Event::of_map(&form?)), source)
+pub(super) fn read(import: &Import<'_>) -> Result<History, Fault> {
+    import.record(None, Kv, events_of(Forms::of(import.text)))
 }
 
 struct Kv;
@@ -17,32 +16,31 @@ struct Kv;
 impl Workload for Kv {
     const MODEL: Model = Model::Kv;
 
-    fn ask(&self, event: &Event<'_>) -> Result<Op, Fault> {
-        let named = event.key.as_ref();
-        let named = named.ok_or_else(|| Fault::new(event.at, "this operation has no :key"))?;
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+        let named = event.key.ok_or_else(|| Fault::new(event.at, "this operation has no :key"))?;
         let key = key(named);
         Ok(match event.f {
             "get" => KvOp::Get { key },
-            "put" => KvOp::Put { key, value: text_of(&event.value)? },
-            "append" => KvOp::Append { key, value: text_of(&event.value)? },
+            "put" => KvOp::Put { key, value: text_of(event.value)? },
+            "append" => KvOp::Append { key, value: text_of(event.value)? },
             _ => return Err(event.unknown_function(":get, :put and :append")),
         }
         .into())
     }
 
-    fn answer(&self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
         Ok(match asked {
             Op::Kv(KvOp::Put { .. }) => KvResult::Put {},
             Op::Kv(KvOp::Append { .. }) => KvResult::Append {},
-            _ => KvResult::Get { value: Some(text_of(&event.value)?) },
+            _ => KvResult::Get { value: Some(text_of(event.value)?) },
         }
         .into())
     }
 }
 
-fn text_of(value: &Form<'_>) -> Result<Data, Fault> {
-    match &value.kind {
-        Kind::Text(text) => Ok((&**text).into()),
+fn text_of(value: Form<'_>) -> Result<Data, Fault> {
+    match value.string() {
+        Some(text) => Ok(text.as_ref().into()),
         _ => Err(value.fault(format!("a value is text in quotation marks, not {}", value.text))),
     }
 }

@@ -7,11 +7,13 @@
 //! to take by its end, is lost; unless it is one that a dequeue of unknown outcome took. Such a dequeue took one
 //! element at most, and a drain of unknown outcome any number.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::Fault;
 use super::edn::{Form, Kind};
-use super::events::{Event, Type, Workload, key};
+use super::events::{Event, Type, Workload};
+use super::values::{canonical, key};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const QUEUED: Data = Data::short(b"queued");
@@ -38,7 +40,7 @@ struct Taker {
 
 /// Names with each event the one element that it is about. What took none becomes a note.
 pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault> {
-    let mut added: BTreeMap<&str, Element<'_>> = BTreeMap::new();
+    let mut added: BTreeMap<Cow<'_, str>, Element<'_>> = BTreeMap::new();
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     // By place, what stands there instead.
     let mut instead: BTreeMap<usize, Vec<Event<'_>>> = BTreeMap::new();
@@ -47,8 +49,8 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault
         let Some(process) = event.process else { continue };
         match (event.f, event.kind) {
             ("enqueue", Type::Invoke) => {
-                let element = Element { name: event.value.clone(), added: None, taken: None };
-                if added.insert(event.value.text, element).is_some() {
+                let element = Element { name: event.value, added: None, taken: None };
+                if added.insert(canonical(event.value), element).is_some() {
                     return Err(event.value.fault(format!(
                         "{} is enqueued twice: nobody could tell which of the two is taken",
                         event.value.text
@@ -57,8 +59,8 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault
                 open.insert(process, at);
             }
             ("enqueue", kind) => {
-                let asked = open.remove(&process).map(|from| events[from].value.text);
-                if let Some(element) = asked.and_then(|name| added.get_mut(name)) {
+                let asked = open.remove(&process).map(|from| canonical(events[from].value));
+                if let Some(element) = asked.and_then(|name| added.get_mut(&name)) {
                     element.added = (kind == Type::Ok).then_some(at);
                 }
             }
@@ -78,7 +80,7 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault
                     _ => {}
                 }
                 for (number, element) in taken(event)?.iter().enumerate() {
-                    if let Some(element) = added.get_mut(element.text) {
+                    if let Some(element) = added.get_mut(&canonical(*element)) {
                         element.taken = element.taken.or(Some(from));
                     }
                     let process = nth(process, number);
@@ -115,15 +117,15 @@ const fn nth(process: u64, number: usize) -> u64 {
 }
 
 /// The elements that the end of a dequeue or a drain names.
-fn taken<'e, 'a>(event: &'e Event<'a>) -> Result<&'e [Form<'a>], Fault> {
-    match (event.kind, event.f, &event.value.kind) {
-        (Type::Ok, _, Kind::Nil) => Ok(&[]),
-        (Type::Ok, "drain", Kind::Sequence(elements)) => Ok(elements),
-        (Type::Ok, "dequeue", _) => Ok(std::slice::from_ref(&event.value)),
+fn taken<'a>(event: &Event<'a>) -> Result<Vec<Form<'a>>, Fault> {
+    match (event.kind, event.f, event.value.kind) {
+        (Type::Ok, _, Kind::Nil) => Ok(Vec::new()),
+        (Type::Ok, "drain", Kind::Sequence | Kind::Set) => Ok(event.value.items().collect()),
+        (Type::Ok, "dequeue", _) => Ok(vec![event.value]),
         (Type::Ok, ..) => {
             Err(event.value.fault(format!("{} is no list of elements", event.value.text)))
         }
-        _ => Ok(&[]),
+        _ => Ok(Vec::new()),
     }
 }
 
@@ -176,8 +178,7 @@ fn take<'a>(
     element: &Form<'a>,
 ) {
     for at in std::iter::once(from).chain(to) {
-        let event =
-            Event { process: Some(process), f, value: element.clone(), ..events[at].clone() };
+        let event = Event { process: Some(process), f, value: *element, ..events[at] };
         instead.entry(at).or_default().push(event);
     }
 }
@@ -188,8 +189,8 @@ pub(super) struct Elements;
 impl Workload for Elements {
     const MODEL: Model = Model::Register;
 
-    fn ask(&self, event: &Event<'_>) -> Result<Op, Fault> {
-        let key = key(&event.value);
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+        let key = key(event.value);
         let (queued, taken) = (Value::Data(QUEUED), Value::Data(TAKEN));
         let (old, new) = match event.f {
             "enqueue" => (Value::Null, queued),
@@ -200,7 +201,7 @@ impl Workload for Elements {
         Ok(RegisterOp::Cas { key, old, new }.into())
     }
 
-    fn answer(&self, _asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn answer(&mut self, _asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
         Ok(RegisterResult::Cas { succeeded: Some(event.f != MISSED) }.into())
     }
 }

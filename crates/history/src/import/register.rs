@@ -1,50 +1,132 @@
-//! Jepsen's tests of registers: reads, writes, and compare-and-sets (`:cas`) of one or of many; and
-//! transactions (`:txn`) that each read or write one of them, as Elle's and Knossos' tests do.
+//! Jepsen's tests of registers: reads, writes, and compare-and-sets (`:cas`) of one or of many.
+//!
+//! Tests of one register write `v`, those of many `[key v]`, and those of etcd `[key [version v]]`. Since `v` may
+//! be a pair itself, the invocations of the whole history decide which of these it is.
 
 use super::Fault;
 use super::edn::{Form, Kind};
-use super::events::{Event, Type, Workload, key, value};
-use super::transactions::only_operation;
-use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult};
+use super::events::{Event, Type, Workload, of_clients};
+use super::values::{canonical, key, scalar};
+use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 /// The key of a register that is the only one.
 const ONLY: Data = Data::short(b"register");
 
+/// Turns forms into values of the model `register`. A value for which the model has no type becomes its text.
+#[derive(Default)]
+pub(super) struct Values {
+    /// Beside such values strings keep their quotation marks, so that `"1.5"` is not `1.5`.
+    quotes_strings: bool,
+}
+
+impl Values {
+    pub(super) fn among<'a>(mut all: impl Iterator<Item = Form<'a>>) -> Self {
+        Self { quotes_strings: all.any(|form| scalar(form).is_none()) }
+    }
+
+    pub(super) fn of(&self, form: Form<'_>) -> Value {
+        let value = scalar(form).filter(|_| !(self.quotes_strings && form.kind == Kind::Text));
+        value.unwrap_or_else(|| canonical(form).as_ref().into())
+    }
+}
+
 pub(super) struct Register {
     /// Whether a `:fail` of a compare-and-set says that the compare did not hold. Otherwise it says
     /// only that nothing happened.
-    pub(super) fails_when_lost: bool,
+    fails_when_lost: bool,
+    is_keyed: bool,
+    pub(super) has_versions: bool,
+    values: Values,
+}
+
+impl Register {
+    pub(super) fn of(events: &[Event<'_>], fails_when_lost: bool) -> Self {
+        let invocations = || of_clients(events).filter(|event| event.kind == Type::Invoke);
+        let telling = || {
+            let is_answer = |event: &Event<'_>| event.kind == Type::Ok && event.f == "read";
+            of_clients(events).filter(move |event| event.kind == Type::Invoke || is_answer(event))
+        };
+        // Most invocations decide, so that a damaged one is refused and does not change the meaning of the
+        // others. Reads tell best: they have no value that could be a pair.
+        let has_reads = invocations().any(|event| event.f == "read");
+        let deciding = || invocations().filter(|event| event.f == "read" || !has_reads);
+        let keyed = deciding().filter(|event| unwrapped(event.f, event.value).is_some()).count();
+        let is_keyed = 2 * keyed > deciding().count();
+        // A client does not know the version when it invokes an operation.
+        let writes_pairs = invocations().filter_map(version).any(|it| !it.is_nil());
+        let asks_for_versions = invocations()
+            .any(|event| event.f == "read" && version(event).is_some_and(Form::is_nil));
+        let has_versions = is_keyed
+            && (asks_for_versions || !writes_pairs)
+            && telling().any(|event| version(event).is_some());
+        let shape = Self { fails_when_lost, is_keyed, has_versions, values: Values::default() };
+        let values = telling().filter_map(|event| {
+            let (_, value) = shape.place(event).ok()?;
+            if event.f == "cas" { value.tuple() } else { Some([value; 2]) }
+        });
+        Self { values: Values::among(values.flatten()), ..shape }
+    }
+
+    /// Which register an event is about, and what it says of it.
+    fn place<'a>(&self, event: &Event<'a>) -> Result<(Data, Form<'a>), Fault> {
+        if !self.is_keyed {
+            return Ok((ONLY, event.value));
+        }
+        let (name, value) = unwrapped(event.f, event.value).ok_or_else(|| self.misfit(event))?;
+        let versioned = unwrapped(event.f, value).filter(|_| self.has_versions);
+        Ok((key(name), versioned.map_or(value, |(_, value)| value)))
+    }
+
+    fn misfit(&self, event: &Event<'_>) -> Fault {
+        let form = match (self.is_keyed, event.f) {
+            (true, "cas") => "[key [old new]]",
+            (true, _) => "[key value]",
+            (false, _) => "[old new]",
+        };
+        event
+            .value
+            .fault(format!("{} is no value of a register, of the form {form}", event.value.text))
+    }
+}
+
+/// Splits a key or a version from the argument of the function `f`, if the form has one.
+fn unwrapped<'a>(f: &str, form: Form<'a>) -> Option<(Form<'a>, Form<'a>)> {
+    form.pair().filter(|(_, argument)| f != "cas" || argument.pair().is_some())
+}
+
+/// What stands where `[key [version v]]` has the version.
+fn version<'a>(event: &Event<'a>) -> Option<Form<'a>> {
+    Some(unwrapped(event.f, event.value.pair()?.1)?.0)
 }
 
 impl Workload for Register {
     const MODEL: Model = Model::Register;
 
-    fn ask(&self, event: &Event<'_>) -> Result<Op, Fault> {
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+        if !matches!(event.f, "read" | "write" | "cas") {
+            return Err(event.unknown_function(":read, :write and :cas"));
+        }
+        let (key, value) = self.place(event)?;
         let op = match event.f {
-            "read" => RegisterOp::Read { key: place(&event.value, 0)?.0 },
-            "write" => {
-                let (key, written) = place(&event.value, 0)?;
-                RegisterOp::Write { key, value: value(written)? }
+            "read" => RegisterOp::Read { key },
+            "write" => RegisterOp::Write { key, value: self.values.of(value) },
+            _ => {
+                let (old, new) = value.pair().ok_or_else(|| self.misfit(event))?;
+                RegisterOp::Cas { key, old: self.values.of(old), new: self.values.of(new) }
             }
-            "cas" => {
-                let (key, both) = place(&event.value, 1)?;
-                let (old, new) = both.pair().expect("it is nested once");
-                RegisterOp::Cas { key, old: value(old)?, new: value(new)? }
-            }
-            _ => return Err(event.unknown_function(":read, :write and :cas")),
         };
         Ok(op.into())
     }
 
-    fn answer(&self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
         let answer = match asked {
             Op::Register(RegisterOp::Read { key: asked }) => {
-                let (key, read) = place(&event.value, 0)?;
+                let (key, read) = self.place(event)?;
                 if key != *asked {
                     let message = format!("this answers of {key}, and {asked} was asked for");
                     return Err(event.value.fault(message));
                 }
-                RegisterResult::Read { value: Some(value(read)?) }
+                RegisterResult::Read { value: Some(self.values.of(read)) }
             }
             Op::Register(RegisterOp::Cas { .. }) => RegisterResult::Cas { succeeded: Some(true) },
             _ => RegisterResult::Write {},
@@ -58,78 +140,4 @@ impl Workload for Register {
             && matches!(asked, Op::Register(RegisterOp::Cas { .. }));
         is_lost.then(|| RegisterResult::Cas { succeeded: Some(false) }.into())
     }
-}
-
-pub(super) struct Transactions;
-
-impl Transactions {
-    /// Whether transactions are of registers and not of lists: something is written, or a read shows no
-    /// list.
-    pub(super) fn are_in(events: &[Event<'_>]) -> bool {
-        let of_clients = events.iter().filter(|event| event.process.is_some());
-        let parts = of_clients.flat_map(|event| {
-            let parts = event.value.sequence().unwrap_or_default();
-            parts.iter().filter_map(move |part| Some((event.kind, part.sequence()?)))
-        });
-        for (kind, part) in parts {
-            let [f, _, value] = part else { continue };
-            match f.word() {
-                Some("w" | "write") => return true,
-                Some("append") => return false,
-                _ if kind != Type::Ok || value.is_nil() => {}
-                _ => return !matches!(value.kind, Kind::Sequence(_)),
-            }
-        }
-        false
-    }
-}
-
-impl Workload for Transactions {
-    const MODEL: Model = Model::Register;
-
-    fn ask(&self, event: &Event<'_>) -> Result<Op, Fault> {
-        let (f, register, written) = only_operation(event)?;
-        let key = key(register);
-        Ok(match f {
-            "w" | "write" => RegisterOp::Write { key, value: value(written)? },
-            _ => RegisterOp::Read { key },
-        }
-        .into())
-    }
-
-    fn answer(&self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
-        let (_, _, read) = only_operation(event)?;
-        Ok(match asked {
-            Op::Register(RegisterOp::Write { .. }) => RegisterResult::Write {},
-            _ => RegisterResult::Read { value: Some(value(read)?) },
-        }
-        .into())
-    }
-}
-
-/// Which register a value is about, and what it says of it. `depth`: how often that is nested by
-/// itself.
-///
-/// Tests of one register write `v`, those of many `[key v]`, and those of etcd `[key [version v]]`;
-/// this model knows of no versions.
-fn place<'f, 'a>(form: &'f Form<'a>, depth: usize) -> Result<(Data, &'f Form<'a>), Fault> {
-    let keyed = form.pair();
-    match (nesting(form).checked_sub(depth), keyed) {
-        (Some(0), _) => Ok((ONLY, form)),
-        (Some(1), Some((name, value))) => Ok((key(name), value)),
-        (Some(2), Some((name, versioned))) => {
-            let (_, value) = versioned.pair().expect("it is nested twice");
-            Ok((key(name), value))
-        }
-        _ => Err(form.fault(format!(
-            "{} is no value of a register, of the form {} or [key {0}]",
-            form.text,
-            if depth == 0 { "value" } else { "[old new]" }
-        ))),
-    }
-}
-
-/// How many pairs are in one another, each the second of its pair.
-fn nesting(form: &Form<'_>) -> usize {
-    form.pair().map_or(0, |(_, last)| 1 + nesting(last))
 }

@@ -160,7 +160,7 @@ impl Report {
         }
         History::new(Header { model: Model::Etcd, source }, events).map_err(|(index, problem)| {
             let operation = &self.operations[from[index]];
-            (operation.file, Fault { at: operation.at, problem })
+            (operation.file, Fault { at: operation.at, problem: problem.into() })
         })
     }
 }

@@ -7,18 +7,21 @@
 //! one: if they could have taken effect at some moments, then also each at the earliest moment that
 //! it had. So the text has an explanation if, and only if, the set has one.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::Fault;
 use super::edn::{Form, Kind};
-use super::events::{Event, Type, Workload, key, text_of};
+use super::events::{Event, Type, Workload};
+use super::values::{ListWriter, element, key};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
 
 const SET: Data = Data::short(b"set");
 
-/// For each element of each set its place in the order.
 pub(super) struct Sets<'a> {
-    places: BTreeMap<(Data, &'a str), Place>,
+    /// For each element of each set its place in the order, if the sets are to be linearizable.
+    places: BTreeMap<Data, BTreeMap<Cow<'a, str>, Place>>,
+    lists: ListWriter,
     /// Values are `[key element]` and `[key #{…}]`, as Jepsen's independent keys are written.
     is_keyed: bool,
 }
@@ -30,26 +33,34 @@ struct Place {
     added: usize,
 }
 
+fn is_read(event: &&Event<'_>) -> bool {
+    event.f == "read" && event.kind == Type::Ok
+}
+
+fn is_add(event: &&Event<'_>) -> bool {
+    event.f == "add" && event.kind == Type::Invoke
+}
+
 impl<'a> Sets<'a> {
-    pub(super) fn of(events: &[Event<'a>]) -> Result<Self, Fault> {
-        let is_read = |event: &&Event<'_>| event.f == "read" && event.kind == Type::Ok;
-        let is_add = |event: &&Event<'_>| event.f == "add" && event.kind == Type::Invoke;
+    /// Sets whose reads keep the order of the file.
+    pub(super) fn of(events: &[Event<'a>]) -> Self {
         let mut reads = events.iter().filter(is_read).filter(|event| !event.value.is_nil());
         let mut adds = events.iter().filter(is_add);
         // Elements may be pairs themselves, and two of them a set.
-        let names = |key: &Form<'_>| !matches!(key.kind, Kind::Set(_) | Kind::Sequence(_));
+        let names = |key: Form<'_>| !matches!(key.kind, Kind::Set | Kind::Sequence);
         let is_keyed = adds.all(|event| event.value.pair().is_some_and(|(key, _)| names(key)))
             && reads.all(|event| {
-                event.value.pair().is_some_and(|(key, set)| {
-                    let is_set = matches!(set.kind, Kind::Nil | Kind::Set(_) | Kind::Sequence(_));
-                    names(key) && is_set
-                })
+                event.value.pair().is_some_and(|(key, set)| names(key) && set.is_collection())
             });
-        let mut sets = Self { places: BTreeMap::new(), is_keyed };
+        Self { places: BTreeMap::new(), lists: ListWriter::default(), is_keyed }
+    }
+
+    /// Sets whose reads are put in the order that a linearizable set would have had.
+    pub(super) fn ordered(mut self, events: &[Event<'a>]) -> Result<Self, Fault> {
         for (added, event) in events.iter().filter(is_add).enumerate() {
             let place = Place { read: usize::MAX, added };
-            let (set, element) = sets.place(&event.value);
-            if sets.places.insert((set, element.text), place).is_some() {
+            let (set, form) = self.place(event.value);
+            if self.places.entry(set).or_default().insert(element(form), place).is_some() {
                 return Err(event.value.fault(format!(
                     "{} is added twice: nobody could tell which of the two is read",
                     event.value.text
@@ -57,19 +68,19 @@ impl<'a> Sets<'a> {
             }
         }
         for event in events.iter().filter(is_read) {
-            let (set, read) = sets.place(&event.value);
-            let elements = elements(read)?;
-            for element in elements {
+            let (set, read) = self.place(event.value);
+            let (places, size) = (self.places.entry(set).or_default(), read.items().count());
+            for form in read.items() {
                 let unknown = Place { read: usize::MAX, added: usize::MAX };
-                let place = sets.places.entry((set.clone(), element.text)).or_insert(unknown);
-                place.read = place.read.min(elements.len());
+                let place = places.entry(element(form)).or_insert(unknown);
+                place.read = place.read.min(size);
             }
         }
-        Ok(sets)
+        Ok(self)
     }
 
     /// Which set a value is about, and what it says of it.
-    fn place<'f>(&self, value: &'f Form<'a>) -> (Data, &'f Form<'a>) {
+    fn place<'f>(&self, value: Form<'f>) -> (Data, Form<'f>) {
         match value.pair().filter(|_| self.is_keyed) {
             Some((name, value)) => (key(name), value),
             None => (SET, value),
@@ -80,31 +91,30 @@ impl<'a> Sets<'a> {
 impl Workload for Sets<'_> {
     const MODEL: Model = Model::Kv;
 
-    fn ask(&self, event: &Event<'_>) -> Result<Op, Fault> {
-        let (key, value) = self.place(&event.value);
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+        let (key, value) = self.place(event.value);
         Ok(match event.f {
-            "add" => KvOp::Append { key, value: text_of([value])?.into() },
+            "add" if value.is_nil() => return Err(value.fault("this :add has no element")),
+            "add" => KvOp::Append { key, value: self.lists.of([value]) },
             "read" => KvOp::Get { key },
             _ => return Err(event.unknown_function(":add and :read")),
         }
         .into())
     }
 
-    fn answer(&self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
         if let Op::Kv(KvOp::Append { .. }) = asked {
             return Ok(KvResult::Append {}.into());
         }
-        let (key, read) = self.place(&event.value);
-        let mut read: Vec<&Form<'_>> = elements(read)?.iter().collect();
-        read.sort_by_key(|element| (self.places[&(key.clone(), element.text)], element.text));
-        Ok(KvResult::Get { value: Some(text_of(read)?.into()) }.into())
-    }
-}
-
-fn elements<'f, 'a>(read: &'f Form<'a>) -> Result<&'f [Form<'a>], Fault> {
-    match &read.kind {
-        Kind::Nil => Ok(&[]),
-        Kind::Set(elements) | Kind::Sequence(elements) => Ok(elements),
-        _ => Err(read.fault(format!("{} is no set", read.text))),
+        let (key, read) = self.place(event.value);
+        if !read.is_collection() {
+            return Err(read.fault(format!("{} is no set", read.text)));
+        }
+        let Some(places) = self.places.get(&key) else {
+            return Ok(KvResult::Get { value: Some(self.lists.of_items(read)) }.into());
+        };
+        let mut read: Vec<Form<'_>> = read.items().collect();
+        read.sort_by_cached_key(|form| (places[element(*form).as_ref()], element(*form)));
+        Ok(KvResult::Get { value: Some(self.lists.of(read)) }.into())
     }
 }

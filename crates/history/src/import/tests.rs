@@ -313,6 +313,101 @@ fn numbers_that_a_table_made_decimal_and_old_line_ends_are_read() {
     assert_eq!(read(None, log).expect("a history").operations(), 2);
 }
 
+/// An operation of process 0 that is invoked with one value and answered with another.
+fn answered(f: &str, asked: &str, answer: &str) -> String {
+    format!(
+        "{{:process 0 :type :invoke :f :{f} :value {asked}}}\n{{:process 0 :type :ok :f :{f} :value {answer}}}\n"
+    )
+}
+
+#[test]
+fn values_are_compared_as_values_in_registers_and_in_lists() {
+    let equal = [
+        ("{:a 1, :b #{2 3}}", "{:b #{3 2} :a 1}"),
+        ("[1 2]", "(1, 2N)"),
+        ("1.50", "15e-1"),
+        ("2.50M", "2.5M"),
+        ("007", "+7"),
+        ("\"a b\"", "\"\\u0061 b\""),
+        ("[\\] a#b]", "[\\] #_ [0] a#b ; ]\n]"),
+    ];
+    let different = [
+        ("[1 2]", "[2 1]"),
+        ("[1 2]", "[3 2]"),
+        ("[1 2]", "#{1 2}"),
+        ("1.5", "\"1.5\""),
+        ("1.0", "1"),
+        ("{1 2 3 4}", "{1 4 3 2}"),
+        ("99999999999999999998", "99999999999999999999"),
+    ];
+    let shapes = [
+        ("write", "X", "read", "nil", "X"),
+        ("write", "[9 X]", "read", "[9 nil]", "[9 X]"),
+        ("txn", "[[:w 9 X]]", "txn", "[[:r 9 nil]]", "[[:r 9 X]]"),
+        ("txn", "[[:w 9 X] [:w 8 0]]", "txn", "[[:r 9 nil]]", "[[:r 9 X]]"),
+        ("txn", "[[:append 9 X]]", "txn", "[[:r 9 nil]]", "[[:r 9 [X]]]"),
+        ("add", "X", "read", "nil", "#{X}"),
+    ];
+    for (one, other) in equal.into_iter().chain(different) {
+        for (write, written, read, asked, answer) in shapes {
+            let text = answered(write, written, written).replace('X', one)
+                + &answered(read, asked, answer).replace('X', other);
+            let said = said(&text);
+            let value = |part: &str| {
+                let (_, rest) = part.split_once("\"value\":").expect("it has a value");
+                let mut values =
+                    serde_json::Deserializer::from_str(rest).into_iter::<serde_json::Value>();
+                values.next().unwrap().unwrap()
+            };
+            let (put, got) = (value(&said[0]), value(&said[3]));
+            assert_eq!(put == got, equal.contains(&(one, other)), "{text}{said:?}");
+            if written.contains("append") {
+                assert_eq!(
+                    put.to_string().matches(' ').count(),
+                    1,
+                    "only its end is a space: {put}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn transactions_need_no_function_no_process_and_no_invocations() {
+    let whole = answered("txn", "[[:append 1 4] [:r 2 nil]]", "[[:append 1 4] [:r 2 []]]")
+        + &answered("txn", "[[:r 1 nil]]", "[[:r 1 [ 4, 10 ]]]");
+    assert!(said(&whole)[3].contains("\"4 10 \""));
+    let bare = whole.replace(":f :txn", "").replace(":process 0", ":time -1");
+    assert_eq!(read(None, &bare), read(None, &whole));
+    let completions: String = whole.lines().skip(1).step_by(2).collect();
+    assert_eq!(said(&completions), said(&whole));
+    let history = read(None, &completions).expect("a history");
+    assert!(history.events().iter().all(|event| event.time.0 == 0), "all are concurrent");
+    assert_eq!(history.not_judged(), ["real-time order (the file has no invocations)"]);
+    assert_eq!(history.header().source["workload"], "list-append");
+}
+
+#[test]
+fn a_long_file_of_transactions_means_the_same_in_any_order() {
+    let transaction = |n| {
+        answered("txn", "[[:w 1 X] [:r 1 nil]]", "[[:w 1 X] [:r 1 X]]")
+            .replace('X', &format!("{n}"))
+    };
+    let text: String = (0..200).map(transaction).collect();
+    let numbered =
+        |(index, line): (usize, &str)| line.replace('}', &format!(" :index {index}}}\n"));
+    let mut lines: Vec<String> = text.lines().enumerate().map(numbered).collect();
+    lines[390..].rotate_left(2);
+    assert_eq!(said(&lines.concat()), said(&text));
+    let workload =
+        |text: &str| read(None, text).expect("a history").header().source["workload"].clone();
+    assert_eq!(workload(&text), "rw-register");
+    assert_eq!(
+        workload(&(text + &answered("txn", "[[:append 2 1]]", "[[:append 2 1]]"))),
+        "list-append"
+    );
+}
+
 #[track_caller]
 fn expect_refusals(format: Option<FileFormat>, cases: &[(&str, &str)]) {
     for (text, expected) in cases {
@@ -377,7 +472,15 @@ fn events_that_make_no_history_are_refused_with_their_place() {
     let cases = [
         ("[{:process 0, :type :invoke, :f :read}", "line 1, column 1: this [ is never closed"),
         ("5", "line 1, column 1: an operation has to be a map"),
-        ("{:type :invoke, :f :read}", "line 1, column 1: this operation has no :process"),
+        (
+            "{:type :invoke, :f :read}\n{:type :invoke, :f :read}",
+            "line 2, column 1: this operation has no :process, which it needs",
+        ),
+        (
+            "{:type :invoke, :f :read}\n{:process 0, :type :fail, :f :read}",
+            "line 1, column 1: this operation has no :process, and others have one",
+        ),
+        ("{:process 0, :type :invoke, :value 3}", "line 1, column 1: this operation has no :f"),
         (
             "{:process 0, :type :invoke, :f :write, :value 1, :time -5}",
             "column 56: a time is a number of nanoseconds",
@@ -424,25 +527,27 @@ fn an_event_whose_value_is_missing_or_misspelt_is_refused() {
 fn registers_start_with_the_value_read_first_only_if_it_is_never_written() {
     let txn = |process: u32, value: &str| {
         format!(
-            "{{:process {process}, :type :invoke, :f :txn, :value [[:r x nil] [:r y nil]]}}
+            "{{:process {process}, :type :invoke, :f :txn, :value [[:read x nil] [:read y nil]]}}
              {{:process {process}, :type :ok, :f :txn, :value {value}}}"
         )
     };
-    let write = "{:process 0, :type :invoke, :f :txn, :value [[:w x 5] [:w y 6]]}";
+    let write = "{:process 0, :type :invoke, :f :txn, :value [[:write x 5] [:write y 6]]}";
     let remarks = |text: &str| {
         let mut remarks = crate::Remarks::default();
         let history = History::read_any_noting(text.as_bytes(), None, "a file", &mut remarks);
         (history.expect("a history"), remarks.initial, remarks.doubtful_initial)
     };
-    let same = txn(1, "[[:r x 7] [:r y 7]]") + &txn(2, "[[:r x 7] [:r y 7]]") + write;
+    let same = txn(1, "[[:read x 7] [:read y 7]]") + &txn(2, "[[:read x 7] [:read y 7]]") + write;
     let (history, taken, doubtful) = remarks(&same);
     assert_eq!((history.operations(), taken, doubtful), (4, Some(7.into()), None));
     let null = history.starting_with(&crate::Value::Null);
     assert_eq!(null.operations(), 3, "another start takes its place");
     let (history, taken, doubtful) = remarks(&same.replace('7', "5"));
     assert_eq!((history.operations(), taken, doubtful), (3, None, Some(5.into())), "it is written");
-    let (_, taken, doubtful) = remarks(&(txn(1, "[[:r x 7] [:r y 7]]") + write));
+    let (_, taken, doubtful) = remarks(&(txn(1, "[[:read x 7] [:read y 7]]") + write));
     assert_eq!((taken, doubtful), (None, Some(7.into())), "one process saw it");
+    let (_, taken, doubtful) = remarks(&same.replace(":read", ":r").replace(":write", ":w"));
+    assert_eq!((taken, doubtful), (None, Some(7.into())), "Elle's registers start as nil");
 }
 
 #[test]
@@ -453,8 +558,8 @@ fn operations_that_fit_no_model_are_refused_with_the_reason() {
             "column 1: this is read as a history of :read, :write and :cas, and :push is none of them",
         ),
         (
-            ":f :write, :value 1.5",
-            "column 47: a register holds nil, a truth value, a whole number or text, not 1.5",
+            ":f :txn, :value [[:r 1 nil]]} {:process 0, :type :ok, :f :txn, :value [[:r 2 5]]",
+            "this does not match its invocation, which reads \"1\" here",
         ),
         (
             ":f :read, :value [1 nil]} {:process 0, :type :ok, :f :read, :value [2 5]",

@@ -1,94 +1,230 @@
-//! Transactions (`:txn`) of Elle's and Knossos' tests: appends to lists, and reads and writes of registers.
-//! Those of several operations change several keys at one moment, each of which is a text here: a list with a
-//! space behind each element, or what a register holds as it is written. `nil` is the empty text.
+//! Transactions of Elle's and Knossos' tests: appends to lists, and reads and writes of registers. Each key is a
+//! text here: a list with a space behind each element, or the value of a register in EDN. `nil` is the empty text.
 
 use super::Fault;
 use super::edn::{Form, Kind};
-use super::events::{Event, Workload, key, text_of};
-use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
+use super::events::{Event, Type, Workload, of_clients};
+use super::register::Values;
+use super::values::{ListWriter, canonical, key};
+use crate::{Data, KvOp, KvResult, Model, Op, OpResult, RegisterOp, RegisterResult, WorkloadKind};
 
-/// Function, key and value of an operation in a transaction.
-type Operation<'e, 'a> = (&'a str, &'e Form<'a>, &'e Form<'a>);
-
-fn operations<'e, 'a>(event: &'e Event<'a>) -> Result<Vec<Operation<'e, 'a>>, Fault> {
-    if event.f != "txn" {
-        return Err(event.unknown_function(":txn"));
-    }
-    let Some(operations) = event.value.sequence() else {
-        let what = format!("{} is no list of operations, as in [[:r 5 nil]]", event.value.text);
-        return Err(event.value.fault(what));
-    };
-    let operation = |operation: &'e Form<'a>| match operation.sequence() {
-        Some([f, key, value])
-            if matches!(f.word(), Some("append" | "r" | "read" | "w" | "write")) =>
-        {
-            Ok((f.word().unwrap_or_default(), key, value))
-        }
-        _ => Err(operation.fault(format!(
-            "{} is no append, read or write, as in [:append 5 1], [:r 5 nil] and [:w 5 1]",
-            operation.text
-        ))),
-    };
-    operations.iter().map(operation).collect()
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Function {
+    Append,
+    Read,
+    Write,
 }
 
-/// The one operation of a transaction, where none has several.
-pub(super) fn only_operation<'e, 'a>(event: &'e Event<'a>) -> Result<Operation<'e, 'a>, Fault> {
-    match operations(event)?[..] {
-        [only] => Ok(only),
+/// An operation in a transaction, as `[:append 5 1]`.
+struct MicroOp<'a> {
+    f: Function,
+    key: Form<'a>,
+    value: Form<'a>,
+}
+
+impl<'a> MicroOp<'a> {
+    fn of(form: Form<'a>) -> Option<Self> {
+        let [f, key, value] = form.tuple()?;
+        let f = match f.word()? {
+            "append" => Function::Append,
+            "r" | "read" => Function::Read,
+            "w" | "write" => Function::Write,
+            _ => return None,
+        };
+        Some(Self { f, key, value })
+    }
+
+    /// Refuses a completion that is about another key or function than its invocation.
+    fn expect(&self, is_read: bool, asked: &Data) -> Result<(), Fault> {
+        if is_read == (self.f == Function::Read) && key(self.key) == *asked {
+            return Ok(());
+        }
+        let verb = if is_read { "reads" } else { "writes" };
+        Err(self
+            .key
+            .fault(format!("this does not match its invocation, which {verb} {asked} here")))
+    }
+}
+
+/// Whether a value is a list of one or more micro-operations.
+pub(super) fn is_transaction(value: Form<'_>) -> bool {
+    value.kind == Kind::Sequence && value.items().next().and_then(MicroOp::of).is_some()
+}
+
+fn micro_ops<'a>(
+    event: &Event<'a>,
+) -> Result<impl Iterator<Item = Result<MicroOp<'a>, Fault>> + use<'a>, Fault> {
+    if event.f != "txn" && !is_transaction(event.value) {
+        return Err(event.unknown_function(":txn"));
+    }
+    if event.value.kind != Kind::Sequence {
+        let what = format!("{} is no list of operations, as in [[:r 5 nil]]", event.value.text);
+        return Err(event.value.fault(what));
+    }
+    Ok(event.value.items().map(|form| {
+        MicroOp::of(form).ok_or_else(|| {
+            form.fault(format!(
+                "{} is no append, read or write, as in [:append 5 1], [:r 5 nil] and [:w 5 1]",
+                form.text
+            ))
+        })
+    }))
+}
+
+fn all_micro_ops<'a>(events: &[Event<'a>]) -> impl Iterator<Item = MicroOp<'a>> {
+    of_clients(events).flat_map(|event| event.value.items()).filter_map(MicroOp::of)
+}
+
+/// The workload that the writes of transactions show, if there are any.
+pub(super) fn workload_by_writes(events: &[Event<'_>]) -> Option<WorkloadKind> {
+    let has = |f| all_micro_ops(events).any(|op| op.f == f);
+    if has(Function::Append) {
+        return Some(WorkloadKind::ListAppend);
+    }
+    has(Function::Write).then_some(WorkloadKind::RwRegister)
+}
+
+/// The workload that transactions show.
+pub(super) fn workload(events: &[Event<'_>]) -> WorkloadKind {
+    workload_by_writes(events).unwrap_or_else(|| {
+        match all_micro_ops(events).all(|op| matches!(op.value.kind, Kind::Nil | Kind::Sequence)) {
+            true => WorkloadKind::ListAppend,
+            false => WorkloadKind::RwRegister,
+        }
+    })
+}
+
+/// Whether some transaction has several operations, or none.
+pub(super) fn are_joint(events: &[Event<'_>]) -> bool {
+    let mut invocations = of_clients(events).filter(|event| event.kind == Type::Invoke);
+    invocations.any(|event| event.value.tuple::<1>().is_none())
+}
+
+/// Whether these are transactions of Elle, which writes `:r` and `:w` where Knossos writes `:read` and `:write`.
+pub(super) fn are_of_elle(events: &[Event<'_>]) -> bool {
+    let first = of_clients(events).find_map(|event| event.value.items().next());
+    first.and_then(Form::tuple).is_some_and(|[f, _, _]| matches!(f.word(), Some("r" | "w")))
+}
+
+/// Transactions in the model `kv`.
+pub(super) struct Transactions {
+    workload: WorkloadKind,
+    /// Otherwise each has one operation, and becomes that operation.
+    are_joint: bool,
+    lists: ListWriter,
+    /// The operations are gathered here, so that each transaction gets a vector without spare capacity.
+    ops: Vec<KvOp>,
+}
+
+impl Transactions {
+    pub(super) fn new(workload: WorkloadKind, are_joint: bool) -> Self {
+        Self { workload, are_joint, lists: ListWriter::default(), ops: Vec::new() }
+    }
+
+    /// What a key holds, as text.
+    fn text_of(&mut self, value: Form<'_>) -> Data {
+        match (value.kind, self.workload) {
+            (Kind::Nil, _) => Data::default(),
+            (Kind::Sequence, WorkloadKind::ListAppend) => self.lists.of_items(value),
+            _ => canonical(value).as_ref().into(),
+        }
+    }
+}
+
+impl Workload for Transactions {
+    const MODEL: Model = Model::Kv;
+
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+        for op in micro_ops(event)? {
+            let op = op?;
+            let key = key(op.key);
+            let op = match op.f {
+                Function::Read => KvOp::Get { key },
+                Function::Write => KvOp::Put { key, value: self.text_of(op.value) },
+                Function::Append if self.workload == WorkloadKind::ListAppend => {
+                    KvOp::Append { key, value: self.lists.of([op.value]) }
+                }
+                Function::Append => return Err(append_to_register(&op)),
+            };
+            self.ops.push(op);
+        }
+        if !self.are_joint {
+            return Ok(self.ops.remove(0).into());
+        }
+        let mut ops = Vec::with_capacity(self.ops.len());
+        ops.append(&mut self.ops);
+        Ok(KvOp::Txn { ops }.into())
+    }
+
+    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+        let ops = match asked {
+            Op::Kv(KvOp::Txn { ops }) => &ops[..],
+            Op::Kv(only) => std::slice::from_ref(only),
+            _ => unreachable!("nothing else was asked"),
+        };
+        let mut answers = micro_ops(event)?;
+        let mut responses = Vec::with_capacity(ops.len());
+        for (op, answer) in ops.iter().zip(&mut answers) {
+            let answer = answer?;
+            answer.expect(matches!(op, KvOp::Get { .. }), op.key())?;
+            responses.push(match op {
+                KvOp::Get { .. } => KvResult::Get { value: Some(self.text_of(answer.value)) },
+                KvOp::Put { .. } => KvResult::Put {},
+                _ => KvResult::Append {},
+            });
+        }
+        let answered = responses.len() + answers.count();
+        if answered != ops.len() {
+            let what = format!("this answers {answered} operations of {}", ops.len());
+            return Err(event.value.fault(what));
+        }
+        Ok(match self.are_joint {
+            true => KvResult::Txn { responses: Some(responses) }.into(),
+            false => responses.remove(0).into(),
+        })
+    }
+}
+
+fn append_to_register(op: &MicroOp<'_>) -> Fault {
+    op.key.fault("this appends to a list, and the history is read as one of registers")
+}
+
+/// Transactions that each read or write one register, in the model `register`.
+pub(super) struct SingleRegisters(Values);
+
+impl SingleRegisters {
+    pub(super) fn of(events: &[Event<'_>]) -> Self {
+        Self(Values::among(all_micro_ops(events).map(|op| op.value)))
+    }
+}
+
+fn only_micro_op<'a>(event: &Event<'a>) -> Result<MicroOp<'a>, Fault> {
+    let mut ops = micro_ops(event)?;
+    match (ops.next(), ops.next()) {
+        (Some(only), None) => only,
         _ => Err(event.value.fault("a transaction of one operation has to end as one")),
     }
 }
 
-/// Whether some transaction has several operations, or none.
-pub(super) fn are_in(events: &[Event<'_>]) -> bool {
-    let of_clients = events.iter().filter(|event| event.process.is_some());
-    let mut values = of_clients.filter_map(|event| event.value.sequence());
-    values.any(|operations| operations.len() != 1)
-}
+impl Workload for SingleRegisters {
+    const MODEL: Model = Model::Register;
 
-/// Transactions of several operations.
-pub(super) struct Joint;
-
-impl Workload for Joint {
-    const MODEL: Model = Model::Kv;
-
-    fn ask(&self, event: &Event<'_>) -> Result<Op, Fault> {
-        let operation = |(f, on, value): Operation<'_, '_>| {
-            let key = key(on);
-            Ok(match f {
-                "append" => KvOp::Append { key, value: text_of([value])?.into() },
-                "w" | "write" => KvOp::Put { key, value: held(value) },
-                _ => KvOp::Get { key },
-            })
-        };
-        let ops = operations(event)?.into_iter().map(operation).collect::<Result<_, Fault>>()?;
-        Ok(KvOp::Txn { ops }.into())
-    }
-
-    fn answer(&self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
-        let answered = operations(event)?;
-        let Op::Kv(KvOp::Txn { ops }) = asked else { unreachable!("nothing else was asked") };
-        if ops.len() != answered.len() {
-            let what = format!("this answers {} operations of {}", answered.len(), ops.len());
-            return Err(event.value.fault(what));
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+        let op = only_micro_op(event)?;
+        let key = key(op.key);
+        match op.f {
+            Function::Read => Ok(RegisterOp::Read { key }.into()),
+            Function::Write => Ok(RegisterOp::Write { key, value: self.0.of(op.value) }.into()),
+            Function::Append => Err(append_to_register(&op)),
         }
-        let responses = ops.iter().zip(answered).map(|(op, (_, _, value))| {
-            Ok(match (op, &value.kind) {
-                (KvOp::Get { .. }, Kind::Sequence(elements)) => {
-                    KvResult::Get { value: Some(text_of(elements)?.into()) }
-                }
-                (KvOp::Get { .. }, _) => KvResult::Get { value: Some(held(value)) },
-                (KvOp::Put { .. }, _) => KvResult::Put {},
-                _ => KvResult::Append {},
-            })
-        });
-        let responses = Some(responses.collect::<Result<_, Fault>>()?);
-        Ok(KvResult::Txn { responses }.into())
     }
-}
 
-/// What a register holds, as text.
-fn held(value: &Form<'_>) -> Data {
-    if value.is_nil() { Data::default() } else { value.text.into() }
+    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+        let answer = only_micro_op(event)?;
+        let Op::Register(RegisterOp::Read { key }) = asked else {
+            return Ok(RegisterResult::Write {}.into());
+        };
+        answer.expect(true, key)?;
+        Ok(RegisterResult::Read { value: Some(self.0.of(answer.value)) }.into())
+    }
 }

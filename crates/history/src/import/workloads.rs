@@ -1,55 +1,60 @@
 //! What a test was about: its history shows that by its functions, and by what was read.
 
-use serde_json::{Map, Value as Json};
-
-use super::Fault;
 use super::counters::{self, Counters};
-use super::events::{Event, record};
-use super::lists::Lists;
+use super::events::{Event, of_clients};
 use super::mutex::Mutex;
-use super::queues;
-use super::register::{Register, Transactions};
+use super::register::Register;
 use super::sets::Sets;
-use super::transactions::{self, Joint};
-use crate::History;
+use super::transactions::{self, SingleRegisters, Transactions};
+use super::{Fault, Import, queues};
+use crate::{History, WorkloadKind};
 
-/// Makes a history of the events of `text`. `fails_when_lost`: what a `:fail` of a compare-and-set says.
+/// The workload that events show. Where several fit, it is the usual one.
+pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
+    // Nearly everything can be read.
+    match of_clients(events).map(|event| event.f).find(|f| *f != "read") {
+        Some("txn") => transactions::workload(events),
+        Some(f) if counters::CHANGES.contains(&f) && Counters::are_in(events) => {
+            WorkloadKind::Counter
+        }
+        Some("add") => WorkloadKind::Set,
+        Some("acquire" | "release" | "lock" | "unlock") => WorkloadKind::Mutex,
+        Some("enqueue" | "dequeue" | "drain") => WorkloadKind::Queue,
+        _ if of_clients(events).take(1).any(|first| transactions::is_transaction(first.value)) => {
+            transactions::workload(events)
+        }
+        _ => WorkloadKind::CasRegister,
+    }
+}
+
+/// Makes a history of events. `fails_when_lost`: what a `:fail` of a compare-and-set says.
 pub(super) fn read(
-    text: &str,
     events: Vec<Event<'_>>,
     fails_when_lost: bool,
-    mut source: Map<String, Json>,
+    import: &mut Import<'_>,
 ) -> Result<History, Fault> {
-    let of_clients = events.iter().filter(|event| event.process.is_some());
-    // Nearly everything can be read.
-    let telling = of_clients.map(|event| event.f).find(|f| *f != "read");
-    match telling {
-        Some("txn") if transactions::are_in(&events) => {
-            record(&Joint, text, events.into_iter().map(Ok), source)
+    let workload = import.workload.unwrap_or_else(|| detect(&events));
+    let (name, all) = (Some(workload), events.iter().copied().map(Ok));
+    import.starts_as_nil = transactions::are_of_elle(&events);
+    match workload {
+        WorkloadKind::RwRegister if !transactions::are_joint(&events) => {
+            import.record(name, SingleRegisters::of(&events), all)
         }
-        Some("txn") if Transactions::are_in(&events) => {
-            record(&Transactions, text, events.into_iter().map(Ok), source)
+        WorkloadKind::ListAppend | WorkloadKind::RwRegister => {
+            import.record(name, Transactions::new(workload, transactions::are_joint(&events)), all)
         }
-        Some("txn") => record(&Lists, text, events.into_iter().map(Ok), source),
-        Some(f) if counters::CHANGES.contains(&f) && Counters::are_in(&events) => {
-            let counters = Counters::of(&events);
-            record(&counters, text, events.into_iter().map(Ok), source)
-        }
-        Some("add") => {
-            // In the model they are lists.
-            source.insert("workload".to_owned(), "set".into());
-            record(&Sets::of(&events)?, text, events.into_iter().map(Ok), source)
-        }
-        Some("acquire" | "release" | "lock" | "unlock") => {
-            record(&Mutex, text, events.into_iter().map(Ok), source)
-        }
-        Some("enqueue" | "dequeue" | "drain") => {
-            let events = queues::by_element(events)?;
-            record(&queues::Elements, text, events.into_iter().map(Ok), source)
+        WorkloadKind::Counter => import.record(name, Counters::of(&events), all),
+        WorkloadKind::Set => import.record(name, Sets::of(&events).ordered(&events)?, all),
+        WorkloadKind::Mutex => import.record(name, Mutex, all),
+        WorkloadKind::Queue => {
+            import.record(name, queues::Elements, queues::by_element(events)?.into_iter().map(Ok))
         }
         _ => {
-            let register = Register { fails_when_lost };
-            record(&register, text, events.into_iter().map(Ok), source)
+            let register = Register::of(&events, fails_when_lost);
+            if register.has_versions {
+                import.leave_out("versions");
+            }
+            import.record(name, register, all)
         }
     }
 }

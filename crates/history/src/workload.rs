@@ -1,0 +1,126 @@
+//! Jepsen's workloads. A history names its workload in the header, as `source.workload`.
+
+use std::fmt;
+
+use crate::{Header, History};
+
+/// The field of the source that names the workload.
+pub(crate) const WORKLOAD: &str = "workload";
+/// The field of the source that lists what an import had to leave out.
+pub(crate) const NOT_JUDGED: &str = "not_judged";
+
+/// What the clients of a test did, and so which rules their answers have to keep.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum WorkloadKind {
+    /// Linearizable registers.
+    CasRegister,
+    /// Linearizable counters.
+    Counter,
+    /// Locks.
+    Mutex,
+    /// Transactions that append to lists and read them.
+    ListAppend,
+    /// Transactions that write and read registers.
+    RwRegister,
+    /// Writes of one key each, and reads of groups of keys, which have to agree on the order of the writes.
+    LongFork,
+    /// Linearizable sets.
+    Set,
+    /// Sets of which only the last read counts: Jepsen's checker `set`.
+    SetFinal,
+    /// Sets whose reads may be stale, as long as no element is lost.
+    SetFull,
+    /// A queue that hands out its elements in any order.
+    Queue,
+    /// Linearizable queues that hand out the oldest element.
+    FifoQueue,
+    /// Transfers between accounts: the total never changes, and no balance is negative.
+    Bank,
+    /// The same, but balances may be negative.
+    BankAllowNegative,
+    /// A generator that never hands out an id twice.
+    UniqueIds,
+}
+
+impl WorkloadKind {
+    /// All workloads.
+    pub const ALL: &[Self] = &[
+        Self::CasRegister,
+        Self::Counter,
+        Self::Mutex,
+        Self::ListAppend,
+        Self::RwRegister,
+        Self::LongFork,
+        Self::Set,
+        Self::SetFinal,
+        Self::SetFull,
+        Self::Queue,
+        Self::FifoQueue,
+        Self::Bank,
+        Self::BankAllowNegative,
+        Self::UniqueIds,
+    ];
+
+    /// The name that stands in the header.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::CasRegister => "cas-register",
+            Self::Counter => "counter",
+            Self::Mutex => "mutex",
+            Self::ListAppend => "list-append",
+            Self::RwRegister => "rw-register",
+            Self::LongFork => "long-fork",
+            Self::Set => "set",
+            Self::SetFinal => "set-final",
+            Self::SetFull => "set-full",
+            Self::Queue => "queue",
+            Self::FifoQueue => "fifo-queue",
+            Self::Bank => "bank",
+            Self::BankAllowNegative => "bank-allow-negative",
+            Self::UniqueIds => "unique-ids",
+        }
+    }
+
+    /// The workload with this name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|workload| workload.name() == name)
+    }
+}
+
+impl fmt::Display for WorkloadKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl Header {
+    /// The workload that the source names, if it is a known one.
+    #[must_use]
+    pub fn workload(&self) -> Option<WorkloadKind> {
+        WorkloadKind::named(self.source.get(WORKLOAD)?.as_str()?)
+    }
+}
+
+impl History {
+    /// The properties that a reader may expect a verdict to cover, and that it does not cover.
+    #[must_use]
+    pub fn not_judged(&self) -> Vec<&str> {
+        let of_workload: &[&str] = match self.header().workload() {
+            Some(WorkloadKind::Queue) => &["the order of elements"],
+            Some(WorkloadKind::SetFinal) => &["reads before the last"],
+            Some(WorkloadKind::SetFull) => &["stale reads"],
+            Some(WorkloadKind::LongFork) => &["anomalies other than long forks"],
+            Some(WorkloadKind::Bank) => &["whether balances match the transfers"],
+            Some(WorkloadKind::BankAllowNegative) => {
+                &["whether balances match the transfers", "negative balances"]
+            }
+            _ => &[],
+        };
+        let listed = self.header().source.get(NOT_JUDGED).and_then(|list| list.as_array());
+        let of_file = listed.into_iter().flatten().filter_map(|property| property.as_str());
+        of_workload.iter().copied().chain(of_file).collect()
+    }
+}

@@ -12,13 +12,14 @@ use crate::diagram::{self, Diagram};
 use crate::lanes::{self, Member};
 use crate::trace::Kind;
 use crate::wording::key_of as key;
-use crate::{TracedRun, Wording};
+use crate::{Anomaly, TracedRun, Wording};
 
 /// All times are in nanoseconds.
 #[derive(Debug, Serialize)]
 pub(crate) struct PageData {
     title: String,
     finding: Option<Finding>,
+    anomalies: Vec<Anomaly>,
     operations: Columns,
     /// Each text stands here once, however many operations have it.
     texts: Vec<String>,
@@ -205,6 +206,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
         title: page.title.clone(),
         diagram: None,
         finding,
+        anomalies: page.anomalies.clone(),
         leases: leases(history),
         operations: columns,
         texts: texts.all,

@@ -24,6 +24,17 @@
  */
 
 /**
+ * Shows one of the page's views, and marks its button.
+ * @param {string} name
+ */
+function showView(name) {
+  document.body.dataset.view = name;
+  for (const button of document.querySelectorAll("#views button")) {
+    button.setAttribute("aria-pressed", String(button.getAttribute("data-view") === name));
+  }
+}
+
+/**
  * Sets up the views of a run.
  * @param {Diagram} diagram
  * @param {Member[]} members
@@ -91,17 +102,14 @@ function showDiagram({ lanes, rows, texts, undelivered, faults, cause }, members
 
   /** @param {string} name */
   function open(name) {
-    document.body.dataset.view = view = name;
-    for (const button of $("views").querySelectorAll("button")) {
-      button.setAttribute("aria-pressed", String(button.dataset.view === name));
-    }
+    showView((view = name));
     scroller.scrollTop = 0;
     render();
     if (view === "events" && chosen >= 0) reveal(chosen);
   }
 
   function render() {
-    if (view === "timeline") return;
+    if (view !== "cause" && view !== "events") return;
     const involved = new Set(explained.flatMap((row) => [row, ...partners(row)]).map((row) => rows.lane[row]));
     for (const row of explained) for (const { lane } of unarrived.get(row) ?? []) involved.add(lane);
     placeLanes(lanes.map(({ is_server }, lane) => is_server || (view === "events" ? busy : involved).has(lane)));
@@ -405,8 +413,7 @@ function showDiagram({ lanes, rows, texts, undelivered, faults, cause }, members
   }
 
   for (const button of $("views").querySelectorAll("button")) {
-    button.hidden = button.dataset.view === "cause" && !cause.length;
-    button.onclick = () => open(button.dataset.view ?? "timeline");
+    if (button.dataset.view === "events" || (button.dataset.view === "cause" && cause.length)) button.hidden = false;
   }
   list.addEventListener("click", ({ target }) => {
     const row = target instanceof Element ? target.closest("li")?.dataset.row : undefined;

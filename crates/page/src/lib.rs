@@ -4,8 +4,9 @@
 //! The page's time line (`page.js`) has rows of clients with their operations as bars, faults as
 //! bands, and a lane for each member of a simulated cluster; for an invalid history it opens at the
 //! contradiction. A run also has a space-time diagram (`diagram.js`), which opens on the explanation.
-//! Both draw no more than can be seen.
+//! Both draw no more than can be seen. Anomalies of transactions are drawn as cycles (`anomalies.js`).
 
+mod anomaly;
 mod cause;
 mod data;
 mod diagram;
@@ -24,6 +25,7 @@ use flate2::write::GzEncoder;
 use quorate_history::{History, OperationId};
 use serde_json::Value as Json;
 
+pub use anomaly::Anomaly;
 pub use cause::{ExplainedStep, Explanation, message_in_words};
 use trace::TraceEvent;
 pub use wording::{NO_ANSWER, Wording, format_of};
@@ -53,6 +55,8 @@ pub struct TracedRun<'a> {
     pub events: &'a [TraceEvent],
     /// What went wrong in it.
     pub finding: Option<Finding>,
+    /// The anomalies of its transactions, if it has any.
+    pub anomalies: Vec<Anomaly>,
 }
 
 /// The result of a check: what is wrong, and where to look.
@@ -116,7 +120,7 @@ impl<'a> TracedRun<'a> {
         events: &'a [TraceEvent],
         finding: Option<Finding>,
     ) -> TracedRun<'a> {
-        TracedRun { title: title.into(), history, events, finding }
+        TracedRun { title: title.into(), history, events, finding, anomalies: Vec::new() }
     }
 
     /// The few steps that the failure rests on; none if the run has passed.
@@ -140,6 +144,7 @@ impl<'a> TracedRun<'a> {
             ("STYLE", include_str!("page.css")),
             ("DATA", &packed),
             ("DIAGRAM", include_str!("diagram.js")),
+            ("ANOMALIES", include_str!("anomalies.js")),
             ("SCRIPT", include_str!("page.js")),
         ];
         let mut rest = include_str!("page.html");

@@ -1,4 +1,4 @@
-/* global lower, showDiagram -- of diagram.js */
+/* global lower, showAnomalies, showDiagram, showView -- of diagram.js and anomalies.js */
 "use strict";
 (async () => {
   const $ = (id) => document.getElementById(id);
@@ -454,6 +454,9 @@
   canvas.addEventListener("dblclick", (event) => zoom(0.25, event.clientX - canvas.getBoundingClientRect().left));
 
   const diagram = told.diagram && showDiagram(told.diagram, members, finding && !finding.is_sound ? finding.sentences[0] : null);
+  const open = diagram ? diagram.open : showView;
+  for (const button of $("views").children) button.onclick = () => open(button.dataset.view);
+  showAnomalies(told.anomalies, (id) => { open("timeline"); measure(); choose(placeOf(id), true); });
   // Shows as much time before the violation as its explanation takes.
   const near = diagram?.firstCause ?? null;
   const goWrong = () => {
@@ -499,7 +502,8 @@
   $("title").textContent = told.title;
   const legend = count ? [["ok", "answered"], ["failed", "failed"], ["unknown", "no answer"]] : [];
   if (operations.outcome.includes(3)) legend.push(["watch", "watch, lease"]);
-  if (forcing.size) legend.push(["wrong", "wrong answer"], ["forcing", "what shows it"]);
+  if (finding?.wrong != null) legend.push(["wrong", "wrong answer"]);
+  if (forcing.size) legend.push(["forcing", "what shows it"]);
   if (members.length) legend.push(["leader", "leads"], ["follower", "follows"], ["candidate", "stands for election"], ["down", "is down"]);
   for (const [color, meaning] of legend) {
     const mark = document.createElement("i");
@@ -530,7 +534,7 @@
   measure();
   const follow = () => {
     const [, id] = location.hash.match(/^#op-(\d+)$/) || [], place = id ? placeOf(Number(id)) : -1;
-    if (place >= 0) diagram?.open("timeline");
+    if (place >= 0) open("timeline");
     if (place >= 0) choose(place, true);
     return place >= 0;
   };
@@ -543,6 +547,7 @@
   $("detail").textContent = help;
   if (!follow()) {
     goWrong();
+    if (told.anomalies.length) open("anomalies");
     diagram?.start();
   }
   document.documentElement.dataset.ready = "";

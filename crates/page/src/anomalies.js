@@ -1,0 +1,73 @@
+// @ts-check
+/* exported showAnomalies */
+"use strict";
+// Anomalies of transactions. Each is a column of boxes with an arrow from one to the next, and one from the last back to
+// the first if they form a cycle. The style sheet draws the arrows, so that they follow the text at any width.
+
+/**
+ * @typedef {{operation: number, name: string, place: string, parts: string[]}} Transaction
+ * @typedef {{from: number, to: number, kind: string, sentence: string}} Edge
+ * @typedef {{name: string, summary: string, transactions: Transaction[], edges: Edge[]}} Anomaly What `anomaly.rs` writes.
+ */
+
+/**
+ * Sets up the view of the anomalies, if there are any.
+ * @param {Anomaly[]} anomalies
+ * @param {(operation: number) => void} reveal Shows a transaction on the time line.
+ */
+function showAnomalies(anomalies, reveal) {
+  if (!anomalies.length) return;
+  document.querySelector("#anomalies")?.append(...anomalies.map(card));
+  for (const shown of document.querySelectorAll("#views, #views [data-view=anomalies]")) shown.removeAttribute("hidden");
+
+  /** @param {Anomaly} anomaly */
+  function card({ name, summary, transactions, edges }) {
+    const graph = make("div", "graph");
+    transactions.forEach((transaction, at) => {
+      graph.append(box(transaction));
+      const next = transactions[(at + 1) % transactions.length].operation, isLast = at + 1 === transactions.length;
+      const own = edges.filter(({ from }) => from === transaction.operation);
+      const onward = own.find(({ to }) => to === next);
+      // An edge that leaves the column names its target instead.
+      for (const edge of own.filter((edge) => edge !== onward)) {
+        const target = transactions.find(({ operation }) => operation === edge.to);
+        graph.append(arrow(edge, "aside", `${edge.kind} → ${target?.name}`));
+      }
+      if (onward) graph.append(arrow(onward, isLast ? "back" : "down", onward.kind));
+      if (onward && isLast) graph.classList.add("cycle");
+    });
+    return make("article", "", make("h2", "", name), make("p", "", summary), graph);
+  }
+
+  /** @param {Transaction} transaction */
+  function box({ operation, name, place, parts }) {
+    const operations = make("span", "parts", ...parts.map((part) => make("code", "", part)));
+    const button = make("button", "transaction", make("b", "", name), " ", make("small", "", place), operations);
+    button.title = "Show it on the time line";
+    button.onclick = () => reveal(operation);
+    return button;
+  }
+
+  /**
+   * @param {Edge} edge
+   * @param {"down" | "back" | "aside"} way
+   * @param {string} label
+   */
+  function arrow({ kind, sentence }, way, label) {
+    const edge = make("div", `edge ${way}`, make("b", "", label), make("span", "", sentence));
+    edge.dataset.kind = kind;
+    return edge;
+  }
+
+  /**
+   * Strings among the children stay text.
+   * @param {string} tag
+   * @param {string} className
+   * @param {(Node | string)[]} children
+   */
+  function make(tag, className, ...children) {
+    const element = Object.assign(document.createElement(tag), { className });
+    element.append(...children);
+    return element;
+  }
+}

@@ -21,6 +21,14 @@ pub struct Options<'a> {
     pub out_of_time: Option<&'a dyn Fn() -> bool>,
 }
 
+impl Options<'_> {
+    /// Asks the caller's clock, if there is one.
+    #[must_use]
+    pub fn is_out_of_time(&self) -> bool {
+        self.out_of_time.is_some_and(|asked| asked())
+    }
+}
+
 impl Default for Options<'_> {
     fn default() -> Self {
         Self { steps: 1_000_000, memory_bytes: 256 << 20, window: 4096, out_of_time: None }
@@ -112,8 +120,7 @@ impl<'a> Budget<'a> {
     }
 
     fn check_deadline(&self) -> Result<(), Exhausted> {
-        let is_out_of_time = self.options.out_of_time.is_some_and(|asked| asked());
-        if is_out_of_time { Err(Exhausted::Time) } else { Ok(()) }
+        if self.options.is_out_of_time() { Err(Exhausted::Time) } else { Ok(()) }
     }
 
     /// Makes an attempt with so many steps at most. Also says whether it ended only for want of more,

@@ -15,10 +15,11 @@ use crate::eras::{Doubt, Eras};
 use crate::etcd;
 use crate::joint;
 use crate::kv::Text;
-use crate::minimize::{minimize, shrink};
+use crate::minimize::{minimize, shrink_while};
 use crate::operations::{NEVER, Operation, Operations, Outcome};
 use crate::register::{self, Register};
 use crate::search::{Entry, Finding, Object, State, entries, search};
+use crate::table::Set;
 use crate::verdict::Verdict;
 use crate::zones::{self, Access};
 
@@ -29,7 +30,7 @@ const MOST_RELATED: usize = 2_000;
 /// was not decided, or is not decided again with these limits.
 ///
 /// The evidence against an invalid history is a set of operations that `accepts` takes for a contradiction,
-/// shrunk until each of them is needed; `None` if it takes none of the tried sets.
+/// shrunk until each of them is needed or the time is up; `None` if it takes none of the tried sets.
 #[must_use]
 pub fn certify(
     history: &History,
@@ -43,8 +44,7 @@ pub fn certify(
         Verdict::Unknown { .. } => return None,
     };
     let refutes = |few: &[OperationId]| {
-        !options.out_of_time.is_some_and(|asked| asked())
-            && accepts(&Certificate::Invalid { operations: few.to_vec() })
+        !options.is_out_of_time() && accepts(&Certificate::Invalid { operations: few.to_vec() })
     };
     let mut few = violation.operations.clone();
     if !refutes(&few) && history.model() != Model::Etcd {
@@ -56,7 +56,8 @@ pub fn certify(
             return None;
         }
     }
-    shrink(&mut few, refutes);
+    shrink_while(&mut few, |rest| (!options.is_out_of_time()).then(|| refutes(rest)));
+    let few: Set<_> = few.into_iter().collect();
     let in_order = Operations::of(history).0.into_iter().map(|operation| operation.id);
     Some(Certificate::Invalid { operations: in_order.filter(|id| few.contains(id)).collect() })
 }
@@ -64,6 +65,7 @@ pub fn certify(
 /// The operations around some of them: of registers and texts, those on the same key.
 fn around(history: &History, named: &[OperationId]) -> Vec<OperationId> {
     let operations = Operations::of(history);
+    let named: Set<_> = named.iter().copied().collect();
     let is_named = |operation: &&Operation<'_>| named.contains(&operation.id);
     let all: Vec<&Operation<'_>> = if history.model() == Model::Etcd {
         operations.0.iter().collect()
@@ -79,26 +81,41 @@ fn around(history: &History, named: &[OperationId]) -> Vec<OperationId> {
 /// A few operations on a register or a text, and all that may have written the values that these read. A
 /// verifier may let an operation that is not named take effect several times, so the writers are named.
 fn with_writers(history: &History, few: Vec<OperationId>) -> Vec<OperationId> {
+    if few.len() > MOST_RELATED {
+        return few;
+    }
     let operations = Operations::of(history);
     let mut keys = operations.by_key().into_iter().map(|(_, operations)| operations);
     let on_key = keys.find(|all| all.iter().any(|operation| few.contains(&operation.id)));
     let on_key = on_key.unwrap_or_default();
     let shown = on_key.iter().filter(|operation| few.contains(&operation.id));
-    let shown: Vec<Value> = shown
-        .filter_map(|operation| match operation.outcome {
-            Outcome::Ok(OpResult::Register(RegisterResult::Read { value })) => value.clone(),
-            Outcome::Ok(OpResult::Kv(KvResult::Get { value })) => value.clone().map(Value::Data),
-            _ => None,
+    let (mut values, mut texts): (Vec<&Value>, Vec<_>) = Default::default();
+    for operation in shown {
+        match operation.outcome {
+            Outcome::Ok(OpResult::Register(RegisterResult::Read { value })) => values.extend(value),
+            Outcome::Ok(OpResult::Kv(_)) => {
+                texts.extend(joint::parts(operation).into_iter().filter_map(|part| match part {
+                    (op, Some(KvResult::Get { value: Some(text) })) => Some((op.key(), text)),
+                    _ => None,
+                }));
+            }
+            _ => {}
+        }
+    }
+    let is_shown = |op: &KvOp| {
+        texts.iter().filter(|(key, _)| *key == op.key()).any(|(_, text)| match op {
+            KvOp::Put { value, .. } => text.starts_with(value),
+            KvOp::Append { value, .. } => {
+                !value.is_empty() && text.windows(value.len()).any(|part| part == &value[..])
+            }
+            _ => false,
         })
-        .collect();
+    };
     let has_written = |operation: &&&Operation<'_>| match operation.op {
         Op::Register(RegisterOp::Write { value, .. } | RegisterOp::Cas { new: value, .. }) => {
-            shown.contains(value)
+            values.contains(&value)
         }
-        Op::Kv(KvOp::Put { value, .. } | KvOp::Append { value, .. }) => shown.iter().any(|shown| {
-            let Value::Data(shown) = shown else { return false };
-            !value.is_empty() && shown.windows(value.len()).any(|part| part == &value[..])
-        }),
+        Op::Kv(_) => joint::parts(operation).iter().any(|(op, _)| is_shown(op)),
         _ => false,
     };
     let writers = on_key.iter().filter(has_written).map(|operation| operation.id);

@@ -14,6 +14,7 @@ use crate::operations::{Operation, Operations, Outcome};
 use crate::pieces;
 use crate::search::{Finding, Object, State, entries, search};
 use crate::table::{Set, Table};
+use crate::vectors::Vectors;
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// The simple operations of a transaction, each with its key, in order. Unobserved reads are left out.
@@ -27,8 +28,7 @@ pub(crate) struct Texts<'a> {
     uses: Vec<Uses<'a>>,
     /// Of each key the longest text that was read, if it is one to which is only appended.
     longest: Vec<Option<State>>,
-    states: Vec<Vec<State>>,
-    numbers: Table<Vec<State>, State>,
+    states: Vectors,
 }
 
 /// All uses of one key.
@@ -139,16 +139,6 @@ impl<'a> Texts<'a> {
         Some(parts.collect())
     }
 
-    fn number(&mut self, state: Vec<State>) -> State {
-        if let Some(&number) = self.numbers.get(&state) {
-            return number;
-        }
-        let number = self.states.len() as State;
-        self.states.push(state.clone());
-        self.numbers.insert(state, number);
-        number
-    }
-
     /// The state of a key after one part of a call; `None` if the part cannot have been answered so.
     fn step(&mut self, key: usize, held: State, part: &Part) -> Option<State> {
         let after = self.texts.apply(held, part)?;
@@ -180,15 +170,29 @@ impl Object for Texts<'_> {
 
     fn initial(&mut self) -> State {
         let empty = self.texts.initial();
-        self.number(vec![empty; self.keys.len()])
+        self.states.filled(empty, self.keys.len())
     }
 
     fn apply(&mut self, state: State, call: &Call) -> Option<State> {
-        let mut held = self.states[state as usize].clone();
+        // Most calls that are tried do not fit, and should leave no state behind.
+        let mut changed: Vec<(usize, State)> = Vec::new();
         for (key, part) in call {
-            held[*key] = self.step(*key, held[*key], part)?;
+            let own = changed.iter().rfind(|(other, _)| other == key);
+            let held = own.map_or_else(|| self.states.get(state, *key), |(_, text)| *text);
+            let after = self.step(*key, held, part)?;
+            if after != held {
+                changed.push((*key, after));
+            }
         }
-        Some(self.number(held))
+        Some(
+            changed
+                .into_iter()
+                .fold(state, |state, (key, text)| self.states.with(state, key, text)),
+        )
+    }
+
+    fn bytes(&self) -> u64 {
+        self.texts.bytes() + self.states.bytes()
     }
 
     fn only_observes(call: &Call) -> bool {
@@ -205,12 +209,13 @@ impl Object for Texts<'_> {
     }
 
     fn leads(&self, state: State, call: &Call, next: &Call) -> bool {
-        let held = &self.states[state as usize];
         reads(next).all(|(key, read)| {
             let mut changes =
                 call.iter().filter(|(other, part)| *other == key && !matches!(part, Part::Get(_)));
             match (changes.next(), changes.next()) {
-                (Some((_, change)), None) => self.texts.leads(held[key], change, read),
+                (Some((_, change)), None) => {
+                    self.texts.leads(self.states.get(state, key), change, read)
+                }
                 // Nothing of it is changed, or it takes more to tell.
                 _ => true,
             }

@@ -10,7 +10,7 @@ use crate::eras::{Doubt, Eras};
 use crate::operations::{Operation, Operations, Outcome};
 use crate::pieces;
 use crate::search::{Finding, Object, State, entries, search, undecided};
-use crate::table::Table;
+use crate::table::{Table, entry_bytes};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// A call on one key, with texts by number. `None` was not observed.
@@ -28,6 +28,8 @@ pub(crate) struct Text {
     numbers: Table<Data, State>,
     /// The text after each append that was tried, since a search repeats them.
     joined: Table<(State, State), State>,
+    /// The length of all texts.
+    text_bytes: u64,
 }
 
 impl Text {
@@ -37,6 +39,7 @@ impl Text {
             texts: Vec::with_capacity(2 * operations),
             numbers: Table::with_capacity_and_hasher(2 * operations, FixedState::default()),
             joined: Table::with_capacity_and_hasher(operations, FixedState::default()),
+            text_bytes: 0,
         }
     }
 
@@ -49,6 +52,7 @@ impl Text {
             return number;
         }
         let number = self.texts.len() as State;
+        self.text_bytes += text.len() as u64;
         self.texts.push(text.clone());
         self.numbers.insert(text.clone(), number);
         number
@@ -97,6 +101,12 @@ impl Object for Text {
                 }
             }),
         }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.text_bytes
+            + entry_bytes::<(Data, Data, State)>(self.texts.len())
+            + entry_bytes::<[State; 3]>(self.joined.len())
     }
 
     fn only_observes(call: &Call) -> bool {

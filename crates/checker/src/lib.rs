@@ -28,6 +28,7 @@ mod reasons;
 mod register;
 mod search;
 mod table;
+mod vectors;
 mod verdict;
 mod windows;
 mod zones;

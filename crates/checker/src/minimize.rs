@@ -83,7 +83,9 @@ pub fn minimize(history: &History, violation: &Violation, options: &Options<'_>)
         refutes_few = trial.refutes(&few).is_some();
     }
     let mut kept = if refutes_few { few } else { all };
-    shrink(&mut kept, |rest| !rest.is_empty() && trial.refutes(rest).is_some());
+    shrink_while(&mut kept, |rest| {
+        trial.may_go_on().then(|| !rest.is_empty() && trial.refutes(rest).is_some())
+    });
     Counterexample {
         operations: trial.ids(&kept),
         minimal: !trial.cut,
@@ -151,11 +153,16 @@ impl Trial<'_, '_> {
         is_broken || found.operations.len() == 1 && found.operations.first() == named.first()
     }
 
+    fn may_go_on(&mut self) -> bool {
+        let is_spent = self.left == 0 || self.options.is_out_of_time();
+        self.cut |= is_spent;
+        !is_spent
+    }
+
     /// The steps that it took to refute the history by the answers of `kept`, which are in
     /// ascending order, all others excused; nothing if that does not refute it.
     fn refutes(&mut self, kept: &[usize]) -> Option<u64> {
-        if self.left == 0 || self.options.out_of_time.is_some_and(|asked| asked()) {
-            self.cut = true;
+        if !self.may_go_on() {
             return None;
         }
         let mut operations: Vec<Operation<'_>> = self.operations.0.clone();
@@ -190,6 +197,14 @@ impl Trial<'_, '_> {
 /// Leaves out all that a refutation does not need, first in large pieces and at last one by one, until a
 /// pass over all single ones leaves out none (delta debugging's 1-minimality; Zeller and Hildebrandt 2002).
 pub(crate) fn shrink<T: Clone>(kept: &mut Vec<T>, mut refutes: impl FnMut(&[T]) -> bool) {
+    shrink_while(kept, |rest| Some(refutes(rest)));
+}
+
+/// Like [`shrink`], but ends as soon as `refutes` answers `None`, since its budget is spent.
+pub(crate) fn shrink_while<T: Clone>(
+    kept: &mut Vec<T>,
+    mut refutes: impl FnMut(&[T]) -> Option<bool>,
+) {
     let mut piece = kept.len().div_ceil(2).max(1);
     loop {
         let before = kept.len();
@@ -197,10 +212,10 @@ pub(crate) fn shrink<T: Clone>(kept: &mut Vec<T>, mut refutes: impl FnMut(&[T]) 
         while from < kept.len() {
             let to = kept.len().min(from + piece);
             let rest = [&kept[..from], &kept[to..]].concat();
-            if refutes(&rest) {
-                *kept = rest;
-            } else {
-                from = to;
+            match refutes(&rest) {
+                Some(true) => *kept = rest,
+                Some(false) => from = to,
+                None => return,
             }
         }
         if piece > 1 {

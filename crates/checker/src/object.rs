@@ -48,9 +48,10 @@ use std::fmt::Debug;
 use quorate_history::OperationId;
 
 use crate::budget::{Budget, Options};
-use crate::minimize::shrink;
+use crate::minimize::shrink_while;
 use crate::operations::NEVER;
 use crate::search::{self, Entry, Finding, State, search};
+use crate::table::entry_bytes;
 use crate::verdict::{Guarantee, Report, Verdict, Violation};
 
 /// A sequential object: what its operations do, and which answers are right.
@@ -77,6 +78,12 @@ pub trait Object {
     /// Whether an operation never changes anything. To know it makes a check much quicker.
     fn only_reads(&self, _operation: &Self::Operation) -> bool {
         false
+    }
+
+    /// The memory that a state holds outside of itself, as in a `Vec`. It counts towards
+    /// [`Options::memory_bytes`].
+    fn heap_bytes(&self, _state: &Self::State) -> usize {
+        0
     }
 
     /// What an operation is about. Parts with different names do not touch each other, and are judged alone, each from
@@ -184,7 +191,8 @@ fn refute<O: Object>(
     kept: &[usize],
     budget: &mut Budget<'_>,
 ) -> Refuted {
-    let mut searched = Searched { object, states: Vec::new(), numbers: BTreeMap::new() };
+    let mut searched =
+        Searched { object, states: Vec::new(), numbers: BTreeMap::new(), heap_bytes: 0 };
     let entry = |index: &usize| {
         let call = &calls.0[*index];
         let is_kept = kept.binary_search(index).is_ok();
@@ -216,14 +224,16 @@ fn fewest<O: Object>(
     let mut left = options.steps;
     let mut kept: Vec<usize> =
         part.iter().copied().filter(|index| calls.0[*index].answer.is_some()).collect();
-    shrink(&mut kept, |rest| {
+    shrink_while(&mut kept, |rest| {
+        if left == 0 || options.is_out_of_time() {
+            return None;
+        }
         let steps = steps.saturating_mul(8).saturating_add(10_000).min(left);
         let options = Options { steps, ..*options };
         let mut budget = Budget::new(&options, part.len());
-        let refuted =
-            left > 0 && matches!(refute(object, calls, part, rest, &mut budget), Refuted::Yes);
+        let refuted = matches!(refute(object, calls, part, rest, &mut budget), Refuted::Yes);
         left = left.saturating_sub(budget.spent());
-        refuted
+        Some(refuted)
     });
     kept
 }
@@ -249,6 +259,7 @@ struct Searched<'a, O: Object> {
     object: &'a O,
     states: Vec<O::State>,
     numbers: BTreeMap<O::State, State>,
+    heap_bytes: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -263,6 +274,7 @@ impl<O: Object> Searched<'_, O> {
         let next = self.states.len() as State;
         let number = *self.numbers.entry(state.clone()).or_insert(next);
         if number == next {
+            self.heap_bytes += self.object.heap_bytes(&state) as u64;
             self.states.push(state);
         }
         number
@@ -282,6 +294,10 @@ impl<O: Object> search::Object for Searched<'_, O> {
         let before = &self.states[state as usize];
         let after = self.object.apply(before, &call.operation, call.answer.as_ref())?;
         Some(self.number(after))
+    }
+
+    fn bytes(&self) -> u64 {
+        2 * self.heap_bytes + entry_bytes::<(O::State, O::State, State)>(self.states.len())
     }
 
     fn only_observes(call: &Self::Call) -> bool {

@@ -19,6 +19,8 @@ use crate::verdict::{Verdict, Violation};
 const GUESSES: usize = 4;
 /// All checks together read so many events at most: ten times those of a million operations.
 const MOST_EVENTS: usize = 20_000_000;
+/// All checks together search as many steps as this many checks may.
+const MAX_FULL_SEARCHES: u64 = 4;
 
 /// Where a history turns invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +35,8 @@ pub struct Onset {
 }
 
 /// Finds the longest valid beginning of an invalid history. `None` if a limit was reached: each check of a
-/// beginning has those of `options`, and no more than the usual number of steps.
+/// beginning has those of `options`, and no more than the usual number of steps; all together have four
+/// times as many.
 #[must_use]
 pub fn onset(history: &History, violation: &Violation, options: &Options<'_>) -> Option<Onset> {
     let options = &Options { steps: options.steps.min(Options::default().steps), ..*options };
@@ -41,6 +44,7 @@ pub fn onset(history: &History, violation: &Violation, options: &Options<'_>) ->
     let (mut valid, mut invalid) = (0, events.len());
     let mut violation = violation.clone();
     let (mut guesses, mut left) = (0, MOST_EVENTS);
+    let mut steps_left = options.steps * MAX_FULL_SEARCHES;
     while valid + 1 < invalid {
         let until = valid + until_last_answer(&events[valid..invalid], &violation.operations);
         let without = until.saturating_sub(1);
@@ -52,8 +56,12 @@ pub fn onset(history: &History, violation: &Violation, options: &Options<'_>) ->
             _ => halfway,
         };
         guesses += 1;
-        left = left.checked_sub(next)?;
-        match check_events(history.model(), &beginning(history, next), options).verdict {
+        left = left.checked_sub(next).filter(|_| !options.is_out_of_time())?;
+        let limits = Options { steps: options.steps.min(steps_left), ..*options };
+        let report = check_events(history.model(), &beginning(history, next), &limits);
+        let searched = report.steps.saturating_sub(2 * report.operations as u64);
+        steps_left = steps_left.saturating_sub(searched);
+        match report.verdict {
             Verdict::Valid => valid = next,
             Verdict::Invalid(found) => (invalid, violation) = (next, found),
             Verdict::Unknown { .. } => return None,

@@ -10,7 +10,7 @@ use crate::budget::Budget;
 use crate::counter::{self, Additions, Bound, Count, OutOfReach};
 use crate::operations::{NEVER, Operation, Operations, Outcome};
 use crate::search::{Entry, Finding, Object, State, entries, search, undecided};
-use crate::table::Table;
+use crate::table::{Table, entry_bytes};
 use crate::verdict::{Guarantee, Verdict, Violation};
 use crate::zones::{self, Access, Contradiction};
 
@@ -200,6 +200,10 @@ impl Object for Register<'_> {
         let sum = self.value(state).plus(more);
         let sum = self.number_of(Cow::Owned(sum));
         told.is_none_or(|told| told == sum).then_some(sum)
+    }
+
+    fn bytes(&self) -> u64 {
+        entry_bytes::<(Value, Value, State)>(self.values.len())
     }
 
     fn only_observes(call: &Call) -> bool {

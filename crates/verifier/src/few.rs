@@ -2,83 +2,147 @@
 //! allowed more effects than they can have had. So the verifier misses some contradictions, but each that
 //! it sees is one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_history::Data;
 use serde_json::{Value as Json, json};
 
 use crate::store::{Store, data, fits, list, number, step, written};
-use crate::{Call, may_be_old};
+use crate::{Budget, Call, may_be_old};
 
 /// Beyond so many situations, times the few, there are too many orders to try them all.
 const MOST_SITUATIONS: usize = 1_000_000;
+/// The memory of a situation without its contents.
+const SITUATION_BYTES: usize = 200;
+/// A step of the budget copies this much of a value's JSON.
+const BYTES_PER_STEP: usize = 16;
 
 /// Where one of these is asked for, a range does not show all that is there.
 const CUTS: [&str; 5] = ["count_only", "min_mod", "max_mod", "min_create", "max_create"];
 
 /// Whether there is no order in which the answers of these few about a register or a text are right. Each
 /// of the others may take effect as often as it takes, from its invocation on; but additions once.
-pub(crate) fn no_order(few: &[&Call], others: &[&Call], start: Json) -> bool {
+/// `None` if a limit is reached.
+pub(crate) fn no_order(
+    few: &[&Call],
+    others: &[&Call],
+    start: Json,
+    budget: &mut Budget<'_>,
+) -> Option<bool> {
     let few: Vec<_> = few.iter().filter(|call| !call.failed).collect();
-    let Some(key) = few.first().map(|call| &call.op["key"]) else { return false };
+    let Some(key) = few.first().map(|call| &call.op["key"]) else { return Some(false) };
     if few.iter().any(|call| call.op["key"] != *key) {
-        return false;
+        return Some(false);
     }
-    let others: Vec<_> = others.iter().filter(|call| call.op["key"] == *key).collect();
-    let adds = |call: &&Call| call.op["f"] == "add";
-    let is_number = few.iter().chain(&others).any(|call| adds(call));
+    let mut others: Vec<_> = others.iter().filter(|call| call.op["key"] == *key).collect();
+    if few.iter().any(|call| call.op["f"] == "txn") {
+        let reads = Reads::of(&few);
+        others.retain(|other| list(&other.op["ops"]).iter().any(|op| reads.may_show(op)));
+        return search(&few, &others, json!({}), |held| reads.known(held), budget);
+    }
+    let is_number = few.iter().chain(&others).any(|call| call.op["f"] == "add");
     if is_number && no_sum(&few, &others, &start) {
-        return true;
+        return Some(true);
     }
     // All values that make no difference to any operation count as one, which no operation writes.
     let asked = few.iter().chain(&others).filter_map(|call| call.op.get("old"));
-    let answers = few.iter().flat_map(|call| {
-        list(&call.answer["responses"])
-            .iter()
-            .chain([&call.answer])
-            .filter_map(|it| it.get("value"))
-    });
-    let shown: Vec<_> = asked.chain(answers).collect();
+    let shown: Vec<_> =
+        asked.chain(few.iter().filter_map(|call| call.answer.get("value"))).collect();
     let known = |held: Json| {
         let is_text = held.is_string() || held.is_object();
         let is_shown =
             |shown: &&Json| **shown == held || is_text && data(shown).starts_with(&data(&held));
-        let is_shown = is_number || shown.iter().any(is_shown);
-        if is_shown { held } else { json!([]) }
+        if is_number || shown.iter().any(is_shown) { held } else { json!([]) }
     };
-    let is_txn = few.iter().any(|call| call.op["f"] == "txn");
-    let known = |held: Json| match held {
-        Json::Object(all) if is_txn => {
-            Json::Object(all.into_iter().map(|(key, text)| (key, known(text))).collect())
+    search(&few, &others, known(start), known, budget)
+}
+
+/// The texts that a few transactions read, by key.
+struct Reads(BTreeMap<String, BTreeSet<Data>>);
+
+impl Reads {
+    fn of(few: &[&&Call]) -> Self {
+        let mut reads: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for call in few {
+            for (op, answer) in list(&call.op["ops"]).iter().zip(list(&call.answer["responses"])) {
+                if let Some(text) = answer.get("value") {
+                    reads.entry(op["key"].to_string()).or_default().insert(data(text));
+                }
+            }
         }
-        held => known(held),
-    };
-    let start = ((0..few.len()).collect::<BTreeSet<_>>(), BTreeSet::new(), known(start));
-    let (mut seen, mut open) = (BTreeSet::new(), vec![start]);
-    while let Some((left, added, held)) = open.pop() {
-        if !seen.insert((left.clone(), added.clone(), held.to_string())) {
-            continue;
+        Self(reads)
+    }
+
+    /// Whether a read may show what an operation writes. Any other write only makes reads wrong, so a
+    /// transaction that has no better one helps no order.
+    fn may_show(&self, op: &Json) -> bool {
+        let value = data(&op["value"]);
+        self.0.get(&op["key"].to_string()).into_iter().flatten().any(|text| {
+            match op["f"].as_str() {
+                Some("put") => text.starts_with(&value),
+                Some("append") => (0..text.len()).any(|at| text[at..].starts_with(&value)),
+                _ => false,
+            }
+        })
+    }
+
+    /// Forgets the keys that nobody reads. All texts with which no read begins count as one.
+    fn known(&self, mut held: Json) -> Json {
+        held.as_object_mut().expect("transactions leave a map").retain(|key, text| {
+            let Some(reads) = self.0.get(key) else { return false };
+            if !text.is_array() && !reads.iter().any(|read| read.starts_with(&data(text))) {
+                *text = json!([]);
+            }
+            true
+        });
+        held
+    }
+}
+
+/// Tries all orders, and says whether none places all of the few. A situation is those of the few that
+/// are left, the others that have added, and the value as far as it is `known`.
+fn search(
+    few: &[&&Call],
+    others: &[&&Call],
+    start: Json,
+    known: impl Fn(Json) -> Json,
+    budget: &mut Budget<'_>,
+) -> Option<bool> {
+    let start = ((0..few.len()).collect::<Vec<_>>(), Vec::new(), start.to_string());
+    let (mut seen, mut open) = (BTreeSet::from([start.clone()]), vec![start]);
+    while let Some((left, added, text)) = open.pop() {
+        // An operation that was invoked later than this cannot be next.
+        let Some(deadline) = left.iter().map(|at| few[*at].completed).min() else {
+            return Some(false);
+        };
+        let held: Json = serde_json::from_str(&text).expect("it was written as JSON");
+        // The few come last, so that the search goes on with them first.
+        let of_others = others.iter().enumerate().map(|(at, call)| (at, call, false));
+        let next = of_others.chain(left.iter().rev().map(|at| (*at, &few[*at], true)));
+        for (at, call, is_of_few) in next.filter(|(_, call, _)| call.invoked <= deadline) {
+            budget.spend(1 + list(&call.op["ops"]).len() + text.len() / BYTES_PER_STEP, 0)?;
+            let answer = if is_of_few { &call.answer } else { &Json::Null };
+            let Some(after) = step(&held, &call.op, answer) else { continue };
+            let (mut left, mut added, after) =
+                (left.clone(), added.clone(), known(after).to_string());
+            if is_of_few {
+                left.retain(|other| *other != at);
+            } else if call.op["f"] == "add" {
+                let Err(place) = added.binary_search(&at) else { continue };
+                added.insert(place, at);
+            }
+            let bytes =
+                SITUATION_BYTES + size_of_val(&left[..]) + size_of_val(&added[..]) + after.len();
+            if seen.insert((left.clone(), added.clone(), after.clone())) {
+                budget.spend(0, 2 * bytes)?;
+                open.push((left, added, after));
+            }
         }
         if seen.len() * few.len() > MOST_SITUATIONS {
-            return false;
-        }
-        // An operation that was invoked later than this cannot be next.
-        let Some(deadline) = left.iter().map(|at| few[*at].completed).min() else { return false };
-        for at in left.iter().filter(|at| few[**at].invoked <= deadline) {
-            if let Some(after) = step(&held, &few[*at].op, &few[*at].answer) {
-                let rest = left.iter().copied().filter(|other| other != at);
-                open.push((rest.collect(), added.clone(), known(after)));
-            }
-        }
-        for (at, other) in others.iter().enumerate().filter(|(_, it)| it.invoked <= deadline) {
-            let mut added = added.clone();
-            if adds(other) && !added.insert(at) {
-                continue;
-            }
-            let after = step(&held, &other.op, &Json::Null);
-            open.extend(after.map(|after| (left.clone(), added, known(after))));
+            return budget.give_up();
         }
     }
-    true
+    Some(true)
 }
 
 /// Whether some read of these few answered a number that no choice of additions reaches, neither from the

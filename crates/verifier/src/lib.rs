@@ -5,6 +5,7 @@
 //! [`Verifier`] carries the order out on a store of its own, or confronts the few. It takes operations and
 //! answers as the JSON that stands in a history, and is short, so that it can be believed after one reading.
 
+mod budget;
 mod few;
 mod store;
 
@@ -12,6 +13,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_history::{Certificate, Effect, EventKind, History, Model, OperationId, Step};
 use serde_json::{Value as Json, json};
+
+pub use budget::Budget;
+
+/// The memory that [`Verifier::verify`] allows its search.
+const MAX_MEMORY_BYTES: u64 = 1 << 30;
 
 /// An operation with its interval. Without an answer its outcome is unknown.
 #[derive(Default)]
@@ -65,19 +71,37 @@ impl Verifier {
     /// # Errors
     /// Why it proves nothing, in one sentence.
     pub fn verify(&self, certificate: &Certificate) -> Result<(), String> {
-        let operations = match certificate {
+        self.verify_within(certificate, &mut Budget::new(u64::MAX, MAX_MEMORY_BYTES, &|| false))
+    }
+
+    /// Checks a certificate, and gives up when the search for a contradiction reaches a limit.
+    ///
+    /// # Errors
+    /// Why it proves nothing, in one sentence.
+    pub fn verify_within(
+        &self,
+        certificate: &Certificate,
+        budget: &mut Budget<'_>,
+    ) -> Result<(), String> {
+        let operations: BTreeSet<_> = match certificate {
             Certificate::Valid { order } => return self.follow(order),
-            Certificate::Invalid { operations } => operations,
+            Certificate::Invalid { operations } => operations.iter().collect(),
         };
         let (mut few, mut others) = (Vec::new(), Vec::new());
         for (id, call) in &self.calls {
             if operations.contains(id) { few.push(call) } else { others.push(call) }
         }
-        let is_refuted = match self.model {
-            Model::Etcd => few::no_store(&few, &others),
-            _ => few::no_order(&few, &others, self.start()),
-        };
-        is_refuted.then_some(()).ok_or("no contradiction is seen in these answers".to_owned())
+        // A pass over all operations, and a comparison of each pair of the few.
+        let steps = others.len() / 16 + few.len() * (4 + few.len() / 64);
+        let is_refuted = budget.spend(steps, 0).and_then(|()| match self.model {
+            Model::Etcd => Some(few::no_store(&few, &others)),
+            _ => few::no_order(&few, &others, self.start(), budget),
+        });
+        match is_refuted {
+            Some(true) => Ok(()),
+            Some(false) => Err("no contradiction is seen in these answers".to_owned()),
+            None => Err("these answers have too many orders to try them all".to_owned()),
+        }
     }
 
     /// What a register or a text holds at first.

@@ -19,7 +19,7 @@ use quorate_history::{Event, EventKind, History, Model, OperationId, Step, Value
 use crate::budget::{Budget, Options};
 use crate::joint::are_joint;
 use crate::judge::judge;
-use crate::minimize::shrink;
+use crate::minimize::shrink_while;
 use crate::operations::{NEVER, Operation, Operations, Outcome, key_of};
 use crate::table::Set;
 use crate::verdict::Verdict;
@@ -215,14 +215,14 @@ impl Trial<'_, '_> {
         if all.len() > MOST_RELATED {
             return None;
         }
-        shrink(&mut told, |told| {
+        shrink_while(&mut told, |told| {
             let mut operations = all.to_vec();
             for (at, operation) in operations.iter_mut().enumerate() {
                 if is_answered(&at) && told.binary_search(&at).is_err() {
                     (operation.outcome, operation.completed) = (Outcome::Unknown, NEVER);
                 }
             }
-            self.is_valid(operations) == Some(false)
+            (!self.options.is_out_of_time()).then(|| self.is_valid(operations) == Some(false))
         });
         Some(Cause::Together(told.into_iter().map(|at| all[at].id).collect()))
     }

@@ -19,7 +19,7 @@ pub(super) fn reasons(trial: &mut Trial<'_, '_>) -> Option<Reasons> {
     }
     let needs = needs(&operations[wrong])?;
     let cause = simple(operations, wrong, needs)
-        .or_else(|| several(operations, wrong, needs))
+        .or_else(|| several(trial, needs))
         .or_else(|| trial.few())?;
     Some(possible(trial, cause))
 }
@@ -82,9 +82,10 @@ fn replaced(
 
 /// Several answers that forbid one together: mostly, an operation could have written the value late, but
 /// was seen before, or needed another value.
-fn several(operations: &[Operation<'_>], wrong: usize, needs: Needs<'_>) -> Option<Cause> {
+fn several(trial: &Trial<'_, '_>, needs: Needs<'_>) -> Option<Cause> {
+    let (operations, wrong) = (trial.operations, trial.wrong);
     let asked = &operations[wrong];
-    let told = together::reasons(operations, wrong)?;
+    let told = together::reasons(operations, wrong, &trial.options)?;
     let (failed, writers) = writers(operations, wrong, needs);
     let before = told.iter().map(|at| &operations[*at]).filter(|it| it.completed < asked.invoked);
     let by = before.filter(|it| needs.is_refuted_by(it)).max_by_key(|it| it.invoked);

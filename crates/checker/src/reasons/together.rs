@@ -9,20 +9,28 @@ use std::collections::{BTreeSet, VecDeque};
 use quorate_history::{Op, RegisterOp, Value};
 
 use super::values::{Needs, is_without_effect, needs, written};
+use crate::budget::Options;
 use crate::minimize::shrink;
 use crate::operations::{NEVER, Operation};
+use crate::table::entry_bytes;
 
 /// So many of the last operations are looked at, until they are enough.
 const WINDOWS: [usize; 4] = [8, 24, 96, 384];
-/// All tries together take so many steps at most.
-const STEPS: usize = 500_000;
+/// A step here is one comparison, and this many of them count as one step of a search.
+const COMPARISONS_PER_STEP: u64 = 10;
 
 /// Something that the register may hold, and which of the open operations have led there.
 type Possible<'a> = (Option<&'a Value>, u64);
 
 /// Few operations whose answers leave the one of `wrong` no possibility, in order of invocation.
-pub(super) fn reasons(operations: &[Operation<'_>], wrong: usize) -> Option<Vec<usize>> {
-    let mut steps = STEPS;
+pub(super) fn reasons(
+    operations: &[Operation<'_>],
+    wrong: usize,
+    options: &Options<'_>,
+) -> Option<Vec<usize>> {
+    // Each comparison may add one possibility.
+    let room = options.memory_bytes / entry_bytes::<Possible<'_>>(1);
+    let mut steps = options.steps.saturating_mul(COMPARISONS_PER_STEP).min(room) as usize;
     for size in WINDOWS {
         let from = operations.len().saturating_sub(size);
         let window = Window::new(operations, from);

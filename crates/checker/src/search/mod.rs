@@ -41,6 +41,9 @@ pub(crate) trait Object {
     /// The state after the call, or `None` if it could not have been answered so.
     fn apply(&mut self, state: State, call: &Self::Call) -> Option<State>;
 
+    /// The memory that all numbered states take. It never shrinks, and a search pays for its growth.
+    fn bytes(&self) -> u64;
+
     /// Whether the call never changes the state.
     fn only_observes(call: &Self::Call) -> bool;
 
@@ -137,8 +140,8 @@ pub(crate) fn search<O: Object>(
     budget: &mut Budget<'_>,
 ) -> Finding {
     let plan = Plan::new::<O>(entries);
-    let before = budget.spent();
-    let finding = Search::new(object, entries, &plan, plan.stops.len()).run(budget);
+    let (before, bytes) = (budget.spent(), object.bytes());
+    let finding = Search::new(object, entries, &plan, plan.stops.len()).run(bytes, budget);
     // The search looks ahead, and followed no order that leads away from a later answer. So the operation
     // at whose completion all orders ended may not be at fault itself, unless it changes nothing. A search
     // that does not look further ahead finds the one at fault, but may take long.
@@ -150,7 +153,7 @@ pub(crate) fn search<O: Object>(
     let stop = stop.expect("it completes");
     let most = 2 * (budget.spent() - before) + 1000;
     let search = Search::new(object, entries, &plan, stop);
-    match budget.attempt(most, |budget| search.run(budget)).0 {
+    match budget.attempt(most, |budget| search.run(bytes, budget)).0 {
         Finding::Exhausted { .. } => finding,
         exact => exact,
     }
@@ -237,13 +240,15 @@ impl<'a, O: Object> Search<'a, O> {
         }
     }
 
-    fn run(mut self, budget: &mut Budget<'_>) -> Finding {
-        let finding = self.find(budget);
-        budget.forget(self.memory.bytes);
+    /// The object's first `given_bytes` are the history's own values, which the limit does not count.
+    fn run(mut self, given_bytes: u64, budget: &mut Budget<'_>) -> Finding {
+        let mut counted_bytes = given_bytes;
+        let finding = self.find(&mut counted_bytes, budget);
+        budget.forget(self.memory.bytes + counted_bytes - given_bytes);
         finding
     }
 
-    fn find(&mut self, budget: &mut Budget<'_>) -> Finding {
+    fn find(&mut self, counted_bytes: &mut u64, budget: &mut Budget<'_>) -> Finding {
         loop {
             if self.advance() {
                 let order = self.order.iter().map(|(entry, _)| *entry as usize);
@@ -273,7 +278,9 @@ impl<'a, O: Object> Search<'a, O> {
                     self.choose_unknown();
                 }
             };
-            if let Err(limit) = budget.step() {
+            let grown = self.object.bytes() - *counted_bytes;
+            *counted_bytes += grown;
+            if let Err(limit) = budget.remember(grown).and_then(|()| budget.step()) {
                 return self.exhausted(limit);
             }
             self.put(choice.entry, choice.class);

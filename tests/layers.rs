@@ -25,7 +25,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("page", &["history"]),
     ("record", &["history", "proto"]),
     ("embed", &["disk", "server"]),
-    ("engine", &["checker", "history", "page", "vfs"]),
+    ("judge", &["checker", "history", "page", "verifier"]),
+    ("engine", &["checker", "history", "judge", "page", "vfs"]),
     ("tokio", &["engine"]),
     ("run", &["engine", "history", "vfs"]),
     (
@@ -39,8 +40,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "backup", "checker", "disk", "history", "models", "mvcc", "page", "proto", "record",
-            "run", "server", "sim", "spec", "verifier", "vfs", "wal",
+            "backup", "checker", "disk", "history", "judge", "models", "mvcc", "page", "proto",
+            "record", "run", "server", "sim", "spec", "vfs", "wal",
         ],
     ),
 ];
@@ -98,6 +99,7 @@ const LAYERED: &[&str] = &[
     "checker/search",
     "history",
     "history/import",
+    "judge",
     "member",
     "member/snapshots",
     "models",

@@ -1,27 +1,17 @@
-//! Certificates: `quorate check --certificate` writes them, and `quorate verify` checks them. The
-//! checker supplies their contents. The verifier, which shares no code with it, decides whether
-//! they prove anything.
+//! Certificates: `quorate check --certificate` writes them, and `quorate verify` checks them.
 #![expect(clippy::disallowed_types, reason = "certificates are files")]
 
-use std::cell::LazyCell;
 use std::fs::File;
-use std::io::{BufRead, BufReader, BufWriter, Write};
+use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_checker::{Options, Verdict, certify};
-use quorate_history::{Certificate, History};
-use quorate_verifier::Verifier;
-use serde::{Deserialize, Serialize};
+use quorate_judge::{Proof, input};
+use serde::Serialize;
 
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input;
 use crate::output::Output;
-
-const FORMAT: &str = "quorate-certificate";
-const VERSION: u64 = 1;
-const WRITTEN_BY: &str = "certificates are written by: quorate check FILE --certificate FILE";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -36,29 +26,6 @@ pub(crate) struct VerifyArgs {
     files: Vec<PathBuf>,
 }
 
-/// A line of a file of certificates.
-#[derive(Serialize, Deserialize)]
-struct Line {
-    format: String,
-    version: u64,
-    /// The path of the history, as `quorate check` was given it.
-    history: PathBuf,
-    #[serde(flatten)]
-    certificate: Certificate,
-}
-
-/// The evidence for a verdict, in a form that the verifier can follow. It may need the `whole`
-/// history, of which the verdict may need only the beginning.
-pub(crate) fn evidence(
-    history: &History,
-    whole: Option<&History>,
-    verdict: &Verdict,
-    options: &Options<'_>,
-) -> Option<Certificate> {
-    let verifier = LazyCell::new(|| Verifier::of(whole.unwrap_or(history)));
-    certify(history, verdict, options, |proof| verifier.verify(proof).is_ok())
-}
-
 /// The file that certificates are written to.
 pub(crate) struct Certificates {
     path: PathBuf,
@@ -71,27 +38,9 @@ impl Certificates {
         Ok(Self { path: path.to_owned(), file: BufWriter::new(file) })
     }
 
-    /// Writes a certificate for a verdict, if that can be proved. There is none for an undecided
-    /// history, nor for some violations in an etcd store.
-    pub(crate) fn add(
-        &mut self,
-        file: &Path,
-        whole: &History,
-        beginning: &History,
-        verdict: &Verdict,
-        options: &Options<'_>,
-    ) -> Result<bool, Error> {
-        let Some(certificate) = evidence(beginning, Some(whole), verdict, options) else {
-            return Ok(false);
-        };
-        let (format, version, history) = (FORMAT.to_owned(), VERSION, file.to_owned());
-        self.write(&Line { format, version, history, certificate })?;
-        Ok(true)
-    }
-
-    fn write(&mut self, line: &Line) -> Result<(), Error> {
-        let text = serde_json::to_string(line).expect("a certificate is JSON");
-        let written = writeln!(self.file, "{text}").and_then(|()| self.file.flush());
+    pub(crate) fn add(&mut self, history: &Path, proof: &Proof) -> Result<(), Error> {
+        let line = proof.to_line(history);
+        let written = writeln!(self.file, "{line}").and_then(|()| self.file.flush());
         written.map_err(|error| Error::unwritable(&self.path, &error))
     }
 }
@@ -111,21 +60,11 @@ struct Verified {
 pub(crate) fn run(args: &VerifyArgs, output: &Output) -> Result<Exit, Error> {
     let mut exit = Exit::Well;
     for path in &args.files {
-        let name = path.display();
-        let file = File::open(path).map_err(|error| Error::unreadable(path, &error))?;
-        let mut lines = BufReader::new(file).lines().enumerate().peekable();
-        if lines.peek().is_none() {
-            return Err(Error::with_remedy(format!("{name} holds no certificate"), WRITTEN_BY));
-        }
-        for (index, line) in lines {
-            let certificate = format!("{name}:{}", index + 1);
-            let line = line.map_err(|error| Error::new(format!("{certificate}: {error}")))?;
-            let Line { history, certificate: proof, .. } = parse(&line, &certificate)?;
-            let reason = Verifier::of(&input::read(&history, None)?).verify(&proof).err();
-            let verdict = match proof {
-                Certificate::Valid { .. } => "valid",
-                Certificate::Invalid { .. } => "invalid",
-            };
+        for (index, line) in Proof::read(path)?.enumerate() {
+            let certificate = format!("{}:{}", path.display(), index + 1);
+            let (history, proof) = line?;
+            let reason = proof.verify(&input::read(&history, None)?).err();
+            let verdict = proof.verdict();
             if reason.is_some() {
                 exit = exit.and(Exit::Violation);
             }
@@ -139,18 +78,6 @@ pub(crate) fn run(args: &VerifyArgs, output: &Output) -> Result<Exit, Error> {
         }
     }
     Ok(exit)
-}
-
-fn parse(line: &str, place: &str) -> Result<Line, Error> {
-    let remedy = WRITTEN_BY;
-    let parsed: Line = serde_json::from_str(line)
-        .map_err(|error| Error::with_remedy(format!("{place}: no certificate: {error}"), remedy))?;
-    if parsed.format != FORMAT || parsed.version != VERSION {
-        let Line { format, version, .. } = parsed;
-        let what = format!("{place}: {format} of version {version}, not {FORMAT} of {VERSION}");
-        return Err(Error::with_remedy(what, remedy));
-    }
-    Ok(parsed)
 }
 
 fn in_words(found: &Verified, output: &Output) -> String {

@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_history::History;
+use quorate_judge::input;
 
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::{self, FormatName};
+use crate::input::FormatName;
 use crate::output::Output;
 use crate::units::plural;
 
@@ -35,7 +36,7 @@ pub(crate) struct ConvertArgs {
 }
 
 pub(crate) fn run(args: &ConvertArgs, output: &Output) -> Result<Exit, Error> {
-    let history = input::read(&args.file, args.from)?;
+    let history = input::read(&args.file, args.from.map(Into::into))?;
     let Some(out) = &args.out else {
         let mut text = Vec::new();
         history.write(&mut text).expect("memory takes all");

@@ -8,13 +8,15 @@ use std::path::Path;
 use clap::ValueEnum;
 use quorate_checker::{Options, Verdict, check as judge};
 use quorate_history::History;
+use quorate_judge::Judgement;
+use quorate_judge::input::{name_of, read};
 use quorate_page::trace::TraceEvent;
 use quorate_page::{Finding, TracedRun};
 use quorate_sim::engine::campaign::repro::Head;
 use serde_json::json;
 
 use crate::error::Error;
-use crate::input::{self, FormatName, name_of};
+use crate::input::{self, FormatName};
 use crate::output::Output;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -32,11 +34,11 @@ pub(crate) enum Kind {
 pub(crate) fn draw(
     file: &Path,
     format: Option<FormatName>,
-    finding: Option<Finding>,
+    judgement: &Judgement,
     out: &Path,
     output: &Output,
 ) -> Result<(), Error> {
-    draw_as(Kind::Page, file, Run::beside(file)?, format, finding, out, output)
+    draw_as(Kind::Page, file, Run::beside(file)?, format, Some(judgement), out, output)
 }
 
 /// Writes a history as a page or in another form.
@@ -45,7 +47,7 @@ pub(crate) fn draw_as(
     file: &Path,
     run: Run,
     format: Option<FormatName>,
-    finding: Option<Finding>,
+    judgement: Option<&Judgement>,
     out: &Path,
     output: &Output,
 ) -> Result<(), Error> {
@@ -53,13 +55,14 @@ pub(crate) fn draw_as(
         let what = format!("{} is both to be read and to be written", name_of(file));
         return Err(Error::with_remedy(what, "name another file for the page"));
     }
-    let history = match run.trace.is_empty() {
-        true => input::read(file, format)?,
-        false => run.history(file)?,
+    let history = match judgement.and_then(Judgement::history) {
+        Some(history) => history,
+        None if run.trace.is_empty() => &read(file, format.map(Into::into))?,
+        None => &run.history(file)?,
     };
-    let finding = finding.or_else(|| run.finding(&history));
+    let finding = judgement.map(Judgement::finding).or_else(|| run.finding(history));
     let title = run.title.unwrap_or_else(|| name_of(file));
-    let page = TracedRun::new(title, &history, &run.trace, finding);
+    let page = TracedRun::new(title, history, &run.trace, finding);
     let mut content = Vec::new();
     match kind {
         Kind::Page => page.write_page(&mut content).expect("memory takes it"),

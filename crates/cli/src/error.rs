@@ -41,13 +41,7 @@ impl Error {
 
     /// A file that cannot be read.
     pub(crate) fn unreadable(file: &Path, error: &IoError) -> Self {
-        match error.kind() {
-            ErrorKind::NotFound => {
-                let what = format!("there is no file {}", file.display());
-                Self::with_remedy(what, "check the path for a typo")
-            }
-            _ => Self::new(format!("cannot read {}: {error}", file.display())),
-        }
+        quorate_judge::Error::unreadable(file, error).into()
     }
 
     /// A file that cannot be written.
@@ -67,6 +61,12 @@ impl Error {
 
     pub(crate) fn with_remedy(what: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self { remedy: Some(remedy.into()), ..Self::new(what) }
+    }
+}
+
+impl From<quorate_judge::Error> for Error {
+    fn from(error: quorate_judge::Error) -> Self {
+        Self { remedy: error.remedy, ..Self::new(error.what) }
     }
 }
 

@@ -10,6 +10,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use clap::ValueEnum;
+pub(crate) use quorate_judge::text::Paint;
 use serde::Serialize;
 
 use crate::error::Error;
@@ -50,8 +51,8 @@ impl Output {
         Self {
             format,
             log_format: LogFormat::Console,
-            data: Paint(colored(color, &io::stdout())),
-            messages: Paint(colored(color, &io::stderr())),
+            data: Paint::new(colored(color, &io::stdout())),
+            messages: Paint::new(colored(color, &io::stderr())),
             reader_gone: AtomicBool::new(false),
             failed: Mutex::new(None),
         }
@@ -179,39 +180,5 @@ fn colored(when: ColorWhen, stream: &impl IsTerminal) -> bool {
             let dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
             stream.is_terminal() && !set("NO_COLOR") && !dumb
         }
-    }
-}
-
-/// Puts text in color, or leaves it alone.
-#[derive(Clone, Copy)]
-pub(crate) struct Paint(bool);
-
-impl Paint {
-    fn with(self, code: &str, text: impl fmt::Display) -> String {
-        if self.0 { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_string() }
-    }
-
-    pub(crate) fn bold(self, text: impl fmt::Display) -> String {
-        self.with("1", text)
-    }
-
-    pub(crate) fn dim(self, text: impl fmt::Display) -> String {
-        self.with("2", text)
-    }
-
-    pub(crate) fn bold_green(self, text: impl fmt::Display) -> String {
-        self.with("1;32", text)
-    }
-
-    pub(crate) fn green(self, text: impl fmt::Display) -> String {
-        self.with("32", text)
-    }
-
-    pub(crate) fn yellow(self, text: impl fmt::Display) -> String {
-        self.with("33", text)
-    }
-
-    pub(crate) fn bold_red(self, text: impl fmt::Display) -> String {
-        self.with("1;31", text)
     }
 }

@@ -5,6 +5,7 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::str::FromStr;
 use std::time::Duration;
 
+pub(crate) use quorate_judge::text::{count, plural};
 use quorate_sim::{Seed, SeedError};
 
 /// Reads a duration: one or more numbers with their unit, as in `90s`, `8h` or `1h30m`.
@@ -142,25 +143,6 @@ fn split_number(text: &str) -> Option<(Decimal, &str)> {
     Some((Decimal { digits, decimals: decimals.len() as u32 }, after))
 }
 
-/// A count with thousands separators: `1,234,567`.
-pub(crate) fn count(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
-}
-
-/// A count with its noun: `1 operation`, `1,204 operations`.
-pub(crate) fn plural(number: u64, noun: &str) -> String {
-    let ending = if number == 1 { "" } else { "s" };
-    format!("{} {noun}{ending}", count(number))
-}
-
 /// A duration in nanoseconds, shown with about three digits in a fitting unit.
 pub(crate) struct Nanos(pub(crate) u64);
 
@@ -179,22 +161,6 @@ impl fmt::Display for Nanos {
             _ => format!("{} d {:02} h", seconds / 86_400, seconds / 3_600 % 24),
         };
         f.pad(&text)
-    }
-}
-
-/// A time in nanoseconds, in the largest unit that shows it exactly without additional digits.
-pub(crate) struct Exactly(pub(crate) u64);
-
-impl fmt::Display for Exactly {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (unit, name, digits) = match self.0 {
-            1_000_000_000.. => (1_000_000_000, "s", 9),
-            1_000_000.. => (1_000_000, "ms", 6),
-            1_000.. => (1_000, "µs", 3),
-            _ => (1, "ns", 0),
-        };
-        let text = format!("{}.{:0digits$}", self.0 / unit, self.0 % unit);
-        write!(f, "{} {name}", text.trim_end_matches('0').trim_end_matches('.'))
     }
 }
 
@@ -269,30 +235,6 @@ mod tests {
         }
         for text in ["", "%", "-1%", "100.1%", "5‰", "half"] {
             assert!(parse_ppm(text).is_err(), "{text:?} was taken for a share");
-        }
-    }
-
-    #[test]
-    fn counts_have_thousands_separators() {
-        for (number, text) in
-            [(0, "0"), (999, "999"), (1_000, "1,000"), (12_345, "12,345"), (1_234_567, "1,234,567")]
-        {
-            assert_eq!(count(number), text);
-        }
-        assert_eq!(plural(1, "operation"), "1 operation");
-        assert_eq!(plural(2_000, "file"), "2,000 files");
-    }
-
-    #[test]
-    fn moments_are_shown_with_every_digit_that_they_have() {
-        for (nanos, text) in [
-            (0, "0 ns"),
-            (70, "70 ns"),
-            (210_000, "210 µs"),
-            (12_304_050_000, "12.30405 s"),
-            (4_000_000_010, "4.00000001 s"),
-        ] {
-            assert_eq!(Exactly(nanos).to_string(), text);
         }
     }
 

@@ -65,4 +65,5 @@ pub use world::{Stop, World};
 /// dependency but this crate.
 pub use quorate_checker as checker;
 pub use quorate_history as history;
+pub use quorate_judge as judge;
 pub use quorate_vfs as vfs;

@@ -109,16 +109,16 @@ impl Remarks {
         is_all_known
     }
 
-    /// Counts what was observed of a whole history, whose ids count up from 1 as the recorder's do.
-    pub(crate) fn count_all(&mut self, history: &History) {
-        let mut asked = Vec::with_capacity(history.operations());
+    /// Counts what was observed of a whole history.
+    pub fn count_all(&mut self, history: &History) {
+        let mut open = BTreeMap::new();
         for event in history.events() {
-            match &event.kind {
-                EventKind::Operation { step: Step::Invoke(op), .. } => asked.push(op),
-                EventKind::Operation { id, step: Step::Ok(answer), .. } => {
-                    self.count(answer, asked[id.0 as usize - 1])
-                }
-                _ => {}
+            let EventKind::Operation { id, step, .. } = &event.kind else { continue };
+            match step {
+                Step::Invoke(op) => _ = open.insert(*id, op),
+                Step::Ok(answer) => self.count(answer, open.remove(id).expect("it was invoked")),
+                Step::Watch(_) => self.is_anything_observed = true,
+                Step::Fail(_) | Step::Info(_) => _ = open.remove(id),
             }
         }
     }

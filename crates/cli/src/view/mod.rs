@@ -8,13 +8,14 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_judge::{Judge, input};
 use quorate_sim::campaign::Record;
 
-use crate::check;
 use crate::drawing::{Kind, Run, draw_as, write};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::{self, FormatName};
+use crate::input::FormatName;
+use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::units::parse_address;
 
@@ -102,13 +103,15 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
     }
     let file = if history.is_file() { &history } else { run };
     let run = Run::beside(file)?;
-    let finding = match run.trace.is_empty() {
-        true => check::judge_alone(file, args.from)?.finding(),
+    let interrupt = Interrupt::listen()?;
+    let judge = Judge::new().format(args.from.map(Into::into)).interrupt(interrupt.flag());
+    let judgement = match run.trace.is_empty() {
+        true => Some(judge.file(file)?),
         // A shrunk run may have no operation left, and its violation is known.
         false if run.title.is_some() => None,
         // Another program has written this trace.
-        false => check::judge_alone(file, args.from).ok().and_then(|judged| judged.finding()),
+        false => judge.file(file).ok(),
     };
-    draw_as(args.kind, file, run, args.from, finding, out, output)?;
+    draw_as(args.kind, file, run, args.from, judgement.as_ref(), out, output)?;
     Ok(Exit::Well)
 }

@@ -4,6 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_history::{Model, Recorder};
+use quorate_judge::text::Paint;
+use quorate_judge::{Judge, Judgement, Verdict};
 use quorate_page::{ExplainedStep, Finding, TracedRun};
 use serde_json::json;
 
@@ -94,7 +96,8 @@ pub fn investigate<S: Schedule>(
 }
 
 /// Writes a run into a directory: its schedule, its history, its trace, its page, and the subject's
-/// own files. Returns the steps that explain its failure, on which the page opens.
+/// own files. Returns the steps that explain its failure, on which the page opens, and as the last one
+/// what `quorate check` says of an invalid history.
 ///
 /// # Errors
 /// The operating system's error when a file cannot be written.
@@ -120,6 +123,7 @@ pub fn write<S: Schedule>(
     let (mut operations, mut page) = (Vec::new(), Vec::new());
     history.write(&mut operations)?;
     files::write(&artifacts.history, &operations)?;
+    let judgement = judge_again(outcome, &artifacts.history);
     let lines: String =
         trace::to_lines(&outcome.trace).iter().map(|it| format!("{it}\n")).collect();
     files::write(&artifacts.trace, lines.as_bytes())?;
@@ -135,6 +139,18 @@ pub fn write<S: Schedule>(
         let lines: String = steps.iter().map(|step| format!("{}\n", line(step))).collect();
         files::write(&directory.join("cause.jsonl"), lines.as_bytes())?;
     }
-    let steps = steps.into_iter();
-    Ok(steps.map(|it| Happening { at: WorldTime::from_nanos(it.time), text: it.text }).collect())
+    let step = |it: ExplainedStep| Happening { at: WorldTime::from_nanos(it.time), text: it.text };
+    let verdict = judgement.zip(outcome.failure.as_ref()).map(|(judgement, failure)| Happening {
+        at: failure.at,
+        text: format!("history.jsonl is invalid:\n{}", judgement.details(Paint::new(false))),
+    });
+    Ok(steps.into_iter().map(step).chain(verdict).collect())
+}
+
+/// Explains the history of a run that failed by it. It is read from its file, so that the explanation
+/// names lines. `None` if only a judge of the user's rejects it.
+fn judge_again(outcome: &Outcome, file: &Path) -> Option<Judgement> {
+    outcome.failure.as_ref().filter(|failure| failure.kind == FailureKind::History)?;
+    let judgement = Judge::new().file(file).ok()?;
+    matches!(judgement.verdict(), Verdict::Invalid(_)).then_some(judgement)
 }

@@ -54,7 +54,8 @@ pub struct FailureReport<S> {
     pub reruns: u32,
     /// Why the schedule could not be shrunk, if it could not.
     pub not_shrunk: Option<String>,
-    /// The steps of the shrunk run that the failure rests on, in the order of time.
+    /// The steps of the shrunk run that the failure rests on, in the order of time. For an invalid history
+    /// the last one is the explanation that `quorate check` gives.
     pub happened: Vec<Happening>,
     /// The entry without which the run passes, and the events that matter in that run from where the
     /// two runs part.

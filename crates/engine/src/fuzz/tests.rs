@@ -254,3 +254,13 @@ fn disks_fail_only_for_a_system_that_allows_for_it() {
     }
     assert!(!has(reader(Flaw::None).without(FaultKind::Pause), FaultKind::Pause));
 }
+
+#[test]
+fn an_invalid_history_is_explained_as_the_command_explains_its_file() {
+    let said = complaint(&reader(Flaw::AnswersWrongly), 1);
+    let file = said.lines().find_map(|line| line.strip_prefix("history  ")).expect("it is named");
+    let checked = crate::judge::Judge::new().file(file).expect("it is a history").to_string();
+    let (_, explanation) = checked.split_once('\n').expect("it is explained");
+    assert!(explanation.contains("Line 3: client 1 read 7 from \"x\", but"), "{explanation}");
+    assert!(said.contains(explanation), "{said}");
+}

@@ -12,14 +12,14 @@ use quorate_history::{
 use quorate_page::{NO_ANSWER, Wording, format_of};
 use serde::Serialize;
 
-use crate::output::Paint;
+use crate::text::{Paint, plural, sentence, wrapped};
 use crate::timeline::{Row, WIDTH, draw, rows};
-use crate::units::plural;
 
 /// At most this many operations are drawn, the last ones.
 const SHOWN: usize = 12;
 
 /// An explanation of one violation.
+#[derive(Debug)]
 pub(crate) struct Explanation {
     /// A few sentences.
     pub(crate) sentences: Vec<String>,
@@ -514,31 +514,4 @@ fn either(values: &[String]) -> String {
         [only] => only.clone(),
         [first @ .., last] => format!("{} or {last}", first.join(", ")),
     }
-}
-
-/// Makes a sentence, with a capital letter and a full stop.
-fn sentence(prefix: &str, text: &str) -> String {
-    let mut letters = text.chars();
-    let first = letters.next().filter(|_| prefix.is_empty());
-    match first {
-        Some(first) => format!("{}{}.", first.to_uppercase(), letters.as_str()),
-        None => format!("{prefix}{text}."),
-    }
-}
-
-/// Lines of at most `width` characters, broken between words.
-fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let line = lines.last_mut().expect("there is one");
-        if line.is_empty() {
-            *line += word;
-        } else if line.chars().count() + 1 + word.chars().count() <= width {
-            line.push(' ');
-            *line += word;
-        } else {
-            lines.push(word.to_owned());
-        }
-    }
-    lines
 }

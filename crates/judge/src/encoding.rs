@@ -6,6 +6,8 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 use flate2::bufread::MultiGzDecoder;
 use ruzstd::decoding::StreamingDecoder;
 
+use crate::memory::Room;
+
 /// Decoded text is passed on in pieces of this many bytes.
 const PIECE_BYTES: usize = 1 << 18;
 /// This many bytes show the encoding.
@@ -14,19 +16,23 @@ const HEAD_BYTES: usize = 4;
 /// The text in UTF-8, without a byte-order mark.
 ///
 /// # Errors
-/// If the text cannot be read, or contradicts its first bytes.
-pub(crate) fn decode<'a>(mut input: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
+/// If the text cannot be read, contradicts its first bytes, or is longer than `room` allows.
+pub(crate) fn decode<'a>(
+    input: impl BufRead + 'a,
+    room: Room,
+) -> io::Result<Box<dyn BufRead + 'a>> {
+    let mut input = room.limit(input);
     let mut head = Vec::new();
     input.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head)?;
     let utf_16 = |unit: fn([u8; 2]) -> u16, mark: usize| (unit, mark);
     let (unit, mark) = match head[..] {
         [0x1f, 0x8b, ..] => {
             let text = MultiGzDecoder::new(Cursor::new(head).chain(input));
-            return decode_boxed(text);
+            return decode_boxed(text, room);
         }
         [0x28, 0xb5, 0x2f, 0xfd] => {
             let text = StreamingDecoder::new(Cursor::new(head).chain(input));
-            return decode_boxed(text.map_err(io::Error::other)?);
+            return decode_boxed(text.map_err(io::Error::other)?, room);
         }
         [0xef, 0xbb, 0xbf, ..] => return Ok(Box::new(Cursor::new(head.split_off(3)).chain(input))),
         [0xff, 0xfe, ..] => utf_16(u16::from_le_bytes, 2),
@@ -47,9 +53,9 @@ pub(crate) fn decode<'a>(mut input: impl BufRead + 'a) -> io::Result<Box<dyn Buf
 }
 
 /// Compressed text may have a byte-order mark.
-fn decode_boxed<'a>(text: impl Read + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
+fn decode_boxed<'a>(text: impl Read + 'a, room: Room) -> io::Result<Box<dyn BufRead + 'a>> {
     let text: Box<dyn Read + 'a> = Box::new(text);
-    decode(BufReader::with_capacity(PIECE_BYTES, text))
+    decode(BufReader::with_capacity(PIECE_BYTES, text), room)
 }
 
 #[cfg(test)]
@@ -63,7 +69,7 @@ mod tests {
 
     fn decoded(bytes: &[u8]) -> io::Result<String> {
         let mut text = String::new();
-        decode(bytes)?.read_to_string(&mut text)?;
+        decode(bytes, Room::UNLIMITED)?.read_to_string(&mut text)?;
         Ok(text)
     }
 

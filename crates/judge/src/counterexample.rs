@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 use quorate_history::{EventKind, History, Model, OperationId, Step};
 
 use crate::explain::Explanation;
-use crate::output::Paint;
+use crate::text::Paint;
 use crate::timeline::{Row, draw, rows};
 
 /// At most this many operations are shown.
 const SHOWN: usize = 50;
 
 /// Few operations whose answers refute a history.
+#[derive(Debug)]
 pub(crate) struct Counterexample {
     /// The operations, in order of invocation.
     pub(crate) operations: Vec<OperationId>,
@@ -23,6 +24,7 @@ pub(crate) struct Counterexample {
     all: usize,
 }
 
+#[derive(Debug)]
 enum Shown {
     Table(Vec<Row>),
     /// One or more lines for each.

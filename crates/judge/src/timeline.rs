@@ -8,7 +8,7 @@ use quorate_history::{EventKind, History, Op, OperationId, Place, Step};
 use quorate_page::Wording;
 use serde::Serialize;
 
-use crate::output::Paint;
+use crate::text::Paint;
 
 /// The largest width of a table: reports are also read in files and mails.
 pub(crate) const WIDTH: usize = 80;

@@ -1,0 +1,220 @@
+//! Reads histories in any format, encoding and compression. This module owns the files; the crate
+//! `history` parses them.
+#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "histories are files")]
+
+use std::cell::RefCell;
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, ErrorKind, Read};
+use std::path::{Path, PathBuf};
+
+use quorate_history::{
+    Event, FileFormat, History, Model, Problem, ReadError, Reader, Remarks, ReportFile,
+};
+
+use crate::encoding::decode;
+use crate::error::Error;
+use crate::memory::Room;
+
+/// Files are read in pieces of this many bytes.
+const READ_BUFFER_BYTES: usize = 1 << 18;
+
+/// Smaller files are read as a whole at once.
+const LARGE_BYTES: u64 = 16 << 20;
+
+/// The name of the file in messages.
+pub fn name_of(file: &Path) -> String {
+    if file == Path::new("-") { "standard input".to_owned() } else { file.display().to_string() }
+}
+
+/// Reads a history from a file, from standard input (`-`), or from the folder of a report; in the
+/// format that the content shows, unless one is given.
+///
+/// # Errors
+/// If it is no history, has no operation, or does not fit into the free memory.
+pub fn read(file: &Path, format: Option<FileFormat>) -> Result<History, Error> {
+    read_noting(file, format, Room::free(), &mut Remarks::default())
+}
+
+/// Does the same, and also returns remarks about the parts that were not read.
+pub(crate) fn read_noting(
+    file: &Path,
+    format: Option<FileFormat>,
+    room: Room,
+    remarks: &mut Remarks,
+) -> Result<History, Error> {
+    let name = name_of(file);
+    if file == Path::new("-") {
+        return read_from(&name, io::stdin().lock(), format, room, remarks);
+    }
+    if file.is_dir() {
+        return read_report(file, format, room);
+    }
+    let open = File::open(file).and_then(|open| room.after(open.metadata()?.len()).map(|_| open));
+    let open = open.map_err(|error| Error::unreadable(file, &error))?;
+    read_from(&name, BufReader::with_capacity(READ_BUFFER_BYTES, open), format, room, remarks)
+}
+
+/// Streams the events of a large file in our own format, with its model. Returns `None` for any
+/// other file; [`read`] reports what is wrong with it. `remarks` are complete once the events end.
+pub(crate) fn stream(
+    file: &Path,
+    remarks: &RefCell<Remarks>,
+) -> Option<(Model, impl Iterator<Item = Result<Event, Error>>)> {
+    let open = File::open(file).ok()?;
+    let is_large = open.metadata().is_ok_and(|data| data.is_file() && data.len() >= LARGE_BYTES);
+    let input = is_large.then(|| BufReader::with_capacity(READ_BUFFER_BYTES, open))?;
+    let mut reader = Reader::new(decode(input, Room::UNLIMITED).ok()?).ok()?;
+    let model = reader.header().model;
+    let name = name_of(file);
+    let events = std::iter::from_fn(move || {
+        let event = reader.next();
+        if event.is_none() {
+            remarks.replace(reader.remarks().clone());
+        }
+        Some(event?.map_err(|error| in_file(&name, &error)))
+    });
+    Some((model, events))
+}
+
+pub(crate) fn read_from(
+    name: &str,
+    input: impl BufRead,
+    format: Option<FileFormat>,
+    room: Room,
+    remarks: &mut Remarks,
+) -> Result<History, Error> {
+    let input = decode(input, room).map_err(|error| Error::unreadable(Path::new(name), &error))?;
+    let history = History::read_any_noting(input, format, name, remarks);
+    let history = history.map_err(|error| in_file(name, &error))?;
+    if history.operations() > 0 {
+        return Ok(history);
+    }
+    // An empty history cannot be judged.
+    let (what, remedy) = match format {
+        Some(format) => (
+            format!("{name} holds no operation, read as {}", format.name()),
+            "leave --from out, and the content shows the format",
+        ),
+        None => (
+            format!("{name} holds no operation"),
+            "look whether the file is whole, and a history at all",
+        ),
+    };
+    Err(Error::with_remedy(what, remedy))
+}
+
+/// Reads a report of etcd's robustness tests from a folder.
+fn read_report(folder: &Path, format: Option<FileFormat>, room: Room) -> Result<History, Error> {
+    let name = folder.display();
+    if let Some(format) = format.filter(|f| *f != FileFormat::EtcdReport) {
+        let what = format!("{name} is a folder, and {} is the format of a file", format.name());
+        return Err(Error::with_remedy(what, "name the file, or leave --from out"));
+    }
+    let files = report_files(folder, room).map_err(|error| Error::unreadable(folder, &error))?;
+    if files.is_empty() {
+        return Err(Error::with_remedy(
+            format!(
+                "{name} is a folder, and no report of etcd's robustness tests, in which there are \
+                 files like client-1/operations.json"
+            ),
+            match history_below(folder) {
+                Some(file) => format!("name a file, as in: quorate check {}", file.display()),
+                None => {
+                    "there is no history in it either: name another folder, or a file".to_owned()
+                }
+            },
+        ));
+    }
+    History::read_report(&files, &name.to_string())
+        .map_err(|error| in_file(&folder.join(error.file).display().to_string(), &error.error))
+}
+
+/// Whether a folder has a report of etcd's robustness tests.
+pub fn is_report(folder: &Path) -> bool {
+    report_files(folder, Room::free()).is_ok_and(|files| !files.is_empty())
+}
+
+/// A file that looks like a history, in a folder or in one of its folders; there may be none.
+pub fn history_below(folder: &Path) -> Option<PathBuf> {
+    let inside = |folder: &Path| history_in(folder).map(|name| folder.join(name));
+    inside(folder).or_else(|| {
+        let entries = fs::read_dir(folder).ok()?;
+        let mut folders: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+        folders.sort();
+        folders.iter().find_map(|folder| inside(folder))
+    })
+}
+
+/// The file that looks like a history in a folder; Jepsen's names come first.
+fn history_in(folder: &Path) -> Option<&'static str> {
+    let jepsens = [
+        "history.edn",
+        "history.txt",
+        "jepsen.log",
+        "history.jsonl",
+        "history.json",
+        "latest/history.edn",
+    ];
+    let has_ending = |ending: &str| {
+        let mut files = fs::read_dir(folder).into_iter().flatten().flatten();
+        files.any(|file| file.path().extension().is_some_and(|own| own == ending))
+    };
+    let any = [("jsonl", "*.jsonl"), ("edn", "*.edn"), ("log", "*.log"), ("json", "*.json")];
+    let named = jepsens.into_iter().find(|name| folder.join(name).is_file());
+    let by_ending = || any.into_iter().find(|(ending, _)| has_ending(ending)).map(|it| it.1);
+    named.or_else(by_ending)
+}
+
+fn report_files(folder: &Path, mut room: Room) -> io::Result<Vec<ReportFile>> {
+    let mut clients: Vec<PathBuf> = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let name = entry?.file_name();
+        if name.to_str().is_some_and(|name| name.starts_with("client-")) {
+            clients.push(name.into());
+        }
+    }
+    // By number: client-2 comes before client-10.
+    clients.sort_by_key(|client| (client.as_os_str().len(), client.clone()));
+    let mut files = Vec::new();
+    for client in clients {
+        for kind in ["operations.json", "watch.json"] {
+            let name = client.join(kind);
+            match read_text(&folder.join(&name), &mut room) {
+                Ok(text) => files.push(ReportFile { name: name.display().to_string(), text }),
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) => {
+                    let what = format!("{}: {error}", name.display());
+                    return Err(io::Error::new(error.kind(), what));
+                }
+            }
+        }
+    }
+    Ok(files)
+}
+
+/// Reads a whole file in any encoding, and takes its share of the room.
+fn read_text(file: &Path, room: &mut Room) -> io::Result<String> {
+    let mut text = String::new();
+    decode(BufReader::new(File::open(file)?), *room)?.read_to_string(&mut text)?;
+    *room = room.after(text.len() as u64)?;
+    Ok(text)
+}
+
+fn in_file(name: &str, error: &ReadError) -> Error {
+    match error {
+        ReadError::Line { line, column, problem } => {
+            let column = column.map_or(String::new(), |column| format!("{column}:"));
+            let what = format!("{name}:{line}:{column} {problem}");
+            match problem {
+                Problem::UnknownFormat => {
+                    Error::with_remedy(what, "if it is one of them, say which with --from")
+                }
+                _ => Error::new(what),
+            }
+        }
+        ReadError::Io { source, .. } if source.kind() == ErrorKind::OutOfMemory => {
+            Error::unreadable(Path::new(name), source)
+        }
+        other => Error::new(format!("{name}: {other}")),
+    }
+}

@@ -1,0 +1,227 @@
+//! The options of judging, and the choice of the way in which a history is judged.
+
+use std::borrow::Cow;
+use std::io::BufRead;
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use quorate_checker::Verdict;
+use quorate_history::{FileFormat, History, Model, Remarks, Value};
+
+use crate::error::Error;
+use crate::input::{self, name_of};
+use crate::judgement::Judgement;
+use crate::limits::Limits;
+use crate::memory::Room;
+use crate::streaming;
+use crate::whole::{self, Wanted};
+
+/// Judges histories. Its options are those of `quorate check`; `None` stands for an option's default.
+#[derive(Clone, Default)]
+#[must_use]
+pub struct Judge<'a> {
+    format: Option<FileFormat>,
+    model: Option<Model>,
+    initial: Option<Value>,
+    limits: Limits<'a>,
+    wanted: Wanted,
+}
+
+impl<'a> Judge<'a> {
+    /// Judges as `quorate check` does without options.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Reads this format, instead of the one that the content shows.
+    pub fn format(mut self, format: impl Into<Option<FileFormat>>) -> Self {
+        self.format = format.into();
+        self
+    }
+
+    /// Refuses histories of any other model.
+    pub fn model(mut self, model: impl Into<Option<Model>>) -> Self {
+        self.model = model.into();
+        self
+    }
+
+    /// Lets registers start with this value.
+    pub fn initial(mut self, value: impl Into<Option<Value>>) -> Self {
+        self.initial = value.into();
+        self
+    }
+
+    /// Lets each search take this many steps, instead of a million.
+    pub fn steps(mut self, steps: impl Into<Option<u64>>) -> Self {
+        self.limits.steps = steps.into();
+        self
+    }
+
+    /// Lets each search remember this many bytes, instead of 256 MiB.
+    pub fn memory(mut self, bytes: impl Into<Option<u64>>) -> Self {
+        self.limits.memory_bytes = bytes.into();
+        self
+    }
+
+    /// Limits the search by time instead of by steps. `clock` tells the time since any fixed moment, as
+    /// `|| start.elapsed()` does. The verdict may then differ from machine to machine.
+    pub fn timeout(
+        mut self,
+        limit: impl Into<Option<Duration>>,
+        clock: &'a dyn Fn() -> Duration,
+    ) -> Self {
+        self.limits.timeout = limit.into().map(|limit| (limit, clock));
+        self
+    }
+
+    /// Gives up, with an unknown verdict, once another thread has set this flag.
+    pub fn interrupt(mut self, flag: &'a AtomicBool) -> Self {
+        self.limits.interrupt = Some(flag);
+        self
+    }
+
+    /// Reduces an invalid history to a minimal [counterexample](Judgement::counterexample).
+    pub fn minimize(mut self, is_wanted: bool) -> Self {
+        self.wanted.counterexample = is_wanted;
+        self
+    }
+
+    /// Adds to the JSON of a valid history an order in which everything may have taken effect.
+    pub fn witness(mut self, is_wanted: bool) -> Self {
+        self.wanted.witness = is_wanted;
+        self
+    }
+
+    /// Looks for a [proof](Judgement::proof) of the verdict.
+    pub fn certificate(mut self, is_wanted: bool) -> Self {
+        self.wanted.certificate = is_wanted;
+        self
+    }
+
+    /// Judges a file, standard input (`-`), or the folder of a report of etcd's robustness tests. The
+    /// verdict is unknown if the history has to be held as a whole, and the free memory is too small.
+    ///
+    /// # Errors
+    /// If it is no history, or an option does not apply to it.
+    pub fn file(&self, file: impl AsRef<Path>) -> Result<Judgement, Error> {
+        let file = file.as_ref();
+        if self.may_stream()
+            && let Some(judged) =
+                self.limits.phase(|options| streaming::judge(file, self.model, options))?
+        {
+            return Ok(judged);
+        }
+        let read = |room, remarks: &mut _| input::read_noting(file, self.format, room, remarks);
+        let mut judged = self.read(name_of(file), Room::free(), read)?;
+        if judged.model.is_none() {
+            (judged.model, judged.operations) = streaming::measure(file)?;
+        }
+        Ok(judged)
+    }
+
+    /// Judges what a file could hold. Reports and errors call it `name`.
+    ///
+    /// # Errors
+    /// Like [`Judge::file`].
+    pub fn text(&self, name: &str, text: impl BufRead) -> Result<Judgement, Error> {
+        let read = |room, remarks: &mut _| input::read_from(name, text, self.format, room, remarks);
+        self.read(name.to_owned(), Room::free(), read)
+    }
+
+    /// Judges a history in memory, such as one that a [`Recorder`](quorate_history::Recorder) made.
+    ///
+    /// # Errors
+    /// If an option does not apply to it.
+    pub fn history(&self, history: &History) -> Result<Judgement, Error> {
+        let mut remarks = Remarks::default();
+        remarks.count_all(history);
+        self.judge("history".to_owned(), Cow::Borrowed(history), remarks)
+    }
+
+    /// An order names all operations, and a time limit applies to judging alone, so both need the whole
+    /// history.
+    fn may_stream(&self) -> bool {
+        !self.wanted.witness
+            && !self.wanted.certificate
+            && self.limits.timeout.is_none()
+            && self.format.is_none()
+            && self.initial.is_none()
+    }
+
+    fn read(
+        &self,
+        name: String,
+        room: Room,
+        read: impl FnOnce(Room, &mut Remarks) -> Result<History, Error>,
+    ) -> Result<Judgement, Error> {
+        let mut remarks = Remarks::default();
+        match read(room, &mut remarks) {
+            Ok(history) => self.judge(name, Cow::Owned(history), remarks),
+            Err(error) if error.is_too_large => {
+                let mut judged = Judgement::new(name, None, 0, remarks);
+                judged.decide(Verdict::Unknown { reason: room.shortage() });
+                Ok(judged)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn judge(
+        &self,
+        name: String,
+        mut history: Cow<'_, History>,
+        mut remarks: Remarks,
+    ) -> Result<Judgement, Error> {
+        let model = history.model();
+        if let Some(asked) = self.model.filter(|asked| *asked != model) {
+            let what = format!("{name}:1: the history is of model {model}, not {asked}");
+            return Err(Error::with_remedy(what, format!("use --model {model}, or leave it out")));
+        }
+        if let Some(value) = &self.initial {
+            if !history.has_registers() {
+                let what = format!("{name}: --initial is for registers, and there are none");
+                return Err(Error::with_remedy(what, "leave it out"));
+            }
+            history = Cow::Owned(history.into_owned().starting_with(value));
+            (remarks.initial, remarks.doubtful_initial) = (None, None);
+        }
+        let operations = history.operations() - history.operations_before();
+        let mut judged = Judgement::new(name, Some(model), operations, remarks);
+        whole::judge(&mut judged, &history, &self.limits, self.wanted);
+        if let Cow::Owned(history) = history {
+            judged.history = Some(history);
+        }
+        Ok(judged)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ruzstd::encoding::{CompressionLevel, compress_to_vec};
+
+    use super::*;
+
+    #[test]
+    fn a_text_that_outgrows_the_free_memory_is_unknown_in_any_format_and_encoding() {
+        let edn =
+            "{:process 0 :type :invoke :f :read}\n{:process 0 :type :ok :f :read :value nil}\n"
+                .repeat(2_000);
+        let mut own = Vec::new();
+        History::read_any(edn.as_bytes(), None, "").unwrap().write(&mut own).unwrap();
+        let zstd = compress_to_vec(edn.as_bytes(), CompressionLevel::Fastest);
+        let utf_16 = edn.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for text in [edn.into_bytes(), own, zstd, utf_16] {
+            let read =
+                |room, remarks: &mut _| input::read_from("a", &text[..], None, room, remarks);
+            let judge =
+                |free_bytes| Judge::new().read("a".into(), Room::of(free_bytes), read).unwrap();
+            assert!(judge(100 << 20).is_valid());
+            let report = judge(1 << 20).to_string();
+            assert!(
+                report.starts_with("unknown") && report.ends_with("1 MiB of memory are left"),
+                "{report}"
+            );
+        }
+    }
+}

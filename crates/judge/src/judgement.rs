@@ -1,0 +1,209 @@
+//! All that was found out about a history, and its report for people.
+
+use std::fmt::{self, Display};
+
+use quorate_checker::{Guarantee, Verdict};
+use quorate_history::{Effect, EventKind, History, Model, OperationId, Place, Remarks, Time};
+use quorate_page::Finding;
+use serde::Serialize;
+
+use crate::counterexample::Counterexample;
+use crate::explain::Explanation;
+use crate::guarantees;
+use crate::notes::notes;
+use crate::proof::Proof;
+use crate::text::{Exactly, Paint, plural};
+
+/// The result for one history. It displays as the report of `quorate check`, and serializes as the
+/// fields of its JSON.
+#[derive(Debug)]
+pub struct Judgement {
+    name: String,
+    /// `None` if the file was too large to be read.
+    pub(crate) model: Option<Model>,
+    pub(crate) verdict: Verdict,
+    pub(crate) operations: usize,
+    /// How much of an invalid history is valid, if that was found out.
+    pub(crate) valid_until: Option<ValidUntil>,
+    /// Why an invalid history is invalid, in words.
+    pub(crate) explanation: Option<Explanation>,
+    /// The few operations that refute an invalid history, if they were asked for.
+    pub(crate) counterexample: Option<Counterexample>,
+    /// An order that explains all answers of a valid history, if it was asked for.
+    pub(crate) witness: Option<Vec<Effect>>,
+    /// The verdict for each guarantee.
+    pub(crate) each: Vec<(Guarantee, Verdict)>,
+    pub(crate) proof: Option<Proof>,
+    /// The parts of the file that the verdict does not cover.
+    pub(crate) remarks: Remarks,
+    pub(crate) history: Option<History>,
+}
+
+impl Judgement {
+    /// A judgement that has no verdict yet.
+    pub(crate) fn new(
+        name: String,
+        model: Option<Model>,
+        operations: usize,
+        remarks: Remarks,
+    ) -> Self {
+        Self {
+            name,
+            model,
+            verdict: Verdict::Unknown { reason: "it was not judged".to_owned() },
+            operations,
+            valid_until: None,
+            explanation: None,
+            counterexample: None,
+            witness: None,
+            each: Vec::new(),
+            proof: None,
+            remarks,
+            history: None,
+        }
+    }
+
+    /// Takes the checker's verdict. A history without any informative answer cannot count as valid.
+    pub(crate) fn decide(&mut self, verdict: Verdict) {
+        self.verdict = verdict;
+        if self.remarks.is_blind() {
+            self.doubt("no answer says anything, so there is nothing to judge");
+        }
+    }
+
+    /// Turns a valid verdict into an unknown one, for a reason that the history does not show.
+    pub fn doubt(&mut self, reason: impl Into<String>) {
+        if self.is_valid() {
+            self.verdict = Verdict::Unknown { reason: reason.into() };
+        }
+    }
+
+    /// Valid, invalid with the violation, or unknown with the reason.
+    pub fn verdict(&self) -> &Verdict {
+        &self.verdict
+    }
+
+    /// Whether the verdict is neither invalid nor unknown.
+    pub fn is_valid(&self) -> bool {
+        self.verdict == Verdict::Valid
+    }
+
+    /// The operations that refute an invalid history: the fewest, if it was
+    /// [minimized](crate::Judge::minimize).
+    pub fn counterexample(&self) -> Option<&[OperationId]> {
+        let Verdict::Invalid(violation) = &self.verdict else { return None };
+        Some(self.counterexample.as_ref().map_or(&violation.operations, |few| &few.operations))
+    }
+
+    /// The certificate, if one was [asked for](crate::Judge::certificate) and found within the limits.
+    pub fn proof(&self) -> Option<&Proof> {
+        self.proof.as_ref()
+    }
+
+    /// The history that was read, unless it was too large to be kept.
+    pub fn history(&self) -> Option<&History> {
+        self.history.as_ref()
+    }
+
+    /// What the verdict does not cover, and what it assumes: a line for each.
+    pub fn notes(&self) -> Vec<String> {
+        notes(&self.name, &self.remarks, &self.verdict)
+    }
+
+    /// The first line of the report, with the time that judging took if the caller has measured it.
+    pub fn heading(&self, paint: Paint, took: Option<&dyn Display>) -> String {
+        let verdict = format!("{:<7}", self.verdict.name());
+        let verdict = match self.verdict {
+            Verdict::Valid => paint.green(verdict),
+            Verdict::Invalid(_) => paint.bold_red(verdict),
+            Verdict::Unknown { .. } => paint.yellow(verdict),
+        };
+        let size = match self.model {
+            Some(model) => format!("{model}, {}", plural(self.operations as u64, "operation")),
+            None => "not read".to_owned(),
+        };
+        let took = took.map_or_else(String::new, |took| format!(", {took}"));
+        format!("{verdict}  {}  {}", self.name, paint.dim(format_args!("({size}{took})")))
+    }
+
+    /// The other lines of the report, each after a line break.
+    pub fn details(&self, paint: Paint) -> String {
+        let mut text = String::new();
+        match (&self.verdict, &self.explanation) {
+            (Verdict::Invalid(violation), Some(explanation)) => {
+                text += &explanation.in_words(paint);
+                text += &format!("\n  guarantee:  {}", violation.guarantee);
+                if let Some(until) = &self.valid_until {
+                    text += &format!("\n  valid for:  {}", until.in_words());
+                }
+                if let Some(counterexample) = &self.counterexample {
+                    text += &counterexample.in_words(explanation, paint);
+                }
+            }
+            (Verdict::Unknown { reason }, _) => text += &format!("\n  {reason}"),
+            _ => {}
+        }
+        text + &guarantees::in_words(&self.each, &self.verdict)
+    }
+
+    /// The results as a page shows them.
+    pub fn finding(&self) -> Finding {
+        let Some(explanation) = &self.explanation else {
+            let is_sound = self.verdict == Verdict::Valid;
+            let sentences = match &self.verdict {
+                Verdict::Unknown { reason } => {
+                    vec![format!("Nobody knows whether it is valid: {reason}.")]
+                }
+                _ => vec!["Valid: the store could have answered so.".to_owned()],
+            };
+            return Finding { sentences, is_sound, ..Finding::default() };
+        };
+        Finding {
+            sentences: explanation.sentences.clone(),
+            operations: explanation.rows.iter().map(|row| row.operation).collect(),
+            wrong: if let [only] = explanation.wrong[..] { Some(only) } else { None },
+            valid_until: self.valid_until.as_ref().map(|until| until.time.0),
+            ..Finding::default()
+        }
+    }
+}
+
+impl Display for Judgement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let plain = Paint::new(false);
+        write!(f, "{}{}", self.heading(plain, None), self.details(plain))
+    }
+}
+
+/// The first answer that no store would have given after the events before it.
+#[derive(Debug, Serialize)]
+pub(crate) struct ValidUntil {
+    /// The number of events before it.
+    pub(crate) events: usize,
+    pub(crate) operation: OperationId,
+    pub(crate) time: Time,
+    #[serde(skip)]
+    pub(crate) place: Option<Place>,
+}
+
+impl ValidUntil {
+    pub(crate) fn of(history: &History, events: usize) -> Option<Self> {
+        let event = &history.events()[events];
+        let EventKind::Operation { id: operation, .. } = event.kind else { return None };
+        let (place, events) = (history.place(events), history.in_file(events));
+        Some(Self { events, operation, time: event.time, place })
+    }
+
+    /// The place in the file's own terms, as far as it has them.
+    fn in_words(&self) -> String {
+        let events = plural(self.events as u64, "event");
+        let time = match self.place {
+            Some(Place { is_timed: false, .. }) => String::new(),
+            _ => format!(", at {}", Exactly(self.time.0)),
+        };
+        match self.place {
+            Some(Place { line, .. }) => format!("{events}, before line {line}{time}"),
+            None => format!("{events}, before operation {}'s answer{time}", self.operation),
+        }
+    }
+}

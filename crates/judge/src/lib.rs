@@ -1,0 +1,49 @@
+//! What `quorate check` does, as a library: it reads a history in any format, judges it, explains an
+//! invalid one, minimizes it, and proves the verdict.
+//!
+//! ```
+//! use quorate_judge::Judge;
+//!
+//! let stale_read = "
+//!     {:process 0, :type :invoke, :f :write, :value 1}
+//!     {:process 0, :type :ok,     :f :write, :value 1}
+//!     {:process 1, :type :invoke, :f :read,  :value nil}
+//!     {:process 1, :type :ok,     :f :read,  :value nil}";
+//! let judgement = Judge::new().certificate(true).text("example", stale_read.as_bytes())?;
+//!
+//! assert!(!judgement.is_valid());
+//! assert!(judgement.to_string().contains("but it can only have been 1"));
+//! let (proof, history) = judgement.proof().zip(judgement.history()).expect("it is small");
+//! assert_eq!(proof.verify(history), Ok(()));
+//! # Ok::<(), quorate_judge::Error>(())
+//! ```
+//!
+//! [`Judge::file`] takes a path, and [`Judge::history`] a history in memory. The crate reads no clock
+//! and prints nothing.
+
+mod counterexample;
+mod encoding;
+mod error;
+mod evidence;
+mod explain;
+mod guarantees;
+pub mod input;
+mod json;
+mod judge;
+mod judgement;
+mod limits;
+mod memory;
+mod notes;
+mod proof;
+mod streaming;
+pub mod text;
+mod timeline;
+mod whole;
+
+pub use error::Error;
+pub use judge::Judge;
+pub use judgement::Judgement;
+pub use proof::Proof;
+pub use quorate_checker::Verdict;
+/// The types of histories and their recorder, so that a user needs no dependency but this crate.
+pub use quorate_history as history;

@@ -1,0 +1,134 @@
+//! Finds out how much memory this process may still take, so that no check begins work that would
+//! need more: a process that runs out of memory dies without a message.
+#![expect(clippy::disallowed_methods, reason = "the system says it in files")]
+
+use std::fs;
+use std::io::{self, BufRead, ErrorKind, Read};
+
+/// A history in memory takes up to this many times the space of its text, its explanation included.
+const BYTES_PER_TEXT_BYTE: u64 = 8;
+
+/// The memory that a history may take, and how much of its text has been read.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Room {
+    free_bytes: u64,
+    text_bytes: u64,
+}
+
+impl Room {
+    pub(crate) const UNLIMITED: Self = Self::of(u64::MAX);
+
+    pub(crate) const fn of(free_bytes: u64) -> Self {
+        Self { free_bytes, text_bytes: 0 }
+    }
+
+    /// All that the system has left for this process.
+    pub(crate) fn free() -> Self {
+        bytes_left().map_or(Self::UNLIMITED, Self::of)
+    }
+
+    /// The room after this many more bytes of text; an error of kind `OutOfMemory` if they do not fit.
+    pub(crate) fn after(self, text_bytes: u64) -> io::Result<Self> {
+        let text_bytes = self.text_bytes.saturating_add(text_bytes);
+        if text_bytes.saturating_mul(BYTES_PER_TEXT_BYTE) > self.free_bytes {
+            return Err(io::Error::new(ErrorKind::OutOfMemory, self.shortage()));
+        }
+        Ok(Self { text_bytes, ..self })
+    }
+
+    /// Why a history that does not fit is not judged.
+    pub(crate) fn shortage(self) -> String {
+        format!(
+            "it has to be held as a whole, which takes up to {BYTES_PER_TEXT_BYTE} times the size of its \
+             text, and {} MiB of memory are left",
+            self.free_bytes >> 20
+        )
+    }
+
+    /// Makes a text fail once it outgrows the room. Pipes and compressed files have no known size.
+    pub(crate) fn limit(self, input: impl BufRead) -> impl BufRead {
+        Limited { input, room: self }
+    }
+}
+
+struct Limited<R> {
+    input: R,
+    room: Room,
+}
+
+impl<R: Read> Read for Limited<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let bytes = self.input.read(buffer)?;
+        self.room = self.room.after(bytes as u64)?;
+        Ok(bytes)
+    }
+}
+
+impl<R: BufRead> BufRead for Limited<R> {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        self.room.after(0)?;
+        self.input.fill_buf()
+    }
+
+    fn consume(&mut self, bytes: usize) {
+        self.room.text_bytes += bytes as u64;
+        self.input.consume(bytes);
+    }
+}
+
+/// The most that a search may remember, whatever the caller allows. Its count is an estimate, so it gets
+/// half of what is left.
+pub(crate) fn for_search() -> u64 {
+    bytes_left().map_or(u64::MAX, |left| left / 2)
+}
+
+/// The number of bytes that are left; `None` if the system does not say.
+pub(crate) fn bytes_left() -> Option<u64> {
+    let limits = [address_space(), machine(), group()];
+    limits.into_iter().flatten().min()
+}
+
+/// The bytes that `ulimit -v` leaves. That limit also counts reserved memory, which can be as much
+/// again.
+fn address_space() -> Option<u64> {
+    let limit = number_after("/proc/self/limits", "Max address space")?;
+    Some(limit.saturating_sub(number_after("/proc/self/status", "VmSize:")? * 1024) / 2)
+}
+
+fn machine() -> Option<u64> {
+    Some(number_after("/proc/meminfo", "MemAvailable:")? * 1024)
+}
+
+/// The bytes that are left to a container.
+fn group() -> Option<u64> {
+    let read = |name: &str| fs::read_to_string(format!("/sys/fs/cgroup/memory.{name}")).ok();
+    // Without a limit, the file holds `max`.
+    let limit = first_number(&read("max")?)?;
+    // The kernel gives cached files up before it kills a process.
+    let cached = ["active_file", "inactive_file"]
+        .map(|kind| number_after("/sys/fs/cgroup/memory.stat", kind).unwrap_or(0));
+    let used = first_number(&read("current")?)?.saturating_sub(cached.iter().sum());
+    Some(limit.saturating_sub(used))
+}
+
+/// The number in the line of a file that has this beginning.
+fn number_after(file: &str, beginning: &str) -> Option<u64> {
+    let text = fs::read_to_string(file).ok()?;
+    first_number(text.lines().find_map(|line| line.strip_prefix(beginning))?)
+}
+
+fn first_number(text: &str) -> Option<u64> {
+    text.split_whitespace().next()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_limits_are_read_from_proc() {
+        assert_eq!(first_number("   24105 kB\n"), Some(24105));
+        assert_eq!(first_number("max\n"), None);
+        assert!(bytes_left().is_none_or(|left| left > 1 << 20));
+    }
+}

@@ -1,0 +1,96 @@
+//! Certificates and their files. The checker supplies their contents. The verifier, which shares no
+//! code with it, decides whether they prove anything.
+#![expect(clippy::disallowed_types, reason = "certificates are files")]
+
+use std::fs::File;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+
+use quorate_history::{Certificate, History};
+use serde::{Deserialize, Serialize};
+
+use crate::error::Error;
+use crate::evidence;
+
+const FORMAT: &str = "quorate-certificate";
+const VERSION: u64 = 1;
+const WRITTEN_BY: &str = "certificates are written by: quorate check FILE --certificate FILE";
+
+/// A certificate of any kind.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+#[non_exhaustive]
+pub enum Proof {
+    /// An order in real time that explains all answers, or a few answers that have none.
+    Order(Certificate),
+}
+
+/// A line of a file of certificates.
+#[derive(Serialize, Deserialize)]
+struct Line<P> {
+    format: String,
+    version: u64,
+    /// The path of the history, as `quorate check` was given it.
+    history: String,
+    #[serde(flatten)]
+    proof: P,
+}
+
+impl Proof {
+    /// The verdict that it claims: `valid` or `invalid`.
+    pub fn verdict(&self) -> &'static str {
+        match self {
+            Self::Order(Certificate::Valid { .. }) => "valid",
+            Self::Order(Certificate::Invalid { .. }) => "invalid",
+        }
+    }
+
+    /// Checks it against a history, as `quorate verify` does.
+    ///
+    /// # Errors
+    /// Why it proves nothing, in one sentence.
+    pub fn verify(&self, history: &History) -> Result<(), String> {
+        match self {
+            Self::Order(certificate) => evidence::verify(history, certificate),
+        }
+    }
+
+    /// Its line in a file of certificates, which names the file of the history.
+    pub fn to_line(&self, history: &Path) -> String {
+        let (format, history) = (FORMAT.to_owned(), history.display().to_string());
+        let line = Line { format, version: VERSION, history, proof: self };
+        serde_json::to_string(&line).expect("a certificate is JSON")
+    }
+
+    /// Reads a file of certificates: for each line, the file of the history and its proof.
+    ///
+    /// # Errors
+    /// If the file cannot be read or is empty, and for each line that is no certificate.
+    pub fn read(
+        path: &Path,
+    ) -> Result<impl Iterator<Item = Result<(PathBuf, Self), Error>>, Error> {
+        let name = path.display();
+        let file = File::open(path).map_err(|error| Error::unreadable(path, &error))?;
+        let mut lines = BufReader::new(file).lines().enumerate().peekable();
+        if lines.peek().is_none() {
+            return Err(Error::with_remedy(format!("{name} holds no certificate"), WRITTEN_BY));
+        }
+        Ok(lines.map(move |(index, line)| {
+            let place = format!("{name}:{}", index + 1);
+            let line = line.map_err(|error| Error::new(format!("{place}: {error}")))?;
+            parse(&line, &place).map(|line| (line.history.into(), line.proof))
+        }))
+    }
+}
+
+fn parse(line: &str, place: &str) -> Result<Line<Proof>, Error> {
+    let remedy = WRITTEN_BY;
+    let parsed: Line<Proof> = serde_json::from_str(line)
+        .map_err(|error| Error::with_remedy(format!("{place}: no certificate: {error}"), remedy))?;
+    if parsed.format != FORMAT || parsed.version != VERSION {
+        let Line { format, version, .. } = parsed;
+        let what = format!("{place}: {format} of version {version}, not {FORMAT} of {VERSION}");
+        return Err(Error::with_remedy(what, remedy));
+    }
+    Ok(parsed)
+}

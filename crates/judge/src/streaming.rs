@@ -1,0 +1,77 @@
+//! Judges a large file in our own format without keeping it in memory.
+
+use std::cell::RefCell;
+use std::path::Path;
+
+use quorate_checker::{Found, Options, Verdict, Violation, check_while_reading};
+use quorate_history::{EventKind, Header, History, Model, Step};
+
+use crate::error::Error;
+use crate::explain::Explanation;
+use crate::input::{self, name_of};
+use crate::judgement::{Judgement, ValidUntil};
+
+/// `None` if the history has to be read as a whole, or is not of the model that was `asked` for.
+pub(crate) fn judge(
+    file: &Path,
+    asked: Option<Model>,
+    options: &Options<'_>,
+) -> Result<Option<Judgement>, Error> {
+    let remarks = RefCell::default();
+    let Some((model, events)) = input::stream(file, &remarks) else { return Ok(None) };
+    if asked.is_some_and(|asked| asked != model) {
+        return Ok(None);
+    }
+    let found = check_while_reading(model, events, options)?;
+    let Some(Found { report, each, valid_until }) = found else { return Ok(None) };
+    let mut judged = Judgement::new(name_of(file), Some(model), report.operations, remarks.take());
+    judged.decide(report.verdict);
+    judged.each = each;
+    judged.valid_until = valid_until.map(|(events, operation, time)| ValidUntil {
+        events,
+        operation,
+        time,
+        place: None,
+    });
+    if let Verdict::Invalid(violation) = &judged.verdict {
+        let named = read_operations(file, violation, judged.valid_until.as_ref())?;
+        let wrong = judged.valid_until.as_ref().map(|until| until.operation);
+        judged.explanation = Some(Explanation::new(&named, violation, wrong, &[], options));
+    }
+    Ok(Some(judged))
+}
+
+/// The model and the number of operations of a file that does not fit into memory, if it can be streamed.
+pub(crate) fn measure(file: &Path) -> Result<(Option<Model>, usize), Error> {
+    let remarks = RefCell::default();
+    let Some((model, events)) = input::stream(file, &remarks) else { return Ok((None, 0)) };
+    let mut operations = 0;
+    for event in events {
+        let is_invoked = |kind| matches!(kind, EventKind::Operation { step: Step::Invoke(_), .. });
+        operations += usize::from(is_invoked(event?.kind));
+    }
+    Ok((Some(model), operations))
+}
+
+/// Reads the operations of a large file again that a violation names. Of a watch's responses it
+/// keeps only the one that completes the violation.
+fn read_operations(
+    file: &Path,
+    violation: &Violation,
+    until: Option<&ValidUntil>,
+) -> Result<History, Error> {
+    let remarks = RefCell::default();
+    let changed = || Error::new(format!("{} has changed since it was judged", name_of(file)));
+    let (model, all) = input::stream(file, &remarks).ok_or_else(changed)?;
+    let mut events = Vec::new();
+    for (at, event) in all.enumerate() {
+        let event = event?;
+        let EventKind::Operation { id, step, .. } = &event.kind else { continue };
+        let is_last = until.is_some_and(|until| until.events == at);
+        if violation.operations.contains(id) && (is_last || !matches!(step, Step::Watch(_))) {
+            events.push(event);
+        }
+    }
+    let header = Header { model, source: serde_json::Map::new() };
+    History::new(header, events).map_err(|_| changed())
+}

@@ -1,0 +1,139 @@
+//! Colors, numbers and sentences, as reports print them.
+
+use std::fmt;
+
+/// Puts text in color, or leaves it alone.
+#[derive(Clone, Copy, Debug)]
+pub struct Paint(bool);
+
+impl Paint {
+    /// Uses the escape codes of terminals if `has_colors`.
+    pub const fn new(has_colors: bool) -> Self {
+        Self(has_colors)
+    }
+
+    fn with(self, code: &str, text: impl fmt::Display) -> String {
+        if self.0 { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_string() }
+    }
+
+    /// The text in bold.
+    pub fn bold(self, text: impl fmt::Display) -> String {
+        self.with("1", text)
+    }
+
+    /// The text in a dim color.
+    pub fn dim(self, text: impl fmt::Display) -> String {
+        self.with("2", text)
+    }
+
+    /// The text in bold green.
+    pub fn bold_green(self, text: impl fmt::Display) -> String {
+        self.with("1;32", text)
+    }
+
+    /// The text in green.
+    pub fn green(self, text: impl fmt::Display) -> String {
+        self.with("32", text)
+    }
+
+    /// The text in yellow.
+    pub fn yellow(self, text: impl fmt::Display) -> String {
+        self.with("33", text)
+    }
+
+    /// The text in bold red.
+    pub fn bold_red(self, text: impl fmt::Display) -> String {
+        self.with("1;31", text)
+    }
+}
+
+/// A count with thousands separators: `1,234,567`.
+pub fn count(number: u64) -> String {
+    let digits = number.to_string();
+    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+/// A count with its noun: `1 operation`, `1,204 operations`.
+pub fn plural(number: u64, noun: &str) -> String {
+    let ending = if number == 1 { "" } else { "s" };
+    format!("{} {noun}{ending}", count(number))
+}
+
+/// A time in nanoseconds, in the largest unit that shows it exactly without additional digits.
+pub(crate) struct Exactly(pub(crate) u64);
+
+impl fmt::Display for Exactly {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (unit, name, digits) = match self.0 {
+            1_000_000_000.. => (1_000_000_000, "s", 9),
+            1_000_000.. => (1_000_000, "ms", 6),
+            1_000.. => (1_000, "µs", 3),
+            _ => (1, "ns", 0),
+        };
+        let text = format!("{}.{:0digits$}", self.0 / unit, self.0 % unit);
+        write!(f, "{} {name}", text.trim_end_matches('0').trim_end_matches('.'))
+    }
+}
+
+/// Makes a sentence, with a capital letter and a full stop.
+pub(crate) fn sentence(prefix: &str, text: &str) -> String {
+    let mut letters = text.chars();
+    let first = letters.next().filter(|_| prefix.is_empty());
+    match first {
+        Some(first) => format!("{}{}.", first.to_uppercase(), letters.as_str()),
+        None => format!("{prefix}{text}."),
+    }
+}
+
+/// Lines of at most `width` characters, broken between words.
+pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
+    let mut lines = vec![String::new()];
+    for word in text.split(' ') {
+        let line = lines.last_mut().expect("there is one");
+        if line.is_empty() {
+            *line += word;
+        } else if line.chars().count() + 1 + word.chars().count() <= width {
+            line.push(' ');
+            *line += word;
+        } else {
+            lines.push(word.to_owned());
+        }
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_have_thousands_separators() {
+        for (number, text) in
+            [(0, "0"), (999, "999"), (1_000, "1,000"), (12_345, "12,345"), (1_234_567, "1,234,567")]
+        {
+            assert_eq!(count(number), text);
+        }
+        assert_eq!(plural(1, "operation"), "1 operation");
+        assert_eq!(plural(2_000, "file"), "2,000 files");
+    }
+
+    #[test]
+    fn moments_are_shown_with_every_digit_that_they_have() {
+        for (nanos, text) in [
+            (0, "0 ns"),
+            (70, "70 ns"),
+            (210_000, "210 µs"),
+            (12_304_050_000, "12.30405 s"),
+            (4_000_000_010, "4.00000001 s"),
+        ] {
+            assert_eq!(Exactly(nanos).to_string(), text);
+        }
+    }
+}

@@ -8,6 +8,7 @@
 mod answer;
 mod auth;
 mod certificate;
+mod consistency;
 mod data;
 mod error;
 mod etcd;
@@ -35,6 +36,7 @@ pub use answer::{
 };
 pub use auth::{Allows, AuthChange};
 pub use certificate::{Certificate, Effect};
+pub use consistency::{Consistency, Isolation, Precedence};
 pub use data::{Data, Value};
 pub use error::{Problem, ReadError};
 pub use etcd::{

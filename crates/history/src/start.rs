@@ -39,6 +39,17 @@ impl History {
                 && self.events().iter().filter_map(invoked).all(is_of_registers)
     }
 
+    /// How many operations at the beginning only give registers their initial value. They precede all others
+    /// at every consistency level, and `convert` keeps them.
+    #[must_use]
+    pub fn initial_writes(&self) -> usize {
+        if !self.header().source.contains_key(START) {
+            return 0;
+        }
+        let all_keys = self.events().iter().filter_map(invoked).flat_map(keys);
+        if self.model() == Model::Register { all_keys.collect::<BTreeSet<_>>().len() } else { 1 }
+    }
+
     /// The same history of registers that all start with a value: it is written to each before anything
     /// else. It takes the place of another start that was chosen so.
     #[must_use]

@@ -7,6 +7,7 @@
 
 mod budget;
 mod few;
+mod isolation;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +16,7 @@ use quorate_history::{Certificate, Effect, EventKind, History, Model, OperationI
 use serde_json::{Value as Json, json};
 
 pub use budget::Budget;
+pub use isolation::{verify_at, verify_at_within};
 
 /// The memory that [`Verifier::verify`] allows its search.
 const MAX_MEMORY_BYTES: u64 = 1 << 30;
@@ -138,7 +140,7 @@ impl Verifier {
             if *latest > *completed {
                 return Err(format!("{name} comes after what was asked for when it was over"));
             }
-            if !may_be_old(op) {
+            if !(is_etcd && may_be_old(op)) {
                 *latest = *invoked.max(latest);
             }
             let fits = if is_etcd {
@@ -186,7 +188,7 @@ impl Verifier {
     }
 }
 
-/// Whether an operation may be answered from an earlier state.
+/// Whether an operation of an etcd store may be answered from an earlier state.
 fn may_be_old(op: &Json) -> bool {
     let old = ["lease_keep_alive", "lease_time_to_live", "compact", "watch"];
     let mut parts = store::list(&op["then"]).iter().chain(store::list(&op["else"]));

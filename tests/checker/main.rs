@@ -14,6 +14,7 @@ mod etcd_validator;
 mod foreign;
 mod generated;
 mod guarantees;
+mod isolation;
 mod limits;
 mod minimize;
 mod reasons;

@@ -92,6 +92,12 @@ impl<'a> Budget<'a> {
         Self { options, limit, share: limit, steps: 0, passed: 0, memory_bytes: 0 }
     }
 
+    /// Raises the limit.
+    pub(crate) const fn extend(&mut self, steps: u64) {
+        self.limit = self.limit.saturating_add(steps);
+        self.share = self.share.saturating_add(steps);
+    }
+
     pub(crate) const fn spent(&self) -> u64 {
         self.steps
     }

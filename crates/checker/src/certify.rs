@@ -15,11 +15,13 @@ use crate::eras::{Doubt, Eras};
 use crate::etcd;
 use crate::joint;
 use crate::kv::Text;
-use crate::minimize::{minimize, shrink_while};
+use crate::minimize::minimize;
 use crate::operations::{NEVER, Operation, Operations, Outcome};
 use crate::register::{self, Register};
 use crate::search::{Entry, Finding, Object, State, entries, search};
+use crate::shrink::shrink_while;
 use crate::table::Set;
+use crate::transactions::{Decision, decide_strict};
 use crate::verdict::Verdict;
 use crate::zones::{self, Access};
 
@@ -125,15 +127,22 @@ fn with_writers(history: &History, few: Vec<OperationId>) -> Vec<OperationId> {
 
 /// An order of the operations of a valid history that explains all answers.
 fn order(history: &History, options: &Options<'_>) -> Option<Vec<Effect>> {
+    if history.model() == Model::Etcd {
+        return etcd::order(
+            &Operations::of(history),
+            &mut Budget::new(options, history.operations()),
+        );
+    }
+    Some(order_by_key(history, options)?.into_iter().map(Effect::Operation).collect())
+}
+
+/// The same of registers or texts: the orders of their keys, one after another.
+pub(crate) fn order_by_key(history: &History, options: &Options<'_>) -> Option<Vec<OperationId>> {
     let operations = Operations::of(history);
     let mut budget = Budget::new(options, history.operations());
-    if history.model() == Model::Etcd {
-        return etcd::order(&operations, &mut budget);
-    }
     let mut order = Vec::with_capacity(operations.0.len());
     for (_, operations) in operations.by_key() {
-        let ids = order_of(history.model(), &operations, &mut budget)?;
-        order.extend(ids.into_iter().map(Effect::Operation));
+        order.extend(order_of(history.model(), &operations, &mut budget)?);
     }
     Some(order)
 }
@@ -145,6 +154,11 @@ pub(crate) fn order_of(
     budget: &mut Budget<'_>,
 ) -> Option<Vec<OperationId>> {
     if operations.iter().any(|operation| joint::is_txn(operation)) {
+        match decide_strict(operations, budget) {
+            Decision::Holds(order) => return Some(order),
+            Decision::Refuted(_) => return None,
+            Decision::Open(_) => {}
+        }
         let mut texts = joint::Texts::of(operations);
         let entries = entries(operations, |operation| texts.call(operation));
         return searched(&mut texts, &entries, budget);

@@ -1,5 +1,6 @@
 //! Texts of the model `kv` that change together, by transactions: all of them are one object, and this is
-//! strict serializability.
+//! strict serializability. This search takes the histories that `transactions` leaves open: those whose values
+//! are not unique, or whose keys are both replaced and appended to.
 //!
 //! Lists, which change by appends alone, keep the search small: the longest text that was read of a list
 //! tells the order of all appends before it. So each state of the list is a beginning of that text, or
@@ -14,6 +15,7 @@ use crate::operations::{Operation, Operations, Outcome};
 use crate::pieces;
 use crate::search::{Finding, Object, State, entries, search};
 use crate::table::{Set, Table};
+use crate::transactions::{Decision, decide_strict};
 use crate::vectors::Vectors;
 use crate::verdict::{Guarantee, Verdict, Violation};
 
@@ -247,6 +249,14 @@ impl Object for Texts<'_> {
 
 /// Judges all texts of a history together.
 pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Verdict {
+    let all: Vec<&Operation<'_>> = operations.0.iter().collect();
+    match decide_strict(&all, budget) {
+        Decision::Holds(_) => return Verdict::Valid,
+        Decision::Refuted(anomaly) => {
+            return Verdict::Invalid(anomaly.violation(Guarantee::StrictSerializability));
+        }
+        Decision::Open(_) => {}
+    }
     // An order of all transactions would also order their operations on each key.
     let found = by_keys(&operations.0, |keys| {
         let mut eras = Eras::default();
@@ -258,7 +268,6 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
     if let Some(violation) = found {
         return Verdict::Invalid(violation);
     }
-    let all: Vec<&Operation<'_>> = operations.0.iter().collect();
     let mut texts = Texts::of(&all);
     let entries = entries(&all, |operation| texts.call(operation));
     match search(&mut texts, &entries, budget) {

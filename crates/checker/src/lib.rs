@@ -6,6 +6,8 @@
 //! should answer, reads no clock and starts no thread: the same history and limits give the same
 //! verdict, always.
 //!
+//! [`isolation`] judges transactions at other consistency levels, and names their anomalies.
+//!
 //! [`Workload`] makes histories that are valid by construction, of any size.
 
 mod budget;
@@ -16,6 +18,7 @@ mod eras;
 mod etcd;
 mod generate;
 mod held;
+pub mod isolation;
 mod joint;
 mod judge;
 mod kv;
@@ -27,7 +30,9 @@ mod pieces;
 mod reasons;
 mod register;
 mod search;
+mod shrink;
 mod table;
+mod transactions;
 mod vectors;
 mod verdict;
 mod windows;
@@ -38,7 +43,7 @@ pub use certify::certify;
 pub use checks::{Found, check, check_each, check_while_reading};
 #[doc(hidden)]
 pub use generate::Random;
-pub use generate::{Generated, Workload};
+pub use generate::{Generated, TransactionKind, Workload};
 pub use minimize::{Counterexample, minimize};
 pub use onset::{Onset, onset};
 pub use reasons::{Cause, Late, Reasons, reasons};

@@ -48,9 +48,9 @@ use std::fmt::Debug;
 use quorate_history::OperationId;
 
 use crate::budget::{Budget, Options};
-use crate::minimize::shrink_while;
 use crate::operations::NEVER;
 use crate::search::{self, Entry, Finding, State, search};
+use crate::shrink::shrink_while;
 use crate::table::entry_bytes;
 use crate::verdict::{Guarantee, Report, Verdict, Violation};
 

@@ -93,6 +93,8 @@ pub enum Guarantee {
     MonotonicWrites,
     /// A client's writes take effect after what it had read before.
     WritesFollowReads,
+    /// The consistency level that was asked for, where that is weaker than strict serializability.
+    Consistency,
 }
 
 impl Guarantee {
@@ -110,6 +112,7 @@ impl fmt::Display for Guarantee {
         f.write_str(match self {
             Self::Linearizability => "linearizability",
             Self::StrictSerializability => "strict serializability",
+            Self::Consistency => "consistency level",
             Self::Revisions => "revisions",
             Self::SerializableReads => "serializable reads",
             Self::Compaction => "compaction",

@@ -7,14 +7,13 @@ use std::io::{self, BufWriter, Write};
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
-use clap::Args;
-use quorate_checker::Workload;
-use quorate_history::{write_event, write_header};
+use clap::{Args, ValueEnum};
+use quorate_checker::{Generated, TransactionKind, Workload};
+use quorate_history::{Consistency, Header, Model, write_event, write_header};
 use quorate_sim::Seed;
 
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::ModelName;
 use crate::output::Output;
 use crate::units::{parse_count, parse_number, parse_ppm, parse_seed, plural};
 
@@ -25,21 +24,33 @@ const EXAMPLES: &str = "\
 Examples:
   quorate generate etcd | quorate check -
   quorate generate etcd --operations 1000000 --clients 100 --unknown 5% --out big.jsonl
-  quorate generate register --values 5 --clients 20 --keys 1 --seed 7";
+  quorate generate register --values 5 --clients 20 --keys 1 --seed 7
+  quorate generate list-append --consistency snapshot-isolation | quorate check -";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum StoreKind {
+    Register,
+    Kv,
+    Etcd,
+    /// Transactions that append to lists and read them
+    ListAppend,
+    /// Transactions that write and read registers
+    RwRegister,
+}
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct GenerateArgs {
     /// The kind of store
     #[arg(value_enum, value_name = "MODEL")]
-    model: ModelName,
+    model: StoreKind,
     /// How many operations the clients invoke
     #[arg(long, value_name = "N", default_value = "1000", value_parser = parse_number::<u64>)]
     operations: u64,
     /// How many clients there are
     #[arg(long, value_name = "N", default_value = "10", value_parser = parse_count::<NonZeroU64>)]
     clients: NonZeroU64,
-    /// How many keys there are
+    /// How many keys there are; of transactions, how many are in use at a time
     #[arg(long, value_name = "N", default_value = "10", value_parser = parse_count::<NonZeroU64>)]
     keys: NonZeroU64,
     /// The share of operations with an unknown outcome; half of them take effect
@@ -54,6 +65,9 @@ pub(crate) struct GenerateArgs {
     /// How many further clients watch for changes (etcd stores only)
     #[arg(long, value_name = "N", default_value = "0", value_parser = parse_number::<u64>)]
     watches: u64,
+    /// The level that the store keeps (transactions only) [default: strict-serializable]
+    #[arg(long, value_name = "LEVEL")]
+    consistency: Option<Consistency>,
     /// The seed of all random choices, decimal or 0x…
     #[arg(long, value_name = "S", default_value = "1", value_parser = parse_seed)]
     seed: Seed,
@@ -63,7 +77,18 @@ pub(crate) struct GenerateArgs {
 }
 
 pub(crate) fn run(args: &GenerateArgs, output: &Output) -> Result<Exit, Error> {
-    let is_etcd = matches!(args.model, ModelName::Etcd);
+    let (model, transactions) = match args.model {
+        StoreKind::Register => (Model::Register, None),
+        StoreKind::Kv => (Model::Kv, None),
+        StoreKind::Etcd => (Model::Etcd, None),
+        StoreKind::ListAppend => (Model::Kv, Some(TransactionKind::ListAppend)),
+        StoreKind::RwRegister => (Model::Kv, Some(TransactionKind::RwRegister)),
+    };
+    if args.consistency.is_some() && transactions.is_none() {
+        let remedy = "leave it out, or generate list-append or rw-register";
+        return Err(Error::with_remedy("--consistency is for transactions only", remedy));
+    }
+    let is_etcd = model == Model::Etcd;
     let of_etcd = [("--leases", args.leases), ("--watches", args.watches > 0)];
     if let Some((flag, _)) = of_etcd.iter().find(|(_, is_given)| *is_given && !is_etcd) {
         let what = format!("{flag} is for etcd stores only");
@@ -73,7 +98,7 @@ pub(crate) fn run(args: &GenerateArgs, output: &Output) -> Result<Exit, Error> {
         ));
     }
     let workload = Workload {
-        model: args.model.into(),
+        model,
         operations: args.operations,
         clients: args.clients,
         keys: args.keys,
@@ -83,30 +108,34 @@ pub(crate) fn run(args: &GenerateArgs, output: &Output) -> Result<Exit, Error> {
         watches: args.watches,
         seed: args.seed.0,
     };
+    let (header, events) = match transactions {
+        Some(kind) => workload.transactions(kind, args.consistency.unwrap_or_default()),
+        None => (workload.header(), workload.events()),
+    };
     let Some(out) = &args.out else {
-        print(&workload, output);
+        print(&header, events, output);
         return Ok(Exit::Well);
     };
-    let written = File::create(out).and_then(|file| write(&workload, BufWriter::new(file)));
+    let written = File::create(out).and_then(|file| write(&header, events, BufWriter::new(file)));
     written.map_err(|error| Error::unwritable(out, &error))?;
     let operations = plural(args.operations, "operation");
     output.message(format_args!("{}: {operations} of model {}", out.display(), workload.model));
     Ok(Exit::Well)
 }
 
-fn write(workload: &Workload, mut out: impl Write) -> io::Result<()> {
-    write_header(&mut out, &workload.header())?;
-    for event in workload.events() {
+fn write(header: &Header, events: Generated, mut out: impl Write) -> io::Result<()> {
+    write_header(&mut out, header)?;
+    for event in events {
         write_event(&mut out, &event)?;
     }
     out.flush()
 }
 
 /// Ends early if the reader goes away.
-fn print(workload: &Workload, output: &Output) {
+fn print(header: &Header, events: Generated, output: &Output) {
     let mut piece = Vec::with_capacity(2 * PIECE_BYTES);
-    write_header(&mut piece, &workload.header()).expect("memory takes all");
-    for event in workload.events() {
+    write_header(&mut piece, header).expect("memory takes all");
+    for event in events {
         if piece.len() >= PIECE_BYTES {
             output.write(&piece);
             piece.clear();

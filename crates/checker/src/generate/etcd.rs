@@ -249,7 +249,7 @@ impl Store for Keys {
         std::mem::take(&mut self.changes)
     }
 
-    fn ask(&self, random: &mut Random, values: &mut Values) -> Op {
+    fn ask(&mut self, random: &mut Random, values: &mut Values) -> Op {
         let at = random.index(&self.keys);
         let key = self.keys[at].clone();
         if let Some(leases) = &self.leases {

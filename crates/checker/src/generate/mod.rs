@@ -8,6 +8,7 @@ mod etcd;
 mod kv;
 mod random;
 mod register;
+mod transactions;
 mod watch;
 
 use std::cmp::Reverse;
@@ -15,12 +16,13 @@ use std::collections::{BTreeMap, BinaryHeap};
 use std::num::NonZeroU64;
 
 use quorate_history::{
-    ClientId, Data, Event, EventKind, Header, Model, Op, OpResult, OperationId, Step, Time,
-    WatchEvent,
+    ClientId, Consistency, Data, Event, EventKind, Header, Model, Op, OpResult, OperationId, Step,
+    Time, WatchEvent,
 };
 use serde_json::{Map, json};
 
 pub use random::Random;
+pub use transactions::TransactionKind;
 
 use watch::Watcher;
 
@@ -62,10 +64,15 @@ pub struct Workload {
 /// A store that keeps its promises, and what its clients ask for.
 trait Store {
     /// Something that a client may ask for now.
-    fn ask(&self, random: &mut Random, values: &mut Values) -> Op;
+    fn ask(&mut self, random: &mut Random, values: &mut Values) -> Op;
 
     /// Carries out what was asked, and answers.
     fn answer(&mut self, op: &Op) -> OpResult;
+
+    /// Carries out what was asked at the time `invoked`, or refuses it.
+    fn execute(&mut self, op: &Op, _invoked: u64, _random: &mut Random) -> Step {
+        self.refuse(op).map_or_else(|| Step::Ok(self.answer(op)), |error| Step::Fail(error.into()))
+    }
 
     /// Time has passed, by which something may change.
     fn pass(&mut self, _now: u64) {}
@@ -131,7 +138,7 @@ pub struct Generated {
     /// For so long nothing happened; due times do not count it.
     stood_still_ns: u64,
     invoked: u64,
-    asked: BTreeMap<OperationId, Op>,
+    asked: BTreeMap<OperationId, (Op, u64)>,
     answers: BTreeMap<OperationId, Step>,
     watchers: Vec<Watcher>,
 }
@@ -160,6 +167,19 @@ impl Workload {
             "seed": self.seed,
         });
         Header { model: self.model, source: Map::from_iter([("generated".to_owned(), workload)]) }
+    }
+
+    /// The header and the events of a history of transactions, whose model is `kv` whatever `self.model` says.
+    /// Its database keeps `level`: it is serializable, or has snapshot isolation, or reads committed versions.
+    /// Unless the level orders sessions, it also reads stale snapshots. `keys` are in use at a time.
+    #[must_use]
+    pub fn transactions(&self, kind: TransactionKind, level: Consistency) -> (Header, Generated) {
+        let workload = Self { model: Model::Kv, leases: false, ..*self };
+        let mut header = workload.header();
+        header.source["generated"]["consistency"] = json!(level);
+        header.source.insert("workload".to_owned(), kind.name().into());
+        let store = Box::new(transactions::Database::new(kind, level, self.keys.get()));
+        (header, Generated { store, ..workload.events() })
     }
 
     /// The history's events.
@@ -237,14 +257,14 @@ impl Generated {
             if self.random.below(2) == 0 {
                 let effect = now + self.random.below(2 * PATIENCE_NS);
                 self.decide(effect, Due::Effect(id, false));
-                self.asked.insert(id, op.clone());
+                self.asked.insert(id, (op.clone(), now));
             }
         } else {
             let effect = now + self.random.below(MOST_DELAY_NS);
             self.decide(effect, Due::Effect(id, true));
             let answer = effect + self.random.below(MOST_DELAY_NS);
             self.decide(answer, Due::Answer(client, id));
-            self.asked.insert(id, op.clone());
+            self.asked.insert(id, (op.clone(), now));
         }
         (id, Step::Invoke(op))
     }
@@ -264,12 +284,9 @@ impl Iterator for Generated {
                 Due::Request(_) if self.invoked == self.workload.operations => continue,
                 Due::Request(client) => (client, self.invoke(now, client)),
                 Due::Effect(id, is_answered) => {
-                    let op = self.asked.remove(&id).expect("it takes effect once");
+                    let (op, invoked) = self.asked.remove(&id).expect("it takes effect once");
                     self.store.pass(now);
-                    let answer = match self.store.refuse(&op) {
-                        Some(error) => Step::Fail(error.into()),
-                        None => Step::Ok(self.store.answer(&op)),
-                    };
+                    let answer = self.store.execute(&op, invoked, &mut self.random);
                     if is_answered {
                         self.answers.insert(id, answer);
                     }

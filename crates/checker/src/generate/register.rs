@@ -18,7 +18,7 @@ impl Registers {
 }
 
 impl Store for Registers {
-    fn ask(&self, random: &mut Random, values: &mut Values) -> Op {
+    fn ask(&mut self, random: &mut Random, values: &mut Values) -> Op {
         let at = random.index(&self.keys);
         let key = self.keys[at].clone();
         let is_ambiguous = values.different.is_some();

@@ -19,8 +19,8 @@ use quorate_history::{Event, EventKind, History, Model, OperationId, Step, Value
 use crate::budget::{Budget, Options};
 use crate::joint::are_joint;
 use crate::judge::judge;
-use crate::minimize::shrink_while;
 use crate::operations::{NEVER, Operation, Operations, Outcome, key_of};
+use crate::shrink::shrink_while;
 use crate::table::Set;
 use crate::verdict::Verdict;
 

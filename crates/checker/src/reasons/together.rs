@@ -10,8 +10,8 @@ use quorate_history::{Op, RegisterOp, Value};
 
 use super::values::{Needs, is_without_effect, needs, written};
 use crate::budget::Options;
-use crate::minimize::shrink;
 use crate::operations::{NEVER, Operation};
+use crate::shrink::shrink;
 use crate::table::entry_bytes;
 
 /// So many of the last operations are looked at, until they are enough.

@@ -1,0 +1,33 @@
+//! Delta debugging, which makes counterexamples small.
+
+/// Leaves out all that a refutation does not need, first in large pieces and at last one by one, until a
+/// pass over all single ones leaves out none (delta debugging's 1-minimality; Zeller and Hildebrandt 2002).
+pub(crate) fn shrink<T: Clone>(kept: &mut Vec<T>, mut refutes: impl FnMut(&[T]) -> bool) {
+    shrink_while(kept, |rest| Some(refutes(rest)));
+}
+
+/// Like [`shrink`], but ends as soon as `refutes` answers `None`, since its budget is spent.
+pub(crate) fn shrink_while<T: Clone>(
+    kept: &mut Vec<T>,
+    mut refutes: impl FnMut(&[T]) -> Option<bool>,
+) {
+    let mut piece = kept.len().div_ceil(2).max(1);
+    loop {
+        let before = kept.len();
+        let mut from = 0;
+        while from < kept.len() {
+            let to = kept.len().min(from + piece);
+            let rest = [&kept[..from], &kept[to..]].concat();
+            match refutes(&rest) {
+                Some(true) => *kept = rest,
+                Some(false) => from = to,
+                None => return,
+            }
+        }
+        if piece > 1 {
+            piece = piece.div_ceil(2).min(kept.len().max(1));
+        } else if kept.len() == before {
+            return;
+        }
+    }
+}

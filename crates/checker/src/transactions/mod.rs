@@ -1,0 +1,206 @@
+//! Judges transactions at a consistency level: infer first, search last.
+//!
+//! | step | files |
+//! | --- | --- |
+//! | find each read's version, and the anomalies of single keys | `inference`, with `accesses`, `lists`, `registers` |
+//! | derive the dependencies that these force | `dependencies` |
+//! | find a shortest cycle of each kind | `cycles` |
+//! | order the writes that no read orders, or prove that no order fits | `search`, with `solver` and `order` |
+//! | put a cycle or a refutation into words | `explain` |
+
+mod accesses;
+mod anomaly;
+mod cycles;
+mod dependencies;
+mod explain;
+mod findings;
+mod graph;
+mod inference;
+mod lists;
+mod observation;
+mod order;
+mod registers;
+mod search;
+mod solver;
+
+use std::cell::OnceCell;
+
+use quorate_history::{Consistency, Isolation, OperationId, Precedence};
+
+pub use anomaly::{Anomaly, AnomalyKind, Dependency, DependencyKind};
+pub(crate) use explain::no_valid_order;
+
+use crate::budget::{Budget, Options};
+use crate::operations::Operation;
+use crate::verdict::{Guarantee, Violation};
+use dependencies::Dependencies;
+use inference::{Inference, infer};
+use observation::Status;
+use search::Solution;
+
+/// The search gets so many steps for each transaction on top of its limit, since it has to order the writes of
+/// registers even where that is easy.
+const STEPS_PER_TRANSACTION: u64 = 200;
+
+/// The result for one level.
+#[derive(Debug)]
+pub(crate) enum Decision {
+    /// The transactions that took effect, in an order of commits that the level allows.
+    Holds(Vec<OperationId>),
+    Refuted(Anomaly),
+    /// Why it was not decided.
+    Open(String),
+}
+
+/// Which levels imply which in one history.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Hierarchy {
+    /// False if a client invokes an operation at the very time at which its last one completed.
+    real_time_covers_sessions: bool,
+}
+
+impl Hierarchy {
+    pub(crate) fn implies(self, level: Consistency, other: Consistency) -> bool {
+        let orders = (level.precedence(), other.precedence());
+        level.implies(other)
+            && (self.real_time_covers_sessions
+                || orders != (Precedence::RealTime, Precedence::Session))
+    }
+}
+
+/// The transactions of a history, and all that was inferred about them.
+pub(crate) struct Transactions<'o, 'a> {
+    setup: &'o [&'o Operation<'a>],
+    operations: &'o [&'o Operation<'a>],
+    committed: (Inference<'a>, Dependencies),
+    /// Under read uncommitted, a read does not show that its writer committed.
+    uncommitted: OnceCell<(Inference<'a>, Dependencies)>,
+}
+
+fn with_graph(inference: Inference<'_>) -> (Inference<'_>, Dependencies) {
+    let graph = Dependencies::of(&inference.observation);
+    (inference, graph)
+}
+
+impl<'o, 'a> Transactions<'o, 'a> {
+    /// The first `initial_writes` operations only give keys their initial values.
+    pub(crate) fn new(operations: &'o [&'o Operation<'a>], initial_writes: usize) -> Self {
+        let (setup, operations) = operations.split_at(initial_writes.min(operations.len()));
+        let committed = with_graph(infer(setup, operations, Status::Unknown));
+        Self { setup, operations, committed, uncommitted: OnceCell::new() }
+    }
+
+    /// Whether every read tells which write it returned.
+    pub(crate) fn are_unambiguous(&self) -> bool {
+        let Inference { observation, skipped_key, .. } = &self.committed.0;
+        skipped_key.is_none() && observation.keys.iter().all(|key| key.ambiguous.is_empty())
+    }
+
+    /// The steps that a search gets on top of its limit.
+    pub(crate) const fn allowance(&self) -> u64 {
+        STEPS_PER_TRANSACTION * self.operations.len() as u64
+    }
+
+    pub(crate) fn hierarchy(&self) -> Hierarchy {
+        let (Inference { observation, .. }, graph) = &self.committed;
+        let mut sessions = graph.edges.iter().filter(|edge| edge.kind == DependencyKind::Process);
+        let real_time_covers_sessions = sessions.all(|it| {
+            observation.transaction(it.from).completed < observation.transaction(it.to).invoked
+        });
+        Hierarchy { real_time_covers_sessions }
+    }
+
+    /// The anomalies that take no search: of each kind a smallest one. Sessions and real time are used only for
+    /// levels that nothing else rules out.
+    pub(crate) fn inferred_anomalies(&self, options: &Options<'_>) -> Vec<Anomaly> {
+        let ((inference, graph), hierarchy) = (&self.committed, self.hierarchy());
+        let mut anomalies = inference.anomalies.clone();
+        for precedence in [Precedence::Unordered, Precedence::Session, Precedence::RealTime] {
+            for kind in cycles::KINDS {
+                let violates = Consistency::new(kind.0.forbidden_by(), precedence);
+                let is_known =
+                    anomalies.iter().any(|known| hierarchy.implies(violates, known.violates));
+                if (precedence == Precedence::Unordered || !is_known)
+                    && !options.is_out_of_time()
+                    && let Some(edges) = cycles::shortest(graph, kind, precedence)
+                {
+                    anomalies.push(Anomaly {
+                        violates,
+                        ..explain::cycle(&inference.observation, kind.0, &edges)
+                    });
+                }
+            }
+        }
+        anomalies
+    }
+
+    pub(crate) fn decide(&self, level: Consistency, budget: &mut Budget<'_>) -> Decision {
+        let weakest = level.isolation().min(Isolation::ReadCommitted);
+        let (Inference { observation, anomalies, skipped_key }, graph) = match weakest {
+            Isolation::ReadUncommitted => self.uncommitted.get_or_init(|| self.infer_uncommitted()),
+            _ => &self.committed,
+        };
+        if let Some(anomaly) = anomalies.iter().find(|anomaly| level.implies(anomaly.violates)) {
+            return Decision::Refuted(anomaly.clone());
+        }
+        let order = match search::solve(observation, graph, level, budget) {
+            Ok(Solution::Order(order)) => order,
+            Ok(Solution::Core(core)) => {
+                let hierarchy = self.hierarchy();
+                let is_weaker = |other: Consistency| {
+                    hierarchy.implies(level, other) && other.isolation() >= weakest
+                };
+                return Decision::Refuted(explain::refutation(
+                    observation,
+                    &core,
+                    level,
+                    is_weaker,
+                    budget,
+                ));
+            }
+            Err(limit) => return Decision::Open(limit.to_string()),
+        };
+        if let Some(key) = skipped_key {
+            let what = "is neither a register nor a list of unique elements, and was not judged";
+            return Decision::Open(format!("key {} {what}", accesses::printable(key)));
+        }
+        if matches!(level.isolation(), Isolation::ReadAtomic | Isolation::Causal)
+            && !self.are_unambiguous()
+        {
+            return Decision::Open(format!(
+                "{level} was not judged for values that are written twice"
+            ));
+        }
+        let setup = self.setup.iter().map(|operation| operation.id);
+        Decision::Holds(
+            setup.chain(order.iter().map(|&txn| observation.transaction(txn).id)).collect(),
+        )
+    }
+
+    fn infer_uncommitted(&self) -> (Inference<'a>, Dependencies) {
+        let mut inference = infer(self.setup, self.operations, Status::Aborted);
+        inference.anomalies.retain(|anomaly| anomaly.kind <= AnomalyKind::G0);
+        for anomaly in &mut inference.anomalies {
+            anomaly.violates = Consistency::new(Isolation::ReadUncommitted, Precedence::Unordered);
+        }
+        with_graph(inference)
+    }
+}
+
+/// Decides strict serializability within a budget, which it extends by the allowance. Where values were written
+/// twice it uses only that, and leaves the rest to the search of linearizability.
+pub(crate) fn decide_strict(operations: &[&Operation<'_>], budget: &mut Budget<'_>) -> Decision {
+    let transactions = Transactions::new(operations, 0);
+    budget.extend(transactions.allowance());
+    let steps = if transactions.are_unambiguous() { u64::MAX } else { transactions.allowance() };
+    budget.attempt(steps, |budget| transactions.decide(Consistency::STRICT_SERIALIZABLE, budget)).0
+}
+
+impl Anomaly {
+    /// The anomaly as the reason why a history does not keep a guarantee.
+    pub(crate) fn violation(&self, guarantee: Guarantee) -> Violation {
+        let sentence = self.summary.trim_end_matches('.');
+        let message = format!("{}: {sentence}", self.name());
+        Violation { guarantee, message, operations: self.operations.clone() }
+    }
+}

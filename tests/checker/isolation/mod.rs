@@ -1,0 +1,5 @@
+//! Transactions at each consistency level.
+
+mod differential;
+mod oracle;
+mod random;

@@ -96,6 +96,18 @@ function writeProcesses(name) {
   await isReady(page);
   assert.match(await page.textContent("#detail"), /^#4 /, "and the link leads there");
 
+  const key = JSON.stringify("<img src=x onerror=evil=1>");
+  const transactions = [`[:r ${key} []] [:append 2 1]`, `[:r 2 []] [:append ${key} 1]`, "[:append 3 1] [:r 4 [1]]", "[:append 4 1] [:r 3 [1]]"];
+  const events = ["invoke", "ok"].flatMap((type) => transactions.map((value, at) => `{:process ${at} :type :${type} :f :txn :value [${value}]}`));
+  fs.writeFileSync(file("cycles.edn"), events.join("\n"));
+  page = await view("cycles.edn", "cycles.html", { width: 390, height: 800 });
+  assert.deepEqual(await page.locator("#anomalies h2:visible").allTextContents(), ["G1c", "G2-item"], "it opens on the anomalies");
+  assert.deepEqual(await page.locator(".cycle .edge b").allTextContents(), ["wr", "wr", "rw", "rw"], "each with its cycle");
+  assert.equal(await page.locator("#anomalies img").count(), 0, "keys stay text");
+  assert.ok(await page.evaluate(() => document.getElementById("anomalies").scrollWidth <= innerWidth), "they fit on a phone");
+  await page.click(".transaction:has-text('T2')");
+  assert.match(await page.textContent("#detail:visible"), /^#2 · client 1/, "a box leads to the time line");
+
   quorate("generate", "register", "--operations", "200000", "--clients", "30", "--out", "large.jsonl");
   page = await view("large.jsonl", "large.html");
   assert.match(await page.textContent("#headline"), /^Valid: /, "nothing is wrong");

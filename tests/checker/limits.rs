@@ -59,7 +59,7 @@ fn a_certificate_is_found_among_transactions_with_repeated_values_unless_the_ste
     let proof = judged.proof().expect("the default budget is enough");
     assert_eq!(proof.verify(&history), Ok(()));
     assert!(
-        matches!(proof, Proof::Order(Certificate::Invalid { operations }) if operations.len() == 3)
+        matches!(&proof.certificate, Certificate::Invalid { operations } if operations.len() == 3)
     );
     let judged = judge.steps(0).memory(100_000).history(&history).unwrap();
     assert!(judged.to_string().contains("a limit was reached"), "{judged}");
@@ -69,7 +69,7 @@ fn a_certificate_is_found_among_transactions_with_repeated_values_unless_the_ste
 fn the_verifier_proves_nothing_beyond_any_of_its_limits() {
     let history = stale_among_repeated_values();
     let judged = Judge::new().certificate(true).history(&history).unwrap();
-    let Some(Proof::Order(certificate)) = judged.proof() else { panic!("{judged}") };
+    let Some(Proof { certificate, .. }) = judged.proof() else { panic!("{judged}") };
     let verifier = Verifier::of(&history);
     for mut budget in [
         Budget::new(20, u64::MAX, &|| false),

@@ -6,7 +6,7 @@ use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_judge::{Proof, input};
+use quorate_judge::{Consistency, Proof, input};
 use serde::Serialize;
 
 use crate::error::Error;
@@ -51,6 +51,8 @@ struct Verified {
     certificate: String,
     history: PathBuf,
     verdict: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    consistency: Option<Consistency>,
     verified: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
@@ -64,12 +66,12 @@ pub(crate) fn run(args: &VerifyArgs, output: &Output) -> Result<Exit, Error> {
             let certificate = format!("{}:{}", path.display(), index + 1);
             let (history, proof) = line?;
             let reason = proof.verify(&input::read(&history, None)?).err();
-            let verdict = proof.verdict();
+            let (verdict, consistency) = (proof.verdict(), proof.consistency);
             if reason.is_some() {
                 exit = exit.and(Exit::Violation);
             }
             let verified = reason.is_none();
-            let found = Verified { certificate, history, verdict, verified, reason };
+            let found = Verified { certificate, history, verdict, consistency, verified, reason };
             if output.is_json() {
                 output.json(&found);
             } else {
@@ -83,10 +85,12 @@ pub(crate) fn run(args: &VerifyArgs, output: &Output) -> Result<Exit, Error> {
 fn in_words(found: &Verified, output: &Output) -> String {
     let paint = output.paint();
     let history = found.history.display();
+    let level = found.consistency.filter(|level| !level.is_strict());
+    let level = level.map_or_else(String::new, |level| format!(" at {level}"));
     match &found.reason {
-        None => format!("{}  {history} is {}", paint.green("proved  "), found.verdict),
+        None => format!("{}  {history} is {}{level}", paint.green("proved  "), found.verdict),
         Some(reason) => format!(
-            "{}  {history} is {}, says {}: {reason}",
+            "{}  {history} is {}{level}, says {}: {reason}",
             paint.bold_red("unproved"),
             found.verdict,
             found.certificate

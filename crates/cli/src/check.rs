@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use quorate_history::{FileFormat, Model, Value};
 use quorate_judge::input::name_of;
-use quorate_judge::{Judge, Judgement, Verdict};
+use quorate_judge::{Consistency, Judge, Judgement, Verdict};
 use serde::Serialize;
 
 use crate::certificate::Certificates;
@@ -31,6 +31,7 @@ Examples:
   quorate check histories/**/*.jsonl --format json
   quorate check - --timeout 10m --memory 4GiB < history.jsonl
   quorate check out/swarm-42/history.jsonl --minimize
+  quorate check history.edn --consistency snapshot-isolation
   quorate check store/latest/history.edn       what Jepsen wrote
   quorate check /tmp/TestRobustness            a report of etcd's robustness tests";
 
@@ -47,6 +48,13 @@ pub(crate) struct CheckArgs {
     /// Refuse histories of any other model
     #[arg(long, value_enum, value_name = "MODEL")]
     pub(crate) model: Option<ModelName>,
+    /// The level to judge at [default: the one in the history's header, or strict-serializable]
+    ///
+    /// For transactions: read-uncommitted, read-committed, read-atomic, causal, repeatable-read,
+    /// snapshot-isolation or serializable, alone or after strong-session- or strong-; or
+    /// strict-serializable. For registers also sequential and linearizable.
+    #[arg(long, value_name = "LEVEL")]
+    pub(crate) consistency: Option<Consistency>,
     /// The initial value of registers [default: null, or in a Jepsen test the value that all reads
     /// before the first write return, if no client ever writes it]
     #[arg(long, value_name = "VALUE", conflicts_with = "certificate")]
@@ -127,6 +135,10 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
             }
         });
         tally.add(&judged);
+        if index + 1 == args.files.len() {
+            // The process ends now, which frees a large history much faster than dropping it.
+            std::mem::forget(judged);
+        }
     }
     drop(progress);
     drawn?;
@@ -148,6 +160,7 @@ impl CheckArgs {
         Judge::new()
             .format(self.from.map(FileFormat::from))
             .model(self.model.map(Model::from))
+            .consistency(self.consistency)
             .initial(self.initial.as_deref().map(value))
             .timeout(self.timeout, clock)
             .memory(self.memory)

@@ -6,10 +6,9 @@ use std::fs;
 use std::path::Path;
 
 use clap::ValueEnum;
-use quorate_checker::{Options, Verdict, check as judge};
 use quorate_history::History;
-use quorate_judge::Judgement;
 use quorate_judge::input::{name_of, read};
+use quorate_judge::{Judge, Judgement};
 use quorate_page::trace::TraceEvent;
 use quorate_page::{Finding, TracedRun};
 use quorate_sim::engine::campaign::repro::Head;
@@ -60,9 +59,11 @@ pub(crate) fn draw_as(
         None if run.trace.is_empty() => &read(file, format.map(Into::into))?,
         None => &run.history(file)?,
     };
-    let finding = judgement.map(Judgement::finding).or_else(|| run.finding(history));
+    let of_run = judgement.is_none().then(|| Judge::new().history(history).ok()).flatten();
+    let finding = judgement.map(Judgement::finding).or_else(|| run.finding(of_run.as_ref()));
     let title = run.title.unwrap_or_else(|| name_of(file));
-    let page = TracedRun::new(title, history, &run.trace, finding);
+    let mut page = TracedRun::new(title, history, &run.trace, finding);
+    page.anomalies = judgement.or(of_run.as_ref()).map(Judgement::drawings).unwrap_or_default();
     let mut content = Vec::new();
     match kind {
         Kind::Page => page.write_page(&mut content).expect("memory takes it"),
@@ -125,12 +126,9 @@ impl Run {
     }
 
     /// The run's violation, with the operations that show it if the clients have seen it.
-    fn finding(&self, history: &History) -> Option<Finding> {
+    fn finding(&self, judgement: Option<&Judgement>) -> Option<Finding> {
         let (violation, message) = self.violated.as_ref()?;
-        let operations = match judge(history, &Options::default()).verdict {
-            Verdict::Invalid(violation) => violation.operations,
-            _ => Vec::new(),
-        };
+        let operations = judgement.and_then(Judgement::counterexample).unwrap_or_default().to_vec();
         let at = self.trace.last().map(|event| event.time);
         Some(Finding { operations, ..Finding::of_violation(violation, message, at) })
     }

@@ -2,10 +2,12 @@
 
 use std::fmt;
 
-use crate::{Header, History};
+use crate::{Consistency, Header, History};
 
 /// The field of the source that names the workload.
 pub(crate) const WORKLOAD: &str = "workload";
+/// The field of the source that names the consistency level.
+const CONSISTENCY: &str = "consistency";
 /// The field of the source that lists what an import had to leave out.
 pub(crate) const NOT_JUDGED: &str = "not_judged";
 
@@ -97,6 +99,17 @@ impl fmt::Display for WorkloadKind {
 }
 
 impl Header {
+    /// The level that the source names as the store's promise, if it is a known one.
+    #[must_use]
+    pub fn consistency(&self) -> Option<Consistency> {
+        self.source.get(CONSISTENCY)?.as_str()?.parse().ok()
+    }
+
+    /// Names the level at which the history is judged unless another is asked for.
+    pub fn set_consistency(&mut self, level: Consistency) {
+        self.source.insert(CONSISTENCY.to_owned(), level.name().into());
+    }
+
     /// The workload that the source names, if it is a known one.
     #[must_use]
     pub fn workload(&self) -> Option<WorkloadKind> {

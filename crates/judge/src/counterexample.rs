@@ -43,6 +43,10 @@ impl Counterexample {
             _ => Shown::Table(rows(history, &found.operations)),
         };
         let quorate_checker::Counterexample { operations, minimal, given_revisions } = found;
+        let operations = match &shown {
+            Shown::Table(rows) => rows.iter().map(|row| row.operation).collect(),
+            Shown::Lines(_) => operations,
+        };
         Self { operations, shown, minimal, given_revisions, all }
     }
 

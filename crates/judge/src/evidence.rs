@@ -3,8 +3,8 @@
 use std::cell::{Cell, LazyCell};
 
 use quorate_checker::{Options, Verdict, certify};
-use quorate_history::{Certificate, EventKind, History, KvOp, Op, Step};
-use quorate_verifier::{Budget, Verifier};
+use quorate_history::{Certificate, Consistency, EventKind, History, KvOp, Op, OperationId, Step};
+use quorate_verifier::{Budget, Verifier, verify_at_within};
 
 use crate::memory;
 
@@ -31,7 +31,7 @@ pub(crate) fn find(
     verdict: &Verdict,
     options: &Options<'_>,
 ) -> Option<Evidence> {
-    let verifier = LazyCell::new(|| verifier_of(whole));
+    let verifier = LazyCell::new(|| require_memory(whole).map(|()| Verifier::of(whole)));
     let left =
         Cell::new(options.steps.saturating_add(STEPS_PER_OPERATION * whole.operations() as u64));
     let (last_accepted, is_cut) = (Cell::new(None), Cell::new(false));
@@ -58,13 +58,56 @@ pub(crate) fn find(
     Some(Evidence { certificate, is_minimal: !is_cut.get() && !is_spent() })
 }
 
-/// Checks a certificate with all memory that the system has left.
-pub(crate) fn verify(history: &History, certificate: &Certificate) -> Result<(), String> {
-    let verifier = verifier_of(history)?;
-    verifier.verify_within(certificate, &mut Budget::new(u64::MAX, memory::for_search(), &|| false))
+/// The transactions of an anomaly as evidence against a level, if the verifier accepts them. If it
+/// `shrinks`, it leaves out each one that the verifier does not need.
+pub(crate) fn find_at(
+    history: &History,
+    level: Consistency,
+    anomaly: &[OperationId],
+    shrinks: bool,
+    options: &Options<'_>,
+) -> Option<Evidence> {
+    require_memory(history).ok()?;
+    let out_of_time = || options.is_out_of_time();
+    // Each try reads the whole history again. The first one does so for free.
+    let mut tries = 1 + options.steps / (STEPS_PER_OPERATION * history.operations().max(1) as u64);
+    let mut left = options.steps;
+    let mut refutes = |operations: Vec<OperationId>| {
+        tries = tries.checked_sub(1).filter(|_| !out_of_time())?;
+        let mut budget = Budget::new(left, options.memory_bytes, &out_of_time);
+        let result =
+            verify_at_within(history, level, &Certificate::Invalid { operations }, &mut budget);
+        left = budget.steps_left();
+        (!budget.is_exhausted()).then_some(result.is_ok())
+    };
+    let mut operations = refutes(anomaly.to_vec())?.then(|| anomaly.to_vec())?;
+    let is_minimal = shrinks
+        && (0..operations.len()).rev().all(|at| {
+            let is_refuted = refutes([&operations[..at], &operations[at + 1..]].concat());
+            if is_refuted == Some(true) {
+                operations.remove(at);
+            }
+            is_refuted.is_some()
+        });
+    Some(Evidence { certificate: Certificate::Invalid { operations }, is_minimal })
 }
 
-fn verifier_of(history: &History) -> Result<Verifier, String> {
+/// Checks a certificate with the memory that the system has left.
+pub(crate) fn verify(
+    history: &History,
+    level: Option<Consistency>,
+    certificate: &Certificate,
+) -> Result<(), String> {
+    require_memory(history)?;
+    let budget = &mut Budget::new(u64::MAX, memory::for_search(), &|| false);
+    match level {
+        Some(level) => verify_at_within(history, level, certificate, budget),
+        None => Verifier::of(history).verify_within(certificate, budget),
+    }
+}
+
+/// Fails unless the verifier's copy of a history fits into the free memory.
+fn require_memory(history: &History) -> Result<(), String> {
     let parts = history.events().iter().map(|event| match &event.kind {
         EventKind::Operation { step, .. } => match step {
             Step::Invoke(Op::Kv(KvOp::Txn { ops })) => 1 + ops.len(),
@@ -81,6 +124,6 @@ fn verifier_of(history: &History) -> Result<Verifier, String> {
             needed >> 20,
             left >> 20
         )),
-        None => Ok(Verifier::of(history)),
+        None => Ok(()),
     }
 }

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_checker::isolation::Anomaly;
 use quorate_checker::{Cause, Late, Options, Reasons, Violation, reasons};
 use quorate_history::{
     Data, Event, EventKind, History, KvOp, KvResult, Model, Op, OpResult, OperationId, RegisterOp,
@@ -79,6 +80,22 @@ impl Explanation {
         let left_out = rows.len().saturating_sub(SHOWN);
         rows.drain(..left_out);
         Self { sentences, possible, rows, wrong, left_out, has_ids }
+    }
+
+    /// The sentences and transactions of an anomaly. No single answer is the wrong one.
+    pub(crate) fn of_anomaly(history: &History, anomaly: &Anomaly) -> Self {
+        let edges = anomaly.cycle.iter().map(|edge| edge.sentence.clone());
+        let summary = format!("{}: {}", anomaly.name(), anomaly.summary);
+        let sentences = std::iter::once(summary).chain(edges).collect();
+        let rows = rows(history, &anomaly.operations);
+        Self {
+            sentences,
+            possible: Vec::new(),
+            rows,
+            wrong: Vec::new(),
+            left_out: 0,
+            has_ids: true,
+        }
     }
 
     /// As a field of a line of `--format json`.

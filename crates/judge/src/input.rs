@@ -64,6 +64,10 @@ pub(crate) fn stream(
     let is_large = open.metadata().is_ok_and(|data| data.is_file() && data.len() >= LARGE_BYTES);
     let input = is_large.then(|| BufReader::with_capacity(READ_BUFFER_BYTES, open))?;
     let mut reader = Reader::new(decode(input, Room::UNLIMITED).ok()?).ok()?;
+    // Only linearizability is judged while reading.
+    if reader.header().consistency().is_some() {
+        return None;
+    }
     let model = reader.header().model;
     let name = name_of(file);
     let events = std::iter::from_fn(move || {

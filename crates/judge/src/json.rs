@@ -4,6 +4,7 @@ use quorate_checker::Verdict;
 use quorate_history::{Effect, Model, OperationId, Remarks};
 use serde::{Serialize, Serializer};
 
+use crate::anomalies::Levels;
 use crate::explain::{self, Explanation};
 use crate::guarantees;
 use crate::judgement::{Judgement, ValidUntil};
@@ -41,6 +42,8 @@ struct Fields<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     guarantees: Vec<guarantees::Judged>,
     #[serde(flatten)]
+    levels: Option<&'a Levels>,
+    #[serde(flatten)]
     remarks: &'a Remarks,
 }
 
@@ -68,6 +71,7 @@ impl<'a> Fields<'a> {
                 .filter(|it| *it),
             witness: judged.witness.as_deref(),
             guarantees: judged.each.iter().map(guarantees::Judged::new).collect(),
+            levels: judged.levels.as_ref(),
             remarks: &judged.remarks,
         }
     }

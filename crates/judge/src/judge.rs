@@ -7,8 +7,9 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorate_checker::Verdict;
-use quorate_history::{FileFormat, History, Model, Remarks, Value};
+use quorate_history::{Consistency, FileFormat, History, Model, Remarks, Value};
 
+use crate::at_level;
 use crate::error::Error;
 use crate::input::{self, name_of};
 use crate::judgement::Judgement;
@@ -23,6 +24,7 @@ use crate::whole::{self, Wanted};
 pub struct Judge<'a> {
     format: Option<FileFormat>,
     model: Option<Model>,
+    consistency: Option<Consistency>,
     initial: Option<Value>,
     limits: Limits<'a>,
     wanted: Wanted,
@@ -32,6 +34,12 @@ impl<'a> Judge<'a> {
     /// Judges as `quorate check` does without options.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// Judges at this level, instead of the one that the history's header names or else the strict one.
+    pub fn consistency(mut self, level: impl Into<Option<Consistency>>) -> Self {
+        self.consistency = level.into();
+        self
     }
 
     /// Reads this format, instead of the one that the content shows.
@@ -145,6 +153,7 @@ impl<'a> Judge<'a> {
         !self.wanted.witness
             && !self.wanted.certificate
             && self.limits.timeout.is_none()
+            && self.consistency.is_none()
             && self.format.is_none()
             && self.initial.is_none()
     }
@@ -186,9 +195,13 @@ impl<'a> Judge<'a> {
             history = Cow::Owned(history.into_owned().starting_with(value));
             (remarks.initial, remarks.doubtful_initial) = (None, None);
         }
+        let level = at_level::choose(&name, &history, self.consistency)?;
         let operations = history.operations() - history.operations_before();
         let mut judged = Judgement::new(name, Some(model), operations, remarks);
-        whole::judge(&mut judged, &history, &self.limits, self.wanted);
+        match level {
+            Some(level) => at_level::judge(&mut judged, &history, level, &self.limits, self.wanted),
+            None => whole::judge(&mut judged, &history, &self.limits, self.wanted),
+        }
         if let Cow::Owned(history) = history {
             judged.history = Some(history);
         }

@@ -2,17 +2,19 @@
 
 use std::fmt::{self, Display};
 
+use quorate_checker::isolation::IsolationReport;
 use quorate_checker::{Guarantee, Verdict};
 use quorate_history::{Effect, EventKind, History, Model, OperationId, Place, Remarks, Time};
 use quorate_page::Finding;
 use serde::Serialize;
 
+use crate::anomalies::Levels;
 use crate::counterexample::Counterexample;
 use crate::explain::Explanation;
 use crate::guarantees;
 use crate::notes::notes;
 use crate::proof::Proof;
-use crate::text::{Exactly, Paint, plural};
+use crate::text::{Exactly, Paint, plural, sentence};
 
 /// The result for one history. It displays as the report of `quorate check`, and serializes as the
 /// fields of its JSON.
@@ -33,6 +35,8 @@ pub struct Judgement {
     pub(crate) witness: Option<Vec<Effect>>,
     /// The verdict for each guarantee.
     pub(crate) each: Vec<(Guarantee, Verdict)>,
+    /// Of a history that was judged at a consistency level.
+    pub(crate) levels: Option<Levels>,
     pub(crate) proof: Option<Proof>,
     /// The parts of the file that the verdict does not cover.
     pub(crate) remarks: Remarks,
@@ -57,6 +61,7 @@ impl Judgement {
             counterexample: None,
             witness: None,
             each: Vec::new(),
+            levels: None,
             proof: None,
             remarks,
             history: None,
@@ -95,6 +100,17 @@ impl Judgement {
         Some(self.counterexample.as_ref().map_or(&violation.operations, |few| &few.operations))
     }
 
+    /// The anomalies and the strongest levels: of transactions, and of anything that was judged below the
+    /// strict level. Its certificate has moved to [`Judgement::proof`].
+    pub fn isolation(&self) -> Option<&IsolationReport> {
+        self.levels.as_ref().map(|levels| &levels.report)
+    }
+
+    /// The anomalies as a page draws them.
+    pub fn drawings(&self) -> Vec<quorate_page::Anomaly> {
+        self.levels.as_ref().map(Levels::drawings).unwrap_or_default()
+    }
+
     /// The certificate, if one was [asked for](crate::Judge::certificate) and found within the limits.
     pub fn proof(&self) -> Option<&Proof> {
         self.proof.as_ref()
@@ -129,10 +145,18 @@ impl Judgement {
     /// The other lines of the report, each after a line break.
     pub fn details(&self, paint: Paint) -> String {
         let mut text = String::new();
+        let levels: String =
+            self.level_lines().map(|(label, line)| format!("\n  {label:<11} {line}")).collect();
         match (&self.verdict, &self.explanation) {
             (Verdict::Invalid(violation), Some(explanation)) => {
-                text += &explanation.in_words(paint);
-                text += &format!("\n  guarantee:  {}", violation.guarantee);
+                text += &match self.levels.as_ref().filter(|levels| !levels.lacks_example()) {
+                    Some(levels) => levels.anomalies_in_words(paint),
+                    None => explanation.in_words(paint),
+                };
+                if self.levels.is_none() {
+                    text += &format!("\n  guarantee:  {}", violation.guarantee);
+                }
+                text += &levels;
                 if let Some(until) = &self.valid_until {
                     text += &format!("\n  valid for:  {}", until.in_words());
                 }
@@ -140,14 +164,30 @@ impl Judgement {
                     text += &counterexample.in_words(explanation, paint);
                 }
             }
-            (Verdict::Unknown { reason }, _) => text += &format!("\n  {reason}"),
-            _ => {}
+            (Verdict::Unknown { reason }, _) => text += &format!("\n  {reason}{levels}"),
+            _ => text += &levels,
         }
         text + &guarantees::in_words(&self.each, &self.verdict)
     }
 
     /// The results as a page shows them.
     pub fn finding(&self) -> Finding {
+        let mut finding = self.finding_without_levels();
+        if self.levels.as_ref().is_some_and(|levels| !levels.lacks_example()) {
+            // The drawing has the sentences of the edges.
+            finding.sentences.truncate(1);
+        }
+        finding.sentences.extend(
+            self.level_lines().map(|(label, line)| sentence("", &format!("{label} {line}"))),
+        );
+        finding
+    }
+
+    fn level_lines(&self) -> impl Iterator<Item = (&'static str, String)> {
+        self.levels.iter().flat_map(|levels| levels.summary(&self.verdict))
+    }
+
+    fn finding_without_levels(&self) -> Finding {
         let Some(explanation) = &self.explanation else {
             let is_sound = self.verdict == Verdict::Valid;
             let sentences = match &self.verdict {

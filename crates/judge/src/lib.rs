@@ -21,6 +21,8 @@
 //! [`Judge::file`] takes a path, and [`Judge::history`] a history in memory. The crate reads no clock
 //! and prints nothing.
 
+mod anomalies;
+mod at_level;
 mod counterexample;
 mod encoding;
 mod error;
@@ -47,3 +49,4 @@ pub use proof::Proof;
 pub use quorate_checker::Verdict;
 /// The types of histories and their recorder, so that a user needs no dependency but this crate.
 pub use quorate_history as history;
+pub use quorate_history::Consistency;

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
-use quorate_history::{Certificate, History};
+use quorate_history::{Certificate, Consistency, History};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
@@ -16,13 +16,16 @@ const FORMAT: &str = "quorate-certificate";
 const VERSION: u64 = 1;
 const WRITTEN_BY: &str = "certificates are written by: quorate check FILE --certificate FILE";
 
-/// A certificate of any kind.
+/// A certificate, with the level that it is about.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged)]
 #[non_exhaustive]
-pub enum Proof {
-    /// An order in real time that explains all answers, or a few answers that have none.
-    Order(Certificate),
+pub struct Proof {
+    /// `None` for the guarantees of the history's model.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consistency: Option<Consistency>,
+    /// An order that explains all answers, or a few answers that have none.
+    #[serde(flatten)]
+    pub certificate: Certificate,
 }
 
 /// A line of a file of certificates.
@@ -39,9 +42,9 @@ struct Line<P> {
 impl Proof {
     /// The verdict that it claims: `valid` or `invalid`.
     pub fn verdict(&self) -> &'static str {
-        match self {
-            Self::Order(Certificate::Valid { .. }) => "valid",
-            Self::Order(Certificate::Invalid { .. }) => "invalid",
+        match self.certificate {
+            Certificate::Valid { .. } => "valid",
+            Certificate::Invalid { .. } => "invalid",
         }
     }
 
@@ -50,9 +53,7 @@ impl Proof {
     /// # Errors
     /// Why it proves nothing, in one sentence.
     pub fn verify(&self, history: &History) -> Result<(), String> {
-        match self {
-            Self::Order(certificate) => evidence::verify(history, certificate),
-        }
+        evidence::verify(history, self.consistency, &self.certificate)
     }
 
     /// Its line in a file of certificates, which names the file of the history.

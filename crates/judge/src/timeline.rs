@@ -31,6 +31,11 @@ pub(crate) struct Row {
     #[serde(skip_serializing_if = "Option::is_none")]
     answer_index: Option<u32>,
     pub(crate) text: String,
+    /// Its reads and writes in Elle's notation.
+    #[serde(skip)]
+    pub(crate) micro_ops: Vec<String>,
+    #[serde(skip)]
+    has_failed: bool,
     /// Whether the file has times.
     #[serde(skip)]
     is_timed: bool,
@@ -41,6 +46,23 @@ pub(crate) struct Row {
     invoked: u64,
     #[serde(skip)]
     completed: Option<u64>,
+}
+
+impl Row {
+    /// Its client, its place in the file, and its outcome unless it succeeded.
+    pub(crate) fn place(&self) -> String {
+        if self.is_start {
+            return "the initial values".to_owned();
+        }
+        let parts = [
+            Some(format!("client {}", self.client)),
+            self.line.map(|_| format!("line {}", span(self.line, self.answer_line))),
+            self.index.map(|_| format!(":index {}", span(self.index, self.answer_index))),
+            self.has_failed.then(|| "failed".to_owned()),
+            self.completed.is_none().then(|| "no answer".to_owned()),
+        ];
+        parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    }
 }
 
 /// An operation, with the places of its first and its last event.
@@ -87,6 +109,8 @@ pub(crate) fn rows(history: &History, chosen: &[OperationId]) -> Vec<Row> {
             index: index(place),
             answer_index: index(answer_place),
             text: wording.operation(op, end.map(|(_, step)| step)),
+            micro_ops: wording.micro_ops(op, end.map(|(_, step)| step)),
+            has_failed: matches!(end, Some((_, Step::Fail(_)))),
             is_timed: place.is_none_or(|place| place.is_timed),
             is_start: place.is_none() && history.has_places(),
             invoked: event(start).time.0,

@@ -35,7 +35,11 @@ pub(crate) fn judge(
 }
 
 /// Explains the first wrong answer, and returns the number of events before it, if that is found out.
-fn explain(judged: &mut Judgement, history: &History, options: &Options<'_>) -> Option<usize> {
+pub(crate) fn explain(
+    judged: &mut Judgement,
+    history: &History,
+    options: &Options<'_>,
+) -> Option<usize> {
     let (mut valid_events, mut suspects) = (None, Vec::new());
     if let Verdict::Invalid(violation) = &mut judged.verdict
         && let Some(onset) = onset(history, violation, options)
@@ -55,7 +59,7 @@ fn explain(judged: &mut Judgement, history: &History, options: &Options<'_>) -> 
     valid_events
 }
 
-fn add_evidence(
+pub(crate) fn add_evidence(
     judged: &mut Judgement,
     history: &History,
     valid_events: Option<usize>,
@@ -76,7 +80,9 @@ fn add_evidence(
         if let (Some(Certificate::Valid { order }), true) = (&certificate, wanted.witness) {
             judged.witness = Some(order.clone());
         }
-        judged.proof = certificate.filter(|_| wanted.certificate).map(Proof::Order);
+        judged.proof = certificate
+            .filter(|_| wanted.certificate)
+            .map(|certificate| Proof { consistency: None, certificate });
     }
 }
 

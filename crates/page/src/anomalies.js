@@ -22,21 +22,14 @@ function showAnomalies(anomalies, reveal) {
 
   /** @param {Anomaly} anomaly */
   function card({ name, summary, transactions, edges }) {
-    const graph = make("div", "graph");
-    transactions.forEach((transaction, at) => {
-      graph.append(box(transaction));
-      const next = transactions[(at + 1) % transactions.length].operation, isLast = at + 1 === transactions.length;
-      const own = edges.filter(({ from }) => from === transaction.operation);
-      const onward = own.find(({ to }) => to === next);
-      // An edge that leaves the column names its target instead.
-      for (const edge of own.filter((edge) => edge !== onward)) {
-        const target = transactions.find(({ operation }) => operation === edge.to);
-        graph.append(arrow(edge, "aside", `${edge.kind} → ${target?.name}`));
-      }
-      if (onward) graph.append(arrow(onward, isLast ? "back" : "down", onward.kind));
-      if (onward && isLast) graph.classList.add("cycle");
+    const graph = make("div", edges.length ? "graph cycle" : "graph");
+    edges.forEach((edge, at) => {
+      const from = transactions.filter(({ operation }) => operation === edge.from);
+      graph.append(...from.map(box), arrow(edge, at + 1 === edges.length ? "back" : "down"));
     });
-    return make("article", "", make("h2", "", name), make("p", "", summary), graph);
+    const others = transactions.filter(({ operation }) => edges.every(({ from }) => from !== operation));
+    const caption = edges.length && others.length ? make("p", "caption", "The cycle also rests on:") : "";
+    return make("article", "", make("h2", "", name), make("p", "", summary), graph, caption, ...others.map(box));
   }
 
   /** @param {Transaction} transaction */
@@ -50,11 +43,10 @@ function showAnomalies(anomalies, reveal) {
 
   /**
    * @param {Edge} edge
-   * @param {"down" | "back" | "aside"} way
-   * @param {string} label
+   * @param {"down" | "back"} way
    */
-  function arrow({ kind, sentence }, way, label) {
-    const edge = make("div", `edge ${way}`, make("b", "", label), make("span", "", sentence));
+  function arrow({ kind, sentence }, way) {
+    const edge = make("div", `edge ${way}`, make("b", "", kind), make("span", "", sentence));
     edge.dataset.kind = kind;
     return edge;
   }

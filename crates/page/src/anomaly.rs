@@ -3,7 +3,7 @@
 use quorate_history::OperationId;
 use serde::Serialize;
 
-/// An anomaly to draw: a box for each transaction, from top to bottom, and arrows between them.
+/// An anomaly to draw: a box for each transaction, and the arrows of its cycle, if it has one.
 #[derive(Clone, Debug, Serialize)]
 pub struct Anomaly {
     name: String,
@@ -51,7 +51,7 @@ impl Anomaly {
         self.transactions.push(Transaction { operation, name: name.into(), place, parts });
     }
 
-    /// Adds an arrow with a label like `wr`, and the reason why `from` precedes `to`.
+    /// Adds the cycle's next arrow, with a label like `wr`, and the reason why `from` precedes `to`.
     pub fn add_edge(&mut self, from: OperationId, to: OperationId, kind: &str, sentence: &str) {
         self.edges.push(Edge { from, to, kind: kind.into(), sentence: sentence.into() });
     }

@@ -157,6 +157,53 @@ impl Wording {
         }
     }
 
+    /// The reads and writes of an operation in Elle's notation: `[:append 3 1]`, `[:r 3 [1]]`. A read
+    /// without an answer has `?`. `end` is the last event of the operation.
+    #[must_use]
+    pub fn micro_ops(self, op: &Op, end: Option<&Step>) -> Vec<String> {
+        let answer = match end {
+            Some(Step::Ok(answer)) => Some(answer),
+            _ => None,
+        };
+        let read = || match answer {
+            Some(OpResult::Kv(KvResult::Get { value: Some(text) })) => self.text(text),
+            Some(OpResult::Register(RegisterResult::Read { value: Some(value) })) => {
+                self.value(value)
+            }
+            _ => "?".to_owned(),
+        };
+        let (f, value) = match op {
+            Op::Kv(KvOp::Txn { ops }) => {
+                let mut answers = match answer {
+                    Some(OpResult::Kv(KvResult::Txn { responses: Some(all) })) => all.iter(),
+                    _ => [].iter(),
+                };
+                let part = |op: &KvOp| {
+                    let end = answers.next().map(|answer| Step::Ok(answer.clone().into()));
+                    self.micro_ops(&op.clone().into(), end.as_ref())
+                };
+                return ops.iter().flat_map(part).collect();
+            }
+            Op::Kv(KvOp::Get { .. }) | Op::Register(RegisterOp::Read { .. }) => ("r", read()),
+            Op::Kv(KvOp::Put { value, .. }) => ("w", self.text(value)),
+            Op::Kv(KvOp::Append { value, .. }) => {
+                ("append", self.part(&Value::Data(value.clone())))
+            }
+            Op::Register(RegisterOp::Write { value, .. }) => ("w", self.value(value)),
+            Op::Register(RegisterOp::Add { value, .. }) => ("add", value.to_string()),
+            Op::Register(RegisterOp::Cas { old, new, .. }) => {
+                let is_refused =
+                    answer == Some(&RegisterResult::Cas { succeeded: Some(false) }.into());
+                (
+                    if is_refused { "failed-cas" } else { "cas" },
+                    format!("[{} {}]", self.value(old), self.value(new)),
+                )
+            }
+            Op::Etcd(_) => return Vec::new(),
+        };
+        key_of(op).map(|key| format!("[:{f} {} {value}]", self.key(key))).into_iter().collect()
+    }
+
     /// What a watch was told: `put k1 = v7 at revision 9`.
     #[must_use]
     pub fn watch_response(self, response: &WatchResponse) -> String {

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_judge::{Judge, input};
+use quorate_judge::{Consistency, Judge, input};
 use quorate_sim::campaign::Record;
 
 use crate::drawing::{Kind, Run, draw_as, write};
@@ -37,6 +37,9 @@ pub(crate) struct ViewArgs {
     /// The format of the history [default: recognized by its content]
     #[arg(long, value_enum, value_name = "FORMAT")]
     from: Option<FormatName>,
+    /// The level to judge at, as for 'quorate check'
+    #[arg(long, value_name = "LEVEL", conflicts_with = "serve")]
+    consistency: Option<Consistency>,
     /// The kind of output
     #[arg(long = "as", value_enum, value_name = "KIND", default_value = "page")]
     kind: Kind,
@@ -104,8 +107,11 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
     let file = if history.is_file() { &history } else { run };
     let run = Run::beside(file)?;
     let interrupt = Interrupt::listen()?;
-    let judge = Judge::new().format(args.from.map(Into::into)).interrupt(interrupt.flag());
-    let judgement = match run.trace.is_empty() {
+    let judge = Judge::new()
+        .format(args.from.map(Into::into))
+        .consistency(args.consistency)
+        .interrupt(interrupt.flag());
+    let judgement = match run.trace.is_empty() || args.consistency.is_some() {
         true => Some(judge.file(file)?),
         // A shrunk run may have no operation left, and its violation is known.
         false if run.title.is_some() => None,

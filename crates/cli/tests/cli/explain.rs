@@ -130,25 +130,22 @@ fn the_release_of_a_lock_that_nobody_acquired_is_explained() {
 
 #[test]
 fn an_explained_transaction_names_those_that_contradict_it() {
-    let expected = "  Line 4: no order of these transactions explains what client 1 read.
-  Each takes effect at one moment between its beginning and its end.
-
-    line  :index  time  client
-    1–3   0–2     1 µs  0       read :a 0, write :b 1  ├───────┤
-  ✗ 2–4   1–3     2 µs  1       read :b 0, write :a 1      ├━━━━━━━┤
-
-  guarantee:  strict serializability
-  valid for:  3 events, before line 4, at 4 µs
-";
-    assert_eq!(explained("foreign/samples/transactions-write-skew.edn"), expected);
+    let shown = explained("foreign/samples/transactions-write-skew.edn");
+    for part in [
+        "  [[:r :a 0] [:w :b 1]]\n        client 0, line 1–3, :index 0–2\n",
+        "  [[:r :b 0] [:w :a 1]]\n        client 1, line 2–4, :index 1–3\n",
+        "  level:      strict-serializable, violated by G2-item\n",
+        "  valid for:  3 events, before line 4, at 4 µs\n",
+    ] {
+        assert!(shown.contains(part), "{part} in {shown}");
+    }
     let shown = explained("foreign/samples/transactions-on-lists-torn.edn");
-    assert!(shown.contains("  read :a [1], read :b []  "), "{shown}");
-    assert!(shown.contains("  append :a 1, append :b 1  "), "{shown}");
+    assert!(shown.contains("  [[:r :a [1]] [:r :b []]]\n"), "{shown}");
+    assert!(shown.contains("  [[:append :a 1] [:append :b 1]]\n"), "{shown}");
     let unwritten = "{:process 0, :type :invoke, :f :txn, :value [[:r x nil] [:append x 1]]}
                      {:process 0, :type :ok, :f :txn, :value [[:r x [5]] [:append x 1]]}";
-    let told = "  Line 2: client 0 read 5 from x, and nobody had begun to append that by then.\n";
     let shown = check(unwritten);
-    assert!(shown.starts_with(told), "{shown}");
+    assert!(shown.starts_with("  garbage-read: ") && shown.contains("[:r x [5]]"), "{shown}");
 }
 
 #[test]

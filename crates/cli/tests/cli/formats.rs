@@ -20,7 +20,7 @@ use crate::{store, wal};
 
 /// Fields that are printed only if a check takes very long, or a member has lost entries and
 /// started again.
-const RARE: [&str; 3] = ["given_revisions", "minimal", "doubtful_up_to"];
+const RARE: [&str; 4] = ["given_revisions", "undecided", "minimal", "doubtful_up_to"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -253,7 +253,9 @@ fn the_page_has_every_field_that_histories_have() {
 
 #[test]
 fn the_history_on_the_page_is_valid() {
-    for (page, heading) in [("docs/formats.md", "Histories"), ("README.md", "The history format")] {
+    for (page, heading) in
+        [("docs/formats.md", "Histories"), ("docs/checking-histories.md", "The history format")]
+    {
         let page = read(&root().join(page));
         let text = page.split_once(&format!("## {heading}\n")).expect("it has this heading").1;
         let text = text.split_once("```json\n").and_then(|(_, text)| text.split_once("```"));
@@ -331,6 +333,7 @@ fn checks_and_certificates_have_the_fields_of_the_page() {
     let (valid, invalid) =
         (file("valid/etcd-lease-expired.jsonl"), file("invalid/etcd-stale-read.jsonl"));
     let unknown = file("README.md");
+    let skew = file("foreign/samples/transactions-write-skew.edn");
     let of_jepsen = file("foreign/samples/register-lost-write.edn");
     let folder = tempfile::tempdir().expect("there is room for a folder");
     let odd = r#"{"format":"quorate-history","version":1,"model":"register","source":{}}
@@ -341,12 +344,12 @@ fn checks_and_certificates_have_the_fields_of_the_page() {
     let log = "jepsen.util - 0 :invoke :read nil\njepsen.util - 0 :ok :read 0\n\
                jepsen.util - worker :invoke :read nil\n";
     let log = write(folder.path(), "cut.log", log);
-    let files = [&valid, &invalid, &of_jepsen, &unknown, text_of(&odd), text_of(&log)];
+    let files = [&valid, &invalid, &of_jepsen, &skew, &unknown, text_of(&odd), text_of(&log)];
     let args = [&["check", "--minimize"], &files[..]].concat();
     hold("quorate check", 0, &json_lines(&args, 2));
 
     let proof = folder.path().join("proof.jsonl");
-    run(["check", &valid, &invalid, "--certificate", text_of(&proof)]).expect_code(1);
+    run(["check", &valid, &invalid, &skew, "--certificate", text_of(&proof)]).expect_code(1);
     let text = read(&proof);
     let lines: Vec<Value> =
         text.lines().map(|line| serde_json::from_str(line).expect("it is JSON")).collect();

@@ -4,6 +4,7 @@ mod campaigns;
 mod check;
 mod clusters;
 mod common;
+mod consistency;
 mod convert;
 mod deployments;
 mod explain;

@@ -119,11 +119,12 @@ pub fn write<S: Schedule>(
             Finding { operations: outcome.refuting.clone(), ..finding }
         });
     let (name, seed) = schedule.origin();
-    let run = TracedRun::new(format!("{name}, seed {seed}"), history, &outcome.trace, finding);
+    let mut run = TracedRun::new(format!("{name}, seed {seed}"), history, &outcome.trace, finding);
     let (mut operations, mut page) = (Vec::new(), Vec::new());
     history.write(&mut operations)?;
     files::write(&artifacts.history, &operations)?;
     let judgement = judge_again(outcome, &artifacts.history);
+    run.anomalies = judgement.as_ref().map(Judgement::drawings).unwrap_or_default();
     let lines: String =
         trace::to_lines(&outcome.trace).iter().map(|it| format!("{it}\n")).collect();
     files::write(&artifacts.trace, lines.as_bytes())?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_checker::{Options, Verdict, check};
+use quorate_checker::{Options, Verdict, check, isolation};
 use quorate_history::{EventKind, History, OperationId, Step};
 
 use super::{Failure, FailureKind};
@@ -97,13 +97,22 @@ impl Outcome {
 }
 
 impl Failure {
-    /// Judges a history. A failure comes with the operations that show it.
+    /// Judges a history, at the level that its header names if it does. A failure comes with the operations that show it.
     pub fn of_history(history: &History) -> Option<(Failure, Vec<OperationId>)> {
-        let (kind, violation, message, refuting) = match check(history, &Options::default()).verdict
-        {
+        let level = history
+            .header()
+            .consistency()
+            .filter(|level| !level.is_strict() && isolation::applies_to(history));
+        let report = match level {
+            Some(level) => isolation::check(history, level, &Options::default()).report,
+            None => check(history, &Options::default()),
+        };
+        let (kind, violation, message, refuting) = match report.verdict {
             Verdict::Valid => return None,
             Verdict::Invalid(it) => {
-                (FailureKind::History, it.guarantee.to_string(), it.message, it.operations)
+                let name =
+                    level.map_or_else(|| it.guarantee.to_string(), |level| level.to_string());
+                (FailureKind::History, name, it.message, it.operations)
             }
             Verdict::Unknown { reason } => {
                 (FailureKind::Undecided, "UndecidedHistory".to_owned(), reason, Vec::new())

@@ -37,7 +37,8 @@ mod subject;
 use std::fmt::Display;
 use std::time::Duration;
 
-use quorate_history::History;
+use quorate_checker::isolation;
+use quorate_history::{Consistency, History};
 
 pub use self::faults::{FaultMix, draw as draw_faults};
 pub use self::hunt::{find, run};
@@ -59,6 +60,7 @@ type Judge<S, T> = Box<dyn Fn(S) -> T + Sync>;
 pub struct Fuzz<S> {
     build: Build<S>,
     history: Option<Judge<S, History>>,
+    consistency: Option<Consistency>,
     judges: Vec<Judge<S, Result<(), String>>>,
     pub(crate) servers: u32,
     clients: u32,
@@ -79,6 +81,7 @@ impl<S: System<Violation: Display>> Fuzz<S> {
         Fuzz {
             build,
             history: None,
+            consistency: None,
             judges: Vec::new(),
             servers: 1,
             clients: 0,
@@ -172,6 +175,15 @@ impl<S: System<Violation: Display>> Fuzz<S> {
         Fuzz { history: Some(Box::new(history)), ..self }
     }
 
+    /// Judges the clients' history at this level, instead of for linearizability or strict
+    /// serializability. The history's header names the level, so `quorate check` judges its file alike.
+    ///
+    /// Levels are for registers, texts, lists and their transactions; a run with another history panics.
+    #[must_use]
+    pub fn consistency(self, level: Consistency) -> Fuzz<S> {
+        Fuzz { consistency: Some(level), ..self }
+    }
+
     /// Judges the run with a function of your own when it is over: by a model
     /// ([`quorate_checker::object`]), or by what the system has counted. An error fails the seed.
     ///
@@ -201,6 +213,17 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     #[must_use]
     pub fn find(&self, first: u64, seeds: u64) -> Option<Found> {
         hunt::find(self, first, seeds, self.within)
+    }
+
+    fn with_level(&self, history: History) -> History {
+        let Some(level) = self.consistency else { return history };
+        assert!(
+            level.is_strict() || isolation::applies_to(&history),
+            "{level} is a level of registers, lists and their transactions; leave `consistency` out"
+        );
+        let (mut header, events) = history.into_parts();
+        header.set_consistency(level);
+        History::new(header, events).expect("its events are the same")
     }
 
     /// Carries a plan out, and returns the system that is still to be judged.
@@ -254,7 +277,7 @@ impl<S: System<Violation: Display>> Subject for Fuzz<S> {
         let mut first = Some(system);
         let mut system = || first.take().unwrap_or_else(|| self.carry_out(plan, false).1);
         if let Some(history) = &self.history {
-            outcome.judge(history(system()), plan.faults_end());
+            outcome.judge(self.with_level(history(system())), plan.faults_end());
         }
         if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Undecided) {
             let wrong = self.judges.iter().find_map(|judge| {

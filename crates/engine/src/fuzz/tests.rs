@@ -264,3 +264,23 @@ fn an_invalid_history_is_explained_as_the_command_explains_its_file() {
     assert!(explanation.contains("Line 3: client 1 read 7 from \"x\", but"), "{explanation}");
     assert!(said.contains(explanation), "{said}");
 }
+
+#[test]
+fn a_seed_is_judged_and_explained_at_the_chosen_level() {
+    let write_skew = "
+        {:process 0, :type :invoke, :f :txn, :value [[:r 1 nil] [:w 2 5]]}
+        {:process 1, :type :invoke, :f :txn, :value [[:r 2 nil] [:w 1 6]]}
+        {:process 0, :type :ok, :f :txn, :value [[:r 1 nil] [:w 2 5]]}
+        {:process 1, :type :ok, :f :txn, :value [[:r 2 nil] [:w 1 6]]}";
+    let at = |level| {
+        let history =
+            |_| History::read_any(write_skew.as_bytes(), None, "skew").expect("it is one");
+        reader(Flaw::None).judging(history).consistency(level)
+    };
+    assert!(at(Consistency::SNAPSHOT_ISOLATION).find(1, 1).is_none());
+    let said = complaint(&at(Consistency::SERIALIZABLE), 1);
+    for part in ["\nserializable violated", "T1 ─rw→ T2", " serializable, violated by G2-item"]
+    {
+        assert!(said.contains(part), "{part} in {said}");
+    }
+}

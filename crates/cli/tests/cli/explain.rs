@@ -88,9 +88,9 @@ fn an_unanswered_write_is_explained_with_the_read_that_rules_it_out() {
 #[test]
 fn explanations_name_places_as_the_file_numbers_them() {
     let shown = explained("foreign/samples/lists-reordered.edn");
-    assert!(shown.starts_with("  Line 6: client 0 read [2 1] from 9, but [1 2] would"), "{shown}");
-    assert!(shown.contains("\n    line  :index  time    client\n"), "{shown}");
-    assert!(shown.contains("\n  ✗ 5–6   4–5     140 ns  0       read [2 1] "), "{shown}");
+    assert!(shown.contains("[[:r 9 [2 1]]]\n        client 0, line 5–6, :index 4–5\n"), "{shown}");
+    let shown = explained("foreign/samples/register-lost-write.edn");
+    assert!(shown.contains("  :index  "), "{shown}");
     let shown = explained("foreign/samples/etcd-report-stale-read");
     assert!(shown.contains("\n    operation  time    client\n"), "{shown}");
 }

@@ -1,6 +1,8 @@
 //! Draws the operations of clients, for the models `register` and `kv`, and answers them as a single
 //! store does. It knows no world and no system.
 
+mod transactions;
+
 use std::collections::BTreeMap;
 
 use quorate_history::{
@@ -8,6 +10,7 @@ use quorate_history::{
 };
 use serde::{Deserialize, Serialize};
 
+pub use self::transactions::{TransactionKind, Transactions};
 use crate::Stream;
 
 /// The most operations in a transaction.
@@ -56,6 +59,8 @@ pub struct Workload {
     last_value: i64,
     /// What each register probably holds, so that compare-and-set often succeeds.
     likely: BTreeMap<Data, Value>,
+    /// If it is there, it draws all operations.
+    transactions: Option<Transactions>,
 }
 
 impl Workload {
@@ -71,9 +76,13 @@ impl Workload {
                 Err("the operations are of two models; give those of registers or of texts".into())
             }
             Some(_) if keys == 0 => Err("operations need keys; give at least one".into()),
-            Some(_) => {
-                Ok(Workload { kinds: kinds.to_vec(), keys, last_value: 0, likely: BTreeMap::new() })
-            }
+            Some(_) => Ok(Workload {
+                kinds: kinds.to_vec(),
+                keys,
+                last_value: 0,
+                likely: BTreeMap::new(),
+                transactions: None,
+            }),
         }
     }
 
@@ -91,6 +100,22 @@ impl Workload {
         Workload::new(&[Get, Get, Put, Append], 3).expect("they are of one model")
     }
 
+    /// Elle's transactions on so many active keys. `Fuzz::consistency` chooses their level.
+    ///
+    /// # Errors
+    /// What is wrong, and after `; ` what to do.
+    pub fn transactions(kind: TransactionKind, keys: u32) -> Result<Workload, String> {
+        let transactions = Some(Transactions::new(kind, keys));
+        Ok(Workload { transactions, ..Workload::new(&[OperationKind::Txn], keys)? })
+    }
+
+    /// The `source` of its histories, which tells the checker that they are Elle's.
+    #[must_use]
+    pub fn source(&self) -> serde_json::Map<String, serde_json::Value> {
+        let kind = self.transactions.iter().map(|drawn| serde_json::json!(drawn.kind));
+        kind.map(|kind| ("workload".to_owned(), kind)).collect()
+    }
+
     /// The model that judges its histories.
     #[must_use]
     pub fn model(&self) -> Model {
@@ -99,6 +124,9 @@ impl Workload {
 
     /// Draws the next operation.
     pub fn draw(&mut self, stream: &mut Stream) -> Op {
+        if let Some(transactions) = &mut self.transactions {
+            return transactions.draw(stream).into();
+        }
         let (kind, key) = (*stream.pick(&self.kinds), stream.below(self.keys.into()) as u32);
         self.draw_on(kind, key, stream)
     }

@@ -71,7 +71,7 @@ impl<S: Server + 'static> Fuzz<Service<S>> {
                 servers: fuzz.servers,
                 unit: fuzz.faults.unit_of(fuzz.lasts),
                 workload: workload.clone(),
-                seen: Recorder::new(workload.model(), serde_json::Map::new()),
+                seen: Recorder::new(workload.model(), workload.source()),
             },
             timers: vec!["connections"],
             arrived: BTreeMap::new(),

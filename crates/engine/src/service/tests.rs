@@ -1,9 +1,9 @@
-use quorate_history::RegisterOp;
+use quorate_history::{KvOp, RegisterOp};
 
 use super::*;
 use crate::campaign::RunOptions;
 use crate::fuzz::{Fuzz, Plan, Subject};
-use crate::workload::{Store, Workload};
+use crate::workload::{Store, TransactionKind, Workload};
 use crate::{Fault, LocalTime, Nanos, NetworkConfig, ScheduledFault, Seed, WorldTime};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -161,5 +161,32 @@ fn a_journal_drops_its_torn_last_record_and_goes_on() {
             files.append_record("j", &"third");
             assert_eq!(files.load_records::<String>("j"), ["first", "third"]);
         }
+    }
+}
+
+/// Answers from a store of its own, which it saves.
+struct Unreplicated(Store);
+
+impl Server for Unreplicated {
+    type Message = ();
+
+    fn handle(&mut self, event: Event<()>, context: &mut Context<()>) {
+        if let Event::Request(request, Op::Kv(op)) = event {
+            context.files().append_record("journal", &op);
+            context.reply(request, self.0.apply(op));
+        }
+    }
+}
+
+#[test]
+fn transactions_hold_on_one_store_and_not_on_two() {
+    let boot = |context: &mut Context<()>| {
+        let journal: Vec<KvOp> = context.files().load_records("journal");
+        Unreplicated(Store::from_iter(journal))
+    };
+    for kind in [TransactionKind::ListAppend, TransactionKind::RwRegister] {
+        let fuzz = || Fuzz::of_servers(boot, Workload::transactions(kind, 3).unwrap());
+        assert!(fuzz().servers(1).find(1, 10).is_none(), "{kind:?}");
+        assert!(fuzz().servers(2).find(1, 10).is_some(), "{kind:?}");
     }
 }

@@ -5,8 +5,9 @@ use std::fmt;
 use std::path::PathBuf;
 
 use quorate_engine::nemesis::WorldPlan;
+use quorate_engine::workload::TransactionKind;
 use quorate_engine::{Nanos, NodeId, Seed, WorldTime};
-use quorate_history::Model;
+use quorate_history::{Consistency, Model};
 use serde::{Deserialize, Serialize};
 
 use crate::settings::{FileSystem, Scheduling};
@@ -84,6 +85,11 @@ pub(crate) struct NodePlan {
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClientsPlan {
     pub(crate) model: Model,
+    /// Elle's transactions, in the place of `operations`, and the level that they have to keep.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) workload: Option<TransactionKind>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) consistency: Option<Consistency>,
     pub(crate) command: String,
     pub(crate) protocol: Protocol,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -168,7 +174,9 @@ impl Plan {
 
 impl ClientsPlan {
     pub(crate) fn lacks_operations(&self) -> bool {
-        self.protocol == Protocol::Operations && self.operations.is_empty()
+        self.protocol == Protocol::Operations
+            && self.operations.is_empty()
+            && self.workload.is_none()
     }
 }
 

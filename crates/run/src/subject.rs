@@ -13,6 +13,7 @@ use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{
     DigestHasher, Fault, Nanos, NodeConfig, NodeId, ScheduledFault, Seed, WorldTime,
 };
+use quorate_history::Model;
 
 use crate::finding::NODE_ENDED;
 use crate::simulation::{Options, simulate};
@@ -146,7 +147,13 @@ impl Schedule for Plan {
         let line = failure.message.lines().next().unwrap_or_default();
         // A real system may break one guarantee by several bugs, which the checker's sentence tells apart.
         let line = match failure.kind {
-            FailureKind::History => without_operations(line),
+            FailureKind::History => match line.split_once(": ") {
+                // The sentence about an anomaly of transactions follows its name.
+                Some((anomaly, _)) if !anomaly.contains(' ') => {
+                    return format!("{}: {anomaly}", failure.violation);
+                }
+                _ => without_operations(line),
+            },
             _ if failure.violation == NODE_ENDED => line.to_owned(),
             _ => return failure.violation.clone(),
         };
@@ -298,6 +305,12 @@ impl Plan {
             || self.clients.lacks_operations()
         {
             mistake("the slice, the keys and the operations cannot be none")
+        } else if self
+            .clients
+            .workload
+            .map_or(self.clients.consistency.is_some(), |_| self.clients.model != Model::Kv)
+        {
+            mistake("a level needs a workload, and a workload needs the model kv")
         } else {
             Ok(())
         }
@@ -316,5 +329,10 @@ mod tests {
         let missed = signature(r#"operation 9 (watch "a)") was not told of key "abc" (put (7))"#);
         assert_eq!(missed, signature(r#"operation 12 (watch from "b") was not told of key "xy""#));
         assert_ne!(missed, signature(r#"operation 9 (watch "a") was told twice of key "abc""#));
+        assert_eq!(signature("G1c: T1 and T2 form a cycle"), signature("G1c: T3, T4 and T5 do"));
+        assert_ne!(
+            signature("G1c: T1 and T2 form a cycle"),
+            signature("G0: T1 and T2 form a cycle")
+        );
     }
 }

@@ -71,6 +71,7 @@ impl ClusterFile {
             "give one from 1971 to 2200",
         )?;
         self.check_nodes()?;
+        self.check_workload()?;
         self.check_clients()?;
         self.check_faults()?;
         self.check_actions()?;
@@ -118,6 +119,30 @@ impl ClusterFile {
             )?;
         }
         self.nodes.ready.iter().try_for_each(|ready| check_pattern("nodes.ready", ready))
+    }
+
+    fn check_workload(&self) -> Checked {
+        let clients = &self.clients;
+        if clients.workload.is_none() {
+            return require(
+                clients.consistency.is_none(),
+                "clients.consistency",
+                "only a workload of transactions has a level",
+                "add `workload = \"list-append\"` or `\"rw-register\"`",
+            );
+        }
+        require(
+            clients.model == Model::Kv,
+            "clients.model",
+            "a workload of transactions has the model kv",
+            "write `model = \"kv\"`",
+        )?;
+        require(
+            clients.operations.is_none(),
+            "clients.operations",
+            "the workload chooses the operations",
+            "leave the list out",
+        )
     }
 
     fn check_clients(&self) -> Checked {

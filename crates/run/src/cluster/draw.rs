@@ -131,6 +131,8 @@ fn clients(file: &ClusterFile, stream: &mut Stream) -> ClientsPlan {
         kinds.into_iter().flat_map(|kind| std::iter::repeat_n(kind, 1 + stream.below(3) as usize));
     ClientsPlan {
         model: spec.model,
+        workload: spec.workload,
+        consistency: spec.consistency,
         command: spec.command.clone().unwrap_or_else(built_in),
         protocol: if spec.command.is_some() { spec.protocol } else { Protocol::Events },
         environment: spec.environment.clone(),

@@ -8,7 +8,8 @@ use quorate_engine::nemesis::{
     WorldsSpec,
 };
 use quorate_engine::quantity::{Choices, Within, single};
-use quorate_history::Model;
+use quorate_engine::workload::TransactionKind;
+use quorate_history::{Consistency, Model};
 use serde::Deserialize;
 
 use crate::plan::{Protocol, StepNodes};
@@ -103,6 +104,8 @@ pub(super) struct ClientsSpec {
     #[serde(default = "three")]
     pub(super) count: u32,
     pub(super) model: Model,
+    pub(super) workload: Option<TransactionKind>,
+    pub(super) consistency: Option<Consistency>,
     pub(super) command: Option<String>,
     #[serde(default)]
     pub(super) protocol: Protocol,
@@ -300,6 +303,7 @@ impl ClientsSpec {
     /// The kinds of operations that the supervisor can draw for the model, and how many of them it does by default.
     pub(super) fn known_operations(&self) -> (&'static [&'static str], usize) {
         match self.model {
+            _ if self.workload.is_some() => (&[], 0),
             Model::Register => (&["read", "write", "cas", "add"], 3),
             Model::Kv => (&["get", "put", "append", "txn"], 3),
             Model::Etcd => (&[], 0),

@@ -62,6 +62,21 @@ fn event(value: Value) -> Event {
     }
 }
 
+/// A history may leave out what was read. A client that did so would pass every run.
+fn check_fields(operation: &Value, result: &Value) -> Result<(), String> {
+    let name = match operation["f"].as_str() {
+        Some("read" | "get") => "value",
+        Some("cas") => "succeeded",
+        Some("txn") => "responses",
+        _ => return Ok(()),
+    };
+    let field = result
+        .get(name)
+        .ok_or_else(|| format!("the result of {operation} needs the field \"{name}\""))?;
+    let mut parts = operation["ops"].as_array().into_iter().flatten().enumerate();
+    parts.try_for_each(|(at, part)| check_fields(part, &field[at]))
+}
+
 impl Simulation<'_> {
     fn wake_after(&mut self, index: usize, time: Nanos) {
         self.clients[index].turn += 1;
@@ -192,14 +207,8 @@ impl Simulation<'_> {
         }
         let (field, empty) = if is_ok { ("result", json!({})) } else { ("error", json!("")) };
         let content = answer.remove(field).filter(|content| !content.is_null()).unwrap_or(empty);
-        let needed = match operation["f"].as_str() {
-            Some("read" | "get") => Some("value"),
-            Some("cas") => Some("succeeded"),
-            Some("txn") => Some("responses"),
-            _ => None,
-        };
-        if let Some(name) = needed.filter(|name| is_ok && content.get(name).is_none()) {
-            return Err(format!("the result of {operation} needs the field \"{name}\""));
+        if is_ok {
+            check_fields(operation, &content)?;
         }
         match content.as_str() {
             Some(error) => client.last_lines.push(error),

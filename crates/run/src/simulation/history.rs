@@ -1,8 +1,10 @@
 //! The clients' history, as the lines of its file. So the one reader of histories checks what clients print.
 
 use quorate_engine::WorldTime;
-use quorate_history::{History, Model, ReadError};
+use quorate_history::{History, ReadError};
 use serde_json::{Map, Value, json};
+
+use crate::plan::ClientsPlan;
 
 #[derive(Clone, Debug)]
 pub(super) struct HistoryLines {
@@ -12,8 +14,13 @@ pub(super) struct HistoryLines {
 }
 
 impl HistoryLines {
-    pub(super) fn new(model: Model) -> HistoryLines {
-        let header = json!({ "format": "quorate-history", "version": 1, "model": model, "source": { "program": "quorate run" } });
+    pub(super) fn new(plan: &ClientsPlan) -> HistoryLines {
+        let mut source = json!({ "program": "quorate run" });
+        if let Some(workload) = plan.workload {
+            source["workload"] = json!(workload);
+            source["consistency"] = json!(plan.consistency.unwrap_or_default());
+        }
+        let header = json!({ "format": "quorate-history", "version": 1, "model": plan.model, "source": source });
         HistoryLines { header: format!("{header}\n"), events: String::new(), operations: 0 }
     }
 

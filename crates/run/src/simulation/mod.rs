@@ -178,7 +178,7 @@ impl<'a> Simulation<'a> {
             waiting: Vec::new(),
             unfinished_nodes: BTreeMap::new(),
             workload: Workload::new(&plan.clients),
-            history: HistoryLines::new(plan.clients.model),
+            history: HistoryLines::new(&plan.clients),
         })
     }
 

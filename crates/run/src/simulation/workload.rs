@@ -1,8 +1,12 @@
 //! Draws the operations of the models `register` and `kv`.
+//!
+//! The engine draws Elle's transactions. It draws single operations in another way than this module, and a repro file
+//! holds only their seed.
 
 use std::collections::BTreeMap;
 
 use quorate_engine::Stream;
+use quorate_engine::workload::Transactions;
 use quorate_history::Model;
 use serde_json::{Value, json};
 
@@ -19,6 +23,7 @@ pub(super) struct Workload {
     last_value: u64,
     /// What each register was last meant to hold, so that compare-and-set often succeeds.
     likely: BTreeMap<String, u64>,
+    transactions: Option<Transactions>,
 }
 
 impl Workload {
@@ -29,10 +34,14 @@ impl Workload {
             keys: plan.keys,
             last_value: 0,
             likely: BTreeMap::new(),
+            transactions: plan.workload.map(|kind| Transactions::new(kind, plan.keys)),
         }
     }
 
     pub(super) fn draw(&mut self, chance: &mut Stream) -> Value {
+        if let Some(transactions) = &mut self.transactions {
+            return json!(transactions.draw(chance));
+        }
         let kind = chance.pick(&self.operations).clone();
         self.of_kind(&kind, chance)
     }
@@ -70,6 +79,9 @@ impl Workload {
 
     /// The operation with this number in a client's final round: it reads every key, and then changes one.
     pub(super) fn final_operation(&mut self, number: u32, chance: &mut Stream) -> Option<Value> {
+        if let Some(transactions) = &mut self.transactions {
+            return transactions.final_transaction(number).map(|transaction| json!(transaction));
+        }
         let read = if self.model == Model::Register { "read" } else { "get" };
         if number < self.keys {
             return Some(json!({ "f": read, "key": format!("k{number}") }));

@@ -13,6 +13,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         what_is_not_simulated_ends_the_run,
         a_node_that_ends_or_never_listens_is_a_finding,
         a_wrong_client_is_named,
+        mistakes_about_transactions_are_named,
         mistakes_of_a_cluster_file_have_a_place_and_a_remedy,
     ]
 }
@@ -72,6 +73,29 @@ fn a_wrong_client_is_named() {
     assert_has(&outcome("sleep 1000").unwrap_err(), &["never answered", "flush"]);
     let failure = answering(r#"{"type":"fail","error":"refused"}"#).unwrap().failure.unwrap();
     assert_has(&failure.to_string(), &["NoRecovery", "refused"]);
+}
+
+fn mistakes_about_transactions_are_named() {
+    let text = |clients: &str| {
+        // The client answers each operation of a transaction with {}.
+        let command = r#"sed -u 's/{[^{}]*}/{ }/g; s/.*\(\[.*\]\).*/{"type":"ok","result":{"responses":\1}}/'"#;
+        format!(
+            "[nodes]\ncommand = 'echo up; sleep 1000'\nready = 'up'\n\
+             [clients]\n{clients}\ncommand = '''{command} '''\n[faults]"
+        )
+    };
+    for (clients, remedy) in [
+        ("model = 'register'\nworkload = 'rw-register'", "model = \"kv\""),
+        ("workload = 'lists'\nmodel = 'kv'", "list-append"),
+        ("consistency = 'serializable'\nmodel = 'kv'", "add `workload"),
+        ("consistency = 'serialisable'\nmodel = 'kv'", "serializable"),
+        ("operations = ['get']\nmodel = 'kv'\nworkload = 'list-append'", "leave the list out"),
+    ] {
+        let error = Cluster::from_text(Path::new("c.toml"), &text(clients)).unwrap_err();
+        assert_has(&error.to_string(), &["c.toml:5:", remedy]);
+    }
+    let blind = cluster(&text("model = 'kv'\nworkload = 'list-append'"));
+    assert_has(&run(&blind, 1).unwrap_err(), &["\"get\"", "needs the field \"value\""]);
 }
 
 fn mistakes_of_a_cluster_file_have_a_place_and_a_remedy() {

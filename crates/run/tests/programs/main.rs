@@ -14,6 +14,7 @@ mod mistakes;
 mod probes;
 mod procedures;
 mod store;
+mod transactions;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -28,14 +29,21 @@ fn main() {
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[1..] {
         ["@store", id, mistake] => store::serve(id == "0", mistake),
         ["@client"] => store::client(),
+        ["@database", isolation] => transactions::serve(isolation),
+        ["@database-client"] => transactions::client(),
         ["@probe", name] => probes::run(name),
         _ => {
             let forbidden = quorate_run::check_machine().err();
             forbidden.iter().for_each(|reason| eprintln!("these tests did not run: {reason}"));
-            let tests =
-                [mistakes::tests(), linux::tests(), procedures::tests(), bad_input::tests()]
-                    .into_iter()
-                    .flatten();
+            let tests = [
+                mistakes::tests(),
+                linux::tests(),
+                procedures::tests(),
+                transactions::tests(),
+                bad_input::tests(),
+            ]
+            .into_iter()
+            .flatten();
             let tests = tests.map(|test| test.with_ignored_flag(forbidden.is_some())).collect();
             libtest_mimic::run(&Arguments::from_args(), tests).exit();
         }

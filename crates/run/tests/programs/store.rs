@@ -30,13 +30,13 @@ struct Store {
     unwritten: Option<State>,
 }
 
-fn connect(address: &str, timeout: Duration) -> io::Result<BufReader<TcpStream>> {
+pub(crate) fn connect(address: &str, timeout: Duration) -> io::Result<BufReader<TcpStream>> {
     let stream = TcpStream::connect_timeout(&address.parse::<SocketAddr>().unwrap(), timeout)?;
     stream.set_read_timeout(Some(timeout))?;
     Ok(BufReader::new(stream))
 }
 
-fn ask(connection: &mut BufReader<TcpStream>, request: &Value) -> io::Result<Value> {
+pub(crate) fn ask(connection: &mut BufReader<TcpStream>, request: &Value) -> io::Result<Value> {
     connection.get_mut().write_all(format!("{request}\n").as_bytes())?;
     let mut line = String::new();
     connection.read_line(&mut line)?;

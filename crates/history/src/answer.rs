@@ -171,6 +171,15 @@ pub struct WatchEvent {
     pub prev_kv: Option<Option<KeyValue>>,
 }
 
+impl WatchEvent {
+    /// Whether `prev_kv` has nothing but the key. That says that the key existed, which a watch can tell without
+    /// asking for previous values.
+    #[must_use]
+    pub const fn only_says_key_existed(&self) -> bool {
+        matches!(&self.prev_kv, Some(Some(before)) if crate::unread::is_bare(before))
+    }
+}
+
 /// What happened to a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

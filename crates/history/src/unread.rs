@@ -104,7 +104,7 @@ fn has_gap(answer: &EtcdResponse, op: &EtcdOp) -> bool {
     }
 }
 
-const fn is_bare(kv: &KeyValue) -> bool {
+pub(crate) const fn is_bare(kv: &KeyValue) -> bool {
     matches!(
         kv,
         KeyValue { key: _, value: None, create: None, modified: None, version: None, lease: None }

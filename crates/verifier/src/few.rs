@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_history::Data;
 use serde_json::{Value as Json, json};
 
-use crate::store::{Store, data, fits, list, number, step, written};
+use crate::store::{Store, data, fits, list, number, only_says_key_existed, step, written};
 use crate::{Budget, Call, may_be_old};
 
 /// Beyond so many situations, times the few, there are too many orders to try them all.
@@ -224,7 +224,9 @@ pub(crate) fn no_store(few: &[&Call], others: &[&Call]) -> bool {
         for event in call.told.iter().flat_map(|told| list(&told["events"])) {
             let (kv, at) = (&event["kv"], number(&event["kv"]["mod"]));
             known.push((if event["type"] == "put" { "put" } else { "delete" }, kv, at));
-            known.push(("put", &event["prev_kv"], at.saturating_sub(1)));
+            if !only_says_key_existed(event) {
+                known.push(("put", &event["prev_kv"], at.saturating_sub(1)));
+            }
         }
         let Some(at) = call.answer["revision"].as_u64() else { continue };
         let Some(all) = parts(&call.op, &call.answer) else { return true };

@@ -280,15 +280,22 @@ impl Store {
                     let before = event.get("prev_kv").filter(|_| watch["prev_kv"] == true);
                     known["prev_kv"] = json!(before);
                 }
-                happened.insert((*revision, key), known);
+                happened.insert((*revision, key), (known, event));
             }
         }
         let in_order = seen.is_sorted_by_key(|event| at(event));
         seen.sort_by_key(|event| (at(event), data(&event["kv"]["key"])));
         in_order
             && seen.len() == happened.len()
-            && seen.iter().zip(happened.values()).all(|(seen, event)| fits(seen, event))
+            && seen.iter().zip(happened.values()).all(|(seen, (known, whole))| {
+                fits(seen, if only_says_key_existed(seen) { whole } else { known })
+            })
     }
+}
+
+/// Whether an event shows nothing of the previous key but its name, which it may do unasked.
+pub(crate) fn only_says_key_existed(event: &Json) -> bool {
+    event["prev_kv"].as_object().is_some_and(|before| before.len() == 1)
 }
 
 /// Numbers in their order, and bytes in theirs.

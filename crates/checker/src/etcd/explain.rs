@@ -399,6 +399,9 @@ fn differs(difference: &Difference<'_>, by: impl Fn(&u64) -> String) -> String {
         Difference::Unhappened { key } => {
             format!("was told of a change of key {key} that was none, or that it had not asked for")
         }
+        Difference::CreationNotFlagged { key } => format!(
+            "was told of a put that created key {key}, and the event does not flag a creation"
+        ),
         Difference::Order { key } => format!("answered key {key} in another order than asked"),
         Difference::Count { field, observed, expected } => {
             format!("answered {field} {observed}, but it was {expected}")

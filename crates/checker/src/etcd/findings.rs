@@ -346,6 +346,10 @@ pub(super) enum Difference<'a> {
     Unhappened {
         key: &'a Data,
     },
+    /// A watch was told that a put changed a key, and the put created it.
+    CreationNotFlagged {
+        key: &'a Data,
+    },
     /// Keys stand in another order than was asked for.
     Order {
         key: &'a Data,
@@ -389,6 +393,7 @@ impl Difference<'_> {
             Self::Holder { holder, .. } => holder.map(|(_, created)| created),
             Self::Surplus { .. }
             | Self::Unhappened { .. }
+            | Self::CreationNotFlagged { .. }
             | Self::Order { .. }
             | Self::Count { .. }
             | Self::Flag { .. }

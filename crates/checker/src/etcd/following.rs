@@ -272,7 +272,7 @@ fn is_right(event: &WatchEvent, change: &Change, asks_prev_kv: bool) -> bool {
         (None, WatchEventKind::Delete) => true,
         _ => false,
     };
-    let before = change.before.as_ref().filter(|_| asks_prev_kv);
+    let before = change.before.as_ref().filter(|_| asks_prev_kv || event.only_says_key_existed());
     is_now
         && match (&event.prev_kv, before) {
             (None, _) | (Some(None), None) => true,

@@ -157,10 +157,14 @@ impl<'a> Watched<'a> {
         if let Some(now) = now {
             store.compare_kv(&event.kv, rank, now, false)?;
         }
-        let before = store.at(rank, revision - 1).filter(|_| self.asked.prev_kv);
+        let is_update = event.only_says_key_existed();
+        let before = store.at(rank, revision - 1).filter(|_| self.asked.prev_kv || is_update);
         match (&event.prev_kv, before) {
             (None, _) | (Some(None), None) => Ok(()),
             (Some(Some(kv)), Some(before)) => store.compare_kv(kv, rank, before, false),
+            (Some(Some(_)), None) if is_update => {
+                Err(Mismatch::of_key(rank, Difference::CreationNotFlagged { key }))
+            }
             (Some(Some(_)), None) => Err(Mismatch::of_key(rank, Difference::Surplus { key })),
             (Some(None), Some(_)) if may_be_compacted => Ok(()),
             (Some(None), Some(before)) => {

@@ -5,6 +5,9 @@
 //! well. When a watch was asked for is not: it may have been at any time. A lease's time to live is
 //! not either: it is the one that etcd's tests ask for. Defragmentations are left out, since they
 //! change nothing that a client sees.
+//!
+//! Of a put, a watch event says only whether it created the key. If it did not, the event gets a `prev_kv` that has
+//! nothing but the key, which says that the key existed.
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -123,12 +126,35 @@ impl Report {
     fn add_watches(&mut self, file: usize, text: &str) -> Result<(), Fault> {
         for watch in objects(text) {
             let (at, WatchOperation { request, responses }) = watch?;
-            self.begin(Operation { file, at, client: None }, None, EtcdOp::Watch(request.op()));
-            for told in responses.into_iter().flatten() {
-                let time = Some(told.time);
-                let step = told.step(&request).map_err(|what| Fault::new(at, what))?;
-                self.add(time, step);
+            let responses = responses.unwrap_or_default();
+            self.add_watch(file, at, &request, &responses)?;
+            // An event has one `prev_kv`, which cannot say both that the key existed and that its previous value was
+            // withheld. A second watch, which did not ask for previous values, says the former.
+            let mut changes = responses.iter().flat_map(|told| told.events.iter().flatten());
+            if request.with_prev_kv
+                && changes.any(|change| change.is_update() && change.prev_value.is_none())
+            {
+                self.add_watch(
+                    file,
+                    at,
+                    &WatchRequest { with_prev_kv: false, ..request },
+                    &responses,
+                )?;
             }
+        }
+        Ok(())
+    }
+
+    fn add_watch(
+        &mut self,
+        file: usize,
+        at: usize,
+        request: &WatchRequest,
+        responses: &[Told],
+    ) -> Result<(), Fault> {
+        self.begin(Operation { file, at, client: None }, None, EtcdOp::Watch(request.op()));
+        for told in responses {
+            self.add(Some(told.time), told.step(request).map_err(|what| Fault::new(at, what))?);
         }
         Ok(())
     }
@@ -216,9 +242,9 @@ struct Input {
 struct RangeOptions {
     start: String,
     end: String,
-    limit: u64,
+    limit: i64,
     keys_only: bool,
-    revision: u64,
+    revision: i64,
 }
 
 #[derive(Default, Deserialize)]
@@ -233,8 +259,8 @@ struct TxnInput {
 #[serde(default, rename_all = "PascalCase")]
 struct Condition {
     key: String,
-    expected_revision: u64,
-    expected_version: u64,
+    expected_revision: i64,
+    expected_version: i64,
 }
 
 #[derive(Default, Deserialize)]
@@ -271,7 +297,7 @@ struct LeaseInput {
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct CompactInput {
-    revision: u64,
+    revision: i64,
 }
 
 #[derive(Default, Deserialize)]
@@ -289,6 +315,8 @@ struct Output {
     revision: i64,
     /// A refusal.
     client_error: String,
+    /// The client saw no answer, and the test found the request in a log.
+    persisted: bool,
     error: String,
 }
 
@@ -337,7 +365,8 @@ struct WatchOperation {
 #[serde(default, rename_all = "PascalCase")]
 struct WatchRequest {
     key: String,
-    revision: u64,
+    /// etcd cancels a watch from a negative revision as compacted. Here such a watch has no start.
+    revision: i64,
     with_prefix: bool,
     with_progress_notify: bool,
     #[serde(rename = "WithPrevKV")]
@@ -366,8 +395,9 @@ struct Change {
     prev_value: Option<ValueRevision>,
 }
 
-fn unless_zero<T: From<u64>>(number: u64) -> Option<T> {
-    (number != 0).then(|| number.into())
+/// etcd takes a number below 1 for none, and its tests write -1 where they do not look at one.
+fn if_positive<T: From<u64>>(number: impl TryInto<u64>) -> Option<T> {
+    number.try_into().ok().filter(|number| *number != 0).map(T::from)
 }
 
 impl Input {
@@ -386,8 +416,11 @@ impl Input {
                 EtcdOp::LeaseRevoke { id }
             }
             "compact" => {
-                let at = Revision(self.compact.as_ref().ok_or_else(missing)?.revision);
-                EtcdOp::Compact { at }
+                // A compaction at a negative revision removes nothing, whatever it is answered.
+                let Ok(at) = self.compact.as_ref().ok_or_else(missing)?.revision.try_into() else {
+                    return Ok(None);
+                };
+                EtcdOp::Compact { at: Revision(at) }
             }
             "defragment" => return Ok(None),
             other => return Err(format!("a request of type {other:?} is not known here")),
@@ -400,8 +433,8 @@ impl RangeOptions {
         EtcdOp::Range(Range {
             key: self.start.as_str().into(),
             range_end: (!self.end.is_empty()).then(|| self.end.as_str().into()),
-            at: unless_zero(self.revision),
-            limit: self.limit,
+            at: if_positive(self.revision),
+            limit: if_positive(self.limit).unwrap_or(0),
             keys_only: self.keys_only,
             ..Range::default()
         })
@@ -431,15 +464,14 @@ impl TxnInput {
 
 impl Condition {
     fn compare(&self) -> Compare {
-        Compare {
-            key: self.key.as_str().into(),
-            range_end: None,
-            op: Relation::Equal,
-            target: match self.expected_version {
-                0 => CompareTarget::Mod(Revision(self.expected_revision)),
-                version => CompareTarget::Version(Version(version)),
-            },
-        }
+        let (op, target) =
+            match (if_positive(self.expected_version), self.expected_revision.try_into()) {
+                (Some(version), _) => (Relation::Equal, CompareTarget::Version(version)),
+                (None, Ok(revision)) => (Relation::Equal, CompareTarget::Mod(Revision(revision))),
+                // No key has a negative revision.
+                (None, Err(_)) => (Relation::Less, CompareTarget::Mod(Revision(0))),
+            };
+        Compare { key: self.key.as_str().into(), range_end: None, op, target }
     }
 }
 
@@ -490,6 +522,9 @@ impl Output {
         if !self.error.is_empty() {
             return Ok(failure(self.error));
         }
+        if self.persisted {
+            return Ok(Step::Info("the client saw no answer".into()));
+        }
         let missing = || format!("an answer that does not fit the request, {}", op.name());
         let response = match (op, self.txn, self.range) {
             (EtcdOp::Txn(txn), Some(answer), _) => answer.response(txn),
@@ -504,8 +539,7 @@ impl Output {
             (EtcdOp::LeaseRevoke { .. } | EtcdOp::Compact { .. }, ..) => EtcdResponse::Done {},
             _ => return Err(missing()),
         };
-        // etcd's tests write -1 where they do not look at it.
-        let revision = u64::try_from(self.revision).ok().and_then(unless_zero);
+        let revision = if_positive(self.revision);
         let result = EtcdResult { revision, member: None, term: None, response };
         Ok(Step::Ok(result.into()))
     }
@@ -557,8 +591,8 @@ impl ValueRevision {
             key: key.into(),
             value: Some(self.value.data()),
             create: None,
-            modified: unless_zero(self.mod_revision),
-            version: unless_zero(self.version),
+            modified: if_positive(self.mod_revision),
+            version: if_positive(self.version),
             lease: None,
         }
     }
@@ -584,7 +618,7 @@ impl WatchRequest {
         Watch {
             key,
             range_end,
-            start: unless_zero(self.revision),
+            start: if_positive(self.revision),
             prev_kv: self.with_prev_kv,
             progress: self.with_progress_notify,
             ..Watch::default()
@@ -593,13 +627,13 @@ impl WatchRequest {
 }
 
 impl Told {
-    fn step(self, asked: &WatchRequest) -> Result<Step, String> {
+    fn step(&self, asked: &WatchRequest) -> Result<Step, String> {
         if !self.error.is_empty() {
-            return Ok(failure(self.error));
+            return Ok(failure(self.error.clone()));
         }
-        let events = self.events.into_iter().flatten().map(|change| change.event(asked));
+        let events = self.events.iter().flatten().map(|change| change.event(asked));
         Ok(Step::Watch(WatchResponse {
-            revision: unless_zero(self.revision),
+            revision: if_positive(self.revision),
             events: events.collect::<Result<_, _>>()?,
             progress: self.is_progress_notify,
             ..WatchResponse::default()
@@ -608,7 +642,11 @@ impl Told {
 }
 
 impl Change {
-    fn event(self, asked: &WatchRequest) -> Result<WatchEvent, String> {
+    fn is_update(&self) -> bool {
+        self.kind == "put-operation" && !self.is_create
+    }
+
+    fn event(&self, asked: &WatchRequest) -> Result<WatchEvent, String> {
         let kind = match self.kind.as_str() {
             "put-operation" => WatchEventKind::Put,
             "delete-operation" => WatchEventKind::Delete,
@@ -623,7 +661,12 @@ impl Change {
             key: self.key.as_str().into(),
             lease: None,
         };
-        let before = self.prev_value.map(|before| before.kv(&self.key));
-        Ok(WatchEvent { kind, kv, prev_kv: asked.with_prev_kv.then_some(before) })
+        let prev_kv = match asked.with_prev_kv {
+            true => Some(self.prev_value.as_ref().map(|before| before.kv(&self.key))),
+            false => self
+                .is_update()
+                .then(|| Some(KeyValue { value: None, modified: None, ..kv.clone() })),
+        };
+        Ok(WatchEvent { kind, kv, prev_kv })
     }
 }

@@ -5,15 +5,17 @@ use std::fs;
 use std::path::Path;
 
 use crate::common::Random;
-use quorate_checker::{Options, Verdict, check};
-use quorate_history::{History, ReportFile};
+use quorate_checker::{Options, Verdict, certify, check};
+use quorate_history::{History, Remarks, ReportFile, WorkloadKind};
+use quorate_verifier::Verifier;
+use serde_json::json;
 
 /// Reads a history as the command line does: a file, or the folder of a report.
-fn read(path: &Path) -> History {
+fn read(path: &Path, workload: Option<WorkloadKind>) -> History {
     let name = path.display().to_string();
     if path.is_file() {
         let bytes = fs::read(path).expect("a readable file");
-        return History::read_any(&bytes[..], None, &name)
+        return History::read_as(&bytes[..], None, workload, &name, &mut Remarks::default())
             .unwrap_or_else(|e| panic!("{name}: {e}"));
     }
     let mut files = Vec::new();
@@ -36,13 +38,70 @@ fn samples_of_every_other_format_get_their_verdicts() {
     let mut wrong = Vec::new();
     for line in expected.lines() {
         let (file, verdict) = line.split_once('\t').expect("a file and its verdict");
-        let report = check(&read(&root.join(file)), &Options::default());
+        let (verdict, model) = verdict.split_once('\t').unwrap_or((verdict, ""));
+        let history = read(&root.join(file), WorkloadKind::named(model));
+        let report = check(&history, &Options::default());
+        let mut text = Vec::new();
+        history.write(&mut text).expect("memory takes all");
+        let converted = History::read_any(&text[..], None, file).expect("our own format");
+        assert_eq!(check(&converted, &Options::default()), report, "{file}, converted");
         if report.verdict.name() != verdict {
             wrong.push(format!("{file} is {verdict}, not {:?}", report.verdict));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     assert!(expected.lines().count() >= 32, "only {} histories", expected.lines().count());
+}
+
+/// A report in which a key is put twice, and a watch flags these puts as creations or not. Another watch, a range and
+/// a compaction are at a negative revision.
+fn report_of_two_puts(flags: [bool; 2], with_prev_kv: bool) -> History {
+    let refused = "etcdserver: mvcc: required revision has been compacted";
+    let put = json!({ "Type": "put-operation", "Put": { "Key": "k" } });
+    let put = json!({ "Type": "txn", "Txn": { "OperationsOnSuccess": [put] } });
+    let range = json!({ "Type": "range", "Range": { "Start": "k", "Revision": -3 } });
+    let compact = |at: i64| json!({ "Type": "compact", "Compact": { "Revision": at } });
+    let requests = [
+        (range, json!({ "Range": {}, "Revision": 1, "member-id": "8e9e" })),
+        (put.clone(), json!({ "Txn": { "Results": [{}] }, "Revision": 2 })),
+        (put, json!({ "Txn": { "Results": [{}] }, "Revision": 3 })),
+        (compact(-2), json!({ "ClientError": refused })),
+        (compact(3), json!({ "Revision": -1 })),
+    ];
+    let requests = (1..).step_by(2).zip(requests).map(|(at, (input, output))| {
+        json!({ "ClientId": 1, "Input": input, "Call": at, "Output": output, "Return": at + 1 })
+            .to_string()
+    });
+    let events = [0, 1].map(|at| json!({ "Type": "put-operation", "Key": "k", "Revision": at + 2, "IsCreate": flags[at] }));
+    let watch = |from: i64, told| {
+        let request = json!({ "Key": "k", "Revision": from, "WithPrevKV": with_prev_kv });
+        json!({ "Request": request, "Responses": [told] }).to_string()
+    };
+    let watches = watch(2, json!({ "Events": events, "Revision": 3, "Time": 20 }))
+        + &watch(-70, json!({ "Error": refused, "Time": 1 }));
+    let files =
+        [("client-1/operations.json", requests.collect()), ("client-1/watch.json", watches)];
+    History::read_report(
+        &files.map(|(name, text)| ReportFile { name: name.into(), text }),
+        "a report",
+    )
+    .expect("a report")
+}
+
+#[test]
+fn a_watch_in_a_report_flags_creations_and_nothing_else() {
+    for (with_prev_kv, window) in [(false, 1), (false, 100), (true, 1), (true, 100)] {
+        let options = Options { window, ..Options::default() };
+        let right = report_of_two_puts([true, false], with_prev_kv);
+        assert_eq!(check(&right, &options).verdict, Verdict::Valid);
+        let order = certify(&right, &Verdict::Valid, &options, |_| true).expect("an order");
+        assert_eq!(Verifier::of(&right).verify(&order), Ok(()));
+        for flags in [[false, false], [true, true]] {
+            let wrong = report_of_two_puts(flags, with_prev_kv);
+            assert_eq!(check(&wrong, &options).verdict.name(), "invalid", "{flags:?}");
+            assert!(Verifier::of(&wrong).verify(&order).is_err(), "{flags:?}");
+        }
+    }
 }
 
 /// An operation on a set of small numbers, which are its bits.

@@ -15,6 +15,7 @@ mod foreign;
 mod generated;
 mod guarantees;
 mod isolation;
+mod jepsen_workloads;
 mod limits;
 mod minimize;
 mod reasons;

@@ -40,6 +40,9 @@ pub fn certify(
     options: &Options<'_>,
     accepts: impl Fn(&Certificate) -> bool,
 ) -> Option<Certificate> {
+    if history.header().own_rules().is_some() {
+        return None;
+    }
     let violation = match verdict {
         Verdict::Valid => return order(history, options).map(|order| Certificate::Valid { order }),
         Verdict::Invalid(violation) => violation,

@@ -35,6 +35,9 @@ pub fn check_each(
 /// Judges a history against the guarantees of its model.
 #[must_use]
 pub fn check(history: &History, options: &Options<'_>) -> Report {
+    if let Some(report) = crate::workloads::check(history, options) {
+        return report;
+    }
     check_events(history.model(), history.events(), options)
 }
 
@@ -75,6 +78,7 @@ pub struct Found {
 ///
 /// Valid histories can mostly be judged so, and invalid ones of etcd stores if two answers in them contradict
 /// each other by themselves. `None` says nothing of a history but that it has to be read as a whole.
+/// So has a history whose header has [rules of its own](quorate_history::Header::own_rules).
 ///
 /// # Errors
 /// If an event cannot be read.

@@ -36,6 +36,7 @@ mod transactions;
 mod vectors;
 mod verdict;
 mod windows;
+mod workloads;
 mod zones;
 
 pub use budget::Options;

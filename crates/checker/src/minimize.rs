@@ -53,6 +53,9 @@ pub struct Counterexample {
 /// If [`crate::check`] with these limits finds this history valid, or another guarantee broken.
 #[must_use]
 pub fn minimize(history: &History, violation: &Violation, options: &Options<'_>) -> Counterexample {
+    if history.header().own_rules().is_some() {
+        return crate::workloads::counterexample(history, violation);
+    }
     let operations = Operations::of(history);
     let mut trial = Trial {
         history,

@@ -39,6 +39,10 @@ pub struct Onset {
 /// times as many.
 #[must_use]
 pub fn onset(history: &History, violation: &Violation, options: &Options<'_>) -> Option<Onset> {
+    // A beginning of such a history may be invalid though the whole is not, as with a stale read.
+    if history.header().own_rules().is_some() {
+        return None;
+    }
     let options = &Options { steps: options.steps.min(Options::default().steps), ..*options };
     let events = history.events();
     let (mut valid, mut invalid) = (0, events.len());

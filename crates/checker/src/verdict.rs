@@ -95,6 +95,20 @@ pub enum Guarantee {
     WritesFollowReads,
     /// The consistency level that was asked for, where that is weaker than strict serializability.
     Consistency,
+    /// A queue hands out its oldest element.
+    FifoOrder,
+    /// A set keeps every element that was acknowledged or read.
+    NoLostElements,
+    /// A set holds only elements that were added, each once.
+    NoUnexpectedElements,
+    /// All reads of a bank show the same total.
+    ConstantTotal,
+    /// No account of a bank is overdrawn.
+    NoNegativeBalances,
+    /// A generator hands out no id twice.
+    UniqueIds,
+    /// All readers agree on the order of two writes.
+    NoLongFork,
 }
 
 impl Guarantee {
@@ -124,6 +138,13 @@ impl fmt::Display for Guarantee {
             Self::MonotonicReads => "monotonic reads",
             Self::MonotonicWrites => "monotonic writes",
             Self::WritesFollowReads => "writes follow reads",
+            Self::FifoOrder => "FIFO order",
+            Self::NoLostElements => "durability of elements",
+            Self::NoUnexpectedElements => "integrity of elements",
+            Self::ConstantTotal => "constant total",
+            Self::NoNegativeBalances => "non-negative balances",
+            Self::UniqueIds => "uniqueness of ids",
+            Self::NoLongFork => "freedom from long forks",
         })
     }
 }

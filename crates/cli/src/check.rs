@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use quorate_history::{FileFormat, Model, Value};
+use quorate_history::{FileFormat, Value};
 use quorate_judge::input::name_of;
 use quorate_judge::{Consistency, Judge, Judgement, Verdict};
 use serde::Serialize;
@@ -19,7 +19,7 @@ use crate::certificate::Certificates;
 use crate::drawing;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::{self, FormatName, ModelName};
+use crate::input::{self, FormatName, ModelChoice};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::progress::Progress;
@@ -33,6 +33,7 @@ Examples:
   quorate check out/swarm-42/history.jsonl --minimize
   quorate check history.edn --consistency snapshot-isolation
   quorate check store/latest/history.edn       what Jepsen wrote
+  quorate check history.edn --model set-full   where the operations do not tell the workload
   quorate check /tmp/TestRobustness            a report of etcd's robustness tests";
 
 #[derive(Debug, Args)]
@@ -45,9 +46,6 @@ pub(crate) struct CheckArgs {
     /// The format of the histories [default: recognized by their content]
     #[arg(long, value_enum, value_name = "FORMAT")]
     pub(crate) from: Option<FormatName>,
-    /// Refuse histories of any other model
-    #[arg(long, value_enum, value_name = "MODEL")]
-    pub(crate) model: Option<ModelName>,
     /// The level to judge at [default: the one in the history's header, or strict-serializable]
     ///
     /// For transactions: read-uncommitted, read-committed, read-atomic, causal, repeatable-read,
@@ -55,6 +53,10 @@ pub(crate) struct CheckArgs {
     /// strict-serializable. For registers also sequential and linearizable.
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency: Option<Consistency>,
+    /// The workload of a Jepsen test [default: recognized by its operations]; register, kv and etcd
+    /// refuse histories of any other model
+    #[arg(long, value_name = "MODEL", value_parser = ModelChoice::parser())]
+    pub(crate) model: Option<ModelChoice>,
     /// The initial value of registers [default: null, or in a Jepsen test the value that all reads
     /// before the first write return, if no client ever writes it]
     #[arg(long, value_name = "VALUE", conflicts_with = "certificate")]
@@ -159,8 +161,9 @@ impl CheckArgs {
         let value = |text: &str| serde_json::from_str(text).unwrap_or(Value::Data(text.into()));
         Judge::new()
             .format(self.from.map(FileFormat::from))
-            .model(self.model.map(Model::from))
             .consistency(self.consistency)
+            .model(self.model.and_then(|chosen| chosen.model))
+            .workload(self.model.and_then(|chosen| chosen.workload))
             .initial(self.initial.as_deref().map(value))
             .timeout(self.timeout, clock)
             .memory(self.memory)

@@ -6,12 +6,12 @@ use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_history::History;
+use quorate_history::{History, WorkloadKind};
 use quorate_judge::input;
 
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::FormatName;
+use crate::input::{FormatName, workload_parser};
 use crate::output::Output;
 use crate::units::plural;
 
@@ -30,13 +30,16 @@ pub(crate) struct ConvertArgs {
     /// The format of the history [default: recognized by its content]
     #[arg(long, value_enum, value_name = "FORMAT")]
     from: Option<FormatName>,
+    /// The workload of a Jepsen test [default: recognized by its operations]
+    #[arg(long, value_name = "MODEL", value_parser = workload_parser())]
+    model: Option<WorkloadKind>,
     /// The file to write to [default: standard output]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
 
 pub(crate) fn run(args: &ConvertArgs, output: &Output) -> Result<Exit, Error> {
-    let history = input::read(&args.file, args.from.map(Into::into))?;
+    let history = input::read_as(&args.file, args.from.map(Into::into), args.model)?;
     let Some(out) = &args.out else {
         let mut text = Vec::new();
         history.write(&mut text).expect("memory takes all");

@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use clap::ValueEnum;
-use quorate_history::{FileFormat, Model};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use quorate_history::{FileFormat, Model, WorkloadKind};
 
 /// The models of histories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -23,6 +24,47 @@ impl From<ModelName> for Model {
     }
 }
 
+/// What `--model` names when histories are judged.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ModelChoice {
+    pub(crate) model: Option<Model>,
+    pub(crate) workload: Option<WorkloadKind>,
+}
+
+impl ModelChoice {
+    pub(crate) fn parser() -> impl TypedValueParser<Value = Self> {
+        let models = [Model::Register, Model::Kv, Model::Etcd];
+        let names = models
+            .into_iter()
+            .map(|model| PossibleValue::new(model.name()))
+            .chain(workload_names());
+        PossibleValuesParser::new(names).map(move |name| Self {
+            model: models.into_iter().find(|model| model.name() == name),
+            workload: workload_named(&name),
+        })
+    }
+}
+
+/// Parses a `--model` that can only be a workload.
+pub(crate) fn workload_parser() -> impl TypedValueParser<Value = WorkloadKind> {
+    PossibleValuesParser::new(workload_names())
+        .map(|name| workload_named(&name).expect("it is one of the names"))
+}
+
+/// To Jepsen and elle-cli, `set` is the check of the final read. A linearizable set needs no name, since sets are judged
+/// so by default.
+fn workload_names() -> impl Iterator<Item = PossibleValue> {
+    WorkloadKind::ALL.iter().filter_map(|workload| match workload {
+        WorkloadKind::Set => None,
+        WorkloadKind::SetFinal => Some(PossibleValue::new(workload.name()).alias("set")),
+        _ => Some(PossibleValue::new(workload.name())),
+    })
+}
+
+fn workload_named(name: &str) -> Option<WorkloadKind> {
+    if name == "set" { Some(WorkloadKind::SetFinal) } else { WorkloadKind::named(name) }
+}
+
 /// The formats of histories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum FormatName {
@@ -30,7 +72,7 @@ pub(crate) enum FormatName {
     Quorate,
     /// The log of a Jepsen test, or its history.txt
     JepsenLog,
-    /// Jepsen's history.edn: registers, counters, locks, queues, lists, sets
+    /// Jepsen's history.edn: any workload that --model lists
     JepsenEdn,
     /// The same events in JSON, as elle-cli takes them
     JepsenJson,

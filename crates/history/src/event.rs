@@ -292,6 +292,10 @@ impl History {
         !self.places.is_empty()
     }
 
+    pub(crate) const fn source_mut(&mut self) -> &mut Map<String, Json> {
+        &mut self.header.source
+    }
+
     pub(crate) fn places(&self) -> &[Place] {
         &self.places
     }

@@ -45,6 +45,9 @@ pub struct Remarks {
     /// Of how many of them nothing was observed.
     #[serde(skip_serializing_if = "is_none")]
     pub unobserved: u64,
+    /// Whether the caller chose another workload than the one that the file shows.
+    #[serde(skip)]
+    pub is_reinterpreted: bool,
     /// Whether any answer says something.
     #[serde(skip)]
     is_anything_observed: bool,
@@ -66,6 +69,12 @@ impl Remarks {
     #[must_use]
     pub const fn is_blind(&self) -> bool {
         self.answers > 0 && !self.is_anything_observed
+    }
+
+    /// Whether any answer shows something of the state of the store.
+    #[must_use]
+    pub const fn is_anything_observed(&self) -> bool {
+        self.is_anything_observed
     }
 
     /// Counts the answer to an operation.

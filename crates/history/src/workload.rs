@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::{Consistency, Header, History};
+use crate::{Consistency, Header, History, Model};
 
 /// The field of the source that names the workload.
 pub(crate) const WORKLOAD: &str = "workload";
@@ -10,6 +10,8 @@ pub(crate) const WORKLOAD: &str = "workload";
 const CONSISTENCY: &str = "consistency";
 /// The field of the source that lists what an import had to leave out.
 pub(crate) const NOT_JUDGED: &str = "not_judged";
+/// The field of the source that says that nothing was observed of a queue.
+pub(crate) const NEVER_DEQUEUED: &str = "never_dequeued";
 
 /// What the clients of a test did, and so which rules their answers have to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,16 +117,35 @@ impl Header {
     pub fn workload(&self) -> Option<WorkloadKind> {
         WorkloadKind::named(self.source.get(WORKLOAD)?.as_str()?)
     }
-}
 
-impl History {
+    /// The workload of a history that was imported from Jepsen, if it has rules of its own. The model `kv` then only
+    /// carries the operations, and what that model says of them means nothing.
+    #[must_use]
+    pub fn own_rules(&self) -> Option<WorkloadKind> {
+        use WorkloadKind::{
+            Bank, BankAllowNegative, FifoQueue, LongFork, SetFinal, SetFull, UniqueIds,
+        };
+        self.imported_workload().filter(|workload| {
+            self.model == Model::Kv
+                && matches!(
+                    workload,
+                    Bank | BankAllowNegative
+                        | FifoQueue
+                        | LongFork
+                        | SetFinal
+                        | SetFull
+                        | UniqueIds
+                )
+        })
+    }
+
     /// The properties that a reader may expect a verdict to cover, and that it does not cover.
     #[must_use]
     pub fn not_judged(&self) -> Vec<&str> {
-        let of_workload: &[&str] = match self.header().workload() {
+        let of_workload: &[&str] = match self.imported_workload() {
             Some(WorkloadKind::Queue) => &["the order of elements"],
             Some(WorkloadKind::SetFinal) => &["reads before the last"],
-            Some(WorkloadKind::SetFull) => &["stale reads"],
+            Some(WorkloadKind::SetFull) => &["stale reads", "adds that no read follows"],
             Some(WorkloadKind::LongFork) => &["anomalies other than long forks"],
             Some(WorkloadKind::Bank) => &["whether balances match the transfers"],
             Some(WorkloadKind::BankAllowNegative) => {
@@ -132,8 +153,46 @@ impl History {
             }
             _ => &[],
         };
-        let listed = self.header().source.get(NOT_JUDGED).and_then(|list| list.as_array());
+        let listed = self.source.get(NOT_JUDGED).and_then(|list| list.as_array());
         let of_file = listed.into_iter().flatten().filter_map(|property| property.as_str());
         of_workload.iter().copied().chain(of_file).collect()
+    }
+
+    /// Whether this is the history of a queue in which no dequeue was answered.
+    #[must_use]
+    pub fn is_never_dequeued(&self) -> bool {
+        self.source.contains_key(NEVER_DEQUEUED)
+    }
+
+    /// The source is free in form, so somebody's own history may call its workload `bank` and mean nothing by it.
+    fn imported_workload(&self) -> Option<WorkloadKind> {
+        let format = self.source.get("format")?.as_str()?;
+        self.workload().filter(|_| format.starts_with("jepsen"))
+    }
+}
+
+impl History {
+    /// The same operations as those of another workload, if both write them in the same way.
+    #[must_use]
+    pub fn judged_as(mut self, workload: WorkloadKind) -> Option<Self> {
+        use WorkloadKind::{Bank, BankAllowNegative, LongFork, RwRegister, Set, SetFinal, SetFull};
+        let fits = match (self.header().imported_workload(), workload) {
+            (Some(Set | SetFinal | SetFull), SetFinal | SetFull)
+            | (Some(Bank | BankAllowNegative), Bank | BankAllowNegative)
+            | (Some(LongFork | RwRegister), LongFork) => self.model() == Model::Kv,
+            (Some(LongFork), RwRegister) => true,
+            (Some(own), _) => own == workload,
+            (None, WorkloadKind::CasRegister | WorkloadKind::Counter) => {
+                self.model() == Model::Register
+            }
+            (None, WorkloadKind::ListAppend | RwRegister) => {
+                self.header().workload() == Some(workload)
+            }
+            (None, _) => false,
+        };
+        if self.header().imported_workload().is_some() {
+            self.source_mut().insert(WORKLOAD.to_owned(), workload.name().into());
+        }
+        fits.then_some(self)
     }
 }

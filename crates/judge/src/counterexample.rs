@@ -26,6 +26,8 @@ pub(crate) struct Counterexample {
 
 #[derive(Debug)]
 enum Shown {
+    /// The check of a workload with its own rules names few operations, and they are not reduced.
+    AsNamed,
     Table(Vec<Row>),
     /// One or more lines for each.
     Lines(Vec<String>),
@@ -40,12 +42,13 @@ impl Counterexample {
     ) -> Self {
         let shown = match history.model() {
             Model::Etcd => Shown::Lines(lines(history, &found.operations)),
+            _ if history.header().own_rules().is_some() => Shown::AsNamed,
             _ => Shown::Table(rows(history, &found.operations)),
         };
         let quorate_checker::Counterexample { operations, minimal, given_revisions } = found;
         let operations = match &shown {
             Shown::Table(rows) => rows.iter().map(|row| row.operation).collect(),
-            Shown::Lines(_) => operations,
+            Shown::AsNamed | Shown::Lines(_) => operations,
         };
         Self { operations, shown, minimal, given_revisions, all }
     }
@@ -66,6 +69,11 @@ impl Counterexample {
         }
         let mut text = format!("\n  refuted by the answers of {number} of {all}, {others}{small}:");
         match shown {
+            Shown::AsNamed => {
+                return format!(
+                    "\n  shown by these {number} of {all} operations; this workload has no further reduction"
+                );
+            }
             Shown::Table(rows) => {
                 text += &draw(&rows[..rows.len().min(SHOWN)], &drawn.wrong, false, paint)
             }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_history::{
     Event, FileFormat, History, Model, Problem, ReadError, Reader, Remarks, ReportFile,
+    WorkloadKind,
 };
 
 use crate::encoding::decode;
@@ -32,26 +33,60 @@ pub fn name_of(file: &Path) -> String {
 /// # Errors
 /// If it is no history, has no operation, or does not fit into the free memory.
 pub fn read(file: &Path, format: Option<FileFormat>) -> Result<History, Error> {
-    read_noting(file, format, Room::free(), &mut Remarks::default())
+    read_as(file, format, None)
+}
+
+/// Does the same for a history of a workload, where the file does not tell it.
+///
+/// # Errors
+/// Like [`read`], and if the operations are not the workload's.
+pub fn read_as(
+    file: &Path,
+    format: Option<FileFormat>,
+    workload: Option<WorkloadKind>,
+) -> Result<History, Error> {
+    read_noting(file, format, workload, Room::free(), &mut Remarks::default())
 }
 
 /// Does the same, and also returns remarks about the parts that were not read.
 pub(crate) fn read_noting(
     file: &Path,
     format: Option<FileFormat>,
+    workload: Option<WorkloadKind>,
     room: Room,
     remarks: &mut Remarks,
 ) -> Result<History, Error> {
     let name = name_of(file);
     if file == Path::new("-") {
-        return read_from(&name, io::stdin().lock(), format, room, remarks);
+        return read_from(&name, io::stdin().lock(), format, workload, room, remarks);
     }
     if file.is_dir() {
-        return read_report(file, format, room);
+        let report = read_report(file, format, room)?;
+        remarks.count_all(&report);
+        return as_workload(&name, report, workload);
     }
     let open = File::open(file).and_then(|open| room.after(open.metadata()?.len()).map(|_| open));
     let open = open.map_err(|error| Error::unreadable(file, &error))?;
-    read_from(&name, BufReader::with_capacity(READ_BUFFER_BYTES, open), format, room, remarks)
+    read_from(
+        &name,
+        BufReader::with_capacity(READ_BUFFER_BYTES, open),
+        format,
+        workload,
+        room,
+        remarks,
+    )
+}
+
+/// A history that is already in one of our models, as one of the workload that the caller chose.
+pub(crate) fn as_workload(
+    name: &str,
+    history: History,
+    workload: Option<WorkloadKind>,
+) -> Result<History, Error> {
+    let Some(workload) = workload else { return Ok(history) };
+    let misfit =
+        || Error::with_remedy(format!("{name} is no history of {workload}"), "leave --model out");
+    history.judged_as(workload).ok_or_else(misfit)
 }
 
 /// Streams the events of a large file in our own format, with its model. Returns `None` for any
@@ -65,7 +100,11 @@ pub(crate) fn stream(
     let input = is_large.then(|| BufReader::with_capacity(READ_BUFFER_BYTES, open))?;
     let mut reader = Reader::new(decode(input, Room::UNLIMITED).ok()?).ok()?;
     // Only linearizability is judged while reading.
-    if reader.header().consistency().is_some() {
+    let header = reader.header();
+    if header.consistency().is_some()
+        || header.own_rules().is_some()
+        || !header.not_judged().is_empty()
+    {
         return None;
     }
     let model = reader.header().model;
@@ -84,13 +123,15 @@ pub(crate) fn read_from(
     name: &str,
     input: impl BufRead,
     format: Option<FileFormat>,
+    workload: Option<WorkloadKind>,
     room: Room,
     remarks: &mut Remarks,
 ) -> Result<History, Error> {
     let input = decode(input, room).map_err(|error| Error::unreadable(Path::new(name), &error))?;
-    let history = History::read_any_noting(input, format, name, remarks);
+    let history = History::read_as(input, format, workload, name, remarks);
     let history = history.map_err(|error| in_file(name, &error))?;
-    if history.operations() > 0 {
+    // The dequeues of a queue that never had an element are mere notes.
+    if history.operations() > 0 || history.header().workload() == Some(WorkloadKind::Queue) {
         return Ok(history);
     }
     // An empty history cannot be judged.

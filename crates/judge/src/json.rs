@@ -20,7 +20,11 @@ impl Serialize for Judgement {
 struct Fields<'a> {
     verdict: &'static str,
     model: Option<Model>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    workload: Option<&'static str>,
     operations: u64,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    not_judged: &'a [String],
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -57,6 +61,8 @@ impl<'a> Fields<'a> {
         Self {
             verdict: judged.verdict.name(),
             model: judged.model,
+            workload: judged.coverage.workload.map(|it| it.name()),
+            not_judged: &judged.coverage.not_judged,
             operations: judged.operations as u64,
             reason,
             guarantee,

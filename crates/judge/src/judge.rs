@@ -7,9 +7,10 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorate_checker::Verdict;
-use quorate_history::{Consistency, FileFormat, History, Model, Remarks, Value};
+use quorate_history::{Consistency, FileFormat, History, Model, Remarks, Value, WorkloadKind};
 
 use crate::at_level;
+use crate::coverage::Coverage;
 use crate::error::Error;
 use crate::input::{self, name_of};
 use crate::judgement::Judgement;
@@ -25,6 +26,7 @@ pub struct Judge<'a> {
     format: Option<FileFormat>,
     model: Option<Model>,
     consistency: Option<Consistency>,
+    workload: Option<WorkloadKind>,
     initial: Option<Value>,
     limits: Limits<'a>,
     wanted: Wanted,
@@ -51,6 +53,12 @@ impl<'a> Judge<'a> {
     /// Refuses histories of any other model.
     pub fn model(mut self, model: impl Into<Option<Model>>) -> Self {
         self.model = model.into();
+        self
+    }
+
+    /// Judges a Jepsen test as this workload, instead of the one that its operations show.
+    pub fn workload(mut self, workload: impl Into<Option<WorkloadKind>>) -> Self {
+        self.workload = workload.into();
         self
     }
 
@@ -120,7 +128,9 @@ impl<'a> Judge<'a> {
         {
             return Ok(judged);
         }
-        let read = |room, remarks: &mut _| input::read_noting(file, self.format, room, remarks);
+        let read = |room, remarks: &mut _| {
+            input::read_noting(file, self.format, self.workload, room, remarks)
+        };
         let mut judged = self.read(name_of(file), Room::free(), read)?;
         if judged.model.is_none() {
             (judged.model, judged.operations) = streaming::measure(file)?;
@@ -133,7 +143,9 @@ impl<'a> Judge<'a> {
     /// # Errors
     /// Like [`Judge::file`].
     pub fn text(&self, name: &str, text: impl BufRead) -> Result<Judgement, Error> {
-        let read = |room, remarks: &mut _| input::read_from(name, text, self.format, room, remarks);
+        let read = |room, remarks: &mut _| {
+            input::read_from(name, text, self.format, self.workload, room, remarks)
+        };
         self.read(name.to_owned(), Room::free(), read)
     }
 
@@ -144,7 +156,11 @@ impl<'a> Judge<'a> {
     pub fn history(&self, history: &History) -> Result<Judgement, Error> {
         let mut remarks = Remarks::default();
         remarks.count_all(history);
-        self.judge("history".to_owned(), Cow::Borrowed(history), remarks)
+        let history = match self.workload {
+            None => Cow::Borrowed(history),
+            chosen => Cow::Owned(input::as_workload("this", history.clone(), chosen)?),
+        };
+        self.judge("history".to_owned(), history, remarks)
     }
 
     /// An order names all operations, and a time limit applies to judging alone, so both need the whole
@@ -155,6 +171,7 @@ impl<'a> Judge<'a> {
             && self.limits.timeout.is_none()
             && self.consistency.is_none()
             && self.format.is_none()
+            && self.workload.is_none()
             && self.initial.is_none()
     }
 
@@ -188,7 +205,7 @@ impl<'a> Judge<'a> {
             return Err(Error::with_remedy(what, format!("use --model {model}, or leave it out")));
         }
         if let Some(value) = &self.initial {
-            if !history.has_registers() {
+            if !history.has_registers() || history.header().own_rules().is_some() {
                 let what = format!("{name}: --initial is for registers, and there are none");
                 return Err(Error::with_remedy(what, "leave it out"));
             }
@@ -198,9 +215,15 @@ impl<'a> Judge<'a> {
         let level = at_level::choose(&name, &history, self.consistency)?;
         let operations = history.operations() - history.operations_before();
         let mut judged = Judgement::new(name, Some(model), operations, remarks);
+        judged.coverage = Coverage::of(history.header());
+        let mut wanted = self.wanted;
+        if wanted.certificate {
+            judged.no_proof = judged.coverage.why_no_proof(&judged.remarks);
+            wanted.certificate = judged.no_proof.is_none();
+        }
         match level {
-            Some(level) => at_level::judge(&mut judged, &history, level, &self.limits, self.wanted),
-            None => whole::judge(&mut judged, &history, &self.limits, self.wanted),
+            Some(level) => at_level::judge(&mut judged, &history, level, &self.limits, wanted),
+            None => whole::judge(&mut judged, &history, &self.limits, wanted),
         }
         if let Cow::Owned(history) = history {
             judged.history = Some(history);
@@ -226,7 +249,7 @@ mod tests {
         let utf_16 = edn.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for text in [edn.into_bytes(), own, zstd, utf_16] {
             let read =
-                |room, remarks: &mut _| input::read_from("a", &text[..], None, room, remarks);
+                |room, remarks: &mut _| input::read_from("a", &text[..], None, None, room, remarks);
             let judge =
                 |free_bytes| Judge::new().read("a".into(), Room::of(free_bytes), read).unwrap();
             assert!(judge(100 << 20).is_valid());

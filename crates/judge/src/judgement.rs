@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use crate::anomalies::Levels;
 use crate::counterexample::Counterexample;
+use crate::coverage::Coverage;
 use crate::explain::Explanation;
 use crate::guarantees;
 use crate::notes::notes;
@@ -38,6 +39,9 @@ pub struct Judgement {
     /// Of a history that was judged at a consistency level.
     pub(crate) levels: Option<Levels>,
     pub(crate) proof: Option<Proof>,
+    /// Why there can be none, if one was asked for.
+    pub(crate) no_proof: Option<String>,
+    pub(crate) coverage: Coverage,
     /// The parts of the file that the verdict does not cover.
     pub(crate) remarks: Remarks,
     pub(crate) history: Option<History>,
@@ -63,6 +67,8 @@ impl Judgement {
             each: Vec::new(),
             levels: None,
             proof: None,
+            no_proof: None,
+            coverage: Coverage::default(),
             remarks,
             history: None,
         }
@@ -71,8 +77,8 @@ impl Judgement {
     /// Takes the checker's verdict. A history without any informative answer cannot count as valid.
     pub(crate) fn decide(&mut self, verdict: Verdict) {
         self.verdict = verdict;
-        if self.remarks.is_blind() {
-            self.doubt("no answer says anything, so there is nothing to judge");
+        if let Some(reason) = self.coverage.why_unobserved(&self.remarks) {
+            self.doubt(reason);
         }
     }
 
@@ -123,7 +129,9 @@ impl Judgement {
 
     /// What the verdict does not cover, and what it assumes: a line for each.
     pub fn notes(&self) -> Vec<String> {
-        notes(&self.name, &self.remarks, &self.verdict)
+        let mut notes = notes(&self.name, &self.remarks, &self.verdict);
+        notes.extend(self.no_proof.iter().map(|reason| format!("{}: {reason}", self.name)));
+        notes
     }
 
     /// The first line of the report, with the time that judging took if the caller has measured it.
@@ -134,7 +142,8 @@ impl Judgement {
             Verdict::Invalid(_) => paint.bold_red(verdict),
             Verdict::Unknown { .. } => paint.yellow(verdict),
         };
-        let size = match self.model {
+        let size = match self.coverage.own_rules.map(|it| it.name()).or(self.model.map(Model::name))
+        {
             Some(model) => format!("{model}, {}", plural(self.operations as u64, "operation")),
             None => "not read".to_owned(),
         };
@@ -167,7 +176,7 @@ impl Judgement {
             (Verdict::Unknown { reason }, _) => text += &format!("\n  {reason}{levels}"),
             _ => text += &levels,
         }
-        text + &guarantees::in_words(&self.each, &self.verdict)
+        text + &guarantees::in_words(&self.each, &self.verdict) + &self.coverage.in_words()
     }
 
     /// The results as a page shows them.
@@ -190,12 +199,14 @@ impl Judgement {
     fn finding_without_levels(&self) -> Finding {
         let Some(explanation) = &self.explanation else {
             let is_sound = self.verdict == Verdict::Valid;
-            let sentences = match &self.verdict {
+            let mut sentences = match &self.verdict {
                 Verdict::Unknown { reason } => {
                     vec![format!("Nobody knows whether it is valid: {reason}.")]
                 }
                 _ => vec!["Valid: the store could have answered so.".to_owned()],
             };
+            sentences
+                .extend(self.coverage.not_judged.iter().map(|it| format!("Not judged: {it}.")));
             return Finding { sentences, is_sound, ..Finding::default() };
         };
         Finding {

@@ -24,6 +24,7 @@
 mod anomalies;
 mod at_level;
 mod counterexample;
+mod coverage;
 mod encoding;
 mod error;
 mod evidence;

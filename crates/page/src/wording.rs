@@ -27,7 +27,8 @@ pub enum Wording {
     Registers,
     /// Registers that are null or `locked`.
     Locks,
-    /// Registers that are elements of a queue: null, `queued` or `taken`.
+    /// Registers that are elements of a queue: null, `queued` or `taken`. Also the texts of FIFO queues, banks and
+    /// generators of ids, whose keys name their functions.
     Queues,
 }
 
@@ -42,7 +43,8 @@ impl Wording {
         if history.model() == Model::Kv {
             let workload = history.header().source.get("workload");
             return match workload.and_then(|workload| workload.as_str()) {
-                Some("set") => Self::Sets,
+                Some("set" | "set-final" | "set-full") => Self::Sets,
+                Some("bank" | "bank-allow-negative" | "fifo-queue" | "unique-ids") => Self::Queues,
                 _ if history.has_registers() => Self::Registers,
                 _ => Self::Lists,
             };
@@ -218,6 +220,7 @@ impl Wording {
             _ => None,
         };
         let text = match (op, answer) {
+            (Op::Kv(op), answer) if self == Self::Queues => named_by_key(op, answer),
             (_, Some(OpResult::Register(RegisterResult::Read { value: Some(value) }))) => {
                 format!("read {}", self.value(value))
             }
@@ -284,6 +287,21 @@ impl Wording {
             None | Some(Step::Info(_)) => text + NO_ANSWER,
             _ => text,
         }
+    }
+}
+
+/// An operation whose key names its function: `dequeue 3`, `transfer 2 from 0 to 1`.
+fn named_by_key(op: &KvOp, answer: Option<&OpResult>) -> String {
+    let function = String::from_utf8_lossy(op.key());
+    match (op, answer) {
+        (KvOp::Append { value, .. }, _)
+        | (_, Some(OpResult::Kv(KvResult::Get { value: Some(value) }))) => {
+            match String::from_utf8_lossy(value).trim_end() {
+                "" => format!("{function} nothing"),
+                value => format!("{function} {}", short(value)),
+            }
+        }
+        _ => function.into_owned(),
     }
 }
 

@@ -12,7 +12,9 @@ mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_history::{Certificate, Effect, EventKind, History, Model, OperationId, Step};
+use quorate_history::{
+    Certificate, Effect, EventKind, History, Model, OperationId, Step, WorkloadKind,
+};
 use serde_json::{Value as Json, json};
 
 pub use budget::Budget;
@@ -35,6 +37,8 @@ struct Call {
 /// A history, to check certificates against.
 pub struct Verifier {
     model: Model,
+    /// The workload, if its rules are not those of the model.
+    own_rules: Option<WorkloadKind>,
     calls: BTreeMap<OperationId, Call>,
 }
 
@@ -65,7 +69,7 @@ impl Verifier {
                 }
             }
         }
-        Self { model: history.model(), calls }
+        Self { model: history.model(), own_rules: history.header().own_rules(), calls }
     }
 
     /// Checks a certificate.
@@ -85,6 +89,9 @@ impl Verifier {
         certificate: &Certificate,
         budget: &mut Budget<'_>,
     ) -> Result<(), String> {
+        if let Some(workload) = self.own_rules {
+            return Err(format!("there are no certificates for the workload {workload}"));
+        }
         let operations: BTreeSet<_> = match certificate {
             Certificate::Valid { order } => return self.follow(order),
             Certificate::Invalid { operations } => operations.iter().collect(),

@@ -140,7 +140,7 @@ impl Cause {
 /// of etcd, whose violations say it, and where no simple reason is found.
 #[must_use]
 pub fn reasons(history: &History, wrong: OperationId, options: &Options<'_>) -> Option<Reasons> {
-    if history.model() == Model::Etcd {
+    if history.model() == Model::Etcd || history.header().own_rules().is_some() {
         return None;
     }
     let all = Operations::of(history).0;

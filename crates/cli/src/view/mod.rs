@@ -8,13 +8,14 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_history::WorkloadKind;
 use quorate_judge::{Consistency, Judge, input};
 use quorate_sim::campaign::Record;
 
 use crate::drawing::{Kind, Run, draw_as, write};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::FormatName;
+use crate::input::{FormatName, workload_parser};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::units::parse_address;
@@ -40,6 +41,9 @@ pub(crate) struct ViewArgs {
     /// The level to judge at, as for 'quorate check'
     #[arg(long, value_name = "LEVEL", conflicts_with = "serve")]
     consistency: Option<Consistency>,
+    /// The workload of a Jepsen test [default: recognized by its operations]
+    #[arg(long, value_name = "MODEL", value_parser = workload_parser())]
+    model: Option<WorkloadKind>,
     /// The kind of output
     #[arg(long = "as", value_enum, value_name = "KIND", default_value = "page")]
     kind: Kind,
@@ -109,6 +113,7 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
     let interrupt = Interrupt::listen()?;
     let judge = Judge::new()
         .format(args.from.map(Into::into))
+        .workload(args.model)
         .consistency(args.consistency)
         .interrupt(interrupt.flag());
     let judgement = match run.trace.is_empty() || args.consistency.is_some() {

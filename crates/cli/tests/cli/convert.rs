@@ -42,7 +42,11 @@ fn a_converted_history_names_its_source_and_keeps_its_verdict() {
         assert_eq!(to_file.stdout, "", "{name}");
         run(["check", "--from", "quorate", &out]).expect_code(code);
         let printed = run(["convert", &file, "--from", format]).expect_code(0);
-        assert_eq!(printed.json_lines()[0]["source"], json!({"file": file, "format": format}));
+        let mut source = json!({"file": file, "format": format});
+        if name.ends_with("lists.edn") {
+            source["workload"] = json!("list-append");
+        }
+        assert_eq!(printed.json_lines()[0]["source"], source);
         // The result is in our format, so converting it again changes nothing.
         let again = run_with_input(["convert", "-"], &printed.stdout).expect_code(0);
         assert_eq!(again.stdout, printed.stdout, "{name}");
@@ -81,4 +85,67 @@ fn a_bad_file_of_a_report_is_named_with_line_and_column() {
     let run = run(["check", &dir.path().display().to_string()]).expect_code(2);
     let place = format!("{}:2:13: invalid type: integer `5`", file.display());
     assert!(run.stderr.contains(&place), "no {place} in {}", run.stderr);
+}
+
+#[test]
+fn a_chosen_workload_survives_conversion_and_the_verdict_names_what_it_leaves_out() {
+    let queue = foreign("samples/queue-overtaken.edn");
+    let unordered = run(["check", &queue]).expect_code(0).stdout;
+    assert!(unordered.contains("\n  not judged: the order of elements"), "{unordered}");
+    let converted = run(["convert", &queue, "--model", "fifo-queue"]).expect_code(0).stdout;
+    let fifo = run_with_input(["check", "-", "--minimize"], &converted).expect_code(1).stdout;
+    for part in
+        ["(fifo-queue, 5 operations", "dequeued :c while :b", "drain :c :b", "no further reduction"]
+    {
+        assert!(fifo.contains(part), "{fifo}");
+    }
+    let refused =
+        run_with_input(["check", "-", "--model", "bank"], &converted).expect_code(2).stderr;
+    assert!(refused.contains("this is a history of fifo-queue"), "{refused}");
+
+    let set = run(["convert", &foreign("samples/set-stale-read.edn")]).expect_code(0).stdout;
+    let lines = run_with_input(["check", "-", "--model", "set", "--format", "json"], &set)
+        .expect_code(0)
+        .json_lines();
+    assert_eq!(lines[0]["workload"], "set-final");
+    assert_eq!(lines[0]["not_judged"], json!(["reads before the last"]));
+}
+
+#[test]
+fn no_certificate_is_written_that_verify_would_read_by_other_rules() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let proof = dir.path().join("proof.jsonl").display().to_string();
+    for (model, reason) in
+        [("long-fork", "no certificates for the workload"), ("rw-register", "convert --model")]
+    {
+        let said = run([
+            "check",
+            &foreign("samples/long-fork.edn"),
+            "--model",
+            model,
+            "--certificate",
+            &proof,
+        ]);
+        assert!(said.stderr.contains(reason), "{said:?}");
+        assert!(run(["verify", &proof]).expect_code(2).stderr.contains("holds no certificate"));
+    }
+}
+
+#[test]
+fn a_history_in_which_nothing_was_observed_is_unknown_also_after_conversion() {
+    for (operation, outcome) in [
+        (":txn :value [[:r 7 nil] [:w 8 1]]", "info"),
+        (":read", "fail"),
+        (":write :value 7", "ok"),
+        (":add :value 7", "ok"),
+        (":enqueue :value 7", "ok"),
+        (":dequeue", "fail"),
+        (":generate", "info"),
+    ] {
+        let edn = format!("{{:type :invoke :f {operation}}}\n{{:type :{outcome} :f {operation}}}");
+        for text in [run_with_input(["convert", "-"], &edn).expect_code(0).stdout, edn] {
+            let shown = run_with_input(["check", "-"], &text).expect_code(3).stdout;
+            assert!(shown.contains("nothing was observed"), "{shown}");
+        }
+    }
 }

@@ -153,7 +153,8 @@ fn a_reader_that_goes_away_is_no_error() {
     let dir = tempfile::tempdir().expect("there is room for a folder");
     let header = r#"{"format":"quorate-history","version":1,"model":"kv","source":{}}"#;
     let asked = r#"{"time":1,"client":1,"id":1,"type":"invoke","op":{"f":"get","key":"k"}}"#;
-    let file = write(dir.path(), "short.jsonl", &format!("{header}\n{asked}\n"));
+    let answer = r#"{"time":2,"client":1,"id":1,"type":"ok","result":{"value":""}}"#;
+    let file = write(dir.path(), "short.jsonl", &format!("{header}\n{asked}\n{answer}\n"));
     // This many lines do not fit into a pipe, so the command meets the closed end before it is
     // done.
     let mut child = quorate()

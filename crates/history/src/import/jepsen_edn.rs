@@ -36,8 +36,8 @@ pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History,
 fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
     let head: Vec<Event<'_>> = events_of(forms).take(HEAD_EVENTS).collect::<Result<_, _>>().ok()?;
     let workload = transactions::workload_by_writes(&head)?;
-    let chosen = import.workload.unwrap_or_else(|| workloads::detect(&head));
-    if chosen != workload || !transactions::are_joint(&head) {
+    let is_other_chosen = import.workload.is_some_and(|chosen| chosen != workload);
+    if is_other_chosen || workloads::detect(&head) != workload || !transactions::are_joint(&head) {
         return None;
     }
     import.starts_as_nil = transactions::are_of_elle(&head);

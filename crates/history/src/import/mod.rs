@@ -4,9 +4,11 @@
 //! what its operations mean. Events that fit none of our models are refused, never left out or bent: a
 //! verdict has to be about what happened.
 
+mod bank;
 mod counters;
 mod edn;
 mod events;
+mod fifo_queues;
 mod jepsen_edn;
 mod jepsen_log;
 mod mutex;
@@ -16,6 +18,7 @@ mod register;
 mod report;
 mod sets;
 mod transactions;
+mod unique_ids;
 mod values;
 mod workloads;
 
@@ -45,7 +48,7 @@ pub enum FileFormat {
     Quorate,
     /// The log that Jepsen writes while it runs, or its `history.txt`.
     JepsenLog,
-    /// Jepsen's `history.edn`: registers, counters, locks, queues, lists and sets.
+    /// Jepsen's `history.edn`: a history of any [`WorkloadKind`].
     JepsenEdn,
     /// The same events in JSON, as elle-cli takes them.
     JepsenJson,
@@ -126,8 +129,22 @@ impl History {
     /// # Errors
     /// Those of [`History::read_any`].
     pub fn read_any_noting(
+        input: impl BufRead,
+        format: Option<FileFormat>,
+        name: &str,
+        remarks: &mut Remarks,
+    ) -> Result<Self, ReadError> {
+        Self::read_as(input, format, None, name, remarks)
+    }
+
+    /// The same, as a history of `workload`. Without one, the operations show the workload.
+    ///
+    /// # Errors
+    /// Those of [`History::read_any`], also if the operations are not the workload's.
+    pub fn read_as(
         mut input: impl BufRead,
         format: Option<FileFormat>,
+        workload: Option<WorkloadKind>,
         name: &str,
         remarks: &mut Remarks,
     ) -> Result<Self, ReadError> {
@@ -147,7 +164,7 @@ impl History {
             return Err(ReadError::Line { line, column, problem });
         };
         if format == FileFormat::Quorate {
-            return Self::read_noting(bytes.chain(input), remarks);
+            return as_chosen(Self::read_noting(bytes.chain(input), remarks)?, workload, remarks);
         }
         input.read_to_end(&mut bytes).map_err(unreadable)?;
         let text = match str::from_utf8(&bytes) {
@@ -158,8 +175,14 @@ impl History {
             }
         };
         let source = format.source(name);
-        let mut import =
-            Import { text, source, workload: None, has_real_time: true, starts_as_nil: false };
+        let mut import = Import {
+            text,
+            source,
+            workload,
+            is_reinterpreted: false,
+            has_real_time: true,
+            starts_as_nil: false,
+        };
         let history = match format {
             FileFormat::Quorate => unreachable!("it was read above"),
             FileFormat::JepsenLog => jepsen_log::read(&mut import, remarks),
@@ -174,7 +197,8 @@ impl History {
         };
         let history = history.map_err(|fault| fault.locate(&bytes))?;
         remarks.count_all(&history);
-        Ok(import.with_start(history, remarks))
+        remarks.is_reinterpreted = import.is_reinterpreted;
+        as_chosen(import.with_start(history, remarks), workload, remarks)
     }
 
     /// Reads a report of etcd's robustness tests: the files `operations.json` and `watch.json` of
@@ -187,12 +211,31 @@ impl History {
     }
 }
 
+/// Makes sure that a history is judged as one of the workload that the caller chose.
+fn as_chosen(
+    history: History,
+    workload: Option<WorkloadKind>,
+    remarks: &mut Remarks,
+) -> Result<History, ReadError> {
+    let Some(workload) = workload else { return Ok(history) };
+    remarks.is_reinterpreted |= history.header().workload().is_some_and(|own| own != workload);
+    let own = history.header().workload().map_or(history.model().name(), WorkloadKind::name);
+    history.judged_as(workload).ok_or_else(|| {
+        let message = format!(
+            "this is a history of {own}: to judge it as {workload}, name the file that Jepsen wrote"
+        );
+        ReadError::Line { line: 1, column: None, problem: Problem::Foreign { message } }
+    })
+}
+
 /// A text that is being imported, and what is known of it.
 struct Import<'a> {
     text: &'a str,
     source: Map<String, Json>,
     /// The workload that the caller chose.
     workload: Option<WorkloadKind>,
+    /// Whether the events show another one.
+    is_reinterpreted: bool,
     /// Whether the text says when operations began.
     has_real_time: bool,
     /// Whether the workload rules out any other initial value, as Elle's do.

@@ -5,7 +5,8 @@
 //!
 //! A drain takes elements until there are none. So an element that was there before, and that nobody had begun
 //! to take by its end, is lost; unless it is one that a dequeue of unknown outcome took. Such a dequeue took one
-//! element at most, and a drain of unknown outcome any number.
+//! element at most, and a drain of unknown outcome any number. A dequeue that answers nil is a drain that
+//! found nothing.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -25,6 +26,8 @@ const MISSED: &str = "missed";
 /// What became of an element that was enqueued.
 struct Element<'a> {
     name: Form<'a>,
+    /// The invocation of its enqueue.
+    invoked: usize,
     /// The event that acknowledged it.
     added: Option<usize>,
     /// The invocation of the operation that took it.
@@ -38,6 +41,14 @@ struct Taker {
     to: Option<usize>,
 }
 
+/// A drain that was answered, or a dequeue that found the queue empty.
+struct Drain {
+    from: usize,
+    /// It finds the queue empty only after it has got all its elements, and so after this event.
+    has_all: usize,
+    to: usize,
+}
+
 /// Names with each event the one element that it is about. What took none becomes a note.
 pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault> {
     let mut added: BTreeMap<Cow<'_, str>, Element<'_>> = BTreeMap::new();
@@ -49,7 +60,7 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault
         let Some(process) = event.process else { continue };
         match (event.f, event.kind) {
             ("enqueue", Type::Invoke) => {
-                let element = Element { name: event.value, added: None, taken: None };
+                let element = Element { name: event.value, invoked: at, added: None, taken: None };
                 if added.insert(canonical(event.value), element).is_some() {
                     return Err(event.value.fault(format!(
                         "{} is enqueued twice: nobody could tell which of the two is taken",
@@ -74,17 +85,21 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault
                     event.value.fault(what)
                 })?;
                 instead.insert(at, Vec::new());
-                match kind {
-                    Type::Ok if event.f == "drain" => drains.push((from, at)),
-                    Type::Info => unknown.push(Taker { process, from, to: Some(at) }),
-                    _ => {}
-                }
+                let mut has_all = from;
                 for (number, element) in taken(event)?.iter().enumerate() {
                     if let Some(element) = added.get_mut(&canonical(*element)) {
                         element.taken = element.taken.or(Some(from));
+                        has_all = has_all.max(element.invoked);
                     }
                     let process = nth(process, number);
                     take(&mut instead, &events, (from, Some(at)), process, "dequeue", element);
+                }
+                match kind {
+                    Type::Ok if event.f == "drain" || event.value.is_nil() => {
+                        drains.push(Drain { from, has_all, to: at })
+                    }
+                    Type::Info => unknown.push(Taker { process, from, to: Some(at) }),
+                    _ => {}
                 }
             }
             _ => {}
@@ -92,14 +107,22 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault
     }
     let never_ended = open.into_iter().filter(|(_, from)| events[*from].f != "enqueue");
     unknown.extend(never_ended.map(|(process, from)| Taker { process, from, to: None }));
+    let drains = when_empty(&events, added.values(), drains, &unknown);
     for (drain, name, by) in missed(&events, added.into_values(), drains, unknown) {
         if let Some(Taker { process, from, to }) = by {
             take(&mut instead, &events, (from, to), process, "dequeue", &name);
         }
-        let process = events[drain.0].process.unwrap_or_default();
+        let process = events[drain.1].process.unwrap_or_default();
         let process = nth(process, instead[&drain.1].len());
         take(&mut instead, &events, (drain.0, Some(drain.1)), process, MISSED, &name);
     }
+    Ok(replaced(events, instead))
+}
+
+fn replaced<'a>(
+    events: Vec<Event<'a>>,
+    mut instead: BTreeMap<usize, Vec<Event<'a>>>,
+) -> Vec<Event<'a>> {
     let events = events.into_iter().enumerate();
     let events = events.flat_map(|(at, event)| match instead.remove(&at) {
         None => vec![event],
@@ -107,7 +130,7 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault
         Some(none) if none.is_empty() => vec![Event { process: None, ..event }],
         Some(parts) => parts,
     });
-    Ok(events.collect())
+    events.collect()
 }
 
 /// Who takes one of several elements that a process takes at once: a client has one operation at a time. The
@@ -117,7 +140,7 @@ const fn nth(process: u64, number: usize) -> u64 {
 }
 
 /// The elements that the end of a dequeue or a drain names.
-fn taken<'a>(event: &Event<'a>) -> Result<Vec<Form<'a>>, Fault> {
+pub(super) fn taken<'a>(event: &Event<'a>) -> Result<Vec<Form<'a>>, Fault> {
     match (event.kind, event.f, event.value.kind) {
         (Type::Ok, _, Kind::Nil) => Ok(Vec::new()),
         (Type::Ok, "drain", Kind::Sequence | Kind::Set) => Ok(event.value.items().collect()),
@@ -127,6 +150,40 @@ fn taken<'a>(event: &Event<'a>) -> Result<Vec<Form<'a>>, Fault> {
         }
         _ => Ok(Vec::new()),
     }
+}
+
+/// For each drain, the events between which it found the queue empty.
+///
+/// Several elements in turn may keep the queue from being empty, and a register knows of one only. The span of such a
+/// drain begins where only the last of them is left to miss. All other drains keep their own span.
+fn when_empty<'e>(
+    events: &[Event<'_>],
+    elements: impl Iterator<Item = &'e Element<'e>>,
+    drains: Vec<Drain>,
+    unknown: &[Taker],
+) -> Vec<(usize, usize)> {
+    let mut stays: Vec<_> = elements.filter_map(|it| Some((it.added?, it.taken))).collect();
+    stays.sort_unstable();
+    let mut takers: Vec<usize> = unknown.iter().map(|taker| taker.from).collect();
+    takers.sort_unstable_by_key(|from| std::cmp::Reverse(*from));
+    // For each number of acknowledged elements, until when one of them is certainly there.
+    let mut latest = vec![0];
+    for (_, taken) in &stays {
+        let taker =
+            || takers.pop_if(|from| events[*from].f == "dequeue").or(takers.last().copied());
+        latest.push(taken.or_else(taker).unwrap_or(usize::MAX).max(latest[latest.len() - 1]));
+    }
+    let span = |Drain { from, has_all, to }| {
+        let mut now = from;
+        loop {
+            match latest[stays.partition_point(|(added, _)| *added < now)].max(has_all) {
+                next if next > to => return (now, to),
+                next if next > now => now = next,
+                _ => return (from, to),
+            }
+        }
+    };
+    drains.into_iter().map(span).collect()
 }
 
 /// The elements that a drain should have found and did not, each with the first such drain and, where there is
@@ -151,7 +208,7 @@ fn missed<'a>(
             drains[at - 1] = drains[at];
         }
     }
-    let first_without = |Element { name, added, taken }: Element<'a>| {
+    let first_without = |Element { name, added, taken, .. }: Element<'a>| {
         let added = added?;
         let at = drains.partition_point(|(from, _)| *from < added);
         let drain = *drains.get(at)?;
@@ -179,7 +236,7 @@ fn take<'a>(
 ) {
     for at in std::iter::once(from).chain(to) {
         let event = Event { process: Some(process), f, value: *element, ..events[at] };
-        instead.entry(at).or_default().push(event);
+        instead.entry(at).or_insert_with(|| vec![events[at]]).push(event);
     }
 }
 

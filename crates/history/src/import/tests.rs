@@ -383,7 +383,7 @@ fn transactions_need_no_function_no_process_and_no_invocations() {
     assert_eq!(said(&completions), said(&whole));
     let history = read(None, &completions).expect("a history");
     assert!(history.events().iter().all(|event| event.time.0 == 0), "all are concurrent");
-    assert_eq!(history.not_judged(), ["real-time order (the file has no invocations)"]);
+    assert_eq!(history.header().not_judged(), ["real-time order (the file has no invocations)"]);
     assert_eq!(history.header().source["workload"], "list-append");
 }
 

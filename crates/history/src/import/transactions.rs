@@ -1,6 +1,8 @@
 //! Transactions of Elle's and Knossos' tests: appends to lists, and reads and writes of registers. Each key is a
 //! text here: a list with a space behind each element, or the value of a register in EDN. `nil` is the empty text.
 
+use std::collections::BTreeSet;
+
 use super::Fault;
 use super::edn::{Form, Kind};
 use super::events::{Event, Type, Workload, of_clients};
@@ -92,6 +94,24 @@ pub(super) fn workload(events: &[Event<'_>]) -> WorkloadKind {
             false => WorkloadKind::RwRegister,
         }
     })
+}
+
+/// Whether these are the transactions of Jepsen's test for long forks: a `:write` writes one key for the first time,
+/// and a `:read` only reads.
+pub(super) fn are_long_fork(events: &[Event<'_>]) -> bool {
+    let mut written = BTreeSet::new();
+    workload(events) == WorkloadKind::RwRegister
+        && are_joint(events)
+        && of_clients(events).filter(|event| event.kind == Type::Invoke).all(|event| {
+            match event.f {
+                "read" => {
+                    event.value.items().filter_map(MicroOp::of).all(|op| op.f == Function::Read)
+                }
+                "write" => only_micro_op(event)
+                    .is_ok_and(|op| op.f == Function::Write && written.insert(key(op.key))),
+                _ => false,
+            }
+        })
 }
 
 /// Whether some transaction has several operations, or none.

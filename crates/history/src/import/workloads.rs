@@ -1,12 +1,16 @@
 //! What a test was about: its history shows that by its functions, and by what was read.
 
+use super::bank::Bank;
 use super::counters::{self, Counters};
-use super::events::{Event, of_clients};
+use super::events::{Event, Type, of_clients};
+use super::fifo_queues::FifoQueues;
 use super::mutex::Mutex;
 use super::register::Register;
 use super::sets::Sets;
 use super::transactions::{self, SingleRegisters, Transactions};
+use super::unique_ids::UniqueIds;
 use super::{Fault, Import, queues};
+use crate::workload::NEVER_DEQUEUED;
 use crate::{History, WorkloadKind};
 
 /// The workload that events show. Where several fit, it is the usual one.
@@ -20,8 +24,15 @@ pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
         Some("add") => WorkloadKind::Set,
         Some("acquire" | "release" | "lock" | "unlock") => WorkloadKind::Mutex,
         Some("enqueue" | "dequeue" | "drain") => WorkloadKind::Queue,
+        Some("generate") => WorkloadKind::UniqueIds,
+        Some("transfer") => WorkloadKind::Bank,
+        None if Bank::is_read_in(events) => WorkloadKind::Bank,
         _ if of_clients(events).take(1).any(|first| transactions::is_transaction(first.value)) => {
-            transactions::workload(events)
+            if transactions::are_long_fork(events) {
+                WorkloadKind::LongFork
+            } else {
+                transactions::workload(events)
+            }
         }
         _ => WorkloadKind::CasRegister,
     }
@@ -33,9 +44,14 @@ pub(super) fn read(
     fails_when_lost: bool,
     import: &mut Import<'_>,
 ) -> Result<History, Fault> {
-    let workload = import.workload.unwrap_or_else(|| detect(&events));
+    let shown = detect(&events);
+    let workload = import.workload.unwrap_or(shown);
+    import.is_reinterpreted = workload != shown;
     let (name, all) = (Some(workload), events.iter().copied().map(Ok));
     import.starts_as_nil = transactions::are_of_elle(&events);
+    if matches!(workload, WorkloadKind::Queue | WorkloadKind::FifoQueue) {
+        note_gaps_of_queue(&events, import);
+    }
     match workload {
         WorkloadKind::RwRegister if !transactions::are_joint(&events) => {
             import.record(name, SingleRegisters::of(&events), all)
@@ -46,15 +62,35 @@ pub(super) fn read(
         WorkloadKind::Counter => import.record(name, Counters::of(&events), all),
         WorkloadKind::Set => import.record(name, Sets::of(&events).ordered(&events)?, all),
         WorkloadKind::Mutex => import.record(name, Mutex, all),
+        WorkloadKind::LongFork => import.record(name, Transactions::new(workload, true), all),
+        WorkloadKind::SetFinal | WorkloadKind::SetFull => {
+            import.record(name, Sets::of(&events), all)
+        }
+        WorkloadKind::Bank | WorkloadKind::BankAllowNegative => import.record(name, Bank, all),
+        WorkloadKind::UniqueIds => import.record(name, UniqueIds::default(), all),
+        WorkloadKind::FifoQueue => import.record(name, FifoQueues::of(&events), all),
         WorkloadKind::Queue => {
             import.record(name, queues::Elements, queues::by_element(events)?.into_iter().map(Ok))
         }
-        _ => {
+        WorkloadKind::CasRegister => {
             let register = Register::of(&events, fails_when_lost);
             if register.has_versions {
                 import.leave_out("versions");
             }
-            import.record(name, register, all)
+            // The model says all that there is to say of plain registers.
+            import.record(None, register, all)
         }
+    }
+}
+
+/// Notes what the operations of the imported history will not show.
+fn note_gaps_of_queue(events: &[Event<'_>], import: &mut Import<'_>) {
+    let has_dequeue =
+        |kind| of_clients(events).any(|event| event.f != "enqueue" && event.kind == kind);
+    if has_dequeue(Type::Fail) {
+        import.leave_out("empty dequeues that are recorded as :fail");
+    }
+    if !has_dequeue(Type::Ok) {
+        import.source.insert(NEVER_DEQUEUED.to_owned(), true.into());
     }
 }

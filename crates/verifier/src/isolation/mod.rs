@@ -44,6 +44,9 @@ pub fn verify_at_within(
     if history.model() == Model::Etcd {
         return Err(format!("{level} is no level of an etcd store"));
     }
+    if let Some(workload) = history.header().own_rules() {
+        return Err(format!("there are no certificates for the workload {workload}"));
+    }
     let all = Transactions::of(history);
     let (result, strict_suffices) = match certificate {
         Certificate::Valid { order } => {

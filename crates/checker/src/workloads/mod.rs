@@ -1,0 +1,158 @@
+//! Jepsen's workloads that have rules of their own. The model `kv` only carries their operations, in the way that
+//! `histories/foreign/README.md` lists. None of these checks searches: each sorts and scans.
+
+mod bank;
+mod fifo_queue;
+mod long_fork;
+mod sets;
+mod unique_ids;
+
+use std::fmt;
+
+use quorate_history::{History, KvOp, KvResult, Op, OpResult, WorkloadKind};
+
+use crate::budget::{Budget, Options};
+use crate::minimize::Counterexample;
+use crate::operations::{Operation, Operations, Outcome};
+use crate::verdict::{Guarantee, Report, Verdict, Violation};
+
+/// Ends a check early with any verdict but `valid`.
+type Checked<T = ()> = Result<T, Verdict>;
+
+/// Judges a history by the rules of its workload, if that has its own.
+pub(crate) fn check(history: &History, options: &Options<'_>) -> Option<Report> {
+    let workload = history.header().own_rules()?;
+    let operations = Operations::of(history).0;
+    let mut budget = Budget::new(options, operations.len());
+    let verdict = judge(workload, &operations, &mut budget).err().unwrap_or(Verdict::Valid);
+    Some(Report { verdict, operations: operations.len(), steps: budget.spent() })
+}
+
+/// The operations that a violation names, which are few already.
+pub(crate) fn counterexample(history: &History, violation: &Violation) -> Counterexample {
+    let in_order = Operations::of(history).0.into_iter().map(|operation| operation.id);
+    let operations = in_order.filter(|id| violation.operations.contains(id)).collect();
+    Counterexample { operations, minimal: false, given_revisions: false }
+}
+
+fn judge(workload: WorkloadKind, operations: &[Operation<'_>], budget: &mut Budget<'_>) -> Checked {
+    if workload == WorkloadKind::LongFork {
+        return long_fork::check(operations, budget);
+    }
+    let calls =
+        operations.iter().map(|operation| Call::of(operation).ok_or_else(|| misfit(operation)));
+    let calls: Vec<Call<'_>> = calls.collect::<Checked<_>>()?;
+    match workload {
+        WorkloadKind::Bank => bank::check(&calls, false, budget),
+        WorkloadKind::BankAllowNegative => bank::check(&calls, true, budget),
+        WorkloadKind::UniqueIds => unique_ids::check(&calls, budget),
+        WorkloadKind::SetFinal => {
+            independent(calls, |call| call.key, |set| sets::check_final(set, budget))
+        }
+        WorkloadKind::SetFull => {
+            independent(calls, |call| call.key, |set| sets::check_full(set, budget))
+        }
+        WorkloadKind::FifoQueue => {
+            independent(calls, fifo_queue::name, |queue| fifo_queue::check(queue, budget))
+        }
+        other => Err(unknown(format!("the rules of the workload {other} are not known here"))),
+    }
+}
+
+/// Checks each of Jepsen's independent keys by itself. An invalid one outweighs an unknown one.
+fn independent<'a>(
+    mut calls: Vec<Call<'a>>,
+    name: fn(&Call<'a>) -> &'a str,
+    mut check: impl FnMut(&[Call<'a>]) -> Checked,
+) -> Checked {
+    calls.sort_by_key(name);
+    let mut result = Ok(());
+    for part in calls.chunk_by(|one, other| name(one) == name(other)) {
+        let place = if part.len() < calls.len() {
+            format!("key {}: ", name(&part[0]))
+        } else {
+            String::new()
+        };
+        match check(part) {
+            Err(Verdict::Invalid(mut violation)) => {
+                violation.message.insert_str(0, &place);
+                return Err(Verdict::Invalid(violation));
+            }
+            Err(Verdict::Unknown { reason }) => result = result.and(Err(unknown(place + &reason))),
+            _ => {}
+        }
+    }
+    result
+}
+
+/// An operation that hands elements to the store, or gets some from it.
+struct Call<'a> {
+    operation: &'a Operation<'a>,
+    key: &'a str,
+    /// The argument of an append.
+    given: Option<&'a str>,
+    /// The answer to a get.
+    got: Option<&'a str>,
+}
+
+impl<'a> Call<'a> {
+    fn of(operation: &'a Operation<'a>) -> Option<Self> {
+        let text = |data: &'a [u8]| Some(str::from_utf8(data).ok()?.trim_end_matches(' '));
+        let (key, given, got) = match (operation.op, operation.outcome) {
+            (Op::Kv(KvOp::Append { key, value }), _) => (key, Some(text(value)?), None),
+            (Op::Kv(KvOp::Get { key }), Outcome::Ok(OpResult::Kv(KvResult::Get { value }))) => {
+                (key, None, Some(text(value.as_ref()?)?))
+            }
+            (Op::Kv(KvOp::Get { key }), _) => (key, None, None),
+            _ => return None,
+        };
+        Some(Self { operation, key: str::from_utf8(key).ok()?, given, got })
+    }
+
+    /// The elements of the answer.
+    fn elements(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.got.unwrap_or_default().split_ascii_whitespace()
+    }
+
+    const fn invoked(&self) -> u64 {
+        self.operation.invoked
+    }
+
+    const fn completed(&self) -> u64 {
+        self.operation.completed
+    }
+
+    const fn has_failed(&self) -> bool {
+        matches!(self.operation.outcome, Outcome::Failed(_))
+    }
+
+    const fn is_ok(&self) -> bool {
+        matches!(self.operation.outcome, Outcome::Ok(_))
+    }
+}
+
+impl fmt::Display for Call<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "operation {}", self.operation.id)
+    }
+}
+
+/// `calls`: those that the message is about, the one at fault first.
+fn invalid(guarantee: Guarantee, message: String, calls: &[&Call<'_>]) -> Verdict {
+    let mut named = std::collections::BTreeSet::new();
+    let ids = calls.iter().map(|call| call.operation.id).filter(|id| named.insert(*id));
+    Verdict::Invalid(Violation { guarantee, message, operations: ids.collect() })
+}
+
+fn unknown(reason: impl Into<String>) -> Verdict {
+    Verdict::Unknown { reason: reason.into() }
+}
+
+fn misfit(operation: &Operation<'_>) -> Verdict {
+    unknown(format!("operation {} does not fit the workload that the header names", operation.id))
+}
+
+/// Passes one operation or element, unless the time is up.
+fn pass(budget: &mut Budget<'_>) -> Checked {
+    budget.pass().map_err(|limit| unknown(limit.to_string()))
+}

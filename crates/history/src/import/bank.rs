@@ -1,0 +1,68 @@
+//! Jepsen's bank tests. A `:transfer` appends `2 from a to b` to the key `transfer`, and a `:read` gets `a=3 b=7` from
+//! the key `read`. The workload's own rules judge them, not those of texts.
+
+use super::Fault;
+use super::edn::{Form, Kind};
+use super::events::{Event, Type, Workload, of_clients};
+use super::values::element;
+use crate::{KvOp, KvResult, Model, Op, OpResult};
+
+pub(super) struct Bank;
+
+impl Bank {
+    /// Whether the first answer is a map of numbers.
+    pub(super) fn is_read_in(events: &[Event<'_>]) -> bool {
+        of_clients(events).find(|event| event.kind == Type::Ok).is_some_and(|read| {
+            read.value.kind == Kind::Map
+                && read.value.entries().all(|(_, it)| it.kind == Kind::Number)
+        })
+    }
+}
+
+/// JSON has to quote an account where it is the key of a map, and not in a transfer.
+fn account(form: Form<'_>) -> String {
+    element(form).trim_matches('"').to_owned()
+}
+
+impl Workload for Bank {
+    const MODEL: Model = Model::Kv;
+
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+        match (event.f, ["amount", "from", "to"].map(|name| event.value.get(name))) {
+            ("read", _) => Ok(KvOp::Get { key: "read".into() }.into()),
+            ("transfer", [Some(amount), Some(from), Some(to)]) => {
+                let value =
+                    format!("{} from {} to {} ", element(amount), account(from), account(to));
+                Ok(KvOp::Append { key: "transfer".into(), value: value.into() }.into())
+            }
+            ("transfer", _) => Err(event.value.fault(format!(
+                "{} is no transfer, as in {{:from 0, :to 1, :amount 5}}",
+                event.value.text
+            ))),
+            _ => Err(event.unknown_function(":transfer and :read")),
+        }
+    }
+
+    fn answer(&mut self, _asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+        if event.f == "transfer" {
+            return Ok(KvResult::Append {}.into());
+        }
+        if !matches!(event.value.kind, Kind::Map | Kind::Nil) {
+            let what = format!("{} is no map from accounts to balances", event.value.text);
+            return Err(event.value.fault(what));
+        }
+        let entry = |(name, balance): (Form<'_>, Form<'_>)| {
+            // JDBC returns a column of decimals as `5M`.
+            let text = element(balance);
+            let number = text.trim_end_matches('M').trim_end_matches(".0");
+            if !balance.is_nil() && number.parse::<i64>().is_err() {
+                return Err(
+                    balance.fault(format!("a balance is a whole number, not {}", balance.text))
+                );
+            }
+            Ok(format!("{}={number} ", account(name)))
+        };
+        let text: String = event.value.entries().map(entry).collect::<Result<_, _>>()?;
+        Ok(KvResult::Get { value: Some(text.into()) }.into())
+    }
+}

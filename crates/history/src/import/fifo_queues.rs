@@ -1,0 +1,63 @@
+//! Jepsen's tests of queues, where the order counts. An `:enqueue` appends its element to the key `enqueue`; a
+//! `:dequeue` and a `:drain` get theirs from the keys `dequeue` and `drain`. The name of an independent queue follows
+//! in the key, behind a space. The workload's own rules judge them, not those of texts.
+
+use super::Fault;
+use super::edn::Form;
+use super::events::{Event, Type, Workload, of_clients};
+use super::queues::taken;
+use super::values::{ListWriter, canonical};
+use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
+
+pub(super) struct FifoQueues {
+    /// Values are `[key element]`, and a dequeue is invoked with `[key nil]`.
+    is_keyed: bool,
+    lists: ListWriter,
+}
+
+impl FifoQueues {
+    pub(super) fn of(events: &[Event<'_>]) -> Self {
+        let mut dequeues =
+            of_clients(events).filter(|event| event.kind == Type::Invoke && event.f != "enqueue");
+        let first = dequeues.next().and_then(|event| event.value.pair());
+        Self {
+            is_keyed: first.is_some_and(|(_, value)| value.is_nil()),
+            lists: ListWriter::default(),
+        }
+    }
+
+    fn place<'a>(&self, event: &Event<'a>) -> Result<(Data, Form<'a>), Fault> {
+        if !self.is_keyed {
+            return Ok((event.f.into(), event.value));
+        }
+        let unnamed = || {
+            event.value.fault(format!("{} names no queue, as [key element] does", event.value.text))
+        };
+        let (name, value) = event.value.pair().ok_or_else(unnamed)?;
+        Ok((format!("{} {}", event.f, canonical(name)).into(), value))
+    }
+}
+
+impl Workload for FifoQueues {
+    const MODEL: Model = Model::Kv;
+
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+        let (key, value) = self.place(event)?;
+        match event.f {
+            "enqueue" if value.is_nil() => {
+                Err(value.fault("nil is no element: it stands for an empty queue"))
+            }
+            "enqueue" => Ok(KvOp::Append { key, value: self.lists.of([value]) }.into()),
+            "dequeue" | "drain" => Ok(KvOp::Get { key }.into()),
+            _ => Err(event.unknown_function(":enqueue, :dequeue and :drain")),
+        }
+    }
+
+    fn answer(&mut self, _asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+        if event.f == "enqueue" {
+            return Ok(KvResult::Append {}.into());
+        }
+        let (_, value) = self.place(event)?;
+        Ok(KvResult::Get { value: Some(self.lists.of(taken(&Event { value, ..*event })?)) }.into())
+    }
+}

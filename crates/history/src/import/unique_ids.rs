@@ -1,0 +1,25 @@
+//! Jepsen's tests of generators of ids. A `:generate` gets its id from the key `generate`. The workload's own rules
+//! judge the ids, not those of texts.
+
+use super::Fault;
+use super::events::{Event, Workload};
+use super::values::ListWriter;
+use crate::{KvOp, KvResult, Model, Op, OpResult};
+
+#[derive(Default)]
+pub(super) struct UniqueIds(ListWriter);
+
+impl Workload for UniqueIds {
+    const MODEL: Model = Model::Kv;
+
+    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+        match event.f {
+            "generate" => Ok(KvOp::Get { key: event.f.into() }.into()),
+            _ => Err(event.unknown_function(":generate")),
+        }
+    }
+
+    fn answer(&mut self, _asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+        Ok(KvResult::Get { value: Some(self.0.of([event.value])) }.into())
+    }
+}

@@ -1,0 +1,57 @@
+//! What a verdict is about, and what it leaves out. No history is valid in a respect that was not judged.
+
+use quorate_history::{Header, Remarks, WorkloadKind};
+
+#[derive(Debug, Default)]
+pub(crate) struct Coverage {
+    pub(crate) workload: Option<WorkloadKind>,
+    /// The workload, if its rules were judged instead of the model's.
+    pub(crate) own_rules: Option<WorkloadKind>,
+    pub(crate) not_judged: Vec<String>,
+    is_never_dequeued: bool,
+}
+
+impl Coverage {
+    pub(crate) fn of(header: &Header) -> Self {
+        Self {
+            workload: header.workload(),
+            own_rules: header.own_rules(),
+            not_judged: header
+                .not_judged()
+                .into_iter()
+                .map(|it| it.replace(char::is_control, " "))
+                .collect(),
+            is_never_dequeued: header.is_never_dequeued(),
+        }
+    }
+
+    /// Why there is nothing to judge, if that is so.
+    pub(crate) fn why_unobserved(&self, remarks: &Remarks) -> Option<&'static str> {
+        if self.is_never_dequeued {
+            Some("nothing was observed: no dequeue was answered")
+        } else if remarks.is_anything_observed() {
+            None
+        } else if remarks.is_blind() {
+            Some("no answer says anything, so there is nothing to judge")
+        } else if self.workload == Some(WorkloadKind::Set) {
+            Some("nothing was observed: the set was never read")
+        } else {
+            Some("nothing was observed: no answer shows what the store holds")
+        }
+    }
+
+    /// Why no certificate can prove the verdict, if that is so.
+    pub(crate) fn why_no_proof(&self, remarks: &Remarks) -> Option<String> {
+        let workload = self.workload?;
+        if self.own_rules.is_some() {
+            return Some(format!("there are no certificates for the workload {workload}"));
+        }
+        remarks.is_reinterpreted.then(|| format!("'quorate verify' would not read this file as {workload}: for a certificate, check what \
+             'quorate convert --model {workload}' writes"))
+    }
+
+    /// A line for each property that is left out, each after a line break.
+    pub(crate) fn in_words(&self) -> String {
+        self.not_judged.iter().flat_map(|property| ["\n  not judged: ", property]).collect()
+    }
+}

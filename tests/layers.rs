@@ -97,6 +97,7 @@ const LAYERED: &[&str] = &[
     "checker/etcd",
     "checker/reasons",
     "checker/search",
+    "checker/transactions",
     "history",
     "history/import",
     "judge",

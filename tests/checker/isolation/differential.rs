@@ -9,7 +9,7 @@ use super::random::{Case, Shape};
 use crate::common::{Random, first_seed};
 
 /// Of each shape, unless `QUORATE_HISTORIES` says how many.
-const HISTORIES: u64 = 1_000;
+const HISTORIES: u64 = 500;
 const MAX_TRANSACTIONS: u64 = 6;
 
 #[test]

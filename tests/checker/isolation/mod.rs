@@ -1,5 +1,6 @@
 //! Transactions at each consistency level.
 
+mod anomalies;
 mod differential;
 mod oracle;
 mod random;

@@ -67,9 +67,12 @@ impl Case {
     pub(super) fn draw(shape: Shape, max_transactions: u64, random: &mut Random) -> Self {
         let mut case = Self { shape, txns: Vec::new() };
         let mut free_at = vec![0; 1 + random.below(4) as usize];
-        let (keys, min_pause) = (1 + random.below(KEYS as u64), u64::from(random.percent(90)));
+        let (keys, min_pause) =
+            (*random.pick(&[1, 2, 2, KEYS as u64]), u64::from(random.percent(90)));
         let mut values = [0; KEYS];
-        for _ in 0..2 + random.below(max_transactions - 1) {
+        // Chains of causality take many short transactions, and internal anomalies long ones.
+        let lengths = *random.pick(&[&[1, 2, 2][..], &[1, 2, 3, 4]]);
+        for _ in 0..max_transactions.min(2 + random.below(2 * max_transactions)) {
             let client = random.below(free_at.len() as u64);
             let invoked = free_at[client as usize] + min_pause + random.below(4);
             let completed = invoked + 1 + random.below(8);
@@ -78,7 +81,7 @@ impl Case {
                 .get(random.below(10) as usize)
                 .copied()
                 .unwrap_or(Fate::Ok);
-            let length = if shape == Shape::SingleOperations { 1 } else { 1 + random.below(4) };
+            let length = if shape == Shape::SingleOperations { 1 } else { *random.pick(lengths) };
             let mut ops = Vec::new();
             for _ in 0..length {
                 let key = random.below(keys) as usize;
@@ -102,7 +105,7 @@ impl Case {
     fn execute(&mut self, random: &mut Random) {
         let shape = self.shape;
         let [stale, partial, fractured] =
-            [[0, 60, 90], [0, 0, 30], [0, 0, 30]].map(|it| *random.pick(&it));
+            [[0, 0, 70], [0, 20, 40], [0, 0, 30]].map(|it| *random.pick(&it));
         let (wild, skew) = (*random.pick(&[0, 0, 0, 15]), *random.pick(&[0, 0, 20]));
         let mut order: Vec<&mut Txn> = self.txns.iter_mut().collect();
         order.sort_by_cached_key(|txn| {

@@ -18,6 +18,7 @@
 
 mod levels;
 
+use quorate_history::WorkloadKind::{CasRegister, ListAppend, RwRegister};
 use quorate_history::{Certificate, Consistency, EventKind, History, KvOp, Model, Op, Step};
 
 use crate::budget::Options;
@@ -49,15 +50,11 @@ pub struct IsolationReport {
     pub certificate: Option<Certificate>,
 }
 
-fn workload(history: &History) -> Option<&str> {
-    history.header().source.get("workload")?.as_str()
-}
-
 /// Whether levels mean anything for a history: it has registers, texts or lists, and these stand for nothing else.
 #[must_use]
 pub fn applies_to(history: &History) -> bool {
     history.model() != Model::Etcd
-        && matches!(workload(history), None | Some("list-append" | "rw-register"))
+        && matches!(history.header().workload(), None | Some(CasRegister | ListAppend | RwRegister))
 }
 
 /// Whether a history is one of transactions, whose report should name anomalies at the default level too.
@@ -67,7 +64,7 @@ pub fn has_transactions(history: &History) -> bool {
         matches!(kind, EventKind::Operation { step: Step::Invoke(Op::Kv(KvOp::Txn { .. })), .. })
     };
     applies_to(history)
-        && (workload(history).is_some()
+        && (matches!(history.header().workload(), Some(ListAppend | RwRegister))
             || history.events().iter().any(|it| is_transaction(&it.kind)))
 }
 

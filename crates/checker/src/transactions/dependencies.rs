@@ -79,8 +79,7 @@ impl Dependencies {
                 Status::Aborted => continue,
             };
             previous.into_iter().for_each(|previous| self.add(previous, txn, Process, 0));
-            let is_over =
-                |&&other: &&Txn| observation.transaction(other).completed < transaction.invoked;
+            let is_over = |&&other: &&Txn| observation.ended_before(other, txn);
             let newly = self.committed[completed..].iter().take_while(is_over).count();
             if newly > 0 {
                 let now = self.auxiliary_node();

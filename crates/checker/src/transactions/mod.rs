@@ -40,7 +40,7 @@ use search::Solution;
 
 /// The search gets so many steps for each transaction on top of its limit, since it has to order the writes of
 /// registers even where that is easy.
-const STEPS_PER_TRANSACTION: u64 = 200;
+const STEPS_PER_TRANSACTION: u64 = 100;
 
 /// The result for one level.
 #[derive(Debug)]
@@ -104,9 +104,8 @@ impl<'o, 'a> Transactions<'o, 'a> {
     pub(crate) fn hierarchy(&self) -> Hierarchy {
         let (Inference { observation, .. }, graph) = &self.committed;
         let mut sessions = graph.edges.iter().filter(|edge| edge.kind == DependencyKind::Process);
-        let real_time_covers_sessions = sessions.all(|it| {
-            observation.transaction(it.from).completed < observation.transaction(it.to).invoked
-        });
+        let real_time_covers_sessions =
+            sessions.all(|edge| observation.ended_before(edge.from, edge.to));
         Hierarchy { real_time_covers_sessions }
     }
 

@@ -159,6 +159,10 @@ impl Observation<'_> {
         &self.transactions[txn as usize]
     }
 
+    pub(super) fn ended_before(&self, first: Txn, second: Txn) -> bool {
+        self.transaction(first).completed < self.transaction(second).invoked
+    }
+
     pub(super) fn committed(&self) -> impl Iterator<Item = Txn> {
         let all = 0..self.transactions.len() as Txn;
         all.filter(|&txn| self.transaction(txn).status == Status::Committed)

@@ -39,6 +39,8 @@ impl Move {
 pub(super) struct Order {
     pub(super) nodes: Vec<Node>,
     positions: Vec<u32>,
+    /// The positions in the first order, which follows the times of completion where it can.
+    initial_positions: Vec<u32>,
     /// Moves may pull nodes before this one, and never push it back.
     end: Node,
     /// For each direction, the edges that were given and those that were added.
@@ -61,7 +63,18 @@ impl Order {
         let mut positions = vec![0; nodes.len()];
         nodes.iter().zip(0..).for_each(|(&node, position)| positions[node as usize] = position);
         let (fixed, added, visits) = (vec![predecessors], Default::default(), Vec::new());
-        Ok(Self { nodes, positions, end, fixed, added, visits, searches: 0, unchanged: 0, work: 0 })
+        Ok(Self {
+            nodes,
+            initial_positions: positions.clone(),
+            positions,
+            end,
+            fixed,
+            added,
+            visits,
+            searches: 0,
+            unchanged: 0,
+            work: 0,
+        })
     }
 
     /// Makes the tables that moves need, which most histories of lists never do.
@@ -75,6 +88,10 @@ impl Order {
 
     pub(super) fn position(&self, node: Node) -> u32 {
         self.positions[node as usize]
+    }
+
+    pub(super) fn initial_position(&self, node: Node) -> u32 {
+        self.initial_positions[node as usize]
     }
 
     /// The smaller of the two moves that put `first` before `second`.

@@ -50,7 +50,12 @@ pub(super) fn solve(
         Ok(order) => order,
         Err(cycle) => return Ok(core(cycle)),
     };
-    let mut execution = Execution::new(observation, graph, level, Solver::new(order));
+    let mut execution = Execution::new(
+        observation,
+        graph,
+        level,
+        Solver::new(order, level.precedence() == Precedence::RealTime),
+    );
     let result = execution.run(budget);
     budget.forget(execution.charged_bytes);
     Ok(match result? {
@@ -203,6 +208,12 @@ impl<'o, 'a> Execution<'o, 'a> {
             self.key(key).writer(self.latest(key)).filter(|&other| Some(other) != writer)?;
         let mut constraint = overwritten_before(other, writer, vec![reader]);
         constraint.alternatives.push(Before(self.events.start(reader), other));
+        let ended_before = |first, second| self.observation.ended_before(first, second);
+        constraint.likely = match writer {
+            Some(writer) if ended_before(other, writer) => Some(constraint.alternatives[0]),
+            Some(writer) if ended_before(writer, other) => Some(constraint.alternatives[1]),
+            _ => None,
+        };
         Some(constraint)
     }
 
@@ -213,7 +224,7 @@ impl<'o, 'a> Execution<'o, 'a> {
             self.writes[txn].iter().filter_map(|&(key, _)| self.key(key).writer(self.latest(key)));
         let other = writers.find(|&other| self.position(other) > self.position(start))?;
         let alternatives = vec![Before(other, start), Before(txn, self.events.start(other))];
-        Some(Constraint { premise: None, alternatives, support: vec![txn, other] })
+        Some(Constraint::new(alternatives, vec![txn, other]))
     }
 
     /// Below snapshot isolation this asks only what read committed does.
@@ -231,7 +242,7 @@ impl<'o, 'a> Execution<'o, 'a> {
             let constraint = match key.writer(version) {
                 Some(writer) if self.position(writer) > self.position(start) => {
                     let (alternatives, support) = (vec![Before(writer, start)], vec![writer, txn]);
-                    Constraint { premise: None, alternatives, support }
+                    Constraint::new(alternatives, support)
                 }
                 _ => self
                     .check_latest(txn, key_number, version)
@@ -241,10 +252,12 @@ impl<'o, 'a> Execution<'o, 'a> {
         }
         self.solver.order.work += key.versions.len() as u64;
         let mut versions: Vec<u32> = key.candidates(read).collect();
+        // Databases return stale values, but none from the future.
         versions.sort_by_cached_key(|&version| {
-            key.writer(version)
-                .map_or(0, |writer| self.position(writer))
-                .abs_diff(self.position(start))
+            let (writer, position) =
+                (key.writer(version), |event| self.solver.order.initial_position(event));
+            let is_future = writer.is_some_and(|writer| self.observation.ended_before(txn, writer));
+            (is_future, writer.map_or(0, position).abs_diff(position(start)))
         });
         let support =
             versions.iter().filter_map(|&version| key.writer(version)).chain([txn]).collect();
@@ -252,7 +265,7 @@ impl<'o, 'a> Execution<'o, 'a> {
         if self.observation.transaction(txn).status != Status::Committed {
             alternatives.push(Before(self.events.end, start));
         }
-        Some(Constraint { premise: None, alternatives, support })
+        Some(Constraint::new(alternatives, support))
     }
 
     /// A read returns no version from before a write that its transaction sees (Biswas and Enea, "On the
@@ -281,7 +294,7 @@ impl<'o, 'a> Execution<'o, 'a> {
             && match self.level.precedence() {
                 Precedence::Unordered => false,
                 Precedence::Session => earlier.client == later.client && first < second,
-                Precedence::RealTime => earlier.completed < later.invoked,
+                Precedence::RealTime => self.observation.ended_before(first, second),
             }
     }
 
@@ -313,5 +326,5 @@ impl<'o, 'a> Execution<'o, 'a> {
 fn overwritten_before(other: Txn, writer: Option<Txn>, mut support: Vec<Node>) -> Constraint {
     support.extend(writer.into_iter().chain([other]));
     let alternatives = writer.map(|writer| Before(other, writer)).into_iter().collect();
-    Constraint { premise: None, alternatives, support }
+    Constraint::new(alternatives, support)
 }

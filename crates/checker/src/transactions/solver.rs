@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use super::graph::Node;
-use super::order::{Order, Path};
+use super::order::{Move, Order, Path};
 use crate::table::{Set, Table};
 
 /// A statement that is true or false of an execution.
@@ -21,13 +21,21 @@ pub(super) enum Atom {
 }
 
 /// If the premise holds, then so does one of the alternatives. None of them holds at present.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Constraint {
     pub(super) premise: Option<Atom>,
     /// Of those that are no `Before`, the solver tries the first one first.
     pub(super) alternatives: Vec<Atom>,
+    /// The alternative that the times of the transactions suggest.
+    pub(super) likely: Option<Atom>,
     /// The events of the transactions that it follows from.
     pub(super) support: Vec<Node>,
+}
+
+impl Constraint {
+    pub(super) const fn new(alternatives: Vec<Atom>, support: Vec<Node>) -> Self {
+        Self { premise: None, alternatives, likely: None, support }
+    }
 }
 
 /// Events of transactions that have no valid order.
@@ -67,6 +75,8 @@ struct Assignment {
 #[derive(Debug)]
 pub(super) struct Solver {
     pub(super) order: Order,
+    /// Whether the dependencies include real time.
+    has_real_time: bool,
     variables: Vec<(Atom, Option<Assignment>)>,
     numbers: Table<Atom, u32>,
     /// For each ambiguous read, the versions that it is assigned.
@@ -84,9 +94,10 @@ pub(super) struct Solver {
 }
 
 impl Solver {
-    pub(super) fn new(order: Order) -> Self {
+    pub(super) fn new(order: Order, has_real_time: bool) -> Self {
         Self {
             order,
+            has_real_time,
             variables: Vec::new(),
             numbers: Table::default(),
             sources: Table::default(),
@@ -119,16 +130,17 @@ impl Solver {
         for atom in constraint.alternatives {
             match atom {
                 Atom::Before(first, second) => match self.order.plan(first, second) {
-                    Ok(change) => possible.push((change.size(), atom)),
+                    Ok(change) => possible.push((self.cost(first, second, &change), atom)),
                     Err(path) => clause.exclude(path),
                 },
                 Atom::ReadsFrom(..) => match self.numbers.get(&atom).map(|number| 2 * number) {
                     Some(literal) if self.is_true(literal ^ 1) => clause.literals.push(literal),
-                    _ => possible.push((0, atom)),
+                    _ => possible.push((i64::MIN, atom)),
                 },
             }
         }
-        let cheapest = possible.iter().min_by_key(|(cost, _)| *cost);
+        let cheapest =
+            possible.iter().min_by_key(|&&(cost, atom)| (Some(atom) != constraint.likely, cost));
         let mut result = match cheapest.map(|&(_, atom)| self.literal(atom)) {
             None => Err(clause),
             Some(literal) if possible.len() == 1 => {
@@ -146,6 +158,19 @@ impl Solver {
             result = self.backjump(learned);
         }
         Ok(())
+    }
+
+    /// Of two choices the solver makes the one that disturbs the order less. Without real time such choices
+    /// drift away from what a database can have done, so there the distance from the first order counts too.
+    fn cost(&self, first: Node, second: Node, change: &Move) -> i64 {
+        let distance = |position: fn(&Order, Node) -> u32| {
+            i64::from(position(&self.order, first)) - i64::from(position(&self.order, second))
+        };
+        if self.has_real_time {
+            distance(Order::position) * change.size() as i64
+        } else {
+            distance(Order::position) + distance(Order::initial_position)
+        }
     }
 
     fn literal(&mut self, atom: Atom) -> Literal {

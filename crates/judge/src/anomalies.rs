@@ -147,7 +147,9 @@ impl Anomaly {
             self.transactions.iter().map(|row| row.operation.to_string().len()).max().unwrap_or(0);
         text.push('\n');
         for row in self.transactions.iter().take(MAX_SHOWN) {
-            text += &format!("\n    T{:<width$}  {}", row.operation.0, row.text);
+            let is_wide = width + 7 + row.text.chars().count() > WIDTH;
+            let gap = if is_wide { format!("\n        {:width$}", "") } else { " ".to_owned() };
+            text += &format!("\n    T{:<width$}  [{}]", row.operation.0, row.micro_ops.join(&gap));
             text += &format!("\n     {:width$}  {}", "", paint.dim(row.place()));
         }
         if let more @ 1.. = self.transactions.len().saturating_sub(MAX_SHOWN) {

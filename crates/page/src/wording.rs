@@ -3,13 +3,16 @@
 
 use quorate_history::{
     Data, EtcdOp, EtcdResponse, EventKind, History, KvOp, KvResult, Model, Op, OpResult,
-    RegisterOp, RegisterResult, Step, Value, WatchResponse,
+    RegisterOp, RegisterResult, Step, Value, WatchResponse, WorkloadKind,
 };
 
 use crate::etcd_wording;
 
 /// Longer texts are cut in the middle, since mostly their ends differ.
 const LONGEST: usize = 24;
+
+/// An anomaly shows this many elements of a list: all that Elle's workload appends to a key by default.
+const MAX_ELEMENTS: usize = 32;
 
 /// This text follows an operation whose outcome is unknown.
 pub const NO_ANSWER: &str = ", no answer";
@@ -37,6 +40,11 @@ impl Wording {
     #[must_use]
     pub fn of(history: &History) -> Self {
         let is_of_jepsen = format_of(history).is_some_and(|format| format.starts_with("jepsen"));
+        match (history.model(), history.header().workload()) {
+            (Model::Kv, Some(WorkloadKind::ListAppend)) => return Self::Lists,
+            (Model::Kv, Some(WorkloadKind::RwRegister)) => return Self::Registers,
+            _ => {}
+        }
         if !is_of_jepsen {
             return Self::Plain;
         }
@@ -168,6 +176,12 @@ impl Wording {
             _ => None,
         };
         let read = || match answer {
+            Some(OpResult::Kv(KvResult::Get { value: Some(text) })) if self == Self::Lists => {
+                list(text)
+            }
+            Some(OpResult::Register(RegisterResult::Read { value: Some(Value::Null) })) => {
+                "nil".to_owned()
+            }
             Some(OpResult::Kv(KvResult::Get { value: Some(text) })) => self.text(text),
             Some(OpResult::Register(RegisterResult::Read { value: Some(value) })) => {
                 self.value(value)
@@ -203,7 +217,15 @@ impl Wording {
             }
             Op::Etcd(_) => return Vec::new(),
         };
-        key_of(op).map(|key| format!("[:{f} {} {value}]", self.key(key))).into_iter().collect()
+        key_of(op)
+            .map(|key| {
+                format!(
+                    "[:{f} {} {value}]",
+                    String::from_utf8_lossy(key).replace(char::is_control, " ")
+                )
+            })
+            .into_iter()
+            .collect()
     }
 
     /// What a watch was told: `put k1 = v7 at revision 9`.
@@ -344,6 +366,14 @@ fn etcd(op: &EtcdOp, answer: Option<&OpResult>) -> String {
     };
     let revision = answer.revision.map_or_else(String::new, |it| format!(", revision {it}"));
     text + refused + &revision
+}
+
+/// A list, or the end of a long one: most anomalies are about its newest elements.
+fn list(text: &Data) -> String {
+    let text = String::from_utf8_lossy(text).replace(char::is_control, " ");
+    let elements: Vec<&str> = text.split_whitespace().collect();
+    let (earlier, last) = elements.split_at(elements.len().saturating_sub(MAX_ELEMENTS));
+    format!("[{}{}]", if earlier.is_empty() { "" } else { "… " }, last.join(" "))
 }
 
 /// A text without its middle, if it is long.

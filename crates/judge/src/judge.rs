@@ -255,7 +255,7 @@ mod tests {
             assert!(judge(100 << 20).is_valid());
             let report = judge(1 << 20).to_string();
             assert!(
-                report.starts_with("unknown") && report.ends_with("1 MiB of memory are left"),
+                report.starts_with("unknown") && report.ends_with("1 MiB that are left"),
                 "{report}"
             );
         }

@@ -5,21 +5,26 @@
 use std::fs;
 use std::io::{self, BufRead, ErrorKind, Read};
 
-/// A history in memory takes up to this many times the space of its text, its explanation included.
+/// A history in memory mostly takes up to this many times the space of its text, its explanation included.
 const BYTES_PER_TEXT_BYTE: u64 = 8;
+/// An operation takes up to this much however short its text is, as in Jepsen's logs.
+const BYTES_PER_OPERATION: u64 = 1536;
+/// This much of a text's beginning shows how many operations it has for its size.
+const SAMPLE_BYTES: u64 = 64 << 10;
 
 /// The memory that a history may take, and how much of its text has been read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Room {
     free_bytes: u64,
     text_bytes: u64,
+    sampled_operations: u64,
 }
 
 impl Room {
     pub(crate) const UNLIMITED: Self = Self::of(u64::MAX);
 
     pub(crate) const fn of(free_bytes: u64) -> Self {
-        Self { free_bytes, text_bytes: 0 }
+        Self { free_bytes, text_bytes: 0, sampled_operations: 0 }
     }
 
     /// All that the system has left for this process.
@@ -30,7 +35,9 @@ impl Room {
     /// The room after this many more bytes of text; an error of kind `OutOfMemory` if they do not fit.
     pub(crate) fn after(self, text_bytes: u64) -> io::Result<Self> {
         let text_bytes = self.text_bytes.saturating_add(text_bytes);
-        if text_bytes.saturating_mul(BYTES_PER_TEXT_BYTE) > self.free_bytes {
+        let factor =
+            BYTES_PER_TEXT_BYTE.max(self.sampled_operations * BYTES_PER_OPERATION / SAMPLE_BYTES);
+        if text_bytes.saturating_mul(factor) > self.free_bytes {
             return Err(io::Error::new(ErrorKind::OutOfMemory, self.shortage()));
         }
         Ok(Self { text_bytes, ..self })
@@ -39,8 +46,7 @@ impl Room {
     /// Why a history that does not fit is not judged.
     pub(crate) fn shortage(self) -> String {
         format!(
-            "it has to be held as a whole, which takes up to {BYTES_PER_TEXT_BYTE} times the size of its \
-             text, and {} MiB of memory are left",
+            "it has to be held as a whole, which may take more memory than the {} MiB that are left",
             self.free_bytes >> 20
         )
     }
@@ -59,6 +65,10 @@ struct Limited<R> {
 impl<R: Read> Read for Limited<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let bytes = self.input.read(buffer)?;
+        let sample =
+            &buffer[..bytes.min(SAMPLE_BYTES.saturating_sub(self.room.text_bytes) as usize)];
+        self.room.sampled_operations +=
+            sample.windows(6).filter(|word| word == b"invoke").count() as u64;
         self.room = self.room.after(bytes as u64)?;
         Ok(bytes)
     }
@@ -124,6 +134,16 @@ fn first_number(text: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_text_of_short_operations_needs_more_room_than_another_of_its_size() {
+        let fits = |line: &str| {
+            let text = line.repeat(100_000 / line.len());
+            io::copy(&mut Room::of(1 << 20).limit(text.as_bytes()), &mut io::sink()).is_ok()
+        };
+        assert!(fits(&format!("0 :invoke :write {}\n", "7".repeat(200))));
+        assert!(!fits("0 :invoke :write 7\n"));
+    }
 
     #[test]
     fn memory_limits_are_read_from_proc() {

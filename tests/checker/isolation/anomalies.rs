@@ -63,15 +63,15 @@ fn parse(rounds: &str) -> History {
             text += &format!("{{:process {process} :type :{kind} :f :txn :value [[:{ops}]]}}\n");
         }
     }
-    History::read_any(text.as_bytes(), None, "test").unwrap()
+    History::read_any(text.as_bytes(), None, "test").expect("it is a history")
 }
 
 fn generated(kind: TransactionKind, level: Consistency, operations: u64, seed: u64) -> History {
     let workload = Workload {
         model: Model::Kv,
         operations,
-        clients: (2 + seed % 30).try_into().unwrap(),
-        keys: (1 + seed % 17).try_into().unwrap(),
+        clients: (2 + seed % 30).try_into().expect("it is not 0"),
+        keys: (1 + seed % 17).try_into().expect("it is not 0"),
         unknown_ppm: 50_000,
         values: None,
         leases: false,
@@ -79,7 +79,7 @@ fn generated(kind: TransactionKind, level: Consistency, operations: u64, seed: u
         seed,
     };
     let (header, events) = workload.transactions(kind, level);
-    History::new(header, events.collect()).unwrap()
+    History::new(header, events.collect()).expect("it is a history")
 }
 
 /// Puts a small history into the middle of a large one, with clients of its own.
@@ -94,7 +94,7 @@ fn planted(large: &History, small: History) -> History {
         events.push(event);
     }
     events.sort_by_key(|event| event.time);
-    History::new(header, events).unwrap()
+    History::new(header, events).expect("it is a history")
 }
 
 fn check_and_verify(history: &History, level: Consistency, context: &str) -> IsolationReport {

@@ -33,7 +33,8 @@ fn single_operations_agree_with_all_orders() {
 }
 
 fn compare(shape: Shape) {
-    let histories = std::env::var("QUORATE_HISTORIES").map_or(HISTORIES, |it| it.parse().unwrap());
+    let histories =
+        std::env::var("QUORATE_HISTORIES").map_or(HISTORIES, |it| it.parse().expect("a number"));
     let (first, mut valid) = (first_seed(), vec![0; Consistency::DISTINCT.len()]);
     for seed in (0..histories).map(|number| first.wrapping_add(number)) {
         let case = Case::draw(shape, MAX_TRANSACTIONS, &mut Random(seed));
@@ -41,7 +42,6 @@ fn compare(shape: Shape) {
             *count += u64::from(holds);
         }
     }
-    println!("{shape:?}: valid of {histories}, by level: {valid:?}");
     let strict = valid[valid.len() - 1];
     assert!(
         histories / 10 < strict && strict < valid[0],

@@ -127,7 +127,7 @@ impl Search<'_> {
         !self.is_observed(txn)
             || txn.ops.iter().all(|&(key, ref op)| {
                 if let Micro::Write(value) = op {
-                    let mut held = own[key].last().unwrap().clone();
+                    let mut held = own[key].last().expect("it begins with one").clone();
                     self.case.shape.write(&mut held, *value);
                     own[key].push(held);
                 }

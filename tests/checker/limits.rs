@@ -34,8 +34,8 @@ fn states_count_as_memory_though_the_search_never_goes_back() {
     let append =
         |text: &str| (KvOp::Append { key: "0".into(), value: text.into() }, KvResult::Append {});
     let text = (0..150).flat_map(|_| [append("a"), append("aa")]).chain([get(0, &"a".repeat(450))]);
-    let keys =
-        (0..900).map(|at| txn([get(at / 3, if at % 3 == 0 { "" } else { "a" }), put(at / 3, "a")]));
+    // Key 0 is neither a register nor a list, so inference cannot decide these.
+    let keys = (1..300).map(|key| txn([put(key, "b"), put(0, "b"), append("a"), get(0, "ba")]));
     for history in [sequence(text), sequence(keys)] {
         assert!(Judge::new().history(&history).unwrap().is_valid());
         let judged = Judge::new().memory(10_000).history(&history).unwrap();

@@ -45,7 +45,7 @@ pub use checks::{Found, check, check_each, check_while_reading};
 #[doc(hidden)]
 pub use generate::Random;
 pub use generate::{Generated, TransactionKind, Workload};
-pub use minimize::{Counterexample, minimize};
+pub use minimize::minimize;
 pub use onset::{Onset, onset};
 pub use reasons::{Cause, Late, Reasons, reasons};
-pub use verdict::{Guarantee, Report, Verdict, Violation};
+pub use verdict::{Counterexample, Guarantee, Report, Verdict, Violation};

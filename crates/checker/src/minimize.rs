@@ -24,21 +24,7 @@ use crate::budget::{Budget, Options};
 use crate::judge::judge;
 use crate::operations::{Operation, Operations, Outcome, may_be_excused};
 use crate::shrink::shrink_while;
-use crate::verdict::{Guarantee, Verdict, Violation};
-
-/// The operations whose answers together are no store's.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Counterexample {
-    /// The operations, in order of invocation. Empty where not even their answers are needed:
-    /// such a history cannot be, whatever was answered.
-    pub operations: Vec<OperationId>,
-    /// Whether every single one of them is needed: with it excused, the history is no longer
-    /// refuted in the same way. False where that was not found out, as when a limit was reached.
-    pub minimal: bool,
-    /// Whether it takes more than these answers: the revisions that all other writes of an etcd store
-    /// say they made.
-    pub given_revisions: bool,
-}
+use crate::verdict::{Counterexample, Guarantee, Verdict, Violation};
 
 /// Finds few operations of an invalid history whose answers break the same guarantee as
 /// `violation`, whatever became of all other operations; or the answer that the violation names first, if

@@ -58,6 +58,20 @@ impl fmt::Display for Violation {
     }
 }
 
+/// The operations whose answers together are no store's.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Counterexample {
+    /// The operations, in order of invocation. Empty where not even their answers are needed:
+    /// such a history cannot be, whatever was answered.
+    pub operations: Vec<OperationId>,
+    /// Whether every single one of them is needed: with it excused, the history is no longer
+    /// refuted in the same way. False where that was not found out, as when a limit was reached.
+    pub minimal: bool,
+    /// Whether it takes more than these answers: the revisions that all other writes of an etcd store
+    /// say they made.
+    pub given_revisions: bool,
+}
+
 /// A promise of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]

@@ -12,9 +12,8 @@ use std::fmt;
 use quorate_history::{History, KvOp, KvResult, Op, OpResult, WorkloadKind};
 
 use crate::budget::{Budget, Options};
-use crate::minimize::Counterexample;
 use crate::operations::{Operation, Operations, Outcome};
-use crate::verdict::{Guarantee, Report, Verdict, Violation};
+use crate::verdict::{Counterexample, Guarantee, Report, Verdict, Violation};
 
 /// Ends a check early with any verdict but `valid`.
 type Checked<T = ()> = Result<T, Verdict>;

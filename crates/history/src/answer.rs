@@ -176,7 +176,7 @@ impl WatchEvent {
     /// asking for previous values.
     #[must_use]
     pub const fn only_says_key_existed(&self) -> bool {
-        matches!(&self.prev_kv, Some(Some(before)) if crate::unread::is_bare(before))
+        matches!(&self.prev_kv, Some(Some(before)) if is_bare(before))
     }
 }
 
@@ -188,4 +188,12 @@ pub enum WatchEventKind {
     Put,
     /// It was deleted.
     Delete,
+}
+
+/// Whether nothing but the key was observed.
+pub(crate) const fn is_bare(kv: &KeyValue) -> bool {
+    matches!(
+        kv,
+        KeyValue { key: _, value: None, create: None, modified: None, version: None, lease: None }
+    )
 }

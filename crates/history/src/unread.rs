@@ -5,12 +5,13 @@
 
 use serde_json::Value as Json;
 
+use crate::answer::is_bare;
 use crate::fields::{ResultFields, answer};
 use crate::sequence::Sequence;
 use crate::spelling::{closest, nearest};
 use crate::{
-    DeleteRangeResponse, EtcdOp, EtcdResponse, Event, EventKind, KeyValue, KvOp, KvResult, Op,
-    OpResult, RangeResponse, RegisterOp, Step, Txn, TxnResponse,
+    DeleteRangeResponse, EtcdOp, EtcdResponse, Event, EventKind, KvOp, KvResult, Op, OpResult,
+    RangeResponse, RegisterOp, Step, Txn, TxnResponse,
 };
 
 /// The fields of the answer to an operation, besides its header; none for most writes.
@@ -102,13 +103,6 @@ fn has_gap(answer: &EtcdResponse, op: &EtcdOp) -> bool {
         }
         _ => false,
     }
-}
-
-pub(crate) const fn is_bare(kv: &KeyValue) -> bool {
-    matches!(
-        kv,
-        KeyValue { key: _, value: None, create: None, modified: None, version: None, lease: None }
-    )
 }
 
 fn taken(txn: &Txn, succeeded: Option<bool>) -> &[EtcdOp] {

@@ -10,6 +10,8 @@ pub(crate) const WORKLOAD: &str = "workload";
 const CONSISTENCY: &str = "consistency";
 /// The field of the source that lists what an import had to leave out.
 pub(crate) const NOT_JUDGED: &str = "not_judged";
+/// The entry of that list for a file of completions alone.
+pub(crate) const NO_REAL_TIME: &str = "real-time order (the file has no invocations)";
 /// The field of the source that says that nothing was observed of a queue.
 pub(crate) const NEVER_DEQUEUED: &str = "never_dequeued";
 
@@ -147,15 +149,23 @@ impl Header {
             Some(WorkloadKind::SetFinal) => &["reads before the last"],
             Some(WorkloadKind::SetFull) => &["stale reads", "adds that no read follows"],
             Some(WorkloadKind::LongFork) => &["anomalies other than long forks"],
-            Some(WorkloadKind::Bank) => &["whether balances match the transfers"],
+            Some(WorkloadKind::Bank) => {
+                &["the initial total", "whether balances match the transfers"]
+            }
             Some(WorkloadKind::BankAllowNegative) => {
-                &["whether balances match the transfers", "negative balances"]
+                &["the initial total", "whether balances match the transfers", "negative balances"]
             }
             _ => &[],
         };
         let listed = self.source.get(NOT_JUDGED).and_then(|list| list.as_array());
         let of_file = listed.into_iter().flatten().filter_map(|property| property.as_str());
         of_workload.iter().copied().chain(of_file).collect()
+    }
+
+    /// False if the times of events say nothing, so that only sessions order operations.
+    #[must_use]
+    pub fn has_real_time(&self) -> bool {
+        !self.not_judged().contains(&NO_REAL_TIME)
     }
 
     /// Whether this is the history of a queue in which no dequeue was answered.

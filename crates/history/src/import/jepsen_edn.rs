@@ -8,6 +8,7 @@ use super::events::{Event, Type, events_of, of_clients, sort};
 use super::transactions::{self, Transactions};
 use super::{Fault, Import, workloads};
 use crate::History;
+use crate::workload::NO_REAL_TIME;
 
 /// So many events at the beginning of a file decide whether it is streamed.
 const HEAD_EVENTS: usize = 256;
@@ -25,7 +26,7 @@ pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History,
     sort(&mut events);
     if of_clients(&events).all(|event| event.kind != Type::Invoke) {
         import.has_real_time = false;
-        import.leave_out("real-time order (the file has no invocations)");
+        import.leave_out(NO_REAL_TIME);
         events = with_invocations(events);
     }
     workloads::read(events, false, import)

@@ -697,3 +697,11 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_completion_that_writes_another_value_than_its_invocation_is_refused() {
+    for asked in ["[[:append 0 1]]", "[[:w 0 1]]", "[[:w 0 1] [:r 5 nil]]"] {
+        let refused = read(None, &answered("txn", asked, &asked.replace('1', "2"))).unwrap_err();
+        assert!(refused.contains("writes another value"), "{refused}");
+    }
+}

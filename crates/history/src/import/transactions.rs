@@ -189,8 +189,11 @@ impl Workload for Transactions {
             answer.expect(matches!(op, KvOp::Get { .. }), op.key())?;
             responses.push(match op {
                 KvOp::Get { .. } => KvResult::Get { value: Some(self.text_of(answer.value)) },
-                KvOp::Put { .. } => KvResult::Put {},
-                _ => KvResult::Append {},
+                KvOp::Put { value, .. } if *value == self.text_of(answer.value) => KvResult::Put {},
+                KvOp::Append { value, .. } if *value == self.lists.of([answer.value]) => {
+                    KvResult::Append {}
+                }
+                _ => return Err(other_value(&answer)),
             });
         }
         let answered = responses.len() + answers.count();
@@ -203,6 +206,10 @@ impl Workload for Transactions {
             false => responses.remove(0).into(),
         })
     }
+}
+
+fn other_value(op: &MicroOp<'_>) -> Fault {
+    op.value.fault("this does not match its invocation, which writes another value here")
 }
 
 fn append_to_register(op: &MicroOp<'_>) -> Fault {
@@ -241,10 +248,13 @@ impl Workload for SingleRegisters {
 
     fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
         let answer = only_micro_op(event)?;
-        let Op::Register(RegisterOp::Read { key }) = asked else {
-            return Ok(RegisterResult::Write {}.into());
-        };
-        answer.expect(true, key)?;
-        Ok(RegisterResult::Read { value: Some(self.0.of(answer.value)) }.into())
+        let Op::Register(asked) = asked else { unreachable!("nothing else was asked") };
+        answer.expect(matches!(asked, RegisterOp::Read { .. }), asked.key())?;
+        let answered = self.0.of(answer.value);
+        match asked {
+            RegisterOp::Write { value, .. } if *value != answered => Err(other_value(&answer)),
+            RegisterOp::Write { .. } => Ok(RegisterResult::Write {}.into()),
+            _ => Ok(RegisterResult::Read { value: Some(answered) }.into()),
+        }
     }
 }

@@ -126,7 +126,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
                     drawn = drawing::draw(file, args.from, judgement, page, output);
                 }
                 if certificates.is_some() && judgement.proof().is_none() {
-                    output.message(format_args!("{}: no certificate", name_of(file)));
+                    output.message(format_args!("{}: no certificate: the verdict is unknown, or beyond the verifier (docs/limits.md)", name_of(file)));
                 }
             }
             Err(error) => {

@@ -1,7 +1,7 @@
 //! Judges a history in memory at a consistency level. One pass of the checker gives the verdict, the
 //! anomalies and the evidence.
 
-use quorate_checker::{Options, Verdict, isolation, onset};
+use quorate_checker::{Guarantee, Options, Verdict, isolation, onset};
 use quorate_history::{Certificate, Consistency, History, WorkloadKind};
 
 use crate::anomalies::Levels;
@@ -27,7 +27,8 @@ pub(crate) fn choose(
     use WorkloadKind::{CasRegister, Counter, FifoQueue, Mutex, Set};
     if isolation::applies_to(history) {
         let level = asked.or(history.header().consistency()).unwrap_or_default();
-        return Ok((!level.is_strict() || isolation::has_transactions(history)).then_some(level));
+        let is_usual = level.is_strict() && history.header().has_real_time();
+        return Ok((!is_usual || isolation::has_transactions(history)).then_some(level));
     }
     let workload = history.header().workload();
     let is_linearizable =
@@ -61,7 +62,7 @@ pub(crate) fn judge(
     if found.report.verdict == Verdict::Valid && !judged.is_valid() {
         return;
     }
-    let certificate = found.certificate.take();
+    let (level, certificate) = (found.level, found.certificate.take());
     let levels = Levels::new(history, found);
     if levels.lacks_example() {
         let valid_events = limits.phase(|options| whole::explain(judged, history, options));
@@ -69,7 +70,11 @@ pub(crate) fn judge(
     } else {
         judged.explanation =
             levels.report.anomalies.first().map(|it| Explanation::of_anomaly(history, it));
-        if let Verdict::Invalid(violation) = &judged.verdict
+        if matches!(&judged.verdict, Verdict::Invalid(it) if it.guarantee == Guarantee::Linearizability)
+        {
+            // Of single operations, the JSON also has the values that the wrong read could have returned.
+            limits.phase(|options| whole::explain(judged, history, options));
+        } else if let Verdict::Invalid(violation) = &judged.verdict
             && level.is_strict()
             && history.operations() <= MAX_OPERATIONS_FOR_ONSET
             && let Some(onset) = limits.phase(|options| onset(history, violation, options))

@@ -152,6 +152,8 @@ pub(crate) fn draw(rows: &[Row], wrong: &[OperationId], has_ids: bool, paint: Pa
         let cells = std::iter::once(name.to_owned()).chain(cells);
         let cells: Vec<String> = cells.collect();
         let width = cells.iter().map(|cell| cell.chars().count()).max().unwrap_or(0);
+        // A longer cell wraps anyway, and `format!` panics beyond 65,535 columns.
+        let width = width.min(WIDTH);
         for (line, cell) in lines.iter_mut().zip(cells) {
             *line += &format!("{cell:<width$}  ");
         }

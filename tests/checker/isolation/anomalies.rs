@@ -179,3 +179,16 @@ fn an_initial_value_precedes_all_transactions_without_real_time_too() {
     assert_eq!(at_level("w x 1; r x 0"), "valid");
     assert_eq!(at_level("w x 1; r x nil"), "invalid");
 }
+
+#[test]
+fn completions_alone_are_held_to_their_sessions_and_prove_nothing_about_real_time() {
+    let with_reader = |process| {
+        let text = format!(
+            "{{:process 0 :type :ok :value [[:append 1 1]]}} {{:process {process} :type :ok :value [[:r 1 []]]}}"
+        );
+        let history = History::read_any(text.as_bytes(), None, "test").unwrap();
+        isolation::check(&history, Consistency::default(), &Options::default())
+    };
+    assert_eq!(with_reader(0).anomalies[0].name(), "G-single-process");
+    assert_eq!(with_reader(1).strongest[0].name(), "strong-session-serializable");
+}

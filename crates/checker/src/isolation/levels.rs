@@ -3,7 +3,7 @@
 
 use quorate_history::{Consistency, Effect, History};
 
-use crate::budget::{Budget, Options};
+use crate::budget::{Budget, Exhausted, Options};
 use crate::certify::order_by_key;
 use crate::checks::check;
 use crate::transactions::{Anomaly, Decision, Hierarchy, Transactions, no_valid_order};
@@ -21,19 +21,20 @@ pub(super) struct Levels {
 }
 
 impl Levels {
-    /// `candidates` end with the strict level.
+    /// Decides `asked`, and as many of `all` as the limits allow.
     pub(super) fn decide(
         history: &History,
         transactions: &Transactions<'_, '_>,
         asked: Consistency,
-        candidates: &[Consistency],
+        mut all: Vec<Consistency>,
         options: &Options<'_>,
     ) -> Self {
         let hierarchy = transactions.hierarchy();
         let mut levels = Self { hierarchy, decisions: Vec::new(), inferred: Vec::new(), steps: 0 };
         let is_asked = |level: Consistency| level.implies(asked) && asked.implies(level);
-        let mut all = candidates.to_vec();
-        all.extend(Some(asked).filter(|_| !candidates.iter().copied().any(is_asked)));
+        if !all.iter().copied().any(is_asked) {
+            all.push(asked);
+        }
         all.sort_by_key(|level| std::cmp::Reverse((level.isolation(), level.precedence())));
         let mut spare = options.steps.min(Options::default().steps) + 2 * transactions.allowance();
         for level in all {
@@ -46,7 +47,9 @@ impl Levels {
                 ..*options
             };
             let mut budget = Budget::new(&limits, history.operations());
-            let decision = if level.is_strict() && !transactions.are_unambiguous() {
+            let decision = if !is_asked(level) && options.is_out_of_time() {
+                Decision::Open(Exhausted::Time.to_string())
+            } else if level.is_strict() && !transactions.are_unambiguous() {
                 linearize(
                     history,
                     transactions,
@@ -61,7 +64,7 @@ impl Levels {
             } else {
                 spare = spare.saturating_sub(budget.spent());
             }
-            if level.is_strict() && matches!(decision, Decision::Refuted(_)) {
+            if levels.decisions.is_empty() && matches!(decision, Decision::Refuted(_)) {
                 levels.inferred = transactions.inferred_anomalies(options);
             }
             levels.decisions.push((level, decision));
@@ -152,7 +155,7 @@ fn linearize(
     match report.verdict {
         Verdict::Unknown { reason } => Decision::Open(reason),
         Verdict::Valid => order_by_key(history, options)
-            .map_or_else(|| Decision::Open("the time was up".to_owned()), Decision::Holds),
+            .map_or_else(|| Decision::Open(Exhausted::Time.to_string()), Decision::Holds),
         Verdict::Invalid(violation) => {
             match budget
                 .attempt(transactions.allowance(), |budget| transactions.decide(level, budget))

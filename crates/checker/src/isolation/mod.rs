@@ -19,7 +19,9 @@
 mod levels;
 
 use quorate_history::WorkloadKind::{CasRegister, ListAppend, RwRegister};
-use quorate_history::{Certificate, Consistency, EventKind, History, KvOp, Model, Op, Step};
+use quorate_history::{
+    Certificate, Consistency, EventKind, History, KvOp, Model, Op, Precedence, Step,
+};
 
 use crate::budget::Options;
 use crate::operations::Operations;
@@ -32,7 +34,7 @@ use levels::Levels;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct IsolationReport {
-    /// The level that was asked for.
+    /// The level that was asked for; its session form if it needs real time and the history has none.
     pub level: Consistency,
     /// The verdict at that level. `Valid` is proved by an order. If no anomaly was found and no order either, it
     /// is `Unknown`.
@@ -60,18 +62,32 @@ pub fn applies_to(history: &History) -> bool {
 /// Whether a history is one of transactions, whose report should name anomalies at the default level too.
 #[must_use]
 pub fn has_transactions(history: &History) -> bool {
-    let is_transaction = |kind: &EventKind| {
-        matches!(kind, EventKind::Operation { step: Step::Invoke(Op::Kv(KvOp::Txn { .. })), .. })
-    };
     applies_to(history)
         && (matches!(history.header().workload(), Some(ListAppend | RwRegister))
-            || history.events().iter().any(|it| is_transaction(&it.kind)))
+            || has_txn_operation(history))
+}
+
+fn has_txn_operation(history: &History) -> bool {
+    history.events().iter().any(|event| {
+        matches!(
+            event.kind,
+            EventKind::Operation { step: Step::Invoke(Op::Kv(KvOp::Txn { .. })), .. }
+        )
+    })
 }
 
 /// Judges a history at a level, and finds the strongest levels that it keeps. The level has the limits of
 /// `options`; all others together have them once more, and at most the usual number of steps.
 #[must_use]
 pub fn check(history: &History, level: Consistency, options: &Options<'_>) -> IsolationReport {
+    let is_judged = |level: &Consistency| {
+        level.precedence() != Precedence::RealTime || history.header().has_real_time()
+    };
+    let level = if is_judged(&level) {
+        level
+    } else {
+        Consistency::new(level.isolation(), Precedence::Session)
+    };
     let reason = format!("{level} is a level of registers, lists and their transactions");
     let mut result = IsolationReport {
         level,
@@ -92,17 +108,20 @@ pub fn check(history: &History, level: Consistency, options: &Options<'_>) -> Is
     let operations = Operations::of(history);
     let operations: Vec<_> = operations.0.iter().collect();
     let transactions = Transactions::new(&operations, history.initial_writes());
-    let (candidates, strict) = match has_transactions(history) {
-        true => (Consistency::DISTINCT, Guarantee::StrictSerializability),
-        false => (SINGLE_OPERATION_LEVELS, Guarantee::Linearizability),
-    };
+    let candidates =
+        if has_transactions(history) { Consistency::DISTINCT } else { SINGLE_OPERATION_LEVELS };
+    let candidates = candidates.iter().copied().filter(is_judged).collect();
     let levels = Levels::decide(history, &transactions, level, candidates, options);
     (result.anomalies, result.allowed) = levels.anomalies(level);
     result.strongest = levels.strongest(|decision| matches!(decision, Decision::Holds(_)));
     result.undecided = levels.strongest(|decision| matches!(decision, Decision::Open(_)));
     result.report.steps = levels.steps;
     (result.report.verdict, result.certificate) = if let Some(anomaly) = result.anomalies.first() {
-        let guarantee = if level.is_strict() { strict } else { Guarantee::Consistency };
+        let guarantee = match level.is_strict() {
+            true if has_txn_operation(history) => Guarantee::StrictSerializability,
+            true => Guarantee::Linearizability,
+            false => Guarantee::Consistency,
+        };
         let operations = anomaly.operations.clone();
         (Verdict::Invalid(anomaly.violation(guarantee)), Some(Certificate::Invalid { operations }))
     } else {

@@ -23,7 +23,7 @@ pub(super) fn refutation(
 ) -> Anomaly {
     let core = observation.restricted(core);
     let mut refutes = |kept: &[Txn], level| {
-        budget.spend(1 + core.transactions.len() as u64 / 4).ok()?;
+        budget.spend((core.transactions.len() + core.keys.len()) as u64).ok()?;
         let few = core.restricted(kept);
         Some(matches!(solve(&few, &Dependencies::of(&few), level, budget).ok()?, Solution::Core(_)))
     };
@@ -82,12 +82,13 @@ fn cycle_in_likely_order(mut few: Observation<'_>, level: Consistency) -> Option
 pub(super) fn cycle(observation: &Observation<'_>, kind: AnomalyKind, edges: &[Edge]) -> Anomaly {
     let mut operations: Vec<_> =
         edges.iter().map(|it| observation.transaction(it.from).id).collect();
-    let names: Vec<_> = operations.iter().map(|id| format!("T{id}")).collect();
-    let (last, others) = names.split_last().expect("a cycle has edges");
-    let next = if others.len() == 1 { "other" } else { "next, in a cycle" };
-    let summary =
-        format!("Each of {} and {last} has to come before the {next}.", others.join(", "));
-    let mut cycle = Vec::new();
+    let summary = match operations[..] {
+        [one, other] => format!("Each of T{one} and T{other} has to come before the other."),
+        _ => {
+            format!("Each of {} transactions has to come before the next, in a cycle.", edges.len())
+        }
+    };
+    let (mut cycle, mut witnesses) = (Vec::new(), Vec::new());
     for edge in edges {
         let (first, second) =
             (observation.transaction(edge.from), observation.transaction(edge.to));
@@ -103,7 +104,7 @@ pub(super) fn cycle(observation: &Observation<'_>, kind: AnomalyKind, edges: &[E
             }
             _ => (format!("T{from} completed before T{to} began."), None),
         };
-        add_missing(&mut operations, evidence);
+        witnesses.extend(evidence);
         cycle.push(Dependency {
             from,
             to,
@@ -112,6 +113,7 @@ pub(super) fn cycle(observation: &Observation<'_>, kind: AnomalyKind, edges: &[E
             sentence,
         });
     }
+    add_missing(&mut operations, witnesses);
     Anomaly { cycle, ..Anomaly::new(kind, operations, summary) }
 }
 

@@ -115,3 +115,19 @@ fn a_level_that_does_not_exist_or_does_not_apply_is_refused() {
         );
     }
 }
+
+#[test]
+fn transactions_of_one_operation_keep_the_json_of_linearizability() {
+    let history = concurrent(&["[:w 1 5]", "[:r 1 6]"]);
+    let line = check(&history, "strict-serializable", &["--format", "json"]).expect_code(1).stdout;
+    let line: serde_json::Value = serde_json::from_str(&line).unwrap();
+    assert_eq!(line["guarantee"], "linearizability");
+    assert!(line["explanation"]["possible"].as_array().unwrap().contains(&json!(5)), "{line}");
+}
+
+#[test]
+fn a_transaction_of_thousands_of_operations_is_minimized_without_a_panic() {
+    let writes: String = (0..4_000).map(|key| format!("[:w {key} 1000000000]")).collect();
+    let history = concurrent(&[&writes, "[:r 0 nil] [:r 1 1000000000]"]);
+    check(&history, "serializable", &["--minimize"]).expect_code(1);
+}

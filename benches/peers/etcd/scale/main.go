@@ -1,0 +1,117 @@
+// Measures quorate beside etcd as they are deployed: with mutual TLS, and a certificate as identity.
+package main
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+var (
+	quorate  = flag.String("quorate", "", "quorate's program; without it, only etcd is measured")
+	etcd     = flag.String("etcd", "", "etcd's program, with etcdutl beside it; without it, only quorate is measured")
+	duration = flag.Duration("duration", 3*time.Second, "how long each load of requests lasts")
+	load     = flag.Float64("load", 1, "a factor on the rates of requests")
+	lists    = flag.String("lists", "1,4,8", "in 'lists': how many run at once")
+	listMB   = flag.Int("list-mb", 228, "in 'lists', 'hash' and 'snapshot': the megabytes of the objects")
+	keys     = flag.Int("keys", 1_000_000, "in 'delete': how many keys are deleted")
+	storeMB  = flag.Int("store-mb", 256, "in 'store': the megabytes of the values")
+	value    = flag.Int("value-bytes", 4096, "in 'store': the size of a value")
+	verbose  = flag.Bool("v", false, "show the members' process ids and warnings, and each figure at once")
+)
+
+// A scenario gets a fresh cluster of so many members.
+type scenario struct {
+	name    string
+	members int
+	run     func(*cluster)
+}
+
+var scenarios = []scenario{
+	{"put", 3, puts}, {"get", 3, gets}, {"update", 3, updates}, {"page", 3, pages}, {"renew", 3, renewals},
+	{"lists", 3, duringLists}, {"delete", 3, duringDelete}, {"hash", 3, duringHash}, {"snapshot", 3, duringSnapshot},
+	{"store", 1, largeStore},
+}
+
+func main() {
+	flag.Usage = usage
+	flag.Parse()
+	servers, chosen := chosenServers(), chosenScenarios()
+	if len(servers) == 0 || *duration <= 0 || *load <= 0 || min(*listMB, *keys, *storeMB, *value) <= 0 {
+		usage()
+	}
+	interrupted := make(chan os.Signal, 1)
+	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
+	go func() { <-interrupted; exit(3) }()
+	printHeading(servers)
+	for _, scenario := range chosen {
+		var columns [][]figure
+		for _, server := range servers {
+			cluster := startCluster(server, scenario.members)
+			scenario.run(cluster)
+			cluster.stop()
+			columns = append(columns, cluster.figures)
+		}
+		printFigures(columns)
+	}
+}
+
+func usage() {
+	var names []string
+	for _, scenario := range scenarios {
+		names = append(names, scenario.name)
+	}
+	fmt.Fprintf(os.Stderr, "usage: scale [-quorate PATH] [-etcd PATH] [FLAGS] [%s]...\n", strings.Join(names, "|"))
+	flag.PrintDefaults()
+	os.Exit(2)
+}
+
+func chosenServers() (servers []server) {
+	if *quorate != "" {
+		servers = append(servers, server{"quorate", []string{*quorate, "serve"}, []string{*quorate, "restore"}})
+	}
+	if *etcd != "" {
+		servers = append(servers, server{"etcd", []string{*etcd}, []string{*etcd + "utl", "snapshot", "restore"}})
+	}
+	return servers
+}
+
+func chosenScenarios() (chosen []scenario) {
+	if flag.NArg() == 0 {
+		return scenarios
+	}
+	for _, name := range flag.Args() {
+		at := slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == name })
+		if at < 0 {
+			usage()
+		}
+		chosen = append(chosen, scenarios[at])
+	}
+	return chosen
+}
+
+func must(what string, err error) {
+	if err != nil {
+		exiting.Do(func() {
+			fmt.Fprintf(os.Stderr, "%s: %v\n", what, err)
+			stopRunning()
+			os.Exit(2)
+		})
+	}
+}
+
+// Only the first failure is reported: the others follow from stopping the cluster.
+var exiting sync.Once
+
+func exit(code int) {
+	exiting.Do(func() {
+		stopRunning()
+		os.Exit(code)
+	})
+}

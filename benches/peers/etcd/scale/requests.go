@@ -1,0 +1,144 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+const (
+	clients     = 300
+	objectCount = 10_000
+	pageKeys    = 500
+	leaseTTL    = 3600
+)
+
+// Clients share one connection to each member, as those in an API server do.
+func (c *cluster) connection(client int) *grpc.ClientConn {
+	return c.members[client%len(c.members)].user
+}
+
+func (c *cluster) kv(client int) pb.KVClient { return pb.NewKVClient(c.connection(client)) }
+
+// Sends requests at a fixed rate, the same for both servers. A latency counts from when the request was
+// due, so a server that falls behind gains nothing by it.
+func (c *cluster) paced(name string, perSecond float64, ask func(ctx context.Context, client, number int) error) {
+	c.settle()
+	ctx, cancel := context.WithTimeout(context.Background(), *duration+5*time.Minute)
+	defer cancel()
+	interval := time.Duration(float64(time.Second) / (perSecond * *load))
+	latencies := make([]time.Duration, 1+*duration/interval)
+	begun, before := time.Now(), c.processorTime()
+	var all sync.WaitGroup
+	for client := range clients {
+		all.Go(func() {
+			for number := client; number < len(latencies); number += clients {
+				due := begun.Add(time.Duration(number) * interval)
+				time.Sleep(time.Until(due))
+				must(name+" at "+c.name, ask(ctx, client, number))
+				latencies[number] = time.Since(due)
+			}
+		})
+	}
+	all.Wait()
+	slices.Sort(latencies)
+	c.note(name+": processor time", "µs", (c.processorTime()-before).Seconds()*1e6/float64(len(latencies)))
+	c.note(name+": 99th percentile", "ms", latencies[len(latencies)*99/100].Seconds()*1e3)
+	c.note(name+": answered", "/s", float64(len(latencies))/time.Since(begun).Seconds())
+}
+
+func puts(c *cluster) {
+	value := randomBytes(256)
+	c.paced("put", 2000, func(ctx context.Context, client, number int) error {
+		return errorOf(c.kv(client).Put(ctx, &pb.PutRequest{Key: key(number % objectCount), Value: value}))
+	})
+}
+
+func gets(c *cluster) {
+	c.fill(objectCount, 256)
+	c.paced("get", 3000, func(ctx context.Context, client, number int) error {
+		found, err := c.kv(client).Range(ctx, &pb.RangeRequest{Key: key(number % objectCount)})
+		return expect("keys", found.GetCount(), 1, err)
+	})
+}
+
+// Kubernetes' update: a put if the object is unchanged, and otherwise a get. Each member has a watch on
+// each namespace.
+func updates(c *cluster) {
+	for _, m := range c.members {
+		m.watchNamespaces()
+	}
+	value, revisions := randomBytes(8<<10), make([]int64, clients)
+	c.paced("update", 500, func(ctx context.Context, client, number int) error {
+		unchanged := &pb.Compare_ModRevision{ModRevision: revisions[client]}
+		done, err := c.kv(client).Txn(ctx, &pb.TxnRequest{
+			Compare: []*pb.Compare{{Key: key(client), Target: pb.Compare_MOD, TargetUnion: unchanged}},
+			Success: []*pb.RequestOp{putOp(key(client), value[:(2+number%7)<<10])},
+			Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: key(client)}}}},
+		})
+		if err == nil && !done.Succeeded {
+			return errors.New("an object that nobody else writes has changed")
+		}
+		revisions[client] = done.GetHeader().GetRevision()
+		return err
+	})
+}
+
+func (m *member) watchNamespaces() {
+	stream, err := pb.NewWatchClient(m.user).Watch(context.Background())
+	must("watches", err)
+	for number := range namespaces {
+		create := &pb.WatchCreateRequest{Key: []byte(namespace(number)), RangeEnd: endOf(namespace(number)), PrevKv: true}
+		must("watches", stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}))
+	}
+	for range namespaces {
+		created, err := stream.Recv()
+		if created.GetCanceled() {
+			err = errors.New(created.CancelReason)
+		}
+		must("watches", err)
+	}
+	go func() {
+		for errorOf(stream.Recv()) == nil {
+		}
+	}()
+}
+
+// The pages of a list, each with the count of the objects from its first one on.
+func pages(c *cluster) {
+	c.fill(objectCount, objectBytes)
+	c.paced("page of 500", 30, func(ctx context.Context, client, number int) error {
+		skipped := number * pageKeys % objectCount
+		first := []byte(namespace(skipped * namespaces / objectCount))
+		page, err := c.kv(client).Range(ctx, &pb.RangeRequest{Key: first, RangeEnd: endOf(pods), Limit: pageKeys})
+		err = expect("keys", int64(len(page.GetKvs())), pageKeys, err)
+		return expect("counted", page.GetCount(), objectCount-skipped, err)
+	})
+}
+
+func renewals(c *cluster) {
+	streams := make([]pb.Lease_LeaseKeepAliveClient, clients)
+	var all sync.WaitGroup
+	for client := range clients {
+		all.Go(func() {
+			leases := pb.NewLeaseClient(c.connection(client))
+			_, err := leases.LeaseGrant(context.Background(), &pb.LeaseGrantRequest{ID: int64(1 + client), TTL: leaseTTL})
+			must("grants a lease", err)
+			streams[client], err = leases.LeaseKeepAlive(context.Background())
+			must("opens a stream of renewals", err)
+		})
+	}
+	all.Wait()
+	c.paced("renewal", 1000, func(_ context.Context, client, _ int) error {
+		if err := streams[client].Send(&pb.LeaseKeepAliveRequest{ID: int64(1 + client)}); err != nil {
+			return err
+		}
+		renewed, err := streams[client].Recv()
+		return expect("seconds", renewed.GetTTL(), leaseTTL, err)
+	})
+}

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// One member is filled, hashed, saved and restored. Then a second one joins, and has to have the same hash.
+func largeStore(c *cluster) {
+	ctx, first, path := context.Background(), c.members[0], filepath.Join(c.dir, "snapshot.db")
+	c.measure("store, fill", func() error { c.fill(*storeMB*1e6 / *value, *value); return nil })
+	c.settle()
+	c.note("store, fill: directory", "MB", megabytes(first.dir))
+	var hash uint32
+	c.measure("store, hash", func() (err error) { hash, err = first.hash(ctx); return err })
+	file, err := os.Create(path)
+	must("creates a file", err)
+	c.measure("store, save", func() error { return errors.Join(first.save(ctx, file), file.Close()) })
+	c.note("store, save: file", "MB", megabytes(path))
+
+	c.kill()
+	must("removes the data directory", os.RemoveAll(first.dir))
+	c.restoreFrom(path, first)
+	must("removes the snapshot", os.Remove(path))
+	c.measure("store, start", func() error { c.start(first, "new"); return c.await(workTimeout) })
+
+	c.plan(1)
+	second := c.members[1]
+	c.measure("store, new member", func() error {
+		add := &pb.MemberAddRequest{PeerURLs: []string{second.peerURL}}
+		must("adds a member", errorOf(pb.NewClusterClient(first.root).MemberAdd(ctx, add)))
+		c.start(second, "existing")
+		return c.await(workTimeout)
+	})
+	c.measure("store, its hash", func() error {
+		copied, err := second.hash(ctx)
+		return expect("as the hash", int64(copied), int(hash), err)
+	})
+}
+
+func (c *cluster) restoreFrom(path string, m *member) {
+	command := exec.Command(c.restore[0], slices.Concat(c.restore[1:], []string{path}, c.flags(m))...)
+	output, err := command.CombinedOutput()
+	must(fmt.Sprintf("%srestores", output), err)
+	used := command.ProcessState
+	c.note("store, restore: processor time", "s", (used.UserTime() + used.SystemTime()).Seconds())
+	c.note("store, restore: peak memory, mapped too", "MB", float64(used.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e6)
+	c.note("store, restore: directory", "MB", megabytes(m.dir))
+}
+
+// The size of a file, or of a directory, in which a member may remove files meanwhile.
+func megabytes(path string) (sum float64) {
+	_ = filepath.Walk(path, func(_ string, file fs.FileInfo, err error) error {
+		if err == nil {
+			sum += float64(file.Size()) / 1e6
+		}
+		return nil
+	})
+	return sum
+}

@@ -32,6 +32,8 @@ pub(crate) enum Action {
     ReportDamage(Damage),
     /// The newest snapshot is of no more use: another one is taken as soon as possible.
     ReplaceSnapshot,
+    /// Long work has spent its budget, and can go on at once: at [`Timer::Compaction`].
+    ContinueWork,
     /// The member does nothing more.
     Halt(HaltReason),
 }
@@ -54,6 +56,12 @@ impl Actions {
 
     pub(crate) fn set_timer(&mut self, timer: Timer) {
         self.output(Output::SetTimer(timer));
+    }
+
+    /// Asks for another step of long work as soon as possible. Work that waits for something, such as the
+    /// disk, only sets the timer.
+    pub(crate) fn continue_work(&mut self) {
+        self.push(Action::ContinueWork);
     }
 
     pub(crate) fn send_to_store(&mut self, core: &Core, to: NodeId, message: StoreMessage) {

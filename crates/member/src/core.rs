@@ -1,6 +1,6 @@
 //! The state that every feature of a member may look at: its part in consensus, and what it has applied.
 
-use quorate_mvcc::Store;
+use quorate_mvcc::{Budget, Store};
 use quorate_raft::{Configuration, LogIndex};
 
 use crate::cluster_state::ClusterState;
@@ -15,6 +15,8 @@ pub(crate) struct Core {
     pub(crate) now: Time,
     /// Whether changes of the members are refused if they may leave no quorum.
     pub(crate) is_reconfiguration_strict: bool,
+    /// How much each kind of long work may do in one step. Never zero.
+    pub(crate) step_limit: u64,
     pub(crate) consensus: Consensus,
     pub(crate) state: AppliedState,
 }
@@ -32,6 +34,12 @@ pub(crate) struct AppliedState {
 }
 
 impl Core {
+    /// The budget for a step of one kind of long work, which begins now. Each kind takes its own, so that
+    /// none starves another.
+    pub(crate) fn budget(&self) -> Budget {
+        self.state.store.budget(self.step_limit)
+    }
+
     /// The answer to a client, of this member and its durable term.
     pub(crate) fn response(&self, body: ResponseBody) -> Response {
         let term = self.consensus.raft.view().durable.term;

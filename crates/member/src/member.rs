@@ -70,6 +70,8 @@ pub struct Member {
     elapsed: Elapsed,
     /// [`Timer::Housekeeping`] runs.
     housekeeping: bool,
+    /// Long work can go on at once, and [`Timer::Compaction`] runs for it.
+    has_pending_work: bool,
     halted: bool,
 }
 
@@ -82,6 +84,9 @@ pub(crate) struct Started {
 }
 
 impl Member {
+    /// The [limit of a step](Member::set_step_limit) unless another is set: about a millisecond.
+    pub const DEFAULT_STEP_LIMIT: u64 = 1 << 20;
+
     /// `state` is what the log goes on from.
     pub(crate) fn assemble(
         config: Config,
@@ -114,6 +119,7 @@ impl Member {
                 config,
                 now: Time(0),
                 is_reconfiguration_strict: true,
+                step_limit: Member::DEFAULT_STEP_LIMIT,
                 consensus: Consensus::new(raft, journal, read_lease),
                 state: AppliedState {
                     store,
@@ -126,6 +132,7 @@ impl Member {
             outputs: VecDeque::new(),
             elapsed: Elapsed::begin(now),
             housekeeping: false,
+            has_pending_work: false,
             halted: false,
         };
         member.outputs.push_back(Output::SetTimer(Timer::Upkeep));
@@ -198,6 +205,27 @@ impl Member {
     /// quorum (etcd's `--strict-reconfig-check`). It does unless it is told otherwise.
     pub fn set_strict_reconfiguration(&mut self, is_strict: bool) {
         self.core.is_reconfiguration_strict = is_strict;
+    }
+
+    /// Sets how much each kind of long work may do for one input, in the units of [`Member::work_done`].
+    /// The rest goes on at [`Timer::Compaction`]. A step makes progress however low the limit is, and the
+    /// members of a cluster may have different limits.
+    pub fn set_step_limit(&mut self, work: u64) {
+        self.core.step_limit = work.max(1);
+    }
+
+    /// Whether long work can go on at once. The driver should then fire [`Timer::Compaction`] as soon as
+    /// due timers and waiting inputs have had their turn. If it waits for the timer's delay, the work
+    /// only takes longer.
+    #[must_use]
+    pub fn has_pending_work(&self) -> bool {
+        self.has_pending_work && !self.halted && !self.upkeep.has_lost_a_record()
+    }
+
+    /// How much work the member has done since its start: see [`Store::work_done`].
+    #[must_use]
+    pub fn work_done(&self) -> u64 {
+        self.core.state.store.work_done()
     }
 
     /// Begins to free the space that compactions have left in the store's files, also where that takes more
@@ -294,6 +322,7 @@ impl Member {
             Timer::Heartbeat => self.step(Event::Timer(TimerKind::Heartbeat)),
             Timer::Housekeeping => self.expire_requests(),
             Timer::Compaction => {
+                self.has_pending_work = false;
                 self.upkeep.carry_out_compactions(&mut self.core, &mut self.actions, disk);
                 self.hashes.step(&self.core, &mut self.actions, disk);
             }
@@ -412,6 +441,12 @@ impl Member {
                 }
                 Action::ReportDamage(damage) => self.upkeep.note_damage(damage),
                 Action::ReplaceSnapshot => self.snapshots.replace_newest(),
+                Action::ContinueWork => {
+                    // Setting the timer again would put it off.
+                    if !std::mem::replace(&mut self.has_pending_work, true) {
+                        self.outputs.push_back(Output::SetTimer(Timer::Compaction));
+                    }
+                }
                 Action::Halt(reason) => self.halt(reason),
             }
         }

@@ -26,6 +26,7 @@ use bytes::Bytes;
 
 use crate::key_index::{Generation, KeyIndex, Life, Summary, Visible};
 use crate::key_range::KeyRange;
+use crate::meter::{KEY_WORK, Meter};
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::{Location, Record};
 
@@ -57,6 +58,7 @@ pub(crate) struct Index {
     changed: Vec<Revision>,
     /// The same of the whole index.
     newest: Revision,
+    pub(crate) meter: Meter,
 }
 
 /// A place between two keys, or at the later of them.
@@ -107,6 +109,7 @@ impl Default for Index {
             living: LivingCounts::new(vec![0]),
             changed: vec![Revision::default()],
             newest: Revision::default(),
+            meter: Meter::default(),
         }
     }
 }
@@ -143,6 +146,7 @@ impl Index {
         for chunk in start.chunk..=end.chunk {
             if self.changed[chunk] > revision {
                 let (part, chunk) = (self.part(chunk, start, end), &self.chunks[chunk]);
+                self.meter.add(part.len() as u64 * KEY_WORK);
                 count += chunk.visible_within(part.clone(), revision) as u64;
                 count -= chunk.living_within(part) as u64;
             }
@@ -183,6 +187,7 @@ impl Index {
         visited.flat_map(move |chunk| {
             let (part, chunk) = (self.part(chunk, start, end), &*self.chunks[chunk]);
             part.filter_map(move |at| {
+                self.meter.add(KEY_WORK);
                 let visible = chunk.history(at).visible_at(revision)?;
                 Some(Found { chunk, at, visible })
             })

@@ -34,6 +34,7 @@ mod lease_table;
 mod maintenance;
 mod maintenance_state;
 pub mod manifest;
+mod meter;
 mod number;
 mod open;
 mod options;
@@ -63,6 +64,7 @@ pub use lease::{
 pub use lease_table::{GrantNumber, Lease, Leases, Ttl};
 pub use maintenance::Progress;
 pub use manifest::{Manifest, ManifestError};
+pub use meter::Budget;
 pub use open::{OpenError, Opened};
 pub use options::StoreOptions;
 pub use repair::{RepairError, Scrubber};

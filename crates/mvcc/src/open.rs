@@ -133,6 +133,7 @@ impl Store {
         // What was not created yet has a name all the same: what is arriving, for instance.
         let unused = self.log.unused_id();
         let (store, _) = Store::open_at(&mut ReadOnly(disk), place, Some(manifest), unused)?;
+        store.count_work(self.work_done());
         *self = store;
         Ok(())
     }

@@ -6,6 +6,7 @@
 
 use crate::index::chunk::Chunk;
 use crate::index::{Index, Place};
+use crate::meter::KEY_WORK;
 use crate::revision::Revision;
 use crate::revision_log::Location;
 
@@ -51,6 +52,7 @@ impl Index {
             }
             place = Place { chunk: place.chunk + 1, at: 0 };
         };
+        self.meter.add((budget - left) as u64 * KEY_WORK);
         if removed > 0 {
             self.merge_small(start.chunk, place.chunk);
         }

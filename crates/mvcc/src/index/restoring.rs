@@ -2,6 +2,7 @@
 
 use super::{Index, Place};
 use crate::key_index::{KeyIndex, Life};
+use crate::meter::CHANGE_WORK;
 use crate::revision::Revision;
 use crate::revision_log::{Location, Record};
 
@@ -20,6 +21,7 @@ impl Index {
         compacted: Revision,
         mut dead: impl FnMut(Location),
     ) -> Result<(), &'static str> {
+        self.meter.add(CHANGE_WORK);
         let revision = record.revision.main;
         if revision > compacted {
             return self.restore(record, location, compacted);

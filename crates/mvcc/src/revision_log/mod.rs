@@ -34,6 +34,7 @@ use self::record::{FrameHeader, HEADER_BYTES};
 pub(crate) use self::scan::{DataScan, Scanned, rebuild_keys};
 use self::segment::{Extent, Segment, SegmentId, SegmentInfo, SegmentUse};
 pub(crate) use self::walk::WalkPlace;
+use crate::meter::{CHANGE_WORK, Meter, RECORD_WORK};
 use crate::options::StoreOptions;
 use crate::revision::{ChangeRevision, Revision};
 
@@ -93,6 +94,7 @@ pub(crate) struct RevisionLog {
     /// The block of a keys' file in which something was looked up last: where much is damaged, the
     /// next one is mostly in it as well.
     keys_block: RefCell<Option<KeysBlock>>,
+    pub(crate) meter: Meter,
 }
 
 impl Default for RevisionLog {
@@ -121,6 +123,7 @@ impl RevisionLog {
             batches: 0,
             cache: RefCell::new(Cache::new(cache_bytes)),
             keys_block: RefCell::new(None),
+            meter: Meter::default(),
         };
         log.begin_tail();
         log
@@ -137,6 +140,7 @@ impl RevisionLog {
     /// # Panics
     /// If it is not newer than the last one.
     pub(crate) fn push(&mut self, record: Record) -> Location {
+        self.meter.add(CHANGE_WORK + u64::from(record.frame_len()));
         let location = self.next_location(&record);
         let slot = location.slot();
         let segment = self.segment_mut(slot);
@@ -188,8 +192,9 @@ impl RevisionLog {
         self.in_memory(location).map_or_else(|| self.read(location, disk), Ok)
     }
 
-    /// The record at a location, if no disk is needed for it.
+    /// The record at a location, if no disk is needed for it. Every fetch begins here, and is counted.
     fn in_memory(&self, location: Location) -> Option<Record> {
+        self.meter.add(RECORD_WORK + location.size_bound());
         let (segment, offset) = (self.segment(location.slot()), location.offset());
         let id = segment.info.id;
         if offset >= segment.written {

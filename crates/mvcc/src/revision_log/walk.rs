@@ -9,6 +9,7 @@ use super::damage::{Damage, Defect};
 use super::record::{FrameHeader, HEADER_BYTES, Record};
 use super::segment::{Segment, SegmentId};
 use super::{Recent, RevisionLog, Slot};
+use crate::meter::RECORD_WORK;
 use crate::revision::{ChangeRevision, Revision};
 
 /// How much is read at once, in bytes.
@@ -141,6 +142,7 @@ impl Walk<'_> {
                 let in_memory = self.log.recent.get(self.recent);
                 match in_memory.filter(|recent| recent.segment == segment.info.id) {
                     Some(recent) => {
+                        self.log.meter.add(RECORD_WORK + u64::from(recent.record.frame_len()));
                         self.recent += 1;
                         self.offset = recent.offset + recent.record.frame_len();
                         self.last = None;
@@ -186,6 +188,7 @@ impl Walk<'_> {
         let header = header.ok_or(Defect::Header)?;
         let frame_len = usize::try_from(header.frame_len()).map_err(|_| Defect::Header)?;
         let frame = self.take(segment, frame_len, disk)?;
+        self.log.meter.add(RECORD_WORK + frame_len as u64);
         let body = self.piece.1.slice(frame.start + HEADER_BYTES..frame.end);
         if crc32c::crc32c(&body) != header.body_crc {
             return Err(Defect::Body);

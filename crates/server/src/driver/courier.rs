@@ -14,7 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::driver::handle::QueuedRequest;
 use crate::driver::turns::{ConnectionId, Turns};
 
-/// How many requests travel together. The member handles no other events meanwhile.
+/// How many requests travel together.
 const MOST_TOGETHER: usize = 64;
 
 /// Requests of one thread.

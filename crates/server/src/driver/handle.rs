@@ -157,13 +157,19 @@ impl Inbox {
 
     /// The next message, if one is there.
     pub(crate) fn try_next(&mut self) -> Option<Arrival> {
+        self.try_event()
+            .or_else(|| self.batches.try_recv().ok().map(|batch| self.take_requests(batch)))
+    }
+
+    /// The next event, if one is there and it is not the turn of requests.
+    pub(crate) fn try_event(&mut self) -> Option<Arrival> {
         if self.in_a_row < EVENTS_IN_A_ROW
             && let Ok(event) = self.events.try_recv()
         {
             return Some(self.take_event(event));
         }
         self.in_a_row = 0;
-        self.batches.try_recv().ok().map(|batch| self.take_requests(batch))
+        None
     }
 
     fn take_event(&mut self, event: Event) -> Arrival {

@@ -3,6 +3,9 @@
 //! It also owns the member's timers and the clients that wait for its answers, and carries out its
 //! outputs in order. It never waits for a disk, a peer or a client: their results come back as
 //! inputs.
+//!
+//! It works in short turns. Due timers come first, then messages of peers and the disk, then requests.
+//! Long work goes on whenever none of these waits, and gets about half of the time if they always do.
 
 pub(crate) mod courier;
 pub(crate) mod handle;
@@ -10,7 +13,7 @@ pub(crate) mod mailbox;
 pub(crate) mod timers;
 pub(crate) mod turns;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use quorate_member::{
     Error, HaltReason, Input, Member, Output, RequestToken, Response, StreamRequest, Timer,
@@ -58,6 +61,8 @@ pub(crate) struct Driver<R> {
 pub(crate) struct Waiting {
     /// Writes that were on their way to the member when it lost its leader. Later ones wait in the API.
     for_leader: Vec<(QueuedRequest, Place)>,
+    /// Requests that have left the inbox, and that the member has not seen yet.
+    for_turn: VecDeque<(QueuedRequest, Place)>,
     last: u64,
     clients: BTreeMap<RequestToken, (oneshot::Sender<Result<Response, Error>>, Place)>,
 }
@@ -71,6 +76,14 @@ pub(crate) enum End {
     Halted(HaltReason),
     /// The member was removed from its cluster.
     Removed,
+}
+
+/// What the driver does next.
+enum Turn {
+    Timer(Timer),
+    Arrival(Arrival),
+    /// It goes on with the requests that an earlier turn has left.
+    Requests,
 }
 
 impl Waiting {
@@ -108,44 +121,64 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             if self.timers.heartbeat_is_late(begun) {
                 self.observer.metrics().heartbeat_was_late();
             }
-            let done = match self.timers.take_due(begun) {
-                Some(timer) => {
+            let turn = match self.next_turn(&mut inbox, begun) {
+                Some(turn) => turn,
+                None => {
+                    let next = self.timers.next();
+                    let arrival = tokio::select! {
+                        biased;
+                        _ = stop.wait_for(|stop| *stop) => return End::Stopped,
+                        () = until(next) => continue,
+                        arrival = inbox.next() => arrival,
+                    };
+                    let Some(arrival) = arrival else { return End::Stopped };
+                    begun = Instant::now();
+                    Turn::Arrival(arrival)
+                }
+            };
+            let done = match turn {
+                Turn::Timer(timer) => {
                     if timer == Timer::Upkeep && self.roster.update(&self.member, &mut self.links) {
                         return End::Removed;
                     }
                     self.step(Input::Timer(timer))
                 }
-                None => {
-                    let arrival = match inbox.try_next() {
-                        Some(arrival) => Some(arrival),
-                        None => {
-                            let next = self.timers.next();
-                            let arrival = tokio::select! {
-                                biased;
-                                _ = stop.wait_for(|stop| *stop) => return End::Stopped,
-                                () = until(next) => continue,
-                                arrival = inbox.next() => arrival,
-                            };
-                            begun = Instant::now();
-                            arrival
-                        }
-                    };
-                    match arrival {
-                        Some(Arrival::Event(event)) => self.handle_event(event),
-                        Some(Arrival::Requests(batch)) => self.handle_requests(batch),
-                        None => return End::Stopped,
-                    }
+                Turn::Arrival(Arrival::Event(event)) => self.handle_event(event),
+                Turn::Arrival(Arrival::Requests(batch)) => {
+                    let place = self.outbox.place_of(&batch.back);
+                    let requests = batch.requests.into_iter().map(|request| (request, place));
+                    self.waiting.for_turn.extend(requests);
+                    self.handle_requests()
                 }
+                Turn::Requests => self.handle_requests(),
             };
             let now = Instant::now();
             self.observer.metrics().stepped(now.duration_since(begun));
-            let done = done.and_then(|()| self.release_writes());
+            self.release_writes();
+            if self.member.has_pending_work() {
+                self.timers.hasten_work(now);
+            }
             self.observer.observe(&self.member, now);
             self.outbox.send();
             if let Err(reason) = done {
                 return End::Halted(reason);
             }
         }
+    }
+
+    /// The next turn, if there is anything to do.
+    fn next_turn(&mut self, inbox: &mut Inbox, now: Instant) -> Option<Turn> {
+        if let Some(timer) = self.timers.take_due(now) {
+            return Some(Turn::Timer(timer));
+        }
+        if !self.waiting.for_turn.is_empty() {
+            return Some(inbox.try_event().map_or(Turn::Requests, Turn::Arrival));
+        }
+        // If no request takes its turn, further events do.
+        if let Some(arrival) = inbox.try_next().or_else(|| inbox.try_event()) {
+            return Some(Turn::Arrival(arrival));
+        }
+        self.member.has_pending_work().then(|| Turn::Timer(self.timers.take_work()))
     }
 
     fn handle_event(&mut self, event: Event) -> Result<(), HaltReason> {
@@ -185,9 +218,15 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
         Ok(())
     }
 
-    fn handle_requests(&mut self, batch: courier::Batch) -> Result<(), HaltReason> {
-        let place = self.outbox.place_of(&batch.back);
-        batch.requests.into_iter().try_for_each(|request| self.handle_request(request, place))
+    /// Hands the member waiting requests, until they have caused the work of one step.
+    fn handle_requests(&mut self) -> Result<(), HaltReason> {
+        let end = self.member.work_done() + Member::DEFAULT_STEP_LIMIT;
+        while self.member.work_done() < end
+            && let Some((request, place)) = self.waiting.for_turn.pop_front()
+        {
+            self.handle_request(request, place)?;
+        }
+        Ok(())
     }
 
     fn handle_request(&mut self, queued: QueuedRequest, place: Place) -> Result<(), HaltReason> {
@@ -203,13 +242,12 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
         self.step(Input::Request { token, credential, request })
     }
 
-    /// Hands the member the writes that have waited for a leader, if there is one.
-    fn release_writes(&mut self) -> Result<(), HaltReason> {
-        if self.waiting.for_leader.is_empty() || self.member.view().leader.is_none() {
-            return Ok(());
+    /// Gives the next turn to the writes that have waited for a leader, if there is one.
+    fn release_writes(&mut self) {
+        let Waiting { for_leader, for_turn, .. } = &mut self.waiting;
+        if !for_leader.is_empty() && self.member.view().leader.is_some() {
+            for_leader.drain(..).rev().for_each(|write| for_turn.push_front(write));
         }
-        let writes = std::mem::take(&mut self.waiting.for_leader);
-        writes.into_iter().try_for_each(|(write, place)| self.handle_request(write, place))
     }
 
     fn step(&mut self, input: Input) -> Result<(), HaltReason> {

@@ -26,7 +26,9 @@ const UPKEEP: Duration = Duration::from_millis(200);
 /// The shortest such time, however often watches want to hear of their progress.
 const MIN_UPKEEP: Duration = Duration::from_millis(50);
 
-/// The pause between two steps of a compaction, in which the member handles requests.
+/// How long a busy member handles inputs between two steps of long work: about as long as a step takes.
+const INPUTS_TURN: Duration = Duration::from_millis(1);
+/// The pause before long work that cannot go on at once tries again.
 const COMPACTION: Duration = Duration::from_millis(10);
 /// The pause between two steps for slow watches, in which the member handles other work.
 const WATCHES: Duration = Duration::from_millis(1);
@@ -48,7 +50,7 @@ impl Timers {
         Timers { timing, upkeep: upkeep.max(MIN_UPKEEP), deadlines: [None; TIMERS.len()] }
     }
 
-    /// Starts a timer, or restarts it with a new deadline.
+    /// Starts a timer, or restarts it with a new deadline. Long work is never put off.
     pub(crate) fn set(&mut self, timer: Timer, now: Instant) {
         let duration = match timer {
             Timer::Election => self.timing.election_timeout,
@@ -56,10 +58,23 @@ impl Timers {
             Timer::Heartbeat => self.timing.heartbeat_interval,
             Timer::Housekeeping => HOUSEKEEPING,
             Timer::Upkeep => self.upkeep,
+            Timer::Compaction if self.deadline(timer).is_some() => return,
             Timer::Compaction => COMPACTION,
             Timer::Watches => WATCHES,
         };
         *self.deadline(timer) = Some(now + duration);
+    }
+
+    /// Long work can go on: its timer is due after one turn of the inputs at the latest.
+    pub(crate) fn hasten_work(&mut self, now: Instant) {
+        let (deadline, latest) = (self.deadline(Timer::Compaction), now + INPUTS_TURN);
+        *deadline = Some(deadline.map_or(latest, |deadline| deadline.min(latest)));
+    }
+
+    /// Takes the timer of long work before it is due.
+    pub(crate) fn take_work(&mut self) -> Timer {
+        *self.deadline(Timer::Compaction) = None;
+        Timer::Compaction
     }
 
     /// Takes one timer that is due.
@@ -112,6 +127,17 @@ mod tests {
         assert_eq!(timers.next(), Some(later + Duration::from_millis(1_000)));
         assert_eq!(timers.take_due(later + Duration::from_millis(1_000)), Some(Timer::Election));
         assert_eq!(timers.next(), None);
+    }
+
+    #[test]
+    fn a_stream_of_inputs_does_not_put_long_work_off() {
+        let (mut timers, start) = (timers(), Instant::now());
+        for now in [start, start + INPUTS_TURN / 2] {
+            timers.set(Timer::Compaction, now);
+            timers.hasten_work(now);
+            assert_eq!(timers.take_due(now), None, "inputs have their turn");
+        }
+        assert_eq!(timers.take_due(start + INPUTS_TURN), Some(Timer::Compaction));
     }
 
     #[test]

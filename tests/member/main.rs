@@ -23,6 +23,7 @@ mod reads;
 mod recipes;
 mod recovery;
 mod requests;
+mod scans;
 mod snapshots;
 mod space;
 mod started_over;

@@ -60,6 +60,7 @@ mod reads;
 pub mod recipes;
 mod recovery;
 mod request;
+mod scans;
 mod snapshots;
 mod store_messages;
 mod transfers;

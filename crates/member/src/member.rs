@@ -8,6 +8,7 @@ mod effects;
 mod leader_requests;
 mod observers;
 mod requests;
+mod scans;
 mod snapshots;
 
 use std::collections::VecDeque;
@@ -323,6 +324,7 @@ impl Member {
             Timer::Housekeeping => self.expire_requests(),
             Timer::Compaction => {
                 self.has_pending_work = false;
+                self.continue_scans(disk);
                 self.upkeep.carry_out_compactions(&mut self.core, &mut self.actions, disk);
                 self.hashes.step(&self.core, &mut self.actions, disk);
             }
@@ -367,6 +369,7 @@ impl Member {
         self.hashes.step(core, actions, disk);
         self.quota.raise_alarm_if_full(core, actions);
         self.watches.run_periodic_tasks(core, actions);
+        self.requests.scans.limit_delay(&mut core.state.store, core.now);
         self.auto_compaction.run(core, actions);
         self.announcements.announce(core, actions);
         self.hashes.compare_members(core, actions);

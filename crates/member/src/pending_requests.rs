@@ -5,6 +5,7 @@ use quorate_auth::Tokens;
 use crate::forwards::Forwards;
 use crate::proposals::Proposals;
 use crate::reads::Reads;
+use crate::scans::Scans;
 use crate::transfers::Transfers;
 
 #[derive(Debug)]
@@ -13,6 +14,8 @@ pub(crate) struct PendingRequests {
     pub(crate) proposals: Proposals,
     /// Reads that are to be confirmed, or wait for an entry to be applied.
     pub(crate) reads: Reads,
+    /// Reads that go on in steps.
+    pub(crate) scans: Scans,
     /// Requests to hand leadership over.
     pub(crate) transfers: Transfers,
     /// Which of its followers' requests this member has taken, as the leader.
@@ -26,6 +29,7 @@ impl PendingRequests {
         PendingRequests {
             proposals: Proposals::new(first_id),
             reads: Reads::new(first_id),
+            scans: Scans::default(),
             transfers: Transfers::default(),
             forwards: Forwards::default(),
             tokens: Tokens::default(),
@@ -33,6 +37,6 @@ impl PendingRequests {
     }
 
     pub(crate) fn waiting(&self) -> usize {
-        self.proposals.len() + self.reads.len() + self.transfers.len()
+        self.proposals.len() + self.reads.len() + self.scans.len() + self.transfers.len()
     }
 }

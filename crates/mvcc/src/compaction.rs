@@ -27,6 +27,9 @@ impl Store {
         if revision > self.current {
             return Err(Error::FutureRevision);
         }
+        if self.maintenance.sweep.is_none() {
+            self.maintenance.intact_from = self.compacted;
+        }
         self.compacted = revision;
         self.digest.compaction(revision);
 

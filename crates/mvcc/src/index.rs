@@ -8,7 +8,7 @@
 //! lookup searches the fences and then one chunk, in both cases by halving. A Fenwick tree over
 //! the chunks' numbers of living keys tells how many live before a chunk, so the exact count of a
 //! range at the current revision looks into two chunks and no further. At an older revision a
-//! chunk that has not changed since counts as a whole; only the others are walked.
+//! chunk counts as a whole unless one of its keys was created or deleted since; only those are walked.
 //!
 //! Measured with keys of 31 bytes like `/registry/pods/default/00012345`, by a counting allocator:
 //! 56 bytes a key that came in order and 61 a key that did not, of 100,000 as of 1,000,000; the
@@ -53,8 +53,8 @@ pub(crate) struct Index {
     #[expect(clippy::vec_box, reason = "a split moves what lies behind: pointers, not chunks")]
     chunks: Vec<Box<Chunk>>,
     living: LivingCounts,
-    /// For each chunk the revision of its newest change, or more: at this revision and above it is
-    /// read as it is now.
+    /// For each chunk the revision at which a key was last created or deleted, or more: at this
+    /// revision and above it has the keys that it has now.
     changed: Vec<Revision>,
     /// The same of the whole index.
     newest: Revision,
@@ -67,6 +67,25 @@ struct Place {
     chunk: usize,
     /// Among the keys of the chunk, or behind its last.
     at: usize,
+}
+
+/// A key that a read passes.
+pub(crate) struct Entry<'a> {
+    chunk: &'a Chunk,
+    at: usize,
+    revision: Revision,
+}
+
+impl<'a> Entry<'a> {
+    pub(crate) fn key(&self) -> Vec<u8> {
+        self.chunk.key(self.at)
+    }
+
+    /// The key, if it exists at the revision of the read.
+    pub(crate) fn found(&self) -> Option<Found<'a>> {
+        let Entry { chunk, at, revision } = *self;
+        Some(Found { chunk, at, visible: chunk.history(at).visible_at(revision)? })
+    }
 }
 
 /// A key that exists at the revision of a read.
@@ -85,7 +104,7 @@ impl Found<'_> {
 
     /// How long the key's name is.
     pub(crate) fn key_len(&self) -> usize {
-        self.chunk.key(self.at).len()
+        self.chunk.key_len(self.at)
     }
 
     /// Where the write in force lies.
@@ -130,28 +149,44 @@ impl Index {
         self.living.before(self.chunks.len())
     }
 
-    /// How many keys of a range exist at a revision. In logarithmic time where nothing in the
-    /// range has changed since; else chunks that have are walked.
+    /// How many keys of a range exist at a revision. In logarithmic time where no key of the range was
+    /// created or deleted since; else the chunks of such keys are walked.
     pub(crate) fn count(&self, range: KeyRange<'_>, revision: Revision) -> u64 {
+        self.count_some(range, revision, u64::MAX).0
+    }
+
+    /// The same, but walks at most `max_keys`. If that is too few, it also returns the first key that
+    /// it has not counted.
+    pub(crate) fn count_some(
+        &self,
+        range: KeyRange<'_>,
+        revision: Revision,
+        mut max_keys: u64,
+    ) -> (u64, Option<Vec<u8>>) {
         if let KeyRange::Key(key) = range {
             let key = self.get(key);
-            return u64::from(key.is_some_and(|key| key.visible_at(revision).is_some()));
+            return (u64::from(key.is_some_and(|key| key.visible_at(revision).is_some())), None);
         }
-        let Some((start, end)) = self.places(range) else { return 0 };
-        let now = self.living_before(end) - self.living_before(start);
+        let Some((start, end)) = self.places(range) else { return (0, None) };
+        let living_up_to = |place| self.living_before(place) - self.living_before(start);
         if self.newest <= revision {
-            return now;
+            return (living_up_to(end), None);
         }
-        let mut count = now;
-        for chunk in start.chunk..=end.chunk {
-            if self.changed[chunk] > revision {
-                let (part, chunk) = (self.part(chunk, start, end), &self.chunks[chunk]);
-                self.meter.add(part.len() as u64 * KEY_WORK);
-                count += chunk.visible_within(part.clone(), revision) as u64;
-                count -= chunk.living_within(part) as u64;
+        // Of the keys that were walked.
+        let (mut then, mut now) = (0, 0);
+        for chunk in (start.chunk..=end.chunk).filter(|chunk| self.changed[*chunk] > revision) {
+            let (part, keys) = (self.part(chunk, start, end), &self.chunks[chunk]);
+            let walked = max_keys.min(part.len() as u64);
+            let at = part.start + walked as usize;
+            self.meter.add(walked * KEY_WORK);
+            max_keys -= walked;
+            then += keys.visible_within(part.start..at, revision) as u64;
+            now += keys.living_within(part.start..at) as u64;
+            if at < part.end {
+                return (living_up_to(Place { chunk, at }) + then - now, Some(keys.key(at)));
             }
         }
-        count
+        (living_up_to(end) + then - now, None)
     }
 
     /// The writes in force at a revision, in the order of the keys.
@@ -170,6 +205,16 @@ impl Index {
         range: KeyRange<'a>,
         revision: Revision,
     ) -> impl DoubleEndedIterator<Item = Found<'a>> + 'a {
+        self.entries(range, revision).filter_map(|entry| entry.found())
+    }
+
+    /// The same with the keys between them that do not exist at the revision, so that a walk can pause
+    /// among these.
+    pub(crate) fn entries<'a>(
+        &'a self,
+        range: KeyRange<'_>,
+        revision: Revision,
+    ) -> impl DoubleEndedIterator<Item = Entry<'a>> + use<'a> {
         // One key is found by one descent, the ends of a range by two.
         let places = match range {
             KeyRange::Key(key) => {
@@ -186,10 +231,9 @@ impl Index {
         });
         visited.flat_map(move |chunk| {
             let (part, chunk) = (self.part(chunk, start, end), &*self.chunks[chunk]);
-            part.filter_map(move |at| {
+            part.map(move |at| {
                 self.meter.add(KEY_WORK);
-                let visible = chunk.history(at).visible_at(revision)?;
-                Some(Found { chunk, at, visible })
+                Entry { chunk, at, revision }
             })
         })
     }
@@ -330,7 +374,9 @@ impl Index {
         let chunk = &mut self.chunks[place.chunk];
         let (result, turn) = chunk.update(place.at, change);
         let changed = chunk.history(place.at).newest_revision();
-        self.note_change(place.chunk, changed);
+        if turn != Turn::None {
+            self.note_change(place.chunk, changed);
+        }
         match turn {
             Turn::Born => self.living.add_one(place.chunk),
             Turn::Died => self.living.subtract_one(place.chunk),
@@ -379,9 +425,9 @@ impl Index {
         let greater = if at == split.len() { key.to_vec() } else { split.key(at) };
         let fence = fence(&lesser, &greater);
         let behind = split.split_off(at);
-        let parts = [&**split, &behind];
+        let (parts, changed) = ([&**split, &behind], self.changed[chunk]);
         self.living.splice(chunk..chunk + 1, parts.map(|part| part.living() as u64).into_iter());
-        self.changed.splice(chunk..chunk + 1, parts.map(Chunk::changed));
+        self.changed.splice(chunk..chunk + 1, parts.map(|part| part.changed().min(changed)));
         self.chunks.insert(chunk + 1, Box::new(behind));
         self.fences.insert(chunk + 1, fence);
     }

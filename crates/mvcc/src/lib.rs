@@ -38,6 +38,7 @@ mod meter;
 mod number;
 mod open;
 mod options;
+mod pin;
 mod range;
 mod repair;
 mod request;
@@ -46,6 +47,7 @@ mod retain;
 mod revision;
 mod revision_log;
 mod salvage;
+mod scan;
 mod store;
 mod txn;
 mod validate;
@@ -79,6 +81,7 @@ pub use response::{
 pub use revision::{LeaseId, Revision};
 pub use revision_log::damage::{ChangeId, Damage, DamagedPart, Defect};
 pub use revision_log::segment::{Extent, SegmentId, SegmentInfo, SegmentUse};
+pub use scan::{Scan, ScanPart};
 pub use store::{Applier, Reader, Store};
 pub use validate::{
     DEFAULT_MAX_TXN_OPERATIONS, MAX_TXN_DEPTH, validate_delete_range, validate_operations,

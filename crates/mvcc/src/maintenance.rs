@@ -47,7 +47,8 @@ const LEAST_DEAD_PART: u64 = 16;
 /// The result of a step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Nothing is left to do until the next compaction.
+    /// Nothing is left to do until the next compaction, or until the reads have ended that
+    /// [delay](Store::delayed_compaction) the last one.
     pub is_idle: bool,
     /// Nothing can be done before the batch of operations that is under way, or that
     /// [`Store::take_ops`] hands out next, was carried out.
@@ -68,6 +69,9 @@ impl Store {
     /// at most, or looks at a few thousand changes. [`take_ops`](Store::take_ops) returns the
     /// writes. A store in memory never has such work.
     pub fn work(&mut self, disk: &dyn Disk, budget: usize) -> Progress {
+        if !self.maintenance.merges_first && self.delayed_compaction().is_some() {
+            return Progress { is_idle: true, ..Progress::default() };
+        }
         if !self.maintenance.merges_first
             && let Some((cursor, began)) = self.maintenance.sweep.take()
         {
@@ -177,7 +181,11 @@ impl Store {
         // sweep (measured: 130 ms after a million keys, where other steps take 0.5 ms).
         let changes = self.changes_a_step();
         let mut dead = Vec::with_capacity(2 * changes);
-        let rest = self.index.sweep(self.compacted, cursor, changes, |location| {
+        // Reads that began during this sweep may need what a later compaction drops.
+        let is_pinned = self.maintenance.pins.any_below(self.compacted);
+        let revision = if is_pinned { began } else { self.compacted };
+        self.maintenance.intact_from = self.maintenance.intact_from.max(revision);
+        let rest = self.index.sweep(revision, cursor, changes, |location| {
             dead.push(location);
         });
         dead.into_iter().for_each(|location| self.log.note_dead(location));

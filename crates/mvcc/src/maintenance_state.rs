@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::index::Cursor;
+use crate::pin::Pins;
 use crate::revision::Revision;
 use crate::revision_log::Slot;
 use crate::revision_log::keys::{KeysEntry, KeysReader, KeysWriter};
@@ -16,6 +17,9 @@ pub(crate) struct Maintenance {
     pub(crate) sweep: Option<(Cursor, Revision)>,
     /// The compaction that the last sweep has carried out in the index.
     pub(crate) swept: Revision,
+    /// While there is a sweep: the oldest revision of which the index has lost nothing.
+    pub(crate) intact_from: Revision,
+    pub(crate) pins: Pins,
     /// Whether segments are merged before the next sweep begins: compactions may come faster than
     /// sweeps. Never in the middle of a sweep, or two different segments could claim to be cleaned
     /// by the same compaction.

@@ -5,24 +5,26 @@
 //! A read decides by the index which keys it answers with, and then fetches those records and no
 //! others: the count, the keys without values, filters and every order but that of the values
 //! need none, unless the read is of a revision at which a key was not yet as it is now.
+//!
+//! A range is read in steps, between which it holds keys and never places or locations: the store may
+//! change meanwhile. A read that is answered at once takes the same steps without a limit.
 
-use std::cell::RefCell;
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
+mod sort;
+pub(crate) mod view;
 
-use bytes::Bytes;
 use quorate_vfs::Disk;
 
+use self::sort::Sort;
+use self::view::{Keys, Next, View};
 use crate::answer::{Answer, KEY_VALUE_BYTES};
 use crate::error::{Error, Failure};
 use crate::index::Found;
 use crate::key_index::Summary;
 use crate::key_range::KeyRange;
+use crate::meter::{Budget, RECORD_WORK};
 use crate::request::{DeleteRangeRequest, RangeRequest, SortOrder, SortTarget};
 use crate::response::{KeyValue, RangeResponse};
 use crate::revision::Revision;
-use crate::revision_log::Location;
-use crate::revision_log::damage::Damage;
 use crate::store::Store;
 
 impl Store {
@@ -47,36 +49,18 @@ impl Store {
         answer: &mut Answer,
     ) -> Result<RangeResponse, Failure> {
         let at = self.readable_revision(request.revision, current)?;
-        let range = KeyRange::new(&request.key, &request.range_end);
-        let count = self.index.count(range, at);
-        let header = RangeResponse { revision: current, count, ..RangeResponse::default() };
-        if request.count_only {
-            return Ok(header);
+        let view = View { store: self, disk, at, budget: Budget::UNLIMITED };
+        let mut read = RangeRead::new(request, answer.room().expect("the response is wanted"));
+        let mut kvs = Vec::new();
+        while !read.is_done() {
+            read.step(request, view, answer, &mut kvs)?;
+            // Further passes over the range would all fall into this one step.
+            if matches!(&read.phase, Phase::Sorting(sort) if sort.has_overflowed()) {
+                *answer = Answer::TooLarge;
+                return Err(Failure::TooLarge);
+            }
         }
-        let limit = if request.limit == 0 { usize::MAX } else { request.limit as usize };
-        let fetch = Fetch { store: self, disk, damage: RefCell::default() };
-        let room = answer.room().expect("the response is wanted");
-        let found = fetch.select(request, range, at, limit.saturating_add(1), room);
-        let Some(mut found) = found else {
-            *answer = Answer::TooLarge;
-            return Err(Failure::TooLarge);
-        };
-        let more = found.len() > limit;
-        found.truncate(limit);
-        if !answer.take(found.iter().map(|found| cost(request, found)).sum()) {
-            return Err(Failure::TooLarge);
-        }
-        let kvs = if request.keys_only {
-            found.iter().map(|found| fetch.without_value(found)).collect()
-        } else {
-            let locations: Vec<Location> = found.iter().map(Found::location).collect();
-            let records = self.log.get_all(&locations, disk)?;
-            records.into_iter().map(|record| record.kv).collect()
-        };
-        if let Some(damage) = fetch.damage.into_inner() {
-            return Err(damage.into());
-        }
-        Ok(RangeResponse { kvs, more, ..header })
+        Ok(RangeResponse { kvs, ..read.outline(current) })
     }
 
     /// The revision to read at, for a reader that sees the store up to `current`. As in etcd,
@@ -97,113 +81,158 @@ impl Store {
     }
 }
 
-/// Fetches the records that a read needs.
-struct Fetch<'s> {
-    store: &'s Store,
-    disk: &'s dyn Disk,
-    /// The first record that could not be fetched. The answer is thrown away then.
-    damage: RefCell<Option<Damage>>,
+/// How far the reading of a range has come.
+#[derive(Debug)]
+pub(crate) struct RangeRead {
+    phase: Phase,
+    count: u64,
+    /// How many more keys the limit allows.
+    left: u64,
+    more: bool,
+    sort_bytes: u64,
 }
 
-impl<'s> Fetch<'s> {
-    /// The keys to answer with, in the order that is asked for, at most `most`: the caller asks for
-    /// one more than the limit, to learn whether there are more.
-    ///
-    /// A target without an order does not count: as in etcd, the lowest keys are then cut first
-    /// and sorted afterwards, unless there are filters.
-    ///
-    /// None if there is no `room` for them, in bytes: no more than that are ever gathered.
-    fn select<'a>(
-        &self,
+#[derive(Debug)]
+enum Phase {
+    /// These keys are not counted yet.
+    Counting(Keys),
+    /// The answer is in the order of the keys, and these come next.
+    Listing(Keys),
+    Sorting(Box<Sort>),
+    Done,
+}
+
+impl RangeRead {
+    /// A read whose sort, if it needs one, holds at most `sort_bytes` and one more key.
+    pub(crate) fn new(request: &RangeRequest, sort_bytes: u64) -> RangeRead {
+        let phase = Phase::Counting(Keys::of(request));
+        RangeRead { phase, count: 0, left: limit(request), more: false, sort_bytes }
+    }
+
+    pub(crate) fn is_done(&self) -> bool {
+        matches!(self.phase, Phase::Done)
+    }
+
+    /// The response of a read that is done, without its keys.
+    pub(crate) fn outline(&self, revision: Revision) -> RangeResponse {
+        RangeResponse { revision, kvs: Vec::new(), more: self.more, count: self.count }
+    }
+
+    /// Goes on until the budget is spent or a phase ends, and adds the next keys of the answer to `kvs`.
+    /// A step that meets a damaged record adds none, and can be repeated.
+    pub(crate) fn step(
+        &mut self,
         request: &RangeRequest,
-        range: KeyRange<'a>,
-        revision: Revision,
-        most: usize,
-        room: u64,
-    ) -> Option<Vec<Found<'a>>>
-    where
-        's: 'a,
-    {
-        let passes = |found: &Found<'_>| !is_filtered(request) || self.passes(request, found);
-        let keys = self.store.index.find(range, revision);
-        match (request.sort_order, request.sort_target) {
-            (SortOrder::None | SortOrder::Ascend, SortTarget::Key) => {
-                gather(keys.filter(passes).take(most), request, room)
+        view: View<'_>,
+        answer: &mut Answer,
+        kvs: &mut Vec<KeyValue>,
+    ) -> Result<(), Failure> {
+        let mut batch =
+            Batch { request, found: Vec::new(), left: self.left, more: false, answer: *answer };
+        match &mut self.phase {
+            Phase::Counting(keys) => {
+                let (count, rest) = view.count(keys);
+                self.count += count;
+                self.phase = rest.map_or_else(|| self.after_count(request), Phase::Counting);
             }
-            (SortOrder::Descend, SortTarget::Key) => {
-                gather(keys.rev().filter(passes).take(most), request, room)
+            Phase::Listing(keys) => {
+                let descends = request.sort_order == SortOrder::Descend;
+                let rest = view.visit(keys, descends, |found| {
+                    Ok(if passes(request, view, &found)? { batch.add(found) } else { Next::GO_ON })
+                })?;
+                batch.fetch(view, answer, kvs)?;
+                self.phase = rest.map_or(Phase::Done, Phase::Listing);
             }
-            (order, target) => {
-                let cut_first = order == SortOrder::None && !is_filtered(request);
-                let candidates = if cut_first { most } else { usize::MAX };
-                let found = keys.filter(passes).take(candidates);
-                self.sorted(found, target, order == SortOrder::Descend, most, room)
+            Phase::Sorting(sort) if sort.is_ranking() => sort.rank(request, view, self.left)?,
+            Phase::Sorting(sort) => {
+                view.visit_each(sort.keys(), |found| batch.add(found));
+                batch.fetch(view, answer, kvs)?;
+                if batch.more || !sort.advance(request, batch.found.len()) {
+                    self.phase = Phase::Done;
+                }
             }
+            Phase::Done => return Ok(()),
         }
+        (self.left, self.more) = (batch.left, batch.more);
+        Ok(())
     }
 
-    /// The first keys by something other than themselves. Only the order of values looks at
-    /// values, and holds those of the keys that are first so far.
-    fn sorted<'a>(
+    fn after_count(&self, request: &RangeRequest) -> Phase {
+        if request.count_only || self.count == 0 {
+            Phase::Done
+        } else if request.sort_target == SortTarget::Key {
+            Phase::Listing(Keys::of(request))
+        } else {
+            Phase::Sorting(Box::new(Sort::new(request, self.sort_bytes)))
+        }
+    }
+}
+
+/// The keys that one step answers with. Their records are fetched together, once it is known that the
+/// answer has room for them.
+struct Batch<'a> {
+    request: &'a RangeRequest,
+    found: Vec<Found<'a>>,
+    left: u64,
+    more: bool,
+    answer: Answer,
+}
+
+impl<'a> Batch<'a> {
+    fn add(&mut self, found: Found<'a>) -> Next {
+        if self.left == 0 {
+            self.more = true;
+            return Next::Stop;
+        }
+        if !self.answer.take(cost(self.request, &found)) {
+            return Next::Stop;
+        }
+        self.left -= 1;
+        self.found.push(found);
+        Next::Continue { reserved: fetch_work(self.request, &found) }
+    }
+
+    fn fetch(
         &self,
-        found: impl Iterator<Item = Found<'a>>,
-        target: SortTarget,
-        descends: bool,
-        most: usize,
-        room: u64,
-    ) -> Option<Vec<Found<'a>>> {
-        let number = |found: &Found<'_>| {
-            let summary = self.summary(found);
-            match target {
-                SortTarget::Version => summary.version,
-                SortTarget::CreateRevision => summary.create_revision.0,
-                SortTarget::ModRevision => summary.mod_revision.0,
-                SortTarget::Key | SortTarget::Value => unreachable!("these are no numbers"),
-            }
-        };
-        let value = |found: &Found<'_>| self.kv(found).value;
-        let without = |_: &Found<'_>| KEY_VALUE_BYTES;
-        match (target, descends) {
-            (SortTarget::Key, _) => unreachable!("the keys lie in their order"),
-            (SortTarget::Value, false) => lowest(found, most, value, (room, with_value)),
-            (SortTarget::Value, true) => {
-                lowest(found, most, |found| Reverse(value(found)), (room, with_value))
-            }
-            (_, false) => lowest(found, most, number, (room, without)),
-            (_, true) => lowest(found, most, |found| Reverse(number(found)), (room, without)),
+        view: View<'_>,
+        answer: &mut Answer,
+        kvs: &mut Vec<KeyValue>,
+    ) -> Result<(), Failure> {
+        if self.answer.is_wanted() {
+            let fetched = view.fetch(&self.found, self.request.keys_only)?;
+            if kvs.is_empty() { *kvs = fetched } else { kvs.extend(fetched) }
         }
+        *answer = self.answer;
+        answer.complete(())
     }
+}
 
-    fn passes(&self, request: &RangeRequest, found: &Found<'_>) -> bool {
-        let Summary { create_revision, mod_revision, .. } = self.summary(found);
-        request.min_mod_revision.is_none_or(|min| mod_revision >= min)
-            && request.max_mod_revision.is_none_or(|max| mod_revision <= max)
-            && request.min_create_revision.is_none_or(|min| create_revision >= min)
-            && request.max_create_revision.is_none_or(|max| create_revision <= max)
+/// The work of answering with a key.
+pub(crate) fn fetch_work(request: &RangeRequest, found: &Found<'_>) -> u64 {
+    match request.keys_only && found.summary().is_some() {
+        true => RECORD_WORK + found.key_len() as u64,
+        false => RECORD_WORK + found.location().size_bound(),
     }
+}
 
-    fn without_value(&self, found: &Found<'_>) -> KeyValue {
-        let Summary { create_revision, mod_revision, version, lease } = self.summary(found);
-        let (key, value) = (found.key(), Bytes::new());
-        KeyValue { key, value, create_revision, mod_revision, version, lease }
-    }
+pub(crate) fn limit(request: &RangeRequest) -> u64 {
+    if request.limit == 0 { u64::MAX } else { request.limit }
+}
 
-    /// All that a read returns of a key besides its value. The record is fetched only if the write
-    /// is not the key's newest.
-    fn summary(&self, found: &Found<'_>) -> Summary {
-        found.summary().unwrap_or_else(|| Summary::of(&self.kv(found)))
+fn passes(request: &RangeRequest, view: View<'_>, found: &Found<'_>) -> Result<bool, Failure> {
+    if !is_filtered(request) {
+        return Ok(true);
     }
+    let Summary { create_revision, mod_revision, .. } = view.summary(found)?;
+    Ok(request.min_mod_revision.is_none_or(|min| mod_revision >= min)
+        && request.max_mod_revision.is_none_or(|max| mod_revision <= max)
+        && request.min_create_revision.is_none_or(|min| create_revision >= min)
+        && request.max_create_revision.is_none_or(|max| create_revision <= max))
+}
 
-    /// A record that decides which keys a read answers with.
-    fn kv(&self, found: &Found<'_>) -> KeyValue {
-        match self.store.log.get(found.location(), self.disk) {
-            Ok(record) => record.kv,
-            Err(damage) => {
-                self.damage.borrow_mut().get_or_insert(damage);
-                KeyValue::default()
-            }
-        }
-    }
+/// Whether the first keys of the range, from one of its ends, are those of the answer.
+pub(crate) fn is_plain(request: &RangeRequest) -> bool {
+    request.sort_target == SortTarget::Key && !is_filtered(request)
 }
 
 fn is_filtered(request: &RangeRequest) -> bool {
@@ -223,50 +252,4 @@ fn cost(request: &RangeRequest, found: &Found<'_>) -> u64 {
 
 fn with_value(found: &Found<'_>) -> u64 {
     KEY_VALUE_BYTES + found.location().size_bound()
-}
-
-/// Gathers the keys, if there is room for all but the last, which may only show that there are
-/// more.
-fn gather<'a>(
-    found: impl Iterator<Item = Found<'a>>,
-    request: &RangeRequest,
-    room: u64,
-) -> Option<Vec<Found<'a>>> {
-    let (mut gathered, mut held) = (Vec::new(), 0);
-    for found in found {
-        held += gathered.last().map_or(0, |last| cost(request, last));
-        if held > room {
-            return None;
-        }
-        gathered.push(found);
-    }
-    Some(gathered)
-}
-
-/// The `most` items with the lowest ranks, lowest first; no more are ever held. Equals stay in the
-/// order in which they come, which etcd leaves open. None if what is held would weigh more than
-/// there is room for.
-fn lowest<T, R: Ord>(
-    items: impl Iterator<Item = T>,
-    most: usize,
-    rank: impl Fn(&T) -> R,
-    (room, weight): (u64, impl Fn(&T) -> u64),
-) -> Option<Vec<T>> {
-    let mut kept: BTreeMap<(R, usize), T> = BTreeMap::new();
-    let mut held = 0;
-    for (position, item) in items.enumerate() {
-        let rank = rank(&item);
-        if kept.len() == most {
-            match kept.last_entry() {
-                Some(last) if last.key().0 > rank => held -= weight(&last.remove()),
-                _ => continue,
-            }
-        }
-        held += weight(&item);
-        if held > room {
-            return None;
-        }
-        kept.insert((rank, position), item);
-    }
-    Some(kept.into_values().collect())
 }

@@ -145,7 +145,7 @@ fn execute(
     Ok(TxnResponse { revision: Revision(0), succeeded, responses })
 }
 
-fn branch(request: &TxnRequest, holds: bool) -> &[RequestOp] {
+pub(crate) fn branch(request: &TxnRequest, holds: bool) -> &[RequestOp] {
     if holds { &request.success } else { &request.failure }
 }
 
@@ -153,7 +153,7 @@ fn next_decision(path: &mut slice::Iter<'_, bool>) -> bool {
     *path.next().expect("every transaction that runs was decided")
 }
 
-fn compare(condition: &Compare, kv: &KeyValue) -> bool {
+pub(crate) fn compare(condition: &Compare, kv: &KeyValue) -> bool {
     let ordering = match &condition.target {
         CompareTarget::Version(operand) => kv.version.cmp(operand),
         CompareTarget::CreateRevision(operand) => kv.create_revision.0.cmp(operand),

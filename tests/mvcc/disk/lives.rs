@@ -5,8 +5,9 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use quorate_mvcc::{
-    Compare, CompareResult, CompareTarget, DeleteRangeRequest, Manifest, PutRequest, RangeRequest,
-    RequestOp, Revision, Store, TxnRequest,
+    Compare, CompareResult, CompareTarget, DeleteRangeRequest, Error, Failure, Manifest,
+    PutRequest, RangeRequest, RequestOp, ResponseOp, Revision, Scan, ScanPart, SortOrder,
+    SortTarget, Store, TxnRequest,
 };
 use quorate_vfs::{DiskOp, MemDisk};
 
@@ -18,6 +19,8 @@ enum Step {
     /// How far behind the current revision.
     Compact(i64),
     Range(RangeRequest),
+    /// Begins a scan, which does so much work after each further step.
+    Scan(RequestOp, u64),
     /// Hands the next batch to the disk.
     Write,
     Checkpoint,
@@ -85,6 +88,76 @@ fn txn() -> impl Strategy<Value = TxnRequest> {
         .prop_map(|(compare, success, failure)| TxnRequest { compare, success, failure })
 }
 
+/// A range with any options, or transactions of such ranges.
+fn read() -> impl Strategy<Value = RequestOp> {
+    let revision = || prop::option::weighted(0.15, (0..40_i64).prop_map(Revision));
+    let flags = (prop::bool::weighted(0.2), prop::bool::weighted(0.1));
+    let options = (range(), 0..3, 0..5, flags, (revision(), revision()));
+    let range = options.prop_map(|(range, order, target, flags, revisions)| {
+        RequestOp::Range(RangeRequest {
+            sort_order: SortOrder::try_from(order).expect("it is defined"),
+            sort_target: SortTarget::try_from(target).expect("it is defined"),
+            keys_only: flags.0,
+            count_only: flags.1,
+            revision: revisions.0,
+            min_mod_revision: revisions.1,
+            ..range
+        })
+    });
+    range.prop_recursive(2, 6, 3, |inner| {
+        let compare = (key(), key(), 0..6_i64).prop_map(|(key, range_end, version)| Compare {
+            key,
+            range_end,
+            result: CompareResult::NotEqual,
+            target: CompareTarget::Version(version),
+        });
+        (vec(compare, 0..3), vec(inner.clone(), 0..4), vec(inner, 0..3)).prop_map(
+            |(compare, success, failure)| RequestOp::Txn(TxnRequest { compare, success, failure }),
+        )
+    })
+}
+
+/// A scan, and what the store in memory answered when it began.
+struct Reading {
+    scan: Scan,
+    work: u64,
+    parts: Vec<ScanPart>,
+    expected: Result<ResponseOp, Error>,
+    is_rewound: bool,
+}
+
+impl Reading {
+    fn begin(read: &RequestOp, work: u64, store: &mut Store, twin: &mut Store) -> Option<Reading> {
+        let (scan, expected) = match read {
+            RequestOp::Range(range) => {
+                (store.scan_range(range), twin.range(range).map(ResponseOp::Range))
+            }
+            RequestOp::Txn(txn) => (store.scan_txn(txn), twin.txn(txn).map(ResponseOp::Txn)),
+            _ => unreachable!("it is a read"),
+        };
+        let mut scan = scan.inspect_err(|error| assert_eq!(expected, Err(*error))).ok()?;
+        scan.limit_sorts(work);
+        Some(Reading { scan, work, parts: Vec::new(), expected, is_rewound: false })
+    }
+
+    /// Returns false once the scan has given its answer twice.
+    fn step(&mut self, store: &Store, disk: &MemDisk) -> bool {
+        let before = store.work_done();
+        if let Err(failure) = self.scan.step(store, disk, store.budget(self.work), &mut self.parts)
+        {
+            assert_eq!(self.expected.clone().map_err(Failure::Refused), Err(failure));
+            return false;
+        }
+        assert!(store.work_done() - before < self.work + 1_500, "one key exceeds the budget");
+        if !self.scan.is_done() {
+            return true;
+        }
+        assert_eq!(Ok(self.scan.response(std::mem::take(&mut self.parts))), self.expected);
+        self.scan.rewind();
+        !std::mem::replace(&mut self.is_rewound, true)
+    }
+}
+
 fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         30 => put().prop_map(|put| Step::Apply(Request::Put(put))),
@@ -92,6 +165,7 @@ fn step() -> impl Strategy<Value = Step> {
         15 => txn().prop_map(|txn| Step::Apply(Request::Txn(txn))),
         4 => (0..20_i64).prop_map(Step::Compact),
         20 => range().prop_map(Step::Range),
+        6 => (read(), 1..700_u64).prop_map(|(read, work)| Step::Scan(read, work)),
         15 => Just(Step::Write),
         6 => Just(Step::Checkpoint),
         40 => Just(Step::Work),
@@ -109,13 +183,14 @@ struct Member {
     /// What was applied since that one was taken.
     log: Vec<Request>,
     restarts: usize,
+    scans: Vec<Reading>,
 }
 
 impl Member {
     fn new() -> Member {
         let mut disk = MemDisk::new();
         let (store, _) = Store::open(&mut disk, &dir(), None, OPTIONS).expect("an empty disk");
-        Member { disk, store, manifest: None, log: Vec::new(), restarts: 0 }
+        Member { disk, store, manifest: None, log: Vec::new(), restarts: 0, scans: Vec::new() }
     }
 
     fn write(&mut self) {
@@ -142,6 +217,7 @@ impl Member {
             .expect("what was synced is there");
         assert_eq!(opened.rebuilt, [], "nothing was damaged");
         self.store = store;
+        self.scans.clear();
         self.store.retain(&manifest.into_iter().collect::<Vec<_>>(), None);
         for request in self.log.clone() {
             apply(&mut self.store, &self.disk, &request);
@@ -182,6 +258,9 @@ fn run(steps: Vec<Step>) -> (usize, usize) {
                 let answer = member.store.reader(&member.disk).range(&range);
                 assert_eq!(answer, twin.reader(&MemDisk::new()).range(&range), "{range:?}");
             }
+            Step::Scan(read, work) => {
+                member.scans.extend(Reading::begin(&read, work, &mut member.store, &mut twin));
+            }
             Step::Write => member.write(),
             Step::Checkpoint => member.checkpoint(),
             Step::Work => {
@@ -195,6 +274,7 @@ fn run(steps: Vec<Step>) -> (usize, usize) {
                 member.restart();
             }
         }
+        member.scans.retain_mut(|reading| reading.step(&member.store, &member.disk));
         same(&member, &twin);
     }
     member.checkpoint();

@@ -228,6 +228,7 @@ impl Member {
     }
 
     pub(super) fn answer_confirmed_reads(&mut self, disk: &dyn Disk) {
+        let (budget, mut blocked) = (self.core.budget(), Vec::new());
         for read in self.requests.reads.ready(self.core.state.applied) {
             match read {
                 Read::Client(asked) if !asked.request.is_read_only() => {
@@ -237,12 +238,18 @@ impl Member {
                         self.reply(token, Err(error));
                     }
                 }
+                Read::Client(_) if budget.is_spent(self.store()) => {
+                    self.requests.reads.push_confirmed(self.core.state.applied, read);
+                    // Reads of damaged records would otherwise keep each other, and the member, busy.
+                    if blocked.is_empty() {
+                        self.actions.continue_work();
+                        self.carry_out_actions();
+                    }
+                }
                 Read::Client(asked) => {
                     if let Err(damage) = self.answer_read(&asked, disk) {
                         self.upkeep.note_damage(damage);
-                        // It waits until that is repaired, or its time is over.
-                        let applied = self.core.state.applied;
-                        self.requests.reads.push_confirmed(applied, Read::Client(asked));
+                        blocked.push(asked);
                     }
                 }
                 Read::Lease(question) => {
@@ -266,6 +273,10 @@ impl Member {
                 }
             }
         }
+        // They wait behind the others, until their records are repaired or their time is over.
+        for asked in blocked {
+            self.requests.reads.push_confirmed(self.core.state.applied, Read::Client(asked));
+        }
     }
 
     /// An error if the store cannot be read, and there is no answer yet.
@@ -278,6 +289,11 @@ impl Member {
         let judged = identity.map_err(Error::from).and_then(|identity| {
             state.check_request(identity.as_ref(), request).map(|()| identity)
         });
+        if judged.is_ok() && self.begin_scan(asked) {
+            return Ok(());
+        }
+        let core = &mut self.core;
+        let state = &mut core.state;
         let result = match (judged, request) {
             (Err(refused), _) => Err(refused),
             (Ok(identity), Request::Auth(auth)) => {
@@ -317,7 +333,9 @@ impl Member {
         self.housekeeping = false;
         let now = self.core.now;
         let mut expired = self.requests.proposals.expire(now);
-        let reads = self.requests.reads.expire(now);
+        let mut reads = self.requests.reads.expire(now);
+        reads.extend(self.requests.scans.expire(now));
+        self.resume_scans();
         self.activity.failed_reads += reads.len() as u64;
         expired.extend(reads);
         expired.extend(self.leases.expire(now));

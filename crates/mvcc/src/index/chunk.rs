@@ -58,6 +58,10 @@ impl Chunk {
         self.parts(at).concat()
     }
 
+    pub(super) fn key_len(&self, at: usize) -> usize {
+        self.prefix.len() + self.suffix(at).len()
+    }
+
     fn suffix(&self, at: usize) -> &[u8] {
         &self.suffixes[self.start(at)..self.ends[at] as usize]
     }

@@ -76,7 +76,8 @@ impl Index {
         if chunks.len() < part.len() {
             let living = chunks.iter().map(|chunk| chunk.living() as u64);
             self.living.splice(part.clone(), living);
-            self.changed.splice(part.clone(), chunks.iter().map(|chunk| chunk.changed()));
+            let changed = chunks.iter().map(|chunk| chunk.changed().min(self.newest));
+            self.changed.splice(part.clone(), changed);
         }
         self.fences.splice(part.start..part.start, fences);
         self.chunks.splice(part.start..part.start, chunks);

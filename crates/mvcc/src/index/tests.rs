@@ -101,8 +101,9 @@ fn check_structure(index: &Index) {
             let next = index.fences.get(at + 1);
             assert!(next.is_none_or(|fence| **fence > *name), "all are below the next one's");
             assert_eq!(chunk.find(&name), Ok(key));
-            let newest = chunk.history(key).newest_revision();
-            assert!(newest <= index.changed[at], "of each chunk the newest change is known");
+            let history = chunk.history(key);
+            let turned = history.life().map_or(history.newest_revision(), |life| life.created());
+            assert!(turned <= index.changed[at], "a chunk's last creation or deletion is known");
             alive += usize::from(chunk.history(key).is_living());
             last = Some(name);
         }

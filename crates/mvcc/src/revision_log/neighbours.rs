@@ -20,6 +20,10 @@ const GAP_BYTES: u64 = 4 << 10;
 /// How much is read at once, in bytes.
 const READ_BYTES: u64 = 64 << 10;
 
+/// More records than these pass the cache by: a list would copy all it reads there, and push out the
+/// records that are read often.
+const MAX_CACHED_RECORDS: usize = 16;
+
 impl RevisionLog {
     /// The records at these locations, in their order.
     ///
@@ -38,35 +42,38 @@ impl RevisionLog {
         let missing = (0..locations.len()).filter(|at| records[*at].is_none());
         let mut missing: Vec<(Location, usize)> = missing.map(|at| (locations[at], at)).collect();
         missing.sort_unstable();
-        let mut rest = &missing[..];
+        let (mut rest, is_cached) = (&missing[..], locations.len() <= MAX_CACHED_RECORDS);
         while !rest.is_empty() {
             let (together, others) = rest.split_at(close_together(rest));
             rest = others;
-            let piece = self.read_together(together, disk);
+            let is_single = is_cached && together.len() == 1;
+            let piece = if is_single { None } else { self.read_together(together, disk) };
             for (location, at) in together {
-                let found = piece.as_ref().and_then(|piece| self.find(piece, *location));
+                let found = piece.as_ref().and_then(|piece| self.find(piece, *location, is_cached));
                 records[*at] = Some(found.map_or_else(|| self.read(*location, disk), Ok)?);
             }
         }
         Ok(records.into_iter().map(|record| record.expect("each was read")).collect())
     }
 
-    /// Reads from the first of these records to the last one. `None` if there is only one, or if
-    /// the disk fails: the caller then reads each record by itself, and finds the damage.
+    /// Reads from the first of these records to the last one. `None` if the disk fails: the caller
+    /// then reads each record by itself, and finds the damage.
     fn read_together(&self, records: &[(Location, usize)], disk: &dyn Disk) -> Option<Piece> {
-        let [(first, _), .., (last, _)] = records else { return None };
+        let ((first, _), (last, _)) = (records.first()?, records.last()?);
         let dir = &self.place.as_ref().expect("a log with written records has a directory").dir;
         let file = self.segment(first.slot()).data_file(dir);
         let len = end(*last) - u64::from(first.offset());
         let bytes = disk.read(file, first.offset().into(), len as usize).ok()?;
-        Some(Piece { begin: first.offset(), bytes })
+        let wanted: u64 = records.iter().map(|(location, _)| location.size_bound()).sum();
+        Some(Piece { begin: first.offset(), bytes, is_sparse: 2 * wanted < len })
     }
 
     /// The record at a location, if it is sound in what was read.
-    fn find(&self, piece: &Piece, location: Location) -> Option<Record> {
+    fn find(&self, piece: &Piece, location: Location, is_cached: bool) -> Option<Record> {
         let (segment, offset) = (self.segment(location.slot()), location.offset());
         let body = piece.body(segment, offset).ok()?;
-        self.take(segment, offset, &body).ok()
+        let body = if piece.is_sparse { Bytes::copy_from_slice(&body) } else { body };
+        if is_cached { self.take(segment, offset, &body).ok() } else { Record::decode_body(&body) }
     }
 }
 
@@ -75,6 +82,8 @@ struct Piece {
     /// Where it begins.
     begin: u32,
     bytes: Bytes,
+    /// It is mostly gaps, which a record would keep alive if it shared the memory.
+    is_sparse: bool,
 }
 
 impl Piece {

@@ -1,6 +1,8 @@
 //! Invariant 24: The revision and the term that one member tells its clients never go back, even across
 //! restarts. Within a life of the member, its store's revision and its compacted revision never go back
 //! either. All entries that a member has applied are on its own disk, or a restart could take them back.
+//!
+//! A read that takes several steps answers as of the first, so that is where its revision is checked.
 
 use quorate_mvcc::Revision;
 use quorate_raft::Term;
@@ -46,15 +48,24 @@ impl RevisionMonotonic {
         if change.booted {
             told.store = NEW_STORE;
         }
+        for revision in &change.activity.scans_begun {
+            ensure(revision.0 >= told.revision, NAME, || {
+                format!(
+                    "n{} began to read at revision {revision}, after it answered with revision {}",
+                    change.member, told.revision
+                )
+            })?;
+        }
         for answer in &change.activity.answers {
-            let goes_on = answer.term >= told.term && answer.revision >= told.revision;
+            let goes_on =
+                answer.term >= told.term && (answer.ends_scan || answer.revision >= told.revision);
             ensure(goes_on, NAME, || {
                 format!(
                     "n{} answered with revision {} and term {}, after revision {} and term {}",
                     change.member, answer.revision, answer.term, told.revision, told.term
                 )
             })?;
-            (told.term, told.revision) = (answer.term, answer.revision);
+            (told.term, told.revision) = (answer.term, answer.revision.max(told.revision));
         }
         let now = (change.store.revision, change.store.compacted);
         ensure(now.0 >= told.store.0 && now.1 >= told.store.1, NAME, || {

@@ -91,6 +91,8 @@ struct Session {
     /// questions about them.
     is_judged: bool,
     grounds: Grounds,
+    /// The revision and the applied entry at which the member began to read in steps.
+    scan: Option<(Revision, LogIndex)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,6 +132,8 @@ pub(crate) struct Activity {
     pub(crate) accepted: Vec<(Term, LogIndex)>,
     /// Its successful answers to clients.
     pub(crate) answers: Vec<Answer>,
+    /// The revisions of the reads that it has begun, and will answer in a later step.
+    pub(crate) scans_begun: Vec<Revision>,
     /// Its answers to clients that showed a credential, or asked about something else than keys.
     pub(crate) replies: Vec<Reply>,
     /// The request about a lease with which the step began.
@@ -176,6 +180,8 @@ pub(crate) struct Answer {
     pub(crate) applied: LogIndex,
     /// The last index that any client had been told of when the request arrived.
     pub(crate) acknowledged: LogIndex,
+    /// It ends a read that took several steps, and has the revision that was checked when the read began.
+    pub(crate) ends_scan: bool,
 }
 
 /// An answer, and the request that it is for.
@@ -212,6 +218,7 @@ impl Activity {
         self.granted.clear();
         self.accepted.clear();
         self.answers.clear();
+        self.scans_begun.clear();
         self.replies.clear();
         self.asked_of_lease = None;
         self.asked_to_compact = None;
@@ -433,6 +440,7 @@ impl MemberNode {
                 Request::Lease(LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. })
             ),
             grounds: Grounds::of(request),
+            scan: None,
         };
         self.sessions.insert(token, session);
         token
@@ -538,9 +546,20 @@ impl MemberNode {
                 }
             }
         }
+        self.note_scans();
         self.activity.changed_from = self.member.take_changed_from();
         if let Some(first) = self.activity.changed_from.filter(|_| is_moment_awaited) {
             moments::of_entries(first, &self.member, io);
+        }
+    }
+
+    fn note_scans(&mut self) {
+        for (token, revision) in self.member.scans() {
+            let session = self.sessions.get_mut(&token).expect("a scan is not answered yet");
+            if session.scan.is_none_or(|(known, _)| known != revision) {
+                session.scan = Some((revision, self.member.applied()));
+                self.activity.scans_begun.push(revision);
+            }
         }
     }
 
@@ -614,12 +633,24 @@ impl MemberNode {
                 io.mark("lease-read");
             }
         }
+        let scan = session.scan.filter(|(revision, _)| *revision == response.body.revision());
+        if let Some((revision, _)) = scan {
+            let store = self.member.store();
+            io.mark("read-in-steps");
+            if store.revision() > revision {
+                io.mark("read-in-steps-across-write");
+            }
+            if store.compact_revision() > revision {
+                io.mark("read-in-steps-across-compaction");
+            }
+        }
         self.activity.answers.push(Answer {
             kind,
             term: response.term,
             revision: response.body.revision().0,
-            applied: self.member.applied(),
+            applied: scan.map_or(self.member.applied(), |(_, applied)| applied),
             acknowledged: session.acknowledged,
+            ends_scan: scan.is_some(),
         });
     }
 
@@ -631,6 +662,7 @@ impl MemberNode {
             revision: told.response.revision.0,
             applied,
             acknowledged: LogIndex::ZERO,
+            ends_scan: false,
         });
         self.activity.watch_responses.push((stream, told.response.clone()));
     }

@@ -178,7 +178,14 @@ fn raft_id(member: u32) -> RaftId {
 /// An answer to a client, with what the member had applied.
 fn answer(kind: RequestKind, term: u64, revision: i64, applied: u64) -> Answer {
     let acknowledged = LogIndex::ZERO;
-    Answer { kind, term: Term(term), revision, applied: LogIndex(applied), acknowledged }
+    Answer {
+        kind,
+        term: Term(term),
+        revision,
+        applied: LogIndex(applied),
+        acknowledged,
+        ends_scan: false,
+    }
 }
 
 /// The invariant reports a violation, and its message has these words.

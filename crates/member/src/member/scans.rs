@@ -1,0 +1,140 @@
+//! Begins the reads that are too large for one step, and takes their steps.
+
+use quorate_mvcc::{
+    Budget, Error as StoreError, Failure, RangeResponse, ResponseOp, Revision, Scan, ScanPart,
+    TxnResponse,
+};
+use quorate_vfs::Disk;
+
+use super::Member;
+use crate::error::Error;
+use crate::reads::{ClientRequest, Read};
+use crate::request::{Request, RequestToken, Response, ResponseBody};
+use crate::scans::ClientScan;
+
+/// The largest work of a read that is answered at once, and so the size of the largest answer that a
+/// driver cannot stream.
+const MAX_WORK_AT_ONCE: u64 = 64 << 10;
+/// A sort holds as many bytes as this number of steps reads.
+const SORT_STEPS: u64 = 16;
+
+impl Member {
+    /// The reads that go on in steps, each with the revision that its answer will have.
+    pub fn scans(&self) -> impl Iterator<Item = (RequestToken, Revision)> {
+        let scans = &self.requests.scans;
+        let all = scans.running.iter().chain(&scans.blocked);
+        all.map(|client| (client.asked.token, client.scan.revision()))
+    }
+
+    /// Hands the driver one of the [scans](Member::scans) that the last input has begun, with a response
+    /// that has only its header. The read is confirmed and permitted. The member will not reply to it,
+    /// and limits neither its time nor its size: the driver calls [`Member::continue_scan`] at its
+    /// client's pace, and drops the scan to end it.
+    pub fn take_scan(&mut self, token: RequestToken) -> Option<(Response, Scan)> {
+        let running = &mut self.requests.scans.running;
+        let is_it = |client: &ClientScan| client.asked.token == token && client.parts.is_none();
+        let ClientScan { asked, scan, .. } = running.remove(running.iter().position(is_it)?)?;
+        let revision = scan.revision();
+        let body = match asked.request {
+            Request::Txn(_) => ResponseBody::Txn(TxnResponse { revision, ..Default::default() }),
+            _ => ResponseBody::Range(RangeResponse { revision, ..Default::default() }),
+        };
+        self.activity.count(&asked.request, &Ok(body.clone()), true);
+        Some((self.core.response(body), scan))
+    }
+
+    /// Takes a step of a scan, and adds the keys that it finds to `parts`. Returns false if the scan
+    /// waits for the repair of a record: then it is to be continued in a moment.
+    ///
+    /// # Errors
+    /// Those of [`Scan::step`].
+    pub fn continue_scan(
+        &mut self,
+        scan: &mut Scan,
+        parts: &mut Vec<ScanPart>,
+        disk: &dyn Disk,
+    ) -> Result<bool, Error> {
+        self.step_scan(scan, self.core.budget(), parts, disk)
+    }
+
+    fn step_scan(
+        &mut self,
+        scan: &mut Scan,
+        budget: Budget,
+        parts: &mut Vec<ScanPart>,
+        disk: &dyn Disk,
+    ) -> Result<bool, Error> {
+        match scan.step(self.store(), disk, budget, parts) {
+            Ok(()) => Ok(true),
+            Err(Failure::Damaged(damage)) => {
+                self.upkeep.note_damage(damage);
+                Ok(false)
+            }
+            Err(Failure::Refused(error)) => Err(error.into()),
+            Err(Failure::TooLarge) => Err(Error::AnswerTooLarge { took_effect: false }),
+        }
+    }
+
+    /// Takes a read that is permitted, if it is too large to be answered at once.
+    pub(super) fn begin_scan(&mut self, asked: &ClientRequest) -> bool {
+        let (store, work) =
+            (&mut self.core.state.store, self.core.step_limit.min(MAX_WORK_AT_ONCE));
+        let scan = match &asked.request {
+            Request::Range(range) if !store.range_fits(range, work) => store.scan_range(range),
+            Request::Txn(txn) if !store.txn_fits(txn, work) => store.scan_txn(txn),
+            _ => return false,
+        };
+        match scan {
+            Ok(mut scan) => {
+                scan.limit_sorts(self.core.step_limit.saturating_mul(SORT_STEPS));
+                let client = ClientScan { asked: asked.clone(), scan, parts: None };
+                self.requests.scans.running.push_back(client);
+                self.resume_scans();
+            }
+            Err(error) => self.reply(asked.token, Err(error.into())),
+        }
+        true
+    }
+
+    /// Gives the scans turns, until they have done the work of one step.
+    pub(super) fn continue_scans(&mut self, disk: &dyn Disk) {
+        let budget = self.core.budget();
+        while !budget.is_spent(self.store())
+            && let Some(client) = self.requests.scans.running.pop_front()
+        {
+            self.take_turn(client, budget, disk);
+        }
+        self.resume_scans();
+    }
+
+    fn take_turn(&mut self, mut client: ClientScan, budget: Budget, disk: &dyn Disk) {
+        let ClientScan { scan, parts, .. } = &mut client;
+        if parts.is_none() {
+            scan.limit_answer(self.core.config.max_answer_bytes);
+        }
+        let result = match self.step_scan(scan, budget, parts.get_or_insert_default(), disk) {
+            Ok(false) => return self.requests.scans.blocked.push(client),
+            Ok(true) if !scan.is_done() => return self.requests.scans.running.push_back(client),
+            Ok(true) => Ok(match scan.response(parts.take().unwrap_or_default()) {
+                ResponseOp::Range(range) => ResponseBody::Range(range),
+                ResponseOp::Txn(txn) => ResponseBody::Txn(txn),
+                other => unreachable!("a scan answered with {other:?}"),
+            }),
+            // A snapshot has replaced the store. The client has seen nothing yet, so its read begins anew.
+            Err(Error::Store(StoreError::Compacted)) if !scan.is_readable(self.store()) => {
+                let (reads, applied) = (&mut self.requests.reads, self.core.state.applied);
+                return reads.push_confirmed(applied, Read::Client(client.asked));
+            }
+            Err(error) => Err(error),
+        };
+        self.activity.count(&client.asked.request, &result, true);
+        self.reply(client.asked.token, result);
+    }
+
+    pub(super) fn resume_scans(&mut self) {
+        if !self.requests.scans.running.is_empty() {
+            self.actions.continue_work();
+            self.carry_out_actions();
+        }
+    }
+}

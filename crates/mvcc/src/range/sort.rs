@@ -1,0 +1,161 @@
+//! Orders a range by something other than its keys, in bounded memory.
+//!
+//! A pass over the range keeps the first keys in that order, as many as the limit asks for and the
+//! memory holds. If that was not enough, the next pass keeps those that follow. Equals stay in the
+//! order of their keys, which etcd leaves open.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use super::view::{Keys, Next, View};
+use super::{is_filtered, limit, passes};
+use crate::answer::KEY_VALUE_BYTES;
+use crate::error::Failure;
+use crate::index::Found;
+use crate::meter::RECORD_WORK;
+use crate::request::{RangeRequest, SortOrder, SortTarget};
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Number(i64),
+    Value(Bytes),
+    DescendingValue(Reverse<Bytes>),
+}
+
+/// A key's place in the order.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Ranked(Rank, Bytes);
+
+impl Ranked {
+    fn of(request: &RangeRequest, view: View<'_>, found: &Found<'_>) -> Result<Ranked, Failure> {
+        let descends = request.sort_order == SortOrder::Descend;
+        let number = |number: i64| Rank::Number(if descends { -number } else { number });
+        let rank = match request.sort_target {
+            SortTarget::Version => number(view.summary(found)?.version),
+            SortTarget::CreateRevision => number(view.summary(found)?.create_revision.0),
+            SortTarget::ModRevision => number(view.summary(found)?.mod_revision.0),
+            SortTarget::Value if descends => Rank::DescendingValue(Reverse(view.kv(found)?.value)),
+            SortTarget::Value => Rank::Value(view.kv(found)?.value),
+            SortTarget::Key => unreachable!("the keys lie in their order"),
+        };
+        Ok(Ranked(rank, found.key()))
+    }
+
+    fn bytes(&self) -> u64 {
+        let value = match &self.0 {
+            Rank::Number(_) => 0,
+            Rank::Value(value) | Rank::DescendingValue(Reverse(value)) => value.len(),
+        };
+        KEY_VALUE_BYTES + (value + self.1.len()) as u64
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Sort {
+    /// The keys that this pass has yet to rank, and how many of them take part.
+    unranked: Option<(Keys, u64)>,
+    first: First,
+}
+
+/// The first keys in the order, of those that are not answered yet.
+#[derive(Debug, Default)]
+struct First {
+    kept: BTreeSet<Ranked>,
+    bytes: u64,
+    max_bytes: u64,
+    /// The last key that was answered.
+    answered: Option<Ranked>,
+    /// The first key that this pass has dropped.
+    dropped: Option<Ranked>,
+    has_overflowed: bool,
+}
+
+impl First {
+    /// Keeps at most `max_keys`. Offering a key twice changes nothing.
+    fn offer(&mut self, key: Ranked, max_keys: u64) {
+        let is_answered = self.answered.as_ref().is_some_and(|answered| key <= *answered);
+        let is_late = self.dropped.as_ref().is_some_and(|dropped| key >= *dropped);
+        let bytes = key.bytes();
+        if is_answered || is_late || !self.kept.insert(key) {
+            return;
+        }
+        self.bytes += bytes;
+        if self.kept.len() as u64 > max_keys {
+            self.drop_last();
+        }
+        while self.bytes > self.max_bytes && self.kept.len() > 1 {
+            self.has_overflowed = true;
+            self.drop_last();
+        }
+    }
+
+    fn drop_last(&mut self) {
+        self.dropped = self.kept.pop_last();
+        self.bytes -= self.dropped.as_ref().map_or(0, Ranked::bytes);
+    }
+}
+
+impl Sort {
+    pub(super) fn new(request: &RangeRequest, max_bytes: u64) -> Sort {
+        Sort { unranked: Some(candidates(request)), first: First { max_bytes, ..First::default() } }
+    }
+
+    pub(super) fn is_ranking(&self) -> bool {
+        self.unranked.is_some()
+    }
+
+    /// Whether the memory has been too small for one pass.
+    pub(super) fn has_overflowed(&self) -> bool {
+        self.first.has_overflowed
+    }
+
+    /// A step of a pass, for an answer that takes `left` more keys. The pass keeps one beyond these,
+    /// which shows that there are more.
+    pub(super) fn rank(
+        &mut self,
+        request: &RangeRequest,
+        view: View<'_>,
+        left: u64,
+    ) -> Result<(), Failure> {
+        let Some((keys, candidates)) = &self.unranked else { return Ok(()) };
+        let mut candidates = *candidates;
+        let rest = view.visit(keys, false, |found| {
+            if passes(request, view, &found)? {
+                view.store.count_work(RECORD_WORK);
+                self.first.offer(Ranked::of(request, view, &found)?, left.saturating_add(1));
+                candidates -= 1;
+            }
+            Ok(if candidates == 0 { Next::Stop } else { Next::GO_ON })
+        })?;
+        self.unranked = rest.map(|rest| (rest, candidates));
+        Ok(())
+    }
+
+    /// The next keys of the answer, once a pass has ended.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.first.kept.iter().map(|Ranked(_, key)| &key[..])
+    }
+
+    /// Forgets keys that were answered, and returns whether others follow.
+    pub(super) fn advance(&mut self, request: &RangeRequest, answered: usize) -> bool {
+        let first = &mut self.first;
+        for _ in 0..answered {
+            first.answered = first.kept.pop_first();
+        }
+        if first.kept.is_empty() && first.dropped.take().is_some() {
+            first.bytes = 0;
+            self.unranked = Some(candidates(request));
+        }
+        !first.kept.is_empty() || self.is_ranking()
+    }
+}
+
+/// The keys of a pass. A target without an order does not count: as in etcd, the lowest keys are then
+/// cut first and sorted afterwards, unless there are filters.
+fn candidates(request: &RangeRequest) -> (Keys, u64) {
+    let cut_first = request.sort_order == SortOrder::None && !is_filtered(request);
+    let candidates = if cut_first { limit(request).saturating_add(1) } else { u64::MAX };
+    (Keys::of(request), candidates)
+}

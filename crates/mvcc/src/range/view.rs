@@ -1,0 +1,146 @@
+//! The store at one revision, for one step of a read: walks that end when the budget is spent.
+//!
+//! Guarantees that each walk gets past at least one key, however small the budget is.
+
+use bytes::Bytes;
+use quorate_vfs::Disk;
+
+use crate::error::Failure;
+use crate::index::Found;
+use crate::key_index::Summary;
+use crate::key_range::KeyRange;
+use crate::meter::{Budget, KEY_WORK, RECORD_WORK};
+use crate::request::RangeRequest;
+use crate::response::KeyValue;
+use crate::revision::Revision;
+use crate::revision_log::Location;
+use crate::revision_log::damage::Damage;
+use crate::store::Store;
+
+/// The keys that a walk has yet to visit, in etcd's convention.
+#[derive(Debug)]
+pub(crate) struct Keys {
+    pub(crate) key: Bytes,
+    pub(crate) range_end: Bytes,
+}
+
+impl Keys {
+    pub(crate) fn of(request: &RangeRequest) -> Keys {
+        Keys { key: request.key.clone(), range_end: request.range_end.clone() }
+    }
+
+    fn range(&self) -> KeyRange<'_> {
+        KeyRange::new(&self.key, &self.range_end)
+    }
+
+    /// The rest of a walk that goes on with a key.
+    fn resuming_at(&self, mut next: Vec<u8>, descends: bool) -> Keys {
+        if descends {
+            next.push(0);
+            Keys { key: self.key.clone(), range_end: next.into() }
+        } else {
+            Keys { key: next.into(), range_end: self.range_end.clone() }
+        }
+    }
+}
+
+/// What a walk does after a key.
+pub(crate) enum Next {
+    /// It goes on, and leaves so much of its budget for what its caller does with the key afterwards.
+    Continue { reserved: u64 },
+    /// The other keys are of no interest.
+    Stop,
+}
+
+impl Next {
+    pub(crate) const GO_ON: Next = Next::Continue { reserved: 0 };
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct View<'s> {
+    pub(crate) store: &'s Store,
+    pub(crate) disk: &'s dyn Disk,
+    pub(crate) at: Revision,
+    pub(crate) budget: Budget,
+}
+
+impl<'s> View<'s> {
+    /// Counts keys, and returns those for which the budget was too small.
+    pub(crate) fn count(self, keys: &Keys) -> (u64, Option<Keys>) {
+        let max_keys = (self.budget.left(self.store) / KEY_WORK).max(1);
+        let (count, next) = self.store.index.count_some(keys.range(), self.at, max_keys);
+        (count, next.map(|next| keys.resuming_at(next, false)))
+    }
+
+    /// Visits the keys that exist, and returns those for which the budget was too small.
+    pub(crate) fn visit(
+        self,
+        keys: &Keys,
+        descends: bool,
+        mut visit: impl FnMut(Found<'s>) -> Result<Next, Failure>,
+    ) -> Result<Option<Keys>, Failure> {
+        let mut entries = self.store.index.entries(keys.range(), self.at);
+        let (mut all_reserved, mut is_spent) = (0, false);
+        while let Some(entry) = if descends { entries.next_back() } else { entries.next() } {
+            if is_spent {
+                return Ok(Some(keys.resuming_at(entry.key(), descends)));
+            }
+            match entry.found().map_or(Ok(Next::GO_ON), &mut visit)? {
+                Next::Continue { reserved } => all_reserved += reserved,
+                Next::Stop => break,
+            }
+            is_spent = self.budget.left(self.store) <= all_reserved;
+        }
+        Ok(None)
+    }
+
+    /// Visits the first of some keys that are known to exist.
+    pub(crate) fn visit_each<'k>(
+        self,
+        keys: impl Iterator<Item = &'k [u8]>,
+        mut visit: impl FnMut(Found<'s>) -> Next,
+    ) {
+        let mut all_reserved = 0;
+        for key in keys {
+            let entry = self.store.index.entries(KeyRange::Key(key), self.at).next();
+            let found = entry.and_then(|entry| entry.found()).expect("a revision never changes");
+            let Next::Continue { reserved } = visit(found) else { return };
+            all_reserved += reserved;
+            if self.budget.left(self.store) <= all_reserved {
+                return;
+            }
+        }
+    }
+
+    pub(crate) fn fetch(
+        self,
+        found: &[Found<'_>],
+        keys_only: bool,
+    ) -> Result<Vec<KeyValue>, Damage> {
+        if keys_only {
+            return found.iter().map(|found| self.without_value(found)).collect();
+        }
+        let locations: Vec<Location> = found.iter().map(Found::location).collect();
+        let records = self.store.log.get_all(&locations, self.disk)?;
+        Ok(records.into_iter().map(|record| record.kv).collect())
+    }
+
+    fn without_value(self, found: &Found<'_>) -> Result<KeyValue, Damage> {
+        let Summary { create_revision, mod_revision, version, lease } = self.summary(found)?;
+        let (key, value) = (found.key(), Bytes::new());
+        if found.summary().is_some() {
+            self.store.count_work(RECORD_WORK + key.len() as u64);
+        }
+        Ok(KeyValue { key, value, create_revision, mod_revision, version, lease })
+    }
+
+    /// All that a read returns of a key besides its value. The record is fetched only if the write
+    /// is not the key's newest.
+    pub(crate) fn summary(self, found: &Found<'_>) -> Result<Summary, Damage> {
+        found.summary().map_or_else(|| Ok(Summary::of(&self.kv(found)?)), Ok)
+    }
+
+    pub(crate) fn kv(self, found: &Found<'_>) -> Result<KeyValue, Damage> {
+        Ok(self.store.log.get(found.location(), self.disk)?.kv)
+    }
+}

@@ -1,0 +1,286 @@
+//! Reads a range, or a transaction that writes nothing, in bounded steps.
+//!
+//! Guarantees that the steps together answer as the store would have answered at once when the scan
+//! began, whatever is written or compacted between them. A scan hands its keys out as it finds them, so
+//! that nobody has to hold a whole answer.
+
+mod estimate;
+
+use std::slice;
+
+use quorate_vfs::Disk;
+
+use crate::answer::Answer;
+use crate::error::{Error, Failure};
+use crate::meter::{Budget, KEY_WORK};
+use crate::pin::Pin;
+use crate::range::RangeRead;
+use crate::range::view::{Keys, Next, View};
+use crate::request::{CompareTarget, RangeRequest, RequestOp, SortTarget, TxnRequest};
+use crate::response::{KeyValue, RangeResponse, ResponseOp, TxnResponse};
+use crate::revision::Revision;
+use crate::store::Store;
+use crate::txn::{branch, compare};
+use crate::validate::{validate_applied_txn, validate_range};
+
+/// A read under way. Until it is dropped, later compactions [free nothing](Store::delayed_compaction).
+#[derive(Debug)]
+pub struct Scan {
+    request: RequestOp,
+    /// The store's revision when the scan began.
+    revision: Revision,
+    /// The store's last compaction then.
+    pin: Pin,
+    /// The operations that are not looked at yet, the next one last.
+    undecided: Vec<RequestOp>,
+    /// The conditions of the next one that hold, and whether the one after them has met a key.
+    conditions: (usize, bool),
+    /// The branches that transactions take, the outer one first.
+    path: Vec<bool>,
+    /// The ranges in these branches, in the order of the answer.
+    ranges: Vec<RangeRequest>,
+    /// The responses of those that are done, without their keys.
+    outlines: Vec<RangeResponse>,
+    reading: Option<RangeRead>,
+    answer: Answer,
+    sort_bytes: u64,
+}
+
+/// The next keys of a scan's answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ScanPart {
+    /// The place of their range among all ranges of the answer, nested ones included.
+    pub range: usize,
+    /// Never empty.
+    pub kvs: Vec<KeyValue>,
+}
+
+impl Store {
+    /// Begins to read a range in steps.
+    ///
+    /// # Errors
+    /// Those of [`Store::range`].
+    pub fn scan_range(&mut self, request: &RangeRequest) -> Result<Scan, Error> {
+        validate_range(request)?;
+        let revision = Some(self.readable_revision(request.revision, self.current)?);
+        Ok(self.scan(RequestOp::Range(RangeRequest { revision, ..request.clone() })))
+    }
+
+    /// Begins to run a transaction that has no puts and no deletes, in steps.
+    ///
+    /// # Errors
+    /// Those of [`validate_txn`](crate::validate_txn), but for the limit of operations.
+    pub fn scan_txn(&mut self, request: &TxnRequest) -> Result<Scan, Error> {
+        validate_applied_txn(request)?;
+        Ok(self.scan(RequestOp::Txn(request.clone())))
+    }
+
+    fn scan(&mut self, request: RequestOp) -> Scan {
+        Scan {
+            undecided: vec![request.clone()],
+            request,
+            revision: self.current,
+            pin: self.pin(),
+            conditions: (0, false),
+            path: Vec::new(),
+            ranges: Vec::new(),
+            outlines: Vec::new(),
+            reading: None,
+            answer: Answer::UNBOUNDED,
+            sort_bytes: u64::MAX,
+        }
+    }
+}
+
+impl Scan {
+    /// The revision of the answer's header: the store's when the scan began.
+    #[must_use]
+    pub fn revision(&self) -> Revision {
+        self.revision
+    }
+
+    /// Makes the scan fail as too large once its keys would take more memory together.
+    pub fn limit_answer(&mut self, bytes: u64) {
+        self.answer = Answer::Within(bytes);
+    }
+
+    /// Limits the memory for sorting. A sort that needs more passes over its range several times.
+    pub fn limit_sorts(&mut self, bytes: u64) {
+        self.sort_bytes = bytes;
+    }
+
+    /// How many keys a sort may have to hold; 0 if all ranges are in the order of their keys.
+    #[must_use]
+    pub fn sorted_keys(&self) -> u64 {
+        sorted_keys(&self.request)
+    }
+
+    /// Whether all keys were handed out.
+    #[must_use]
+    pub fn is_done(&self) -> bool {
+        self.undecided.is_empty() && self.outlines.len() == self.ranges.len()
+    }
+
+    /// Whether the store still has all that the scan may read. It has, unless it is in memory, has
+    /// [broken its pins](Store::break_pins), or was replaced.
+    #[must_use]
+    pub fn is_readable(&self, store: &Store) -> bool {
+        store.still_has(self.pin.revision())
+    }
+
+    /// Makes the next steps hand out the same keys once more, without a limit on the answer.
+    pub fn rewind(&mut self) {
+        self.outlines.clear();
+        (self.reading, self.answer) = (None, Answer::UNBOUNDED);
+    }
+
+    /// Goes on until the budget is spent, and adds the keys that it finds to `parts`.
+    ///
+    /// # Errors
+    /// Refused: a range of a transaction names a revision that could not be read when the scan began, or
+    /// the store no longer has the scan's revision ([`Error::Compacted`]). Too large: the answer is.
+    /// Damaged: the parts that were added count, and the scan can go on once the record is repaired.
+    ///
+    /// # Panics
+    /// If a transaction comes to a put or a delete.
+    pub fn step(
+        &mut self,
+        store: &Store,
+        disk: &dyn Disk,
+        budget: Budget,
+        parts: &mut Vec<ScanPart>,
+    ) -> Result<(), Failure> {
+        let view = View { store, disk, at: self.revision, budget };
+        if !store.still_has(self.revision) {
+            return Err(Error::Compacted.into());
+        }
+        while !self.is_done() {
+            // Operations that meet no key take time as well.
+            store.count_work(KEY_WORK);
+            if self.undecided.is_empty() {
+                self.read(view, parts)?
+            } else {
+                self.decide(view)?
+            }
+            if budget.is_spent(store) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Goes on with the next operation. All are decided and checked before the first key is handed out.
+    fn decide(&mut self, view: View<'_>) -> Result<(), Failure> {
+        let holds = match self.undecided.last_mut() {
+            Some(RequestOp::Txn(txn)) => match judge(txn, &mut self.conditions, view)? {
+                Some(holds) => holds,
+                None => return Ok(()),
+            },
+            Some(RequestOp::Range(range)) => match range.revision {
+                Some(at) if at > self.revision => return Err(Error::FutureRevision.into()),
+                Some(at) if at < self.pin.revision() => return Err(Error::Compacted.into()),
+                _ => true,
+            },
+            _ => panic!("a scan writes nothing"),
+        };
+        match self.undecided.pop() {
+            Some(RequestOp::Txn(txn)) => {
+                self.path.push(holds);
+                self.conditions = (0, false);
+                let branch = if holds { txn.success } else { txn.failure };
+                self.undecided.extend(branch.into_iter().rev());
+            }
+            Some(RequestOp::Range(range)) => self.ranges.push(range),
+            _ => unreachable!("it was one of these just now"),
+        }
+        Ok(())
+    }
+
+    fn read(&mut self, view: View<'_>, parts: &mut Vec<ScanPart>) -> Result<(), Failure> {
+        let range = self.outlines.len();
+        let request = &self.ranges[range];
+        let at = request.revision.filter(|at| at.0 > 0).unwrap_or(self.revision);
+        if !view.store.still_has(at) {
+            return Err(Error::Compacted.into());
+        }
+        let read = self.reading.get_or_insert_with(|| RangeRead::new(request, self.sort_bytes));
+        let mut kvs = Vec::new();
+        read.step(request, View { at, ..view }, &mut self.answer, &mut kvs)?;
+        if !kvs.is_empty() {
+            parts.push(ScanPart { range, kvs });
+        }
+        if let Some(read) = self.reading.take_if(|read| read.is_done()) {
+            self.outlines.push(read.outline(self.revision));
+        }
+        Ok(())
+    }
+
+    /// The response of a range or of a transaction, with the keys of these parts: all for the whole
+    /// answer, or none for what surrounds them.
+    ///
+    /// # Panics
+    /// If the scan is not done.
+    #[must_use]
+    pub fn response(&self, parts: Vec<ScanPart>) -> ResponseOp {
+        assert!(self.is_done(), "only a scan that is done has a response");
+        let mut ranges = self.outlines.clone();
+        parts.into_iter().for_each(|part| ranges[part.range].kvs.extend(part.kvs));
+        match respond(&self.request, &mut self.path.iter(), &mut ranges.into_iter()) {
+            ResponseOp::Txn(txn) => ResponseOp::Txn(TxnResponse { revision: self.revision, ..txn }),
+            range => range,
+        }
+    }
+}
+
+/// Goes on with a transaction's conditions, and cuts the keys that it has compared off their ranges.
+/// Returns whether all hold, once that is known.
+fn judge(
+    txn: &mut TxnRequest,
+    (held, has_key): &mut (usize, bool),
+    view: View<'_>,
+) -> Result<Option<bool>, Failure> {
+    let Some(condition) = txn.compare.get_mut(*held) else { return Ok(Some(true)) };
+    let needs_value = matches!(condition.target, CompareTarget::Value(_));
+    let keys = Keys { key: condition.key.clone(), range_end: condition.range_end.clone() };
+    let mut holds = true;
+    let rest = view.visit(&keys, false, |found| {
+        let record = view.store.log.get_needed(found.location(), needs_value, view.disk)?;
+        (*has_key, holds) = (true, compare(condition, &record.kv));
+        Ok(if holds { Next::GO_ON } else { Next::Stop })
+    })?;
+    if let Some(rest) = rest {
+        condition.key = rest.key;
+        return Ok(None);
+    }
+    if !std::mem::take(has_key) {
+        holds = !needs_value && compare(condition, &KeyValue::default());
+    }
+    *held += 1;
+    Ok((!holds).then_some(false))
+}
+
+fn respond(
+    request: &RequestOp,
+    path: &mut slice::Iter<'_, bool>,
+    ranges: &mut impl Iterator<Item = RangeResponse>,
+) -> ResponseOp {
+    let RequestOp::Txn(txn) = request else {
+        return ResponseOp::Range(ranges.next().expect("every range was read"));
+    };
+    let succeeded = *path.next().expect("every transaction was decided");
+    let responses = branch(txn, succeeded).iter().map(|next| respond(next, path, ranges)).collect();
+    ResponseOp::Txn(TxnResponse { revision: Revision(0), succeeded, responses })
+}
+
+fn sorted_keys(request: &RequestOp) -> u64 {
+    match request {
+        RequestOp::Range(range) if range.sort_target != SortTarget::Key && !range.count_only => {
+            crate::range::limit(range).saturating_add(1)
+        }
+        RequestOp::Txn(txn) => {
+            txn.success.iter().chain(&txn.failure).map(sorted_keys).max().unwrap_or(0)
+        }
+        _ => 0,
+    }
+}

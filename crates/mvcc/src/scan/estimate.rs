@@ -1,0 +1,93 @@
+//! Tells by the index whether a read is small enough to be answered at once.
+
+use crate::index::Found;
+use crate::key_range::KeyRange;
+use crate::meter::{KEY_WORK, RECORD_WORK};
+use crate::range::{fetch_work, is_plain, limit};
+use crate::request::{RangeRequest, RequestOp, SortOrder, TxnRequest};
+use crate::revision::Revision;
+use crate::store::Store;
+
+impl Store {
+    /// Whether a range takes at most about so much [work](Store::work_done). So does the estimate.
+    #[must_use]
+    pub fn range_fits(&self, request: &RangeRequest, work: u64) -> bool {
+        Estimate { store: self, left: work }.range(request).is_some()
+    }
+
+    /// The same for the conditions and ranges of a transaction, whichever branches it takes.
+    #[must_use]
+    pub fn txn_fits(&self, request: &TxnRequest, work: u64) -> bool {
+        Estimate { store: self, left: work }.txn(request).is_some()
+    }
+}
+
+/// Its functions return `None` as soon as the work is too much.
+struct Estimate<'s> {
+    store: &'s Store,
+    left: u64,
+}
+
+impl Estimate<'_> {
+    fn txn(&mut self, request: &TxnRequest) -> Option<()> {
+        for condition in &request.compare {
+            let range = KeyRange::new(&condition.key, &condition.range_end);
+            self.walk((range, self.store.current), false, u64::MAX, record_work)?;
+        }
+        request.success.iter().chain(&request.failure).try_for_each(|operation| match operation {
+            RequestOp::Range(range) => self.range(range),
+            RequestOp::Txn(nested) => self.txn(nested),
+            RequestOp::Put(_) | RequestOp::DeleteRange(_) => Some(()),
+        })
+    }
+
+    fn range(&mut self, request: &RangeRequest) -> Option<()> {
+        let store = self.store;
+        let Ok(at) = store.readable_revision(request.revision, store.current) else {
+            return Some(());
+        };
+        let range = KeyRange::new(&request.key, &request.range_end);
+        let descends = request.sort_order == SortOrder::Descend;
+        if !request.count_only && is_plain(request) {
+            let max_keys = limit(request).saturating_add(1);
+            self.walk((range, at), descends, max_keys, |found| fetch_work(request, found))?;
+        } else if !request.count_only {
+            // A record may be fetched to be filtered, to be ranked, and to be answered.
+            self.walk((range, at), false, u64::MAX, |found| 3 * record_work(found))?;
+        }
+        if matches!(range, KeyRange::Key(_)) {
+            return Some(());
+        }
+        let before = store.work_done();
+        let (_, rest) = store.index.count_some(range, at, self.left / KEY_WORK);
+        self.take(store.work_done() - before).filter(|()| rest.is_none())
+    }
+
+    fn walk(
+        &mut self,
+        (range, at): (KeyRange<'_>, Revision),
+        descends: bool,
+        mut max_keys: u64,
+        work: impl Fn(&Found<'_>) -> u64,
+    ) -> Option<()> {
+        self.take(KEY_WORK)?;
+        let mut entries = self.store.index.entries(range, at);
+        while max_keys > 0
+            && let Some(entry) = if descends { entries.next_back() } else { entries.next() }
+        {
+            let found = entry.found();
+            max_keys -= u64::from(found.is_some());
+            self.take(KEY_WORK + found.as_ref().map_or(0, &work))?;
+        }
+        Some(())
+    }
+
+    fn take(&mut self, work: u64) -> Option<()> {
+        self.left = self.left.checked_sub(work)?;
+        Some(())
+    }
+}
+
+fn record_work(found: &Found<'_>) -> u64 {
+    RECORD_WORK + found.location().size_bound()
+}

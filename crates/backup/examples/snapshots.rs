@@ -19,16 +19,22 @@ const FANOUT: i64 = 123;
 
 fn main() -> io::Result<()> {
     let dir = PathBuf::from(std::env::args_os().nth(1).expect("usage: snapshots DIRECTORY"));
-    // Four values of 900 bytes fill a leaf, and each larger one has a leaf of its own. The last
+    // Four values of 950 bytes fill a leaf, and each of the larger ones fills its own. The last
     // leaves are those around a full branch, and around a full branch of branches.
-    for (value_bytes, per_leaf) in [(900, 4), (3_000, 1), (20_000, 1)] {
+    for (value_bytes, per_leaf) in [(950, 4), (4_000, 1), (20_000, 1)] {
         let low = [0, 1, 2, FANOUT - 1, FANOUT, FANOUT + 1, 2 * FANOUT];
-        let high = (value_bytes == 3_000).then_some(FANOUT * FANOUT);
+        let high = (value_bytes == 4_000).then_some(FANOUT * FANOUT);
         for leaves in low.into_iter().chain(high) {
             write(&dir, leaves * per_leaf, value_bytes, 0)?;
             if per_leaf == 1 && leaves > 0 {
                 write(&dir, leaves * per_leaf - 1, value_bytes, 1_000)?;
             }
+        }
+    }
+    // These share leaves of many pages, which bbolt splits when it changes them.
+    for value_bytes in [1_400, 2_100, 4_096, 8_192, 70_000] {
+        for keys in [1, 30, 500] {
+            write(&dir, keys, value_bytes, 0)?;
         }
     }
     Ok(())

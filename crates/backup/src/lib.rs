@@ -27,6 +27,7 @@
 mod bolt;
 mod reading;
 mod records;
+mod stream;
 mod writing;
 
 use std::io;
@@ -34,6 +35,7 @@ use std::io;
 use sha2::{Digest as _, Sha256};
 
 pub use reading::Backup;
+pub use stream::{Layout, Stream};
 pub use writing::{Beside, Writer};
 
 /// How long the checksum is that ends a snapshot.

@@ -68,6 +68,11 @@ impl<W: Write + Seek> Writer<W> {
         self.bolt.put(key, message.encode_to_vec())
     }
 
+    /// The file that is being written, such as a [`Stream`](crate::Stream) whose bytes are to be taken.
+    pub fn file_mut(&mut self) -> &mut W {
+        self.bolt.file_mut()
+    }
+
     /// Writes the rest. Returns the file.
     ///
     /// # Errors

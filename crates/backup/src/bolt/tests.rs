@@ -55,8 +55,8 @@ impl TreeCheck<'_> {
 }
 
 /// Writes a bucket with keys and values of these lengths, and checks the file. Returns the height
-/// of the bucket's tree.
-fn check(lengths: impl IntoIterator<Item = (usize, usize)>) -> usize {
+/// of the bucket's tree, and the size of the file.
+fn check(lengths: impl IntoIterator<Item = (usize, usize)>) -> (usize, usize) {
     let entry = |(number, (key_len, value_len)): (usize, (usize, usize))| {
         let mut key = (number as u32).to_be_bytes().to_vec();
         key.resize(key_len, b'k');
@@ -78,15 +78,34 @@ fn check(lengths: impl IntoIterator<Item = (usize, usize)>) -> usize {
     assert!(found == entries, "the tree has other entries");
     // Two meta pages and the list of free pages come first.
     assert!(check.is_used[3..].iter().all(|is_used| *is_used), "a page is neither used nor free");
-    height
+    (height, file.len())
 }
 
 #[test]
 fn every_number_of_leaves_gives_a_sound_tree() {
     // A revision has 17 bytes. Longer keys, as names of users, make small branches and high trees.
     for (key_len, most, height) in [(17, 260, 2), (900, 100, 4), (1_300, 50, 4), (5_000, 40, 5)] {
-        let heights = (0..=most).map(|leaves| check(vec![(key_len, 3_000); leaves]));
+        // Each entry fills a leaf of two pages.
+        let entry = (key_len, 2 * PAGE - 32 - key_len);
+        let heights = (0..=most).map(|leaves| check(vec![entry; leaves]).0);
         assert_eq!(heights.max(), Some(height), "keys of {key_len} bytes");
+    }
+}
+
+#[test]
+fn branches_that_are_written_between_the_leaves_give_a_sound_tree() {
+    for leaves in 1_800..1_808 {
+        assert_eq!(check(vec![(2_000, PAGE - 2_032); leaves]).0, 10);
+    }
+}
+
+#[test]
+fn a_file_is_hardly_larger_than_its_entries_whatever_their_size() {
+    for value_len in [100, 1_400, 2_048, 3_000, 4_096, 5_000, 8_192, 20_000, 131_072] {
+        let count = 2_000_000 / value_len;
+        let (_, size) = check(vec![(17, value_len); count]);
+        let entries = count * (16 + 17 + value_len);
+        assert!(size * 100 <= entries * 105, "values of {value_len}: {size} for {entries} bytes");
     }
 }
 

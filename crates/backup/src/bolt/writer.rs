@@ -1,4 +1,4 @@
-//! Writes a database file, bucket by bucket.
+//! Writes a database file, bucket by bucket. It holds one page for each level of the tree.
 
 use std::io::{self, Seek, SeekFrom, Write};
 
@@ -7,6 +7,14 @@ use super::{BRANCH, BUCKET, ENTRY, FREE_LIST, LEAF, MAGIC, META_PAGE, PAGE_HEADE
 const PAGE_BYTES: usize = 4096;
 /// Two meta pages and the list of free ones, which is empty.
 const FIRST_PAGE: u64 = 3;
+/// The size of these pages, which are the only ones that are written twice.
+pub(crate) const HEAD_BYTES: usize = FIRST_PAGE as usize * PAGE_BYTES;
+/// A leaf takes further pages until at most one in so many of its bytes is padding. So it exceeds as
+/// many pages by one entry at most. bbolt splits such a leaf when it changes it.
+const PADDING_RATIO: usize = 32;
+
+/// The first key below a page, and the page's number.
+type Child = (Vec<u8>, u64);
 
 /// A file that is being written.
 #[derive(Debug)]
@@ -16,8 +24,8 @@ pub(crate) struct BoltWriter<W> {
     /// The roots of the buckets that are finished, by name.
     buckets: Vec<(Vec<u8>, u64)>,
     current: Page,
-    /// Of the bucket that is being written: the first key of each page, and where that is.
-    pages: Vec<(Vec<u8>, u64)>,
+    /// Of the bucket that is being written: the pages that have no parent yet, by their height.
+    levels: Vec<Vec<Child>>,
 }
 
 /// A page that is being filled.
@@ -27,18 +35,30 @@ struct Page {
     bytes: usize,
 }
 
+impl Page {
+    /// Whether an entry of this size should begin the next leaf.
+    fn is_full(&self, next_bytes: usize) -> bool {
+        let used = PAGE_HEADER + self.bytes;
+        let size = used.next_multiple_of(PAGE_BYTES);
+        used + next_bytes > size && (size - used) * PADDING_RATIO <= size
+    }
+}
+
 impl<W: Write + Seek> BoltWriter<W> {
     pub(crate) fn begin(mut file: W) -> io::Result<BoltWriter<W>> {
-        file.write_all(&vec![0; FIRST_PAGE as usize * PAGE_BYTES])?;
-        let (buckets, pages) = (Vec::new(), Vec::new());
-        Ok(BoltWriter { file, next_page: FIRST_PAGE, buckets, current: Page::default(), pages })
+        file.write_all(&[0; HEAD_BYTES])?;
+        let (buckets, levels) = (Vec::new(), Vec::new());
+        Ok(BoltWriter { file, next_page: FIRST_PAGE, buckets, current: Page::default(), levels })
+    }
+
+    pub(crate) fn file_mut(&mut self) -> &mut W {
+        &mut self.file
     }
 
     /// Adds an entry to the bucket that is being written, behind all others by its key.
     pub(crate) fn put(&mut self, key: Vec<u8>, value: Vec<u8>) -> io::Result<()> {
         let bytes = ENTRY + key.len() + value.len();
-        if PAGE_HEADER + self.current.bytes + bytes > PAGE_BYTES && !self.current.entries.is_empty()
-        {
+        if self.current.is_full(bytes) {
             self.end_leaf(0)?;
         }
         self.current.bytes += bytes;
@@ -85,43 +105,50 @@ impl<W: Write + Seek> BoltWriter<W> {
     /// Ends a bucket's last leaf, and writes the pages above its leaves. Returns the root.
     fn end_tree(&mut self, kind: u32) -> io::Result<u64> {
         // A bucket without entries has an empty leaf.
-        if !self.current.entries.is_empty() || self.pages.is_empty() {
+        if !self.current.entries.is_empty() || self.levels.is_empty() {
             self.end_leaf(kind)?;
         }
-        let mut pages = std::mem::take(&mut self.pages);
-        while pages.len() > 1 {
-            pages = self.write_branches(&pages)?;
+        let mut height = 0;
+        while height + 1 < self.levels.len() || self.levels[height].len() > 1 {
+            while !self.levels[height].is_empty() {
+                self.end_branch(height)?;
+            }
+            height += 1;
         }
-        Ok(pages[0].1)
+        Ok(std::mem::take(&mut self.levels)[height][0].1)
     }
 
     fn end_leaf(&mut self, kind: u32) -> io::Result<()> {
-        let Page { entries, .. } = std::mem::take(&mut self.current);
-        let content = lay_out(&entries, |at, (key, value)| {
-            let head = [kind, at, key.len() as u32, value.len() as u32];
-            (head.map(u32::to_le_bytes).concat(), [&key[..], value].concat())
+        let Page { entries, bytes } = std::mem::take(&mut self.current);
+        let content = lay_out(&entries, bytes, |at, (key, value)| {
+            ([kind, at, key.len() as u32, value.len() as u32], [key, value])
         });
         let page = self.append_page(LEAF, entries.len(), &content)?;
         let first = entries.into_iter().next().map(|(key, _)| key).unwrap_or_default();
-        self.pages.push((first, page));
+        self.add_child(0, (first, page))
+    }
+
+    fn add_child(&mut self, height: usize, child: Child) -> io::Result<()> {
+        if height == self.levels.len() {
+            self.levels.push(Vec::new());
+        }
+        self.levels[height].push(child);
+        // No branch has room for so many, so that at least two are left for the next one.
+        if self.levels[height].len() > PAGE_BYTES / ENTRY {
+            self.end_branch(height)?;
+        }
         Ok(())
     }
 
-    /// Writes branches above pages, and returns these.
-    fn write_branches(&mut self, below: &[(Vec<u8>, u64)]) -> io::Result<Vec<(Vec<u8>, u64)>> {
-        let mut above = Vec::new();
-        let mut rest = below;
-        while !rest.is_empty() {
-            let (these, others) = rest.split_at(children_of_next_branch(rest));
-            let content = lay_out(these, |at, (key, page)| {
-                let head = [at, key.len() as u32].map(u32::to_le_bytes).concat();
-                ([&head[..], &page.to_le_bytes()].concat(), key.clone())
-            });
-            let page = self.append_page(BRANCH, these.len(), &content)?;
-            above.push((these[0].0.clone(), page));
-            rest = others;
-        }
-        Ok(above)
+    /// Writes a branch above the first pages of this height that have no parent.
+    fn end_branch(&mut self, height: usize) -> io::Result<()> {
+        let count = children_of_next_branch(&self.levels[height]);
+        let mut children: Vec<Child> = self.levels[height].drain(..count).collect();
+        let content = lay_out(&children, PAGE_BYTES, |at, (key, page)| {
+            ([at, key.len() as u32, *page as u32, (page >> 32) as u32], [key, &[]])
+        });
+        let page = self.append_page(BRANCH, count, &content)?;
+        self.add_child(height + 1, (children.swap_remove(0).0, page))
     }
 
     fn append_page(&mut self, kind: u16, entries: usize, content: &[u8]) -> io::Result<u64> {
@@ -140,7 +167,7 @@ impl<W: Write + Seek> BoltWriter<W> {
         content: &[u8],
     ) -> io::Result<u64> {
         let pages = (PAGE_HEADER + content.len()).div_ceil(PAGE_BYTES);
-        let entries = u16::try_from(entries).expect("a page of 4 KiB has few entries");
+        let entries = u16::try_from(entries).expect("a leaf of small entries has few pages");
         let mut header = Vec::with_capacity(PAGE_HEADER);
         header.extend(id.to_le_bytes());
         header.extend(kind.to_le_bytes());
@@ -148,14 +175,15 @@ impl<W: Write + Seek> BoltWriter<W> {
         header.extend((pages as u32 - 1).to_le_bytes());
         self.file.write_all(&header)?;
         self.file.write_all(content)?;
-        self.file.write_all(&vec![0; pages * PAGE_BYTES - PAGE_HEADER - content.len()])?;
+        self.file
+            .write_all(&[0; PAGE_BYTES][..pages * PAGE_BYTES - PAGE_HEADER - content.len()])?;
         Ok(pages as u64)
     }
 }
 
 /// How many of these pages the next branch takes. No branch may have a single child: bbolt panics
 /// when it rebalances below one.
-fn children_of_next_branch(pages: &[(Vec<u8>, u64)]) -> usize {
+fn children_of_next_branch(pages: &[Child]) -> usize {
     let mut bytes = PAGE_HEADER;
     let fitting = pages.iter().take_while(|(key, _)| {
         bytes += ENTRY + key.len();
@@ -171,14 +199,19 @@ fn children_of_next_branch(pages: &[(Vec<u8>, u64)]) -> usize {
 
 /// The content of a page: a head for each entry, and behind all heads their data. `parts` gets the
 /// distance from an entry's head to its data.
-fn lay_out<T>(entries: &[T], parts: impl Fn(u32, &T) -> (Vec<u8>, Vec<u8>)) -> Vec<u8> {
-    let (mut heads, mut data) = (Vec::new(), Vec::new());
+fn lay_out<T>(
+    entries: &[T],
+    capacity: usize,
+    parts: impl Fn(u32, &T) -> ([u32; 4], [&[u8]; 2]),
+) -> Vec<u8> {
+    let mut content = Vec::with_capacity(capacity);
+    content.resize(entries.len() * ENTRY, 0);
     for (number, entry) in entries.iter().enumerate() {
-        let at = (entries.len() - number) * ENTRY + data.len();
-        let (head, mut rest) = parts(at as u32, entry);
-        heads.extend(head);
-        data.append(&mut rest);
+        let at = number * ENTRY;
+        let (head, [key, value]) = parts((content.len() - at) as u32, entry);
+        content[at..at + ENTRY].copy_from_slice(head.map(u32::to_le_bytes).as_flattened());
+        content.extend_from_slice(key);
+        content.extend_from_slice(value);
     }
-    heads.append(&mut data);
-    heads
+    content
 }

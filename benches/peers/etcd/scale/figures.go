@@ -45,12 +45,6 @@ func printFigures(columns [][]figure) {
 	}
 }
 
-func (m *member) proc(file string) string {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", m.process.Process.Pid, file))
-	must("reads what a member uses", err)
-	return string(text)
-}
-
 func number(text string) int {
 	parsed, err := strconv.Atoi(text)
 	must("reads a number", err)
@@ -60,20 +54,31 @@ func number(text string) int {
 // The processor time of all members, which Linux counts in hundredths of a second.
 func (c *cluster) processorTime() (sum time.Duration) {
 	for _, m := range c.running() {
-		line := m.proc("stat")
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", m.process.Process.Pid))
+		must("reads what a member has used", err)
+		line := string(stat)
 		fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
 		sum += time.Duration(number(fields[11])+number(fields[12])) * 10 * time.Millisecond
 	}
 	return sum
 }
 
-// The megabytes of the largest member, without mapped files such as etcd's database.
+// The megabytes of the largest member.
 func (c *cluster) memory() (most float64) {
 	for _, m := range c.running() {
-		fields := strings.Fields(m.proc("statm"))
-		most = max(most, float64((number(fields[1])-number(fields[2]))*os.Getpagesize())/1e6)
+		most = max(most, memoryOf(m.process.Process))
 	}
 	return most
+}
+
+// The resident megabytes without mapped files, such as etcd's database; 0 once the process has ended.
+func memoryOf(process *os.Process) float64 {
+	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", process.Pid))
+	if err != nil {
+		return 0
+	}
+	fields := strings.Fields(string(statm))
+	return float64((number(fields[1])-number(fields[2]))*os.Getpagesize()) / 1e6
 }
 
 // Calls sample regularly, until the returned function is called.

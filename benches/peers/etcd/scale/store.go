@@ -3,13 +3,13 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"syscall"
+	"strings"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -49,11 +49,17 @@ func largeStore(c *cluster) {
 
 func (c *cluster) restoreFrom(path string, m *member) {
 	command := exec.Command(c.restore[0], slices.Concat(c.restore[1:], []string{path}, c.flags(m))...)
-	output, err := command.CombinedOutput()
-	must(fmt.Sprintf("%srestores", output), err)
+	var output strings.Builder
+	command.Stderr = &output
+	must("restores", command.Start())
+	var peak float64
+	stop := every(20*time.Millisecond, func() { peak = max(peak, memoryOf(command.Process)) })
+	err := command.Wait()
+	stop()
+	must(output.String()+"restores", err)
 	used := command.ProcessState
 	c.note("store, restore: processor time", "s", (used.UserTime() + used.SystemTime()).Seconds())
-	c.note("store, restore: peak memory, mapped too", "MB", float64(used.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e6)
+	c.note("store, restore: peak memory", "MB", peak)
 	c.note("store, restore: directory", "MB", megabytes(m.dir))
 }
 

@@ -6,8 +6,8 @@ use quorate_raft::NodeId;
 use super::alarms::ask;
 use super::group::{Group, put};
 use quorate_member::{
-    Alarm, AlarmKind, AlarmRequest, Config, PeerMessage, Request, RequestToken, ResponseBody,
-    StoreMessage, Timer,
+    Alarm, AlarmKind, AlarmRequest, Config, Error, PeerMessage, Request, RequestToken,
+    ResponseBody, StoreMessage, Timer,
 };
 
 /// So that a hash takes many steps.
@@ -144,6 +144,49 @@ fn members_that_agree_raise_no_alarm_and_one_that_differs_is_named() {
             *hash = 7;
         }
     });
+    let corrupt = Alarm { member: NodeId(3), kind: AlarmKind::Corrupt };
+    assert_eq!(ask(&mut group, 0, AlarmRequest::List(None)), [corrupt]);
+}
+
+#[test]
+fn a_hash_whose_client_has_left_ends_and_makes_room_for_the_next() {
+    let mut group = led();
+    let stays = group.ask(0, Request::HashKv(None));
+    for _ in 0..40 {
+        let leaves = group.ask(0, Request::Hash);
+        group.members[0].cancel_hashes(|token| token == leaves);
+        group.fire(0, Timer::Compaction);
+        assert_eq!(group.answer(leaves).err(), Some(Error::TimedOut));
+        assert!(group.members[0].has_pending_work());
+    }
+    finished(&mut group, 0, stays);
+    assert!(!group.members[0].has_pending_work());
+}
+
+#[test]
+fn a_client_does_not_wait_for_the_hashes_of_a_comparison() {
+    let mut group = led();
+    go_on(&mut group, 2, |_| {});
+    hash(&mut group, 0, Request::Hash);
+    assert!(group.members[0].has_pending_work(), "the comparison goes on");
+}
+
+#[test]
+fn members_are_compared_even_if_a_hash_takes_minutes() {
+    let mut group = led();
+    for _ in 0..250 {
+        group.now.0 += 2_000_000_000;
+        go_on(&mut group, 1, |message| {
+            if let PeerMessage::Store {
+                from: NodeId(3),
+                message: StoreMessage::Hash { hash, .. },
+                ..
+            } = message
+            {
+                *hash = 7;
+            }
+        });
+    }
     let corrupt = Alarm { member: NodeId(3), kind: AlarmKind::Corrupt };
     assert_eq!(ask(&mut group, 0, AlarmRequest::List(None)), [corrupt]);
 }

@@ -104,3 +104,40 @@ fn all_members_shrink_after_a_compaction_though_nobody_writes_any_more() {
     assert_eq!(last(&group), settled);
     assert!(settled > LogIndex(KEYS * 20));
 }
+
+#[test]
+fn an_awaited_compaction_pauses_only_for_the_disk() {
+    let mut group = led(1);
+    group.write((0..KEYS * 5).map(|number| put(if number % 5 == 0 { number / 5 } else { 0 })));
+    compact(&mut group);
+    let revision = group.members[0].store().revision();
+    group.members[0].hasten_compactions();
+    let mut pauses = 0;
+    while !group.members[0].store().has_carried_out(revision) {
+        assert!(group.members[0].has_pending_work());
+        group.fire(0, Timer::Compaction);
+        if !group.members[0].has_pending_work() {
+            pauses += 1;
+            group.settle();
+        }
+    }
+    assert!(pauses > 1, "it does not spin while the disk writes");
+    let segments = group.members[0].store().segments();
+    assert!(segments.iter().map(|segment| segment.data_bytes).sum::<u64>() < 2 * LIVE_BYTES);
+}
+
+#[test]
+fn a_defragmentation_ends_when_nobody_waits_for_it() {
+    let sizes = [false, true].map(|has_left| {
+        let mut group = led(1);
+        group.write((0..KEYS).chain((0..KEYS).step_by(4)).map(put));
+        compact(&mut group);
+        group.members[0].defragment();
+        if has_left {
+            group.members[0].relax_compactions();
+        }
+        (0..10).for_each(|_| idle(&mut group));
+        group.members[0].store().segments().iter().map(|segment| segment.data_bytes).sum::<u64>()
+    });
+    assert!(sizes[0] < sizes[1], "{sizes:?}");
+}

@@ -18,7 +18,6 @@ use crate::alarms::{Alarm, AlarmKind, AlarmRequest};
 use crate::config::Time;
 use crate::core::Core;
 use crate::error::Error;
-use crate::io::Timer;
 use crate::request::{Request, RequestToken, ResponseBody};
 use crate::store_messages::StoreMessage;
 
@@ -55,6 +54,15 @@ enum Requester {
     Comparison,
 }
 
+impl Requester {
+    fn client(&self) -> Option<RequestToken> {
+        match self {
+            Requester::HashKv(token, _) | Requester::Hash(token, _) => Some(*token),
+            Requester::Member(_) | Requester::Comparison => None,
+        }
+    }
+}
+
 /// Members are being compared.
 #[derive(Debug)]
 struct Comparison {
@@ -62,12 +70,16 @@ struct Comparison {
     compacted: Revision,
     hashes: BTreeMap<NodeId, u64>,
     begun: Time,
+    /// How long this member has worked towards its own hash.
+    own_ns: u64,
     /// When the others were asked last.
     asked: Time,
 }
 
 /// After so many times the patience for an answer, those that have not answered are not waited for.
 const ROUNDS: u64 = 60;
+/// On top of that, the others get so many times as long as this member has needed for its own hash.
+const SLOWNESS_FACTOR: u64 = 4;
 
 impl Hashes {
     /// A client wants a hash.
@@ -92,15 +104,43 @@ impl Hashes {
     }
 
     fn begin(&mut self, requester: Requester, hashing: Hashing, actions: &mut Actions) {
-        self.jobs.push_back(Job { requester, hashing });
-        actions.set_timer(Timer::Compaction);
+        // A client has a deadline, and so goes before comparisons.
+        let place = match requester.client() {
+            Some(_) => self.jobs.iter().take_while(|job| job.requester.client().is_some()).count(),
+            None => self.jobs.len(),
+        };
+        self.jobs.insert(place, Job { requester, hashing });
+        actions.continue_work();
+    }
+
+    /// Ends the hashes of the clients that have left.
+    pub(crate) fn cancel(
+        &mut self,
+        has_left: impl Fn(RequestToken) -> bool,
+        core: &Core,
+        actions: &mut Actions,
+    ) {
+        self.jobs.retain(|job| {
+            let left = job.requester.client().filter(|token| has_left(*token));
+            if let Some(token) = left {
+                actions.reply(core, token, Err(Error::TimedOut));
+            }
+            left.is_none()
+        });
     }
 
     /// A step of the hash that is next.
     pub(crate) fn step(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
         let Some(mut job) = self.jobs.pop_front() else { return };
         match job.hashing.step(&core.state.store, disk, core.config.upkeep_bytes) {
-            Ok(None) => self.jobs.push_front(job),
+            Ok(None) => {
+                self.jobs.push_front(job);
+                if let Some(comparison) = &mut self.comparison
+                    && !comparison.hashes.contains_key(&core.config.id)
+                {
+                    comparison.own_ns = core.now.0 - comparison.begun.0;
+                }
+            }
             Ok(Some(hash)) => self.finish(job.requester, &hash, core, actions),
             Err(Failure::Damaged(damage)) => {
                 actions.report_damage(damage);
@@ -112,7 +152,7 @@ impl Hashes {
             Err(Failure::TooLarge) => unreachable!("a hash is small"),
         }
         if !self.jobs.is_empty() {
-            actions.set_timer(Timer::Compaction);
+            actions.continue_work();
         }
     }
 
@@ -157,7 +197,9 @@ impl Hashes {
         let Some(comparison) = &mut self.comparison else {
             return self.begin_comparison(core, actions);
         };
-        if comparison.begun.0 + ROUNDS * patience <= core.now.0 {
+        if comparison.begun.0 + SLOWNESS_FACTOR * comparison.own_ns + ROUNDS * patience
+            <= core.now.0
+        {
             return self.finish_comparison(core, actions);
         }
         if comparison.asked.0 + patience > core.now.0 {
@@ -189,7 +231,7 @@ impl Hashes {
         self.begin(Requester::Comparison, hashing, actions);
         self.compared = Some(core.now);
         let (hashes, begun, asked) = (BTreeMap::new(), core.now, core.now);
-        self.comparison = Some(Comparison { revision, compacted, hashes, begun, asked });
+        self.comparison = Some(Comparison { revision, compacted, hashes, begun, own_ns: 0, asked });
         for to in others {
             actions.send_to_store(core, to, StoreMessage::WantHash { revision, compacted });
         }

@@ -6,6 +6,7 @@
 mod apply;
 mod effects;
 mod leader_requests;
+mod maintenance;
 mod observers;
 mod requests;
 mod scans;
@@ -229,13 +230,6 @@ impl Member {
         self.core.state.store.work_done()
     }
 
-    /// Begins to free the space that compactions have left in the store's files, also where that takes more
-    /// writing than it is usually worth. [`Store::is_defragmenting`] tells when it is done.
-    pub fn defragment(&mut self) {
-        self.core.state.store.defragment();
-        self.outputs.push_back(Output::SetTimer(Timer::Compaction));
-    }
-
     /// Hands one output out. The order is the order in which they are to be begun.
     pub fn poll(&mut self) -> Option<Output> {
         self.outputs.pop_front()
@@ -345,6 +339,9 @@ impl Member {
             while let Some(message) = self.core.consensus.release(written) {
                 self.outputs.push_back(Output::Send(message));
             }
+        }
+        if self.upkeep.is_awaited {
+            self.actions.continue_work();
         }
         self.finish_snapshot(batch, disk);
         self.snapshots.begin_fetching(batch, &mut self.core, &mut self.actions, disk);

@@ -37,6 +37,8 @@ pub(crate) struct Upkeep {
     /// A record that a single-member cluster can recover from no file.
     lost: Option<Lost>,
     health: Health,
+    /// A client waits for the work that compactions have left.
+    pub(crate) is_awaited: bool,
 }
 
 /// While so much is known to be damaged, the search for more rests.
@@ -108,7 +110,7 @@ impl Upkeep {
     }
 
     /// A step of what compactions have left to do. For as long as there is more, the next one comes
-    /// soon: so the pace is that of the disk, and requests go between.
+    /// soon, and requests go between. If a client waits, it comes as soon as the disk allows.
     pub(crate) fn carry_out_compactions(
         &mut self,
         core: &mut Core,
@@ -119,7 +121,10 @@ impl Upkeep {
         if let Some(damage) = progress.damage {
             self.note_damage(damage);
         }
-        if !progress.is_idle {
+        self.is_awaited &= !progress.is_idle;
+        if self.is_awaited && !progress.waits_for_disk {
+            actions.continue_work();
+        } else if !progress.is_idle {
             actions.set_timer(Timer::Compaction);
         }
     }

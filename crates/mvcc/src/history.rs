@@ -8,6 +8,7 @@ use quorate_vfs::Disk;
 use crate::error::{Error, Failure};
 use crate::lease::{LeaseCheckpoint, LeaseGrantRequest};
 use crate::lease_table::Ttl;
+use crate::meter::{CHANGE_WORK, RECORD_WORK};
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, Revision};
 use crate::revision_log::{Record, WalkPlace};
@@ -38,7 +39,7 @@ pub struct Part {
 pub struct HistoryReader {
     through: Revision,
     compacted: Revision,
-    /// The last change that was looked at, and where the next one begins.
+    /// The newest change that was looked at, and where the walk goes on.
     done: Option<(ChangeRevision, WalkPlace)>,
 }
 
@@ -66,7 +67,7 @@ impl HistoryReader {
         self.compacted
     }
 
-    /// Reads about `budget` bytes more.
+    /// Reads about `budget` bytes more, and fewer of small records, which take longer for their size.
     ///
     /// # Errors
     /// Refused: [`Error::Compacted`] if the store has been compacted since the beginning. Damaged:
@@ -103,17 +104,17 @@ impl HistoryReader {
             Some((last, place)) => store.log.walk_on(last, place),
             None => store.log.walk(Revision::INITIAL),
         };
-        let mut left = budget;
+        let mut left = budget as u64;
         while let Some(record) = walk.next(disk, is_kept)? {
             if record.revision.main > self.through {
                 break;
             }
-            if self.done.is_some_and(|(last, _)| record.revision <= last) {
-                continue;
-            }
-            self.done = Some((record.revision, walk.place()));
-            left = left.saturating_sub(record.frame_len() as usize);
-            if is_kept(&record) {
+            // After a merge the walk begins before its last place. Passing over records is work, too.
+            let seen = self.done.map(|(last, _)| last).filter(|last| record.revision <= *last);
+            self.done = Some((seen.unwrap_or(record.revision), walk.place()));
+            let lookup = if record.revision.main > self.compacted { 0 } else { CHANGE_WORK };
+            left = left.saturating_sub(RECORD_WORK + lookup + u64::from(record.frame_len()));
+            if seen.is_none() && is_kept(&record) {
                 see(record);
             }
             if left == 0 {

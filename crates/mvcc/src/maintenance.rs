@@ -79,7 +79,10 @@ impl Store {
             return Progress::default();
         }
         let progress = self.merge(disk, budget);
-        self.maintenance.merges_first &= !progress.is_idle;
+        if progress.is_idle {
+            (self.maintenance.merges_first, self.maintenance.merged) =
+                (false, self.maintenance.swept);
+        }
         self.maintenance.is_defragmenting &= !progress.is_idle || self.maintenance.sweep.is_some();
         Progress { is_idle: progress.is_idle && self.maintenance.sweep.is_none(), ..progress }
     }
@@ -88,6 +91,14 @@ impl Store {
     #[must_use]
     pub fn is_at_work(&self) -> bool {
         self.maintenance.sweep.is_some() || self.maintenance.merge.is_some()
+    }
+
+    /// Whether [`work`](Store::work) has carried out the compaction at this revision: the index has dropped
+    /// its dead changes, and the segments that were worth it are merged, unless damage is in the way.
+    #[must_use]
+    pub fn has_carried_out(&self, compaction: Revision) -> bool {
+        let is_done = self.maintenance.sweep.is_none() && !self.maintenance.merges_first;
+        compaction <= if is_done { self.compacted } else { self.maintenance.merged }
     }
 
     /// A step of a merge, if one is under way or worth it.
@@ -140,6 +151,11 @@ impl Store {
     /// Merges segments as if space were short, until [`work`](Store::work) has nothing left to do.
     pub fn defragment(&mut self) {
         (self.maintenance.is_defragmenting, self.maintenance.has_candidates) = (true, true);
+    }
+
+    /// Ends a [defragmentation](Store::defragment) after the merge that is under way.
+    pub fn cancel_defragmentation(&mut self) {
+        self.maintenance.is_defragmenting = false;
     }
 
     /// Whether work is left since the last call of [`defragment`](Store::defragment).

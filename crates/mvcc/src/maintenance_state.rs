@@ -20,6 +20,8 @@ pub(crate) struct Maintenance {
     /// While there is a sweep: the oldest revision of which the index has lost nothing.
     pub(crate) intact_from: Revision,
     pub(crate) pins: Pins,
+    /// The last compaction whose merges have ended as well.
+    pub(crate) merged: Revision,
     /// Whether segments are merged before the next sweep begins: compactions may come faster than
     /// sweeps. Never in the middle of a sweep, or two different segments could claim to be cleaned
     /// by the same compaction.

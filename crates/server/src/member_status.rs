@@ -35,7 +35,6 @@ pub(crate) struct MemberStatus {
     pub(crate) joining: Option<KnownMember>,
     /// If this member leads, the voter that can take over soonest.
     pub(crate) successor: Option<NodeId>,
-    pub(crate) is_defragmenting: bool,
     pub(crate) statistics: Statistics,
 }
 
@@ -85,7 +84,6 @@ impl MemberStatus {
                 .filter(|peer| peer.id != view.id && view.configuration.is_voter(peer.id))
                 .max_by_key(|peer| (peer.confirmed_round, peer.matched))
                 .map(|peer| peer.id),
-            is_defragmenting: member.store().is_defragmenting(),
             statistics: Statistics::of(member),
         }
     }

@@ -8,6 +8,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
 use super::{Api, Asked, Caller, range_stream, status, translate, wrong_kind};
+use crate::driver::cleanups::Cleanup;
 use crate::net::stubs::etcdserverpb::kv_server::Kv;
 
 /// The service at one member.
@@ -94,7 +95,12 @@ impl Kv for KvService {
         &self,
         request: Request<pb::CompactionRequest>,
     ) -> Result<Response<pb::CompactionResponse>, Status> {
-        self.respond(request).await
+        let pb::CompactionRequest { revision, physical } = *request.get_ref();
+        let response = self.respond(request).await?;
+        if physical {
+            self.api.member.clean_up(Cleanup::Compaction(Revision(revision))).await?;
+        }
+        Ok(response)
     }
 }
 

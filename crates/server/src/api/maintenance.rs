@@ -2,7 +2,6 @@
 //! leadership.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use quorate_member::{AlarmRequest, Error, Request as MemberRequest, ResponseBody, alarms};
 use quorate_mvcc::Revision;
@@ -12,12 +11,11 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::{Api, Caller, Needs, VERSION, backup, status, wrong_kind};
-use crate::driver::handle::{Ended, Refusal};
+use crate::driver::cleanups::Cleanup;
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
 
 /// The block that the store's directory takes. So no store has the size 0, by which etcdctl would divide.
 const DIRECTORY_BYTES: u64 = 4096;
-const DEFRAGMENT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The service at one member.
 #[derive(Clone, Debug)]
@@ -113,10 +111,7 @@ impl Maintenance for MaintenanceService {
         // Another member may have answered the compaction that this one has yet to apply. Without a leader
         // there is nothing to wait for.
         let _ = self.api.can_read(false).await;
-        self.api.member.defragment().await.map_err(|Ended| Refusal::Stopped)?;
-        while self.api.member_status().await?.1.is_defragmenting {
-            tokio::time::sleep(DEFRAGMENT_POLL_INTERVAL).await;
-        }
+        self.api.member.clean_up(Cleanup::Defragmentation).await?;
         Ok(Response::new(pb::DefragmentResponse::default()))
     }
 

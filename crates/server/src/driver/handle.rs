@@ -12,6 +12,7 @@ use quorate_mvcc::{HistoryReader, Part, StreamId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
+use crate::driver::cleanups::Cleanup;
 use crate::driver::courier::{self, Back, Batch};
 use crate::driver::mailbox::{self, Letter};
 use crate::driver::turns::ConnectionId;
@@ -61,7 +62,7 @@ pub(crate) enum Event {
     /// A caller with this token has to be logged in, and to have the role root if that is set.
     Authorize(Option<String>, bool, oneshot::Sender<Option<Result<(), Error>>>),
     /// An operator wants the store's unused space freed.
-    Defragment,
+    CleanUp(Cleanup, oneshot::Sender<()>),
     /// A caller with this token begins a backup.
     BeginBackup(Option<String>, oneshot::Sender<Result<BackupStart, Error>>),
     /// A backup reads more of its changes.
@@ -205,6 +206,9 @@ impl MemberHandle {
             self.queue.waiting.fetch_sub(1, Ordering::Relaxed);
             return Err(Refusal::Overloaded);
         }
+        // A hash takes as long as the store is large, so only its client's deadline ends it.
+        let patience =
+            (!matches!(request, Request::Hash | Request::HashKv(_))).then_some(self.patience);
         let request = QueuedRequest { credential, request, answer };
         // If the member or the courier has ended, it drops the request, and nobody answers it.
         if self.open.fetch_add(1, Ordering::Relaxed) == 0 {
@@ -213,7 +217,7 @@ impl MemberHandle {
         } else {
             let _ = self.requests.send(request);
         }
-        Ok(Sent { answered, patience: self.patience, open: self.open.clone() })
+        Ok(Sent { answered, patience, open: self.open.clone() })
     }
 
     /// Sends an input to the member, and waits for room in the queue if need be.
@@ -239,9 +243,11 @@ impl MemberHandle {
         answered.await.map_err(|_| Ended)
     }
 
-    /// Begins to free the store's unused space. The member's status tells when that is done.
-    pub(crate) async fn defragment(&self) -> Result<(), Ended> {
-        self.events.send(Event::Defragment).await.map_err(|_| Ended)
+    /// Frees space of the store at the disk's speed, and waits until that is done.
+    pub(crate) async fn clean_up(&self, cleanup: Cleanup) -> Result<(), Refusal> {
+        let (answer, answered) = oneshot::channel();
+        self.events.send(Event::CleanUp(cleanup, answer)).await.map_err(|_| Refusal::Stopped)?;
+        answered.await.map_err(|_| Refusal::Stopped)
     }
 
     /// Begins a backup for a caller with this token.
@@ -278,7 +284,7 @@ impl MemberHandle {
 #[derive(Debug)]
 pub(crate) struct Sent {
     answered: oneshot::Receiver<Result<Response, Error>>,
-    patience: Duration,
+    patience: Option<Duration>,
     open: Arc<AtomicUsize>,
 }
 
@@ -292,7 +298,11 @@ impl Sent {
     /// Waits for the request's timeout and one more second, in case that the member's thread is too slow to
     /// report the timeout itself.
     pub(crate) async fn answer(mut self) -> Result<Response, Refusal> {
-        match timeout(self.patience, &mut self.answered).await {
+        let answered = match self.patience {
+            Some(patience) => timeout(patience, &mut self.answered).await,
+            None => Ok((&mut self.answered).await),
+        };
+        match answered {
             Ok(Ok(result)) => result.map_err(Refusal::Member),
             Ok(Err(_)) => Err(Refusal::Stopped),
             Err(_) => Err(Refusal::Member(Error::TimedOut)),
@@ -399,6 +409,17 @@ mod tests {
         assert!(begun.elapsed() >= Duration::from_millis(1_100), "{:?}", begun.elapsed());
         let asked = requests(&mut inbox).await;
         assert!(asked[0].answer.is_closed(), "it is not to be begun any more");
+    }
+
+    #[tokio::test]
+    async fn a_hash_outlasts_the_timeout_of_other_requests() {
+        let (handle, mut inbox) = channel(&config());
+        let hash = handle.send(None, Request::HashKv(None)).expect("there is room");
+        let hash = tokio::spawn(hash.answer());
+        tokio::time::sleep(handle.patience + Duration::from_millis(100)).await;
+        let asked = requests(&mut inbox).await.remove(0);
+        asked.answer.send(Err(Error::Corrupt)).expect("its client waits");
+        assert_eq!(hash.await.expect("it ends"), Err(Refusal::Member(Error::Corrupt)));
     }
 
     #[tokio::test]

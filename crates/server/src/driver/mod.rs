@@ -7,6 +7,7 @@
 //! It works in short turns. Due timers come first, then messages of peers and the disk, then requests.
 //! Long work goes on whenever none of these waits, and gets about half of the time if they always do.
 
+pub(crate) mod cleanups;
 pub(crate) mod courier;
 pub(crate) mod handle;
 pub(crate) mod mailbox;
@@ -23,6 +24,7 @@ use quorate_vfs::Disk;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
+use self::cleanups::Cleanups;
 use self::courier::{Delivery, Outbox, Place};
 use self::handle::{Arrival, Event, Inbox, Listener, QueuedRequest};
 use self::timers::Timers;
@@ -63,6 +65,7 @@ pub(crate) struct Waiting {
     for_leader: Vec<(QueuedRequest, Place)>,
     /// Requests that have left the inbox, and that the member has not seen yet.
     for_turn: VecDeque<(QueuedRequest, Place)>,
+    cleanups: Cleanups,
     last: u64,
     clients: BTreeMap<RequestToken, (oneshot::Sender<Result<Response, Error>>, Place)>,
 }
@@ -141,7 +144,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                     if timer == Timer::Upkeep && self.roster.update(&self.member, &mut self.links) {
                         return End::Removed;
                     }
-                    self.step(Input::Timer(timer))
+                    self.handle_timer(timer)
                 }
                 Turn::Arrival(Arrival::Event(event)) => self.handle_event(event),
                 Turn::Arrival(Arrival::Requests(batch)) => {
@@ -181,6 +184,15 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
         self.member.has_pending_work().then(|| Turn::Timer(self.timers.take_work()))
     }
 
+    fn handle_timer(&mut self, timer: Timer) -> Result<(), HaltReason> {
+        let clients = &self.waiting.clients;
+        self.member
+            .cancel_hashes(|token| clients.get(&token).is_some_and(|client| client.0.is_closed()));
+        self.step(Input::Timer(timer))?;
+        self.waiting.cleanups.answer(&mut self.member);
+        Ok(())
+    }
+
     fn handle_event(&mut self, event: Event) -> Result<(), HaltReason> {
         match event {
             Event::Input(input) => {
@@ -202,8 +214,8 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             Event::Authorize(token, needs_root, answer) => {
                 let _ = answer.send(self.member.authorize(token.as_deref(), needs_root));
             }
-            Event::Defragment => {
-                self.member.defragment();
+            Event::CleanUp(cleanup, client) => {
+                self.waiting.cleanups.begin(cleanup, client, &mut self.member);
                 return self.perform_outputs();
             }
             Event::BeginBackup(shown, answer) => {

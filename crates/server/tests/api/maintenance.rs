@@ -6,7 +6,9 @@ use std::io::Write as _;
 
 use quorate_backup::Backup;
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
-use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, DeleteRangeRequest, SnapshotRequest};
+use quorate_proto::etcdserverpb::{
+    AlarmRequest, AlarmType, CompactionRequest, DeleteRangeRequest, SnapshotRequest, StatusRequest,
+};
 use quorate_server::{OfflineError, RestoreError};
 use tempfile::TempDir;
 use tonic::Code;
@@ -123,5 +125,21 @@ async fn the_data_of_a_surviving_member_founds_a_new_cluster() {
     let mut server = Running::start(&options).await;
     server.is_ready().await;
     assert_eq!(server.client().range(get("a")).await.expect("it answers").count, 1);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_physical_compaction_is_answered_when_the_store_has_shrunk() {
+    let folder = TempDir::new().expect("a folder");
+    let mut server = Running::start(&alone(folder.path())).await;
+    server.is_ready().await;
+    let mut client = server.client();
+    for _ in 0..12 {
+        client.put(put("key", vec![7; 500_000])).await.expect("it is written");
+    }
+    let compaction = CompactionRequest { revision: 13, physical: true };
+    client.kv.compact(compaction).await.expect("it is compacted");
+    let status = client.maintenance.status(StatusRequest {}).await.expect("it answers");
+    assert!(status.get_ref().db_size < 600_000, "{status:?}");
     server.stop().await;
 }

@@ -31,14 +31,16 @@ pub struct BackupStart {
 }
 
 impl Member {
-    /// Begins a backup for the user of this token.
+    /// Begins a backup for the user of this token. Later compactions free nothing until its history is
+    /// dropped, for five minutes at most.
     ///
     /// # Errors
     /// If that user is no administrator.
     pub fn begin_backup(&mut self, shown: Option<&str>) -> Result<BackupStart, Error> {
         let identity = identify(&mut self.requests.tokens, shown, &self.core)?;
         self.core.state.cluster.auth.administrate(identity.as_ref())?;
-        Ok(self.backup())
+        let history = HistoryReader::pinned(&mut self.core.state.store);
+        Ok(BackupStart { history, ..self.backup() })
     }
 
     /// Begins a backup without checking permissions, for a caller that has the member's disk
@@ -60,7 +62,7 @@ impl Member {
     /// then it is to be asked again in a moment.
     ///
     /// # Errors
-    /// If the store was compacted since the backup began.
+    /// If a compaction has dropped changes since the backup began.
     pub fn read_history(
         &mut self,
         history: &mut HistoryReader,

@@ -121,8 +121,8 @@ impl Upkeep {
         if let Some(damage) = progress.damage {
             self.note_damage(damage);
         }
-        self.is_awaited &= !progress.is_idle;
-        if self.is_awaited && !progress.waits_for_disk {
+        self.is_awaited &= !progress.is_idle || core.state.store.delayed_compaction().is_some();
+        if self.is_awaited && !progress.is_idle && !progress.waits_for_disk {
             actions.continue_work();
         } else if !progress.is_idle {
             actions.set_timer(Timer::Compaction);

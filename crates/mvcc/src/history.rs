@@ -9,6 +9,7 @@ use crate::error::{Error, Failure};
 use crate::lease::{LeaseCheckpoint, LeaseGrantRequest};
 use crate::lease_table::Ttl;
 use crate::meter::{CHANGE_WORK, RECORD_WORK};
+use crate::pin::Pin;
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, Revision};
 use crate::revision_log::{Record, WalkPlace};
@@ -41,6 +42,7 @@ pub struct HistoryReader {
     compacted: Revision,
     /// The newest change that was looked at, and where the walk goes on.
     done: Option<(ChangeRevision, WalkPlace)>,
+    pin: Option<Pin>,
 }
 
 impl HistoryReader {
@@ -52,7 +54,14 @@ impl HistoryReader {
 
     /// Begins to read the visible changes up to a revision.
     pub(crate) fn up_to(store: &Store, through: Revision) -> HistoryReader {
-        HistoryReader { through, compacted: store.compact_revision(), done: None }
+        HistoryReader { through, compacted: store.compact_revision(), done: None, pin: None }
+    }
+
+    /// Like [`begin`](Self::begin), but the reader and its clones outlast compactions, which they
+    /// [delay](Store::delayed_compaction).
+    #[must_use]
+    pub fn pinned(store: &mut Store) -> HistoryReader {
+        HistoryReader { pin: Some(store.pin()), ..HistoryReader::begin(store) }
     }
 
     /// The last revision of the history.
@@ -70,8 +79,8 @@ impl HistoryReader {
     /// Reads about `budget` bytes more, and fewer of small records, which take longer for their size.
     ///
     /// # Errors
-    /// Refused: [`Error::Compacted`] if the store has been compacted since the beginning. Damaged:
-    /// a change cannot be read; the reader can continue once that is repaired.
+    /// Refused: [`Error::Compacted`] if the store has been compacted since the beginning, and no
+    /// pin holds. Damaged: a change cannot be read; the reader can continue once that is repaired.
     pub fn next(&mut self, store: &Store, disk: &dyn Disk, budget: usize) -> Result<Part, Failure> {
         let mut changes = Vec::new();
         let is_last = self.visit(store, disk, budget, |record| {
@@ -90,7 +99,8 @@ impl HistoryReader {
         budget: usize,
         mut see: impl FnMut(Record),
     ) -> Result<bool, Failure> {
-        if store.compacted != self.compacted {
+        let is_pinned = self.pin.as_ref().is_some_and(|pin| store.still_has(pin.revision()));
+        if store.compacted != self.compacted && !is_pinned {
             return Err(Error::Compacted.into());
         }
         // Leaves out compacted changes, whether the sweep has reached them yet or not. All changes

@@ -500,7 +500,6 @@ fn assemble(
         signer,
         bcrypt_cost: settings.valid_bcrypt_cost(),
         cors: settings.cors.clone(),
-        data_dir: options.data_dir.clone(),
         quota_bytes,
         max_message,
         max_operations,

@@ -1,111 +1,119 @@
 //! The Maintenance service's Snapshot: a backup of the store as of one moment, as a database of etcd's.
 //!
-//! The member's thread reads the history in steps. The backup is collected in a file without a name
-//! in the data directory, since the database's size has to be known before its first byte is sent.
-#![expect(clippy::disallowed_types, reason = "a backup is a file")]
+//! The member's thread reads the history in steps, and twice: first for the database's size, which
+//! precedes its content, and then as fast as the client takes it. So a backup needs no space on the disk.
 
-use std::fs::File;
-use std::io;
-use std::os::unix::fs::FileExt as _;
-use std::path::Path;
+use std::io::{self, Seek, Write};
 use std::time::Duration;
 
-use crate::net::spawn_blocking;
-use quorate_backup::{Beside, Checksum, Writer};
-use quorate_member::{BackupStart, Error};
-use quorate_mvcc::{Error as StoreError, Part};
+use bytes::Bytes;
+use quorate_backup::{Beside, Layout, Stream, Writer};
+use quorate_member::BackupStart;
+use quorate_mvcc::{HistoryReader, Part};
 use quorate_proto::etcdserverpb as pb;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tonic::Status;
 
-use super::{Api, Caller, VERSION};
-use crate::driver::handle::Refusal;
+use super::{Api, VERSION};
+use crate::net::spawn_blocking;
 
-const PART_BYTES: u64 = 256 << 10;
-/// How often a backup begins again if the store is compacted in the meantime.
-const ATTEMPTS: u32 = 10;
+const PART_BYTES: usize = 256 << 10;
 /// How long to wait for the repair of a damaged change.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Writes a backup, if the caller has permission for one. Returns the file and its revision.
-pub(super) async fn write(api: &Api, caller: &Caller, dir: &Path) -> Result<(File, i64), Status> {
-    let mut attempts = 0;
-    loop {
-        let start = api.member.begin_backup(caller.token.clone()).await?;
-        let revision = start.history.through().0;
-        match write_from(api, start, dir).await {
-            Err(Failed::Refused(Refusal::Member(Error::Store(StoreError::Compacted))))
-                if attempts < ATTEMPTS =>
-            {
-                attempts += 1;
-            }
-            Err(Failed::Refused(refusal)) => return Err(refusal.into()),
-            Err(Failed::Io(error)) => {
-                let what = format!("the backup cannot be written to {}: {error}", dir.display());
-                return Err(Status::internal(what));
-            }
-            Ok(file) => return Ok((file, revision)),
-        }
-    }
-}
+type Answers = mpsc::Sender<Result<pb::SnapshotResponse, Status>>;
 
-enum Failed {
-    Refused(Refusal),
-    Io(io::Error),
-}
-
-impl From<io::Error> for Failed {
-    fn from(error: io::Error) -> Failed {
-        Failed::Io(error)
-    }
-}
-
-async fn write_from(api: &Api, start: BackupStart, dir: &Path) -> Result<File, Failed> {
-    let BackupStart { mut history, leases, auth, applied, voters } = start;
-    let beside = Beside { compacted: history.compacted(), leases, auth, applied, voters };
-    let mut writer = Writer::begin(tempfile::tempfile_in(dir)?, beside)?;
-    loop {
-        let (went_on, part) = api.member.read_history(history).await.map_err(Failed::Refused)?;
-        history = went_on;
-        let Some(Part { changes, is_last }) = part else {
-            sleep(PAUSE).await;
-            continue;
-        };
-        let written = spawn_blocking(move || {
-            changes.iter().try_for_each(|change| writer.add(change))?;
-            Ok::<_, io::Error>(writer)
-        });
-        writer = written.await.map_err(io::Error::other)??;
-        if is_last {
-            break;
-        }
-    }
-    Ok(spawn_blocking(|| writer.finish()).await.map_err(io::Error::other)??)
-}
-
-/// Sends a backup part by part, and its checksum at the end, as long as the client listens.
+/// Sends a backup part by part, and its checksum at the end.
 pub(super) async fn send(
-    file: File,
+    api: Api,
+    start: BackupStart,
     header: pb::ResponseHeader,
-    answers: mpsc::Sender<Result<pb::SnapshotResponse, Status>>,
+    answers: Answers,
 ) -> Result<(), Status> {
-    let failed = |error: io::Error| Status::internal(error.to_string());
-    let len = file.metadata().map_err(failed)?.len();
-    let (mut at, mut checksum) = (0, Checksum::default());
-    let answer = |remaining_bytes: u64, blob: Vec<u8>| {
-        let (blob, version) = (blob.into(), VERSION.to_owned());
-        Ok(pb::SnapshotResponse { header: Some(header), remaining_bytes, blob, version })
-    };
-    while at < len {
-        let mut part = vec![0; PART_BYTES.min(len - at) as usize];
-        file.read_exact_at(&mut part, at).map_err(failed)?;
-        checksum.update(&part);
-        at += part.len() as u64;
-        if answers.send(answer(len - at, part)).await.is_err() {
-            return Ok(());
+    let BackupStart { history, leases, auth, applied, voters } = start;
+    let beside = Beside { compacted: history.compacted(), leases, auth, applied, voters };
+
+    let mut pass = Pass::begin(Layout::default(), history.clone(), beside.clone())?;
+    while !pass.is_done {
+        (pass, ()) = pass.step(&api, |_| ()).await?;
+    }
+    let layout = blocking(|| pass.writer.finish()).await?;
+
+    let mut client = Client { answers, header, remaining_bytes: layout.size() };
+    let mut pass = Pass::begin(Stream::new(layout), history, beside)?;
+    while !pass.is_done {
+        let bytes;
+        (pass, bytes) = pass.step(&api, Stream::take_bytes).await?;
+        client.send(bytes.into()).await;
+    }
+    let (rest, checksum) = blocking(|| pass.writer.finish()?.finish()).await?;
+    client.send(rest.into()).await;
+    client.send(checksum.to_vec().into()).await;
+    Ok(())
+}
+
+/// One pass over the history.
+struct Pass<W> {
+    history: HistoryReader,
+    writer: Writer<W>,
+    is_done: bool,
+}
+
+impl<W: Write + Seek + Send + 'static> Pass<W> {
+    fn begin(file: W, history: HistoryReader, beside: Beside) -> Result<Pass<W>, Status> {
+        Ok(Pass { history, writer: Writer::begin(file, beside).map_err(failed)?, is_done: false })
+    }
+
+    /// Writes the next changes, and returns what `take` then gets of the file.
+    async fn step<T: Send + 'static>(
+        self,
+        api: &Api,
+        take: fn(&mut W) -> T,
+    ) -> Result<(Pass<W>, T), Status> {
+        let Pass { history, mut writer, .. } = self;
+        let (history, part) = api.member.read_history(history).await?;
+        if part.is_none() {
+            sleep(PAUSE).await;
+        }
+        let Part { changes, is_last } = part.unwrap_or_default();
+        blocking(move || {
+            changes.iter().try_for_each(|change| writer.add(change))?;
+            let taken = take(writer.file_mut());
+            Ok((Pass { history, writer, is_done: is_last }, taken))
+        })
+        .await
+    }
+}
+
+struct Client {
+    answers: Answers,
+    header: pb::ResponseHeader,
+    /// As in etcd, the checksum does not count.
+    remaining_bytes: u64,
+}
+
+impl Client {
+    async fn send(&mut self, mut bytes: Bytes) {
+        while !bytes.is_empty() {
+            let blob = bytes.split_to(PART_BYTES.min(bytes.len()));
+            self.remaining_bytes = self.remaining_bytes.saturating_sub(blob.len() as u64);
+            let (header, remaining_bytes) = (Some(self.header), self.remaining_bytes);
+            let part =
+                pb::SnapshotResponse { header, remaining_bytes, blob, version: VERSION.to_owned() };
+            // If the client has left, `Api::stream` drops the whole backup.
+            let _ = self.answers.send(Ok(part)).await;
         }
     }
-    let _ = answers.send(answer(0, checksum.finish().to_vec())).await;
-    Ok(())
+}
+
+/// Keeps encoding and hashing off the threads that serve connections.
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T, Status> {
+    spawn_blocking(work).await.map_err(failed)?.map_err(failed)
+}
+
+fn failed(error: impl std::fmt::Display) -> Status {
+    Status::internal(format!("the backup has failed: {error}"))
 }

@@ -1,8 +1,6 @@
 //! The Maintenance service: alarms, the member's status, hashes, backups, and the transfer of
 //! leadership.
 
-use std::path::PathBuf;
-
 use quorate_member::{AlarmRequest, Error, Request as MemberRequest, ResponseBody, alarms};
 use quorate_mvcc::Revision;
 use quorate_proto::etcdserverpb as pb;
@@ -23,8 +21,6 @@ pub(crate) struct MaintenanceService {
     pub(crate) api: Api,
     /// The quota of the store in bytes; `None` for no limit.
     pub(crate) quota_bytes: Option<u64>,
-    /// The directory in which backups are collected before they are sent.
-    pub(crate) data_dir: PathBuf,
 }
 
 #[tonic::async_trait]
@@ -36,10 +32,13 @@ impl Maintenance for MaintenanceService {
         request: Request<pb::SnapshotRequest>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
         let caller = Caller::of(request.metadata());
-        let (file, revision) = backup::write(&self.api, &caller, &self.data_dir).await?;
+        let start = self.api.member.begin_backup(caller.token).await?;
         let (mut header, _) = self.api.member_status().await?;
-        header.revision = revision;
-        Ok(self.api.stream(caller.needs_leader, |answers| backup::send(file, header, answers)))
+        header.revision = start.history.through().0;
+        let api = self.api.clone();
+        Ok(self
+            .api
+            .stream(caller.needs_leader, |answers| backup::send(api, start, header, answers)))
     }
 
     async fn alarm(

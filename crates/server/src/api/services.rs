@@ -1,6 +1,5 @@
 //! Makes the services for clients.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::Api;
@@ -19,7 +18,6 @@ pub(crate) struct Services {
     pub(crate) bcrypt_cost: u32,
     /// The origins whose pages may read the answers of plain HTTP.
     pub(crate) cors: Vec<String>,
-    pub(crate) data_dir: PathBuf,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) max_message: usize,
     pub(crate) max_operations: usize,
@@ -40,7 +38,6 @@ impl Services {
     }
 
     pub(crate) fn maintenance(&self) -> MaintenanceService {
-        let (quota_bytes, data_dir) = (self.quota_bytes, self.data_dir.clone());
-        MaintenanceService { api: self.api.clone(), quota_bytes, data_dir }
+        MaintenanceService { api: self.api.clone(), quota_bytes: self.quota_bytes }
     }
 }

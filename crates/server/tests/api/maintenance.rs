@@ -143,3 +143,45 @@ async fn a_physical_compaction_is_answered_when_the_store_has_shrunk() {
     assert!(status.get_ref().db_size < 600_000, "{status:?}");
     server.stop().await;
 }
+
+#[tokio::test]
+async fn a_snapshot_outlasts_a_compaction_and_delays_it_only_while_its_client_stays() {
+    let folder = TempDir::new().expect("a folder");
+    let mut server = Running::start(&alone(folder.path())).await;
+    server.is_ready().await;
+    let mut client = server.client();
+    // The connections' buffers hold less than this.
+    for number in 0..12 {
+        client.put(put("key", vec![number; 1 << 20])).await.expect("it is written");
+    }
+    let begin = || async {
+        let stream = server.client().maintenance.snapshot(SnapshotRequest {}).await;
+        stream.expect("it begins").into_inner()
+    };
+    let (mut stream, unread) = (begin().await, begin().await);
+    let compaction = CompactionRequest { revision: 13, physical: true };
+    let compaction = tokio::spawn(async move { client.kv.compact(compaction).await });
+    let first = quorate_proto::etcdserverpb::RangeRequest { revision: 2, ..get("other") };
+    let mut client = server.client();
+    while client.range(first.clone()).await.is_ok() {}
+
+    let mut file = tempfile::tempfile().expect("a file");
+    while let Some(part) = stream.message().await.expect("it goes on") {
+        file.write_all(&part.blob).expect("it is written");
+    }
+    let backup = Backup::open(file).expect("it is a backup");
+    assert!(backup.has_checksum());
+    let mut values = Vec::new();
+    let read = backup.each_change(|change| {
+        values.push(change.kv.value[0]);
+        Ok::<_, quorate_backup::BackupError>(())
+    });
+    read.expect("it is sound");
+    assert_eq!(values, Vec::from_iter(0..12));
+
+    assert!(!compaction.is_finished());
+    drop(unread);
+    let compacted = tokio::time::timeout(crate::support::PATIENCE, compaction).await;
+    compacted.expect("nothing delays it").expect("it ends").expect("it is compacted");
+    server.stop().await;
+}

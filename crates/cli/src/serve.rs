@@ -137,10 +137,14 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "BYTES", default_value = "0", allow_negative_numbers = true,
           value_parser = parse_quota)]
     quota_backend_bytes: i64,
-    /// How much memory the answer to one request may take, at least 2 MiB; a client that asks for
-    /// more is told to ask for fewer keys at once
+    /// How large the answer to one request may be, at least 2 MiB; a client that asks for more is told
+    /// to ask for fewer keys at once [default: 256 MiB for writes, no limit for reads]
+    #[arg(long, value_name = "BYTES", value_parser = parse_answer_bytes)]
+    max_answer_bytes: Option<u64>,
+    /// How much memory the large answers to all reads may take together, at least 2 MiB; they are
+    /// streamed, so each may be larger
     #[arg(long, value_name = "BYTES", default_value = "268435456", value_parser = parse_answer_bytes)]
-    max_answer_bytes: u64,
+    list_memory_bytes: u64,
     /// Compact automatically, and keep this much history: a number of hours (24), a duration (30m),
     /// or a number of revisions [0: never compact automatically]
     #[arg(long, value_name = "LENGTH", default_value = "0")]
@@ -293,6 +297,8 @@ fn to_settings(args: &ServeArgs) -> Result<Settings, Error> {
     settings.strict_reconfig_check = args.strict_reconfig_check;
     settings.force_new_cluster = args.force_new_cluster;
     settings.unsafe_no_fsync = args.unsafe_no_fsync;
+    settings.list_memory_bytes = args.list_memory_bytes;
+    settings.max_list_bytes = args.max_answer_bytes;
     settings.bcrypt_cost = args.bcrypt_cost;
     let advertised =
         [&args.founding.initial_advertise_peer_urls[..], &args.listen_peer_urls].concat();
@@ -336,7 +342,7 @@ fn to_options(args: &ServeArgs) -> Result<Options, Error> {
             0 => Some(DEFAULT_QUOTA_BYTES),
             bytes => u64::try_from(bytes).ok(),
         },
-        max_answer_bytes: args.max_answer_bytes,
+        max_answer_bytes: args.max_answer_bytes.unwrap_or(Options::DEFAULT_MAX_ANSWER_BYTES),
         advertise_client_urls: args.advertise_client_urls.clone(),
         listen_metrics_urls: args.listen_metrics_urls.clone(),
         limits: Limits {

@@ -41,7 +41,8 @@ pub struct Options {
     pub snapshot_count: u64,
     /// How much the store may take, on disk and in memory together, in bytes; `None` for no limit.
     pub quota_bytes: Option<u64>,
-    /// How much memory the answer to one request may take, in bytes.
+    /// How much memory the answer to one request may take, in bytes. The default does not apply to
+    /// lists, which are streamed: see [`Settings::max_list_bytes`](crate::Settings::max_list_bytes).
     pub max_answer_bytes: u64,
     /// The URLs at which clients reach the member; if there are none, those at which it listens.
     pub advertise_client_urls: Vec<Url>,
@@ -272,6 +273,9 @@ pub(crate) struct Identity {
 }
 
 impl Options {
+    /// The default of [`Options::max_answer_bytes`].
+    pub const DEFAULT_MAX_ANSWER_BYTES: u64 = 256 << 20;
+
     /// Options for a founding member, with etcd's token, timeouts and limits, an unlimited store,
     /// and no TLS.
     #[must_use]
@@ -293,7 +297,7 @@ impl Options {
             timing: Timing::default(),
             snapshot_count: 10_000,
             quota_bytes: None,
-            max_answer_bytes: 256 << 20,
+            max_answer_bytes: Options::DEFAULT_MAX_ANSWER_BYTES,
             advertise_client_urls: Vec::new(),
             listen_metrics_urls: Vec::new(),
             limits: Limits::default(),

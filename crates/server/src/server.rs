@@ -14,6 +14,7 @@ use quorate_raft::NodeId;
 use quorate_vfs::{Disk, DiskError};
 use tokio::sync::{mpsc, watch};
 
+use crate::api::list::ListBudget;
 use crate::api::{Api, Services};
 use crate::cluster_file;
 use crate::disk;
@@ -452,8 +453,14 @@ fn assemble(
     let observer =
         Observer::new(&member, names.clone(), election_timeout, watched, metrics.clone());
     let waits = (request_timeout, LEADERLESS * election_timeout);
-    let api =
-        Api::new((handle.clone(), metrics.clone()), identity.cluster_id, (led, learns), waits);
+    let lists = ListBudget::new(settings.list_memory_bytes, max_message, settings.max_list_bytes);
+    let api = Api::new(
+        (handle.clone(), metrics.clone()),
+        identity.cluster_id,
+        (led, learns),
+        waits,
+        lists,
+    );
     let (stop, stopping) = watch::channel(false);
     let (batches, submitted) = mpsc::unbounded_channel();
     let disk =

@@ -39,6 +39,12 @@ pub struct Settings {
     pub host_whitelist: Vec<String>,
     /// The origins whose pages may read the answers of plain HTTP; if there are none, any.
     pub cors: Vec<String>,
+    /// How much memory the large answers to all reads may take together, in bytes. They are streamed, so
+    /// each may be larger.
+    pub list_memory_bytes: u64,
+    /// The size above which such an answer is refused. It begins as [`Options::max_answer_bytes`], unless
+    /// that has its default.
+    pub max_list_bytes: Option<u64>,
     /// The limits and times of connections.
     pub connections: Connections,
     /// The versions and cipher suites of TLS.
@@ -97,8 +103,12 @@ impl Settings {
     #[must_use]
     pub fn new(options: Options) -> Settings {
         let client_cert_auth = options.client_tls.trusted_ca_file.is_some();
+        let max_list_bytes = Some(options.max_answer_bytes)
+            .filter(|bytes| *bytes != Options::DEFAULT_MAX_ANSWER_BYTES);
         Settings {
             options,
+            list_memory_bytes: 256 << 20,
+            max_list_bytes,
             strict_reconfig_check: true,
             force_new_cluster: false,
             unsafe_no_fsync: false,

@@ -156,6 +156,7 @@ pub(super) const FLAGS: &[(&str, Meaning)] = &[
     ("force-new-cluster", Switch),
     ("unsafe-no-fsync", Switch),
     // Flags that only quorate has.
+    ("list-memory-bytes", Ours),
     ("max-answer-bytes", Ours),
     ("max-client-connections", Ours),
     ("client-cert-allowed-cn", Ours),

@@ -7,7 +7,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
-use super::{Api, Asked, Caller, range_stream, status, translate, wrong_kind};
+use super::list::AskedForList;
+use super::{Api, Caller, range_stream, status, translate, wrong_kind};
 use crate::driver::cleanups::Cleanup;
 use crate::net::stubs::etcdserverpb::kv_server::Kv;
 
@@ -31,18 +32,19 @@ pub(crate) trait Unary {
 }
 
 impl KvService {
-    /// Sends a request to the member.
+    /// Sends a request to the member, for a caller that can stream a list.
     pub(crate) fn send(
         &self,
         metadata: &MetadataMap,
         request: impl Unary,
-    ) -> Result<Asked, Status> {
-        Ok(self.api.send(Caller::of(metadata), request.to_member(self)?))
+    ) -> Result<AskedForList, Status> {
+        Ok(AskedForList::send(&self.api, Caller::of(metadata), request.to_member(self)?))
     }
 
     async fn respond<U: Unary>(&self, request: Request<U>) -> Result<Response<U::Answer>, Status> {
         let (metadata, _, request) = request.into_parts();
-        let (header, body) = self.send(&metadata, request)?.answer().await?;
+        let request = request.to_member(self)?;
+        let (header, body) = self.api.ask(&metadata, request).await?;
         Ok(Response::new(U::to_client(header, body)))
     }
 }

@@ -10,6 +10,7 @@ mod backup;
 pub(crate) mod health;
 pub(crate) mod kv;
 pub(crate) mod lease;
+pub(crate) mod list;
 pub(crate) mod maintenance;
 pub(crate) mod members;
 mod range_stream;
@@ -17,9 +18,10 @@ mod range_stream;
 pub(crate) mod recipes;
 mod services;
 mod status;
-mod translate;
+pub(crate) mod translate;
 pub(crate) mod watch;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -36,8 +38,9 @@ use tonic::metadata::MetadataMap;
 
 pub(crate) use self::asked::Asked;
 use self::asked::Way;
+use self::list::ListBudget;
 pub(crate) use self::services::Services;
-use crate::driver::handle::{Ended, MemberHandle, Refusal, Sent, WatchStream};
+use crate::driver::handle::{Ended, MemberHandle, Refusal, ScanTaker, Sent, WatchStream};
 use crate::driver::turns::ConnectionId;
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
@@ -54,6 +57,7 @@ pub(crate) const UNREAD: usize = 4;
 pub(crate) struct Api {
     member: MemberHandle,
     metrics: Metrics,
+    lists: Arc<ListBudget>,
     cluster_id: u64,
     /// Whether the member knows a leader.
     led: Receiver<bool>,
@@ -102,8 +106,9 @@ impl Api {
         cluster_id: u64,
         (led, learns): (Receiver<bool>, Receiver<bool>),
         (patience, grace): (Duration, Duration),
+        lists: ListBudget,
     ) -> Api {
-        Api { member, metrics, cluster_id, led, learns, patience, grace }
+        Api { member, metrics, lists: Arc::new(lists), cluster_id, led, learns, patience, grace }
     }
 
     /// The same for the tasks of the runtime in which this is called.
@@ -131,25 +136,29 @@ impl Api {
 
     /// Sends a request at once if there is a leader. Otherwise it is sent while its answer is awaited.
     fn send(&self, caller: Caller, request: Request) -> Asked {
+        self.send_with(caller, request, None)
+    }
+
+    fn send_with(&self, caller: Caller, request: Request, taker: ScanTaker) -> Asked {
         let metrics = (!request.is_read_only()).then(|| self.metrics.clone());
         let is_led = *self.led.borrow();
         let way = if is_led {
-            Way::Taken(self.enqueue(caller, request))
+            Way::Taken(self.enqueue(caller, request, taker))
         } else {
             let api = self.clone();
             Way::AwaitsLeader(Box::pin(async move {
                 api.wait_for_leader(&caller, &request).await?;
-                Ok(api.enqueue(caller, request))
+                Ok(api.enqueue(caller, request, taker))
             }))
         };
         Asked { way, metrics, cluster_id: self.cluster_id }
     }
 
-    fn enqueue(&self, caller: Caller, request: Request) -> Result<Sent, Refusal> {
+    fn enqueue(&self, caller: Caller, request: Request, taker: ScanTaker) -> Result<Sent, Refusal> {
         if *self.learns.borrow() && !request.is_serializable() {
             return Err(Refusal::Learner);
         }
-        self.member.send(caller.token, request)
+        self.member.send_with(caller.token, request, taker)
     }
 
     fn header_of(&self, answer: &Response) -> ResponseHeader {

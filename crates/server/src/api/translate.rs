@@ -57,7 +57,7 @@ fn from_operation(operation: ResponseOp) -> pb::ResponseOp {
     pb::ResponseOp { response: Some(response) }
 }
 
-pub(super) fn from_key_value(kv: KeyValue) -> mvccpb::KeyValue {
+pub(crate) fn from_key_value(kv: KeyValue) -> mvccpb::KeyValue {
     mvccpb::KeyValue {
         key: kv.key,
         value: kv.value,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_member::{
     BackupStart, Config, Error, Input, Request, Response, StreamRequest, StreamResponse,
 };
-use quorate_mvcc::{HistoryReader, Part, StreamId};
+use quorate_mvcc::{HistoryReader, Part, Scan, ScanPart, StreamId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -35,6 +35,19 @@ pub(crate) struct QueuedRequest {
     pub(crate) credential: Option<String>,
     pub(crate) request: Request,
     pub(crate) answer: oneshot::Sender<Result<Response, Error>>,
+    pub(crate) taker: ScanTaker,
+}
+
+/// Where the scan of a large read goes, if its caller can stream it. The answer follows, with only a header.
+pub(crate) type ScanTaker = Option<oneshot::Sender<Box<Scan>>>;
+
+/// A scan after a step.
+#[derive(Debug)]
+pub(crate) struct Stepped {
+    pub(crate) scan: Box<Scan>,
+    pub(crate) parts: Vec<ScanPart>,
+    /// It waits for the repair of a record.
+    pub(crate) is_blocked: bool,
 }
 
 /// Why a client gets no answer.
@@ -63,6 +76,8 @@ pub(crate) enum Event {
     Authorize(Option<String>, bool, oneshot::Sender<Option<Result<(), Error>>>),
     /// An operator wants the store's unused space freed.
     CleanUp(Cleanup, oneshot::Sender<()>),
+    /// A list reads more of its keys.
+    ContinueScan(Box<Scan>, oneshot::Sender<Result<Stepped, Error>>),
     /// A caller with this token begins a backup.
     BeginBackup(Option<String>, oneshot::Sender<Result<BackupStart, Error>>),
     /// A backup reads more of its changes.
@@ -198,6 +213,15 @@ impl MemberHandle {
         credential: Option<String>,
         request: Request,
     ) -> Result<Sent, Refusal> {
+        self.send_with(credential, request, None)
+    }
+
+    pub(crate) fn send_with(
+        &self,
+        credential: Option<String>,
+        request: Request,
+        taker: ScanTaker,
+    ) -> Result<Sent, Refusal> {
         let (answer, answered) = oneshot::channel();
         if self.events.is_closed() {
             return Err(Refusal::Stopped);
@@ -209,7 +233,7 @@ impl MemberHandle {
         // A hash takes as long as the store is large, so only its client's deadline ends it.
         let patience =
             (!matches!(request, Request::Hash | Request::HashKv(_))).then_some(self.patience);
-        let request = QueuedRequest { credential, request, answer };
+        let request = QueuedRequest { credential, request, answer, taker };
         // If the member or the courier has ended, it drops the request, and nobody answers it.
         if self.open.fetch_add(1, Ordering::Relaxed) == 0 {
             // A request of an idle thread is likely to stay alone, so it does not wait for the courier's turn.
@@ -248,6 +272,13 @@ impl MemberHandle {
         let (answer, answered) = oneshot::channel();
         self.events.send(Event::CleanUp(cleanup, answer)).await.map_err(|_| Refusal::Stopped)?;
         answered.await.map_err(|_| Refusal::Stopped)
+    }
+
+    /// Takes the next step of a scan.
+    pub(crate) async fn continue_scan(&self, scan: Box<Scan>) -> Result<Stepped, Refusal> {
+        let (answer, answered) = oneshot::channel();
+        self.events.send(Event::ContinueScan(scan, answer)).await.map_err(|_| Refusal::Stopped)?;
+        answered.await.map_err(|_| Refusal::Stopped)?.map_err(Refusal::Member)
     }
 
     /// Begins a backup for a caller with this token.

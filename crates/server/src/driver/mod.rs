@@ -26,7 +26,7 @@ use tokio::time::Instant;
 
 use self::cleanups::Cleanups;
 use self::courier::{Delivery, Outbox, Place};
-use self::handle::{Arrival, Event, Inbox, Listener, QueuedRequest};
+use self::handle::{Arrival, Event, Inbox, Listener, QueuedRequest, ScanTaker, Stepped};
 use self::timers::Timers;
 use crate::disk::{Batch, Batches};
 use crate::faults::Faults;
@@ -58,6 +58,8 @@ pub(crate) struct Driver<R> {
     pub(crate) faults: Faults,
 }
 
+type Client = oneshot::Sender<Result<Response, Error>>;
+
 /// Clients that wait for an answer.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
@@ -67,7 +69,7 @@ pub(crate) struct Waiting {
     for_turn: VecDeque<(QueuedRequest, Place)>,
     cleanups: Cleanups,
     last: u64,
-    clients: BTreeMap<RequestToken, (oneshot::Sender<Result<Response, Error>>, Place)>,
+    clients: BTreeMap<RequestToken, (Client, Place, ScanTaker)>,
 }
 
 /// Why the member has ended.
@@ -90,18 +92,14 @@ enum Turn {
 }
 
 impl Waiting {
-    fn add(
-        &mut self,
-        client: oneshot::Sender<Result<Response, Error>>,
-        place: Place,
-    ) -> RequestToken {
+    fn add(&mut self, client: Client, place: Place, taker: ScanTaker) -> RequestToken {
         self.last += 1;
         let token = RequestToken(self.last);
-        self.clients.insert(token, (client, place));
+        self.clients.insert(token, (client, place, taker));
         token
     }
 
-    fn take(&mut self, token: RequestToken) -> (oneshot::Sender<Result<Response, Error>>, Place) {
+    fn take(&mut self, token: RequestToken) -> (Client, Place, ScanTaker) {
         self.clients.remove(&token).expect("a request is answered once")
     }
 }
@@ -218,6 +216,15 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 self.waiting.cleanups.begin(cleanup, client, &mut self.member);
                 return self.perform_outputs();
             }
+            Event::ContinueScan(mut scan, answer) => {
+                let mut parts = Vec::new();
+                let result = self.member.continue_scan(&mut scan, &mut parts, self.reader.as_ref());
+                let _ = answer.send(result.map(|went_on| Stepped {
+                    scan,
+                    parts,
+                    is_blocked: !went_on,
+                }));
+            }
             Event::BeginBackup(shown, answer) => {
                 let _ = answer.send(self.member.begin_backup(shown.as_deref()));
             }
@@ -249,8 +256,8 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             self.waiting.for_leader.push((queued, place));
             return Ok(());
         }
-        let QueuedRequest { credential, request, answer } = queued;
-        let token = self.waiting.add(answer, place);
+        let QueuedRequest { credential, request, answer, taker } = queued;
+        let token = self.waiting.add(answer, place, taker);
         self.step(Input::Request { token, credential, request })
     }
 
@@ -269,7 +276,24 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             // The member publishes itself in its next round of upkeep, and is ready only then.
             self.member.handle(self.clock.now(), Input::Timer(Timer::Upkeep), self.reader.as_ref());
         }
+        self.hand_over_scans();
         self.perform_outputs()
+    }
+
+    /// Gives the scans that have just begun to those of their clients that can stream them.
+    fn hand_over_scans(&mut self) {
+        let has_taker =
+            |token: &RequestToken| matches!(self.waiting.clients.get(token), Some((_, _, Some(_))));
+        let begun: Vec<_> = self.member.scans().map(|(token, _)| token).filter(has_taker).collect();
+        for token in begun {
+            if let Some((header, scan)) = self.member.take_scan(token)
+                && let (client, place, Some(taker)) = self.waiting.take(token)
+            {
+                // The client may be gone.
+                let _ = taker.send(Box::new(scan));
+                self.outbox.add(place, Delivery::Answer(client, Ok(header)));
+            }
+        }
     }
 
     fn perform_outputs(&mut self) -> Result<(), HaltReason> {
@@ -277,7 +301,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             match output {
                 Output::Send(message) => self.links.send(message),
                 Output::Reply { token, result } => {
-                    let (client, place) = self.waiting.take(token);
+                    let (client, place, _) = self.waiting.take(token);
                     self.outbox.add(place, Delivery::Answer(client, result));
                 }
                 Output::Watch { stream, result } => {

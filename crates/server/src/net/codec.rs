@@ -22,14 +22,21 @@ pub(crate) const PREFIX: usize = 5;
 /// A message as gRPC sends it without compression, for callers that pass tonic by.
 pub(crate) fn framed(message: &impl Message) -> Result<Vec<u8>, Status> {
     let length = message.encoded_len();
+    let prefix = prefix(length as u64)?;
+    let mut bytes = Vec::with_capacity(PREFIX + length);
+    bytes.put_slice(&prefix);
+    message.encode_raw(&mut bytes);
+    Ok(bytes)
+}
+
+/// The prefix of a message that is not compressed.
+pub(crate) fn prefix(length: u64) -> Result<[u8; PREFIX], Status> {
     let told = u32::try_from(length).map_err(|_| {
         Status::resource_exhausted(format!("grpc: message too large ({length} bytes)"))
     })?;
-    let mut bytes = Vec::with_capacity(PREFIX + length);
-    bytes.put_u8(0);
-    bytes.put_u32(told);
-    message.encode_raw(&mut bytes);
-    Ok(bytes)
+    let mut prefix = [0; PREFIX];
+    prefix[1..].copy_from_slice(&told.to_be_bytes());
+    Ok(prefix)
 }
 
 #[derive(Debug)]

@@ -1,8 +1,10 @@
-//! Answers the plainest gRPC calls for keys without tonic: one message that is not compressed, and has arrived
-//! in one frame along with its headers. Nearly every call is one of them.
+//! Answers the gRPC calls for keys without tonic's server, which treats each call as a pair of streams. That
+//! costs more than the member's work on a put, and it can send no message that it does not hold whole.
 //!
-//! tonic treats each call as a pair of streams, which costs more than the member's work on a put. It still gets
-//! every other call, and so refuses whatever is wrong with a message in its own words.
+//! Nearly every request is not compressed, and has arrived in one frame along with its headers. tonic
+//! decodes the others, and so refuses whatever is wrong with a message in its own words.
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 use http_body_util::StreamBody;
@@ -11,70 +13,130 @@ use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Request, Response};
 use prost::Message;
 use quorate_proto::etcdserverpb as pb;
+use tokio::time::Instant;
 use tokio_stream::StreamExt;
-use tonic::Status;
 use tonic::body::Body;
+use tonic::codec::{Codec as _, CompressionEncoding};
 use tonic::codegen::{Service, StdError};
 use tonic::metadata::MetadataMap;
+use tonic::{Status, Streaming};
 
-use super::codec::framed;
+use super::codec::{Codec, framed};
+use super::lists::{self, Format, PROTOBUF};
 use super::messages::Messages;
 use super::router::Answer;
 use super::stubs::etcdserverpb::kv_server::KvServer;
 use crate::api::kv::{KvService, Unary};
+use crate::api::list::{Answered, AskedForList, List};
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
 /// The service for keys, and tonic's server around it.
 pub(crate) struct Direct {
-    pub(crate) service: KvService,
+    pub(crate) service: Arc<KvService>,
+    /// The size limit of a request, also after it is decompressed.
+    pub(crate) max_message: usize,
     pub(crate) server: KvServer<KvService>,
 }
 
 impl Direct {
     /// Answers a call of one of the service's methods.
-    pub(super) fn answer<B>(&self, method: &str, mut request: Request<Messages<B>>) -> Answer
+    pub(super) fn answer<B>(
+        &self,
+        method: &str,
+        request: Request<Messages<B>>,
+        deadline: Option<Instant>,
+    ) -> Answer
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
-        let is_plain = !request.headers().contains_key(ENCODING);
-        let message = is_plain.then(|| request.body_mut().peek()).flatten();
-        let headers = request.headers_mut();
-        let answer = message.and_then(|message| match method {
-            "Range" => self.call::<pb::RangeRequest>(headers, message),
-            "Put" => self.call::<pb::PutRequest>(headers, message),
-            "Txn" => self.call::<pb::TxnRequest>(headers, message),
-            "DeleteRange" => self.call::<pb::DeleteRangeRequest>(headers, message),
-            _ => None,
-        });
-        answer.unwrap_or_else(|| self.server.clone().call(request.map(Body::new)))
+        let format = request.extensions().get().copied().unwrap_or(Some(&PROTOBUF));
+        let Some(format) = format else { return self.server.clone().call(request.map(Body::new)) };
+        let call = Call { service: Arc::clone(&self.service), format, deadline };
+        let encoding = match request.headers().get(ENCODING).map(HeaderValue::as_bytes) {
+            None | Some(b"identity") => None,
+            Some(b"gzip") => Some(CompressionEncoding::Gzip),
+            Some(_) => return self.server.clone().call(request.map(Body::new)),
+        };
+        match method {
+            "Range" => self.call::<pb::RangeRequest, B>(request, encoding, call),
+            "Put" => self.call::<pb::PutRequest, B>(request, encoding, call),
+            "Txn" => self.call::<pb::TxnRequest, B>(request, encoding, call),
+            "DeleteRange" => self.call::<pb::DeleteRangeRequest, B>(request, encoding, call),
+            _ => self.server.clone().call(request.map(Body::new)),
+        }
     }
 
-    /// Takes the headers and answers, unless the message cannot be decoded.
-    fn call<U>(&self, headers: &mut HeaderMap, message: Bytes) -> Option<Answer>
+    fn call<U, B>(
+        &self,
+        request: Request<Messages<B>>,
+        encoding: Option<CompressionEncoding>,
+        call: Call,
+    ) -> Answer
     where
         U: Unary<Answer: Message> + Message + Default + 'static,
+        B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
-        let message = U::decode(message).ok()?;
-        let metadata = MetadataMap::from_headers(std::mem::take(headers));
-        let asked = self.service.send(&metadata, message);
-        Some(Box::pin(async move {
-            let answer = match asked {
-                Ok(asked) => asked.answer().await.map_err(Status::from),
-                Err(refusal) => Err(refusal),
-            };
-            let answer = answer.and_then(|(header, body)| framed(&U::to_client(header, body)));
-            Ok(answer.map_or_else(Status::into_http, respond))
-        }))
+        let (head, mut body) = request.into_parts();
+        let metadata = MetadataMap::from_headers(head.headers);
+        if let Some(message) = body.peek().and_then(|message| U::decode(message).ok()) {
+            let asked = self.service.send(&metadata, message);
+            return Box::pin(async move {
+                Ok(call.answer::<U>(asked).await.unwrap_or_else(Status::into_http))
+            });
+        }
+        let decoder = Codec::<(), U>::default().decoder();
+        let mut messages =
+            Streaming::new_request(decoder, Body::new(body), encoding, Some(self.max_message));
+        Box::pin(async move {
+            let message = messages.next().await;
+            drop(messages);
+            let message =
+                message.unwrap_or_else(|| Err(Status::internal("Missing request message.")));
+            let asked = message.and_then(|message| call.service.send(&metadata, message));
+            Ok(call.answer::<U>(asked).await.unwrap_or_else(Status::into_http))
+        })
     }
 }
 
-/// The answer with this message, and the status behind it.
-fn respond(message: Vec<u8>) -> Response<Body> {
+/// What a call needs if its answer is a list.
+struct Call {
+    service: Arc<KvService>,
+    format: &'static Format,
+    deadline: Option<Instant>,
+}
+
+impl Call {
+    async fn answer<U: Unary<Answer: Message>>(
+        self,
+        asked: Result<AskedForList, Status>,
+    ) -> Result<Response<Body>, Status> {
+        let (header, scan) = match asked?.answer().await? {
+            (header, Answered::Whole(body)) => {
+                return Ok(respond(whole(framed(&U::to_client(header, body))?)));
+            }
+            (header, Answered::InSteps(scan)) => (header, scan),
+        };
+        // Boxed, so that the many small calls do not carry its size.
+        Box::pin(async move {
+            let list = List::begin(self.service.api.clone(), header, scan).await;
+            let mut response = respond(lists::body(list, *self.format, self.deadline).await?);
+            response.extensions_mut().insert(self.format);
+            Ok(response)
+        })
+        .await
+    }
+}
+
+/// A message, and the status behind it.
+fn whole(message: Vec<u8>) -> Body {
     let status = one_header(Status::GRPC_STATUS, "0");
     let frames = [Frame::data(Bytes::from(message)), Frame::trailers(status)];
-    let body = StreamBody::new(tokio_stream::iter(frames).map(Ok::<_, Status>));
-    let mut response = Response::new(Body::new(body));
+    Body::new(StreamBody::new(tokio_stream::iter(frames).map(Ok::<_, Status>)))
+}
+
+fn respond(body: Body) -> Response<Body> {
+    let mut response = Response::new(body);
     *response.headers_mut() = one_header(CONTENT_TYPE, "application/grpc");
     response
 }

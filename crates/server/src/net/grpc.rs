@@ -96,7 +96,7 @@ impl Grpc {
             Some(method) if !method.takes_stream() => Messages::first(body, self.limits),
             _ => Messages::all(body, self.limits, method.cloned()),
         });
-        let answer = self.route(request, method.map(|method| &**method), connection);
+        let answer = self.route(request, method.map(|method| &**method), deadline, connection);
         Box::pin(finish(answer, deadline, call))
     }
 
@@ -104,13 +104,14 @@ impl Grpc {
         &self,
         mut request: Request<Messages<B>>,
         method: Option<&Method>,
+        deadline: Option<Instant>,
         connection: ConnectionId,
     ) -> Answer
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
         if let Some(method) = method.filter(|method| method.is_of(kv_server::SERVICE_NAME)) {
-            return self.kv.answer(method.name(), request);
+            return self.kv.answer(method.name(), request, deadline);
         }
         request.extensions_mut().insert(connection);
         if method.is_some_and(|method| method.is_of(watch_server::SERVICE_NAME)) {

@@ -25,6 +25,7 @@ mod health;
 mod http;
 mod limits;
 mod listener;
+mod lists;
 mod login;
 mod messages;
 mod refusals;

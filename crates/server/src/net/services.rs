@@ -110,7 +110,7 @@ impl Services {
             .add_service(described());
         let grpc = Arc::new(Grpc {
             routes: services.prepare(),
-            kv: Direct { service: self.kv(), server: kv },
+            kv: Direct { service: Arc::new(self.kv()), max_message: self.max_message, server: kv },
             watch,
             signer: self.signer.clone(),
             limits: Limits::new(self.max_message),

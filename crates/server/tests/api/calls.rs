@@ -77,7 +77,6 @@ async fn a_request_that_is_no_grpc_call_or_is_late_writes_nothing() {
     assert_eq!(http::request(&server.client_url, &line, &[kind], text).await.code, 404);
     assert_eq!(server.client().range(get("k")).await.expect("it answers").count, 0);
 
-    // The second one goes through tonic.
     for head in [typed("application/grpc+proto"), grpc(PUT).header("grpc-encoding", "identity")] {
         assert_eq!(call(&server, head, message.clone()).await, (200, Code::Ok, String::new()));
     }

@@ -275,9 +275,9 @@ async fn a_streamed_range_equals_the_whole_range() {
         client.put(put(&format!("k{number:04}"), vec![b'v'; 1_000])).await.expect("it is written");
     }
     for (range, parts) in [
-        (all(), 3..=20),
-        (RangeRequest { limit: 25, ..all() }, 2..=3),
-        (RangeRequest { sort_order: 2, ..all() }, 1..=1),
+        (all(), 20..=50),
+        (RangeRequest { limit: 100, ..all() }, 2..=3),
+        (RangeRequest { sort_order: 2, ..all() }, 20..=50),
         (RangeRequest { count_only: true, ..all() }, 1..=1),
     ] {
         let whole = client.range(range.clone()).await.expect("it is read");

@@ -12,6 +12,7 @@ mod health;
 mod http;
 mod kv;
 mod leases;
+mod lists;
 mod locks;
 mod logins;
 mod maintenance;

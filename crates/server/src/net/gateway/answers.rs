@@ -1,6 +1,7 @@
 //! Turns the answer to a gRPC call into JSON: fields in the order and with the names of the `.proto` files,
 //! bytes in base64, and 64-bit numbers as strings.
 
+use bytes::Buf;
 use futures_util::stream::{BoxStream, StreamExt as _};
 use hyper::{Response, StatusCode};
 use prost_reflect::{DynamicMessage, MessageDescriptor, SerializeOptions};
@@ -28,18 +29,22 @@ impl Decoder for ToJson {
     type Error = Status;
 
     fn decode(&mut self, bytes: &mut DecodeBuf<'_>) -> Result<Option<String>, Status> {
-        let message = DynamicMessage::decode(self.0.clone(), bytes);
-        let mut message = message.map_err(|error| Status::internal(error.to_string()))?;
-        // etcd's parts of a backup have no header, and scripts match on how they begin.
-        if self.0.name() == "SnapshotResponse" {
-            message.clear_field_by_name("header");
-        }
-        let mut json = serde_json::Serializer::new(Vec::new());
-        let options = SerializeOptions::new().use_proto_field_name(true);
-        let written = message.serialize_with_options(&mut json, &options);
-        written.map_err(|error| Status::internal(error.to_string()))?;
-        Ok(Some(String::from_utf8(json.into_inner()).expect("JSON is UTF-8")))
+        to_json(&self.0, bytes).map(Some)
     }
+}
+
+pub(super) fn to_json(kind: &MessageDescriptor, bytes: impl Buf) -> Result<String, Status> {
+    let message = DynamicMessage::decode(kind.clone(), bytes);
+    let mut message = message.map_err(|error| Status::internal(error.to_string()))?;
+    // etcd's parts of a backup have no header, and scripts match on how they begin.
+    if kind.name() == "SnapshotResponse" {
+        message.clear_field_by_name("header");
+    }
+    let mut json = serde_json::Serializer::new(Vec::new());
+    let options = SerializeOptions::new().use_proto_field_name(true);
+    let written = message.serialize_with_options(&mut json, &options);
+    written.map_err(|error| Status::internal(error.to_string()))?;
+    Ok(String::from_utf8(json.into_inner()).expect("JSON is UTF-8"))
 }
 
 /// An answer as a stream has it.

@@ -6,6 +6,7 @@
 
 mod answers;
 mod json;
+mod lists;
 mod paths;
 mod requests;
 mod websocket;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::response::Response;
 use futures_util::{StreamExt as _, stream};
+use http_body_util::BodyExt as _;
 use hyper::header::{AUTHORIZATION, HeaderName, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use prost_reflect::MethodDescriptor;
@@ -29,6 +31,7 @@ pub(crate) use self::websocket::{Upgrade, is_websocket};
 use super::deadline;
 use super::grpc::Grpc;
 use super::http::in_json;
+use super::lists::Format;
 use super::login::Peer;
 use super::messages::Limits;
 use super::router::Client;
@@ -66,7 +69,13 @@ impl Gateway {
             return refusal(&Status::unimplemented("Method Not Allowed"));
         }
         let (head, body) = request.into_parts();
-        let mut answers = self.call(&method, &head.headers, body, client.connection).await;
+        let called = self.send(&method, &head.headers, body, client.connection, Some(&lists::JSON));
+        let mut answers = match called.await {
+            Ok(list) if list.extensions().get::<&Format>().is_some() => {
+                return success(Body::new(list.into_body()));
+            }
+            called => to_answers(&method, called),
+        };
         // The status of HTTP is that of the first answer.
         let first = answers.next().await;
         if !method.is_server_streaming() {
@@ -103,35 +112,41 @@ impl Gateway {
         body: Body,
         connection: ConnectionId,
     ) -> Answers {
-        let called = async {
-            let timeout = deadline::timeout(headers).map_err(|text| {
-                Status::invalid_argument(format!("invalid grpc-timeout: {text}"))
-            })?;
-            // In etcd's gateway, zero stands for no timeout.
-            let timeout = timeout.filter(|timeout| !timeout.is_zero());
-            let deadline = timeout.map(|timeout| Instant::now() + timeout);
-            let requests = Requests::new(body, method.input(), self.limits());
-            let messages = match method.is_client_streaming() {
-                true => requests.all(),
-                false => deadline::within(deadline, requests.only()).await??,
-            };
-            let permit = deadline::within(deadline, self.wait_for_permit()).await??;
-            let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
-            let mut request = Request::post(path).body(messages).expect("the path is valid");
-            *request.headers_mut() = metadata(headers);
-            // As in etcd, the name in a client's certificate identifies nobody here.
-            let Ok(response) =
-                self.grpc.call(request, deadline, connection, &Peer::default()).await;
-            Ok((answers::of(method.output(), response)?, permit))
+        to_answers(method, self.send(method, headers, body, connection, None).await)
+    }
+
+    /// The same, but returns the service's response, which streams a list if it has a format for it.
+    async fn send(
+        &self,
+        method: &MethodDescriptor,
+        headers: &HeaderMap,
+        body: Body,
+        connection: ConnectionId,
+        format: Option<&'static Format>,
+    ) -> Called {
+        let timeout = deadline::timeout(headers)
+            .map_err(|text| Status::invalid_argument(format!("invalid grpc-timeout: {text}")))?;
+        // In etcd's gateway, zero stands for no timeout.
+        let timeout = timeout.filter(|timeout| !timeout.is_zero());
+        let deadline = timeout.map(|timeout| Instant::now() + timeout);
+        let requests = Requests::new(body, method.input(), self.limits());
+        let messages = match method.is_client_streaming() {
+            true => requests.all(),
+            false => deadline::within(deadline, requests.only()).await??,
         };
-        match called.await {
-            Ok((answers, permit)) => answers
-                .inspect(move |_| {
-                    let _held_by_the_stream = &permit;
-                })
-                .boxed(),
-            Err(refusal) => stream::iter([Err(refusal)]).boxed(),
-        }
+        let permit = deadline::within(deadline, self.wait_for_permit()).await??;
+        let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
+        let mut request = Request::post(path).body(messages).expect("the path is valid");
+        *request.headers_mut() = metadata(headers);
+        request.extensions_mut().insert(format);
+        // As in etcd, the name in a client's certificate identifies nobody here.
+        let Ok(response) = self.grpc.call(request, deadline, connection, &Peer::default()).await;
+        Ok(response.map(|body| {
+            tonic::body::Body::new(body.map_frame(move |frame| {
+                let _held_by_the_body = &permit;
+                frame
+            }))
+        }))
     }
 
     async fn wait_for_permit(&self) -> Result<OwnedSemaphorePermit, Status> {
@@ -139,6 +154,13 @@ impl Gateway {
         let what = "the gateway has as many calls under way as --max-concurrent-streams allows";
         permit.await.ok().and_then(Result::ok).ok_or_else(|| Status::resource_exhausted(what))
     }
+}
+
+type Called = Result<hyper::Response<tonic::body::Body>, Status>;
+
+fn to_answers(method: &MethodDescriptor, called: Called) -> Answers {
+    let answers = called.and_then(|response| answers::of(method.output(), response));
+    answers.unwrap_or_else(|refusal| stream::iter([Err(refusal)]).boxed())
 }
 
 /// The metadata of the call: `Authorization`, and each `Grpc-Metadata-…` whose name gRPC does not reserve.

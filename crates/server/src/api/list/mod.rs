@@ -1,0 +1,193 @@
+//! A list: a read whose answer is too large to be made at once. Its task fetches the keys from the member
+//! step by step, as fast as its client takes them, within the server's [budget](ListBudget).
+//!
+//! The member keeps nothing of a list, so dropping one ends all its work.
+
+mod budget;
+
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::time::Duration;
+
+use quorate_member::{Error, Request, ResponseBody};
+use quorate_mvcc::{KeyValue, ResponseOp, Scan, ScanPart};
+use quorate_proto::etcdserverpb::ResponseHeader;
+use quorate_proto::etcdserverpb::response_op::Response;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Status;
+
+pub(crate) use self::budget::ListBudget;
+use self::budget::Share;
+use super::{Api, Asked, Caller, translate};
+use crate::driver::handle::Refusal;
+
+/// The size of the pieces in which a connection gets a list. It holds a few of them beside the budget.
+pub(crate) const PIECE_BYTES: usize = 64 << 10;
+/// One list takes at most this fraction of the pool for sorts, or of that for whole answers.
+const LISTS_A_POOL: u64 = 4;
+/// The memory that a sort gets for each key within its limit.
+const SORTED_KEY_BYTES: u64 = 16 << 10;
+/// How long a client may take for the keys of one step while other lists wait for their memory.
+const MAX_STALL: Duration = Duration::from_secs(10);
+/// The pause before a list looks again whether a damaged record is repaired.
+const REPAIR_PAUSE: Duration = Duration::from_millis(50);
+
+/// A request on its way to the member, whose answer may be a list.
+pub(crate) struct AskedForList {
+    asked: Asked,
+    scan: Option<oneshot::Receiver<Box<Scan>>>,
+}
+
+pub(crate) enum Answered {
+    Whole(ResponseBody),
+    /// See [`List::begin`].
+    InSteps(Box<Scan>),
+}
+
+impl AskedForList {
+    pub(super) fn send(api: &Api, caller: Caller, request: Request) -> AskedForList {
+        let (taker, scan) = request.is_read_only().then(oneshot::channel).unzip();
+        AskedForList { asked: api.send_with(caller, request, taker), scan }
+    }
+
+    pub(crate) async fn answer(self) -> Result<(ResponseHeader, Answered), Refusal> {
+        let (header, body) = self.asked.answer().await?;
+        let scan = self.scan.and_then(|mut scan| scan.try_recv().ok());
+        Ok((header, scan.map_or(Answered::Whole(body), Answered::InSteps)))
+    }
+}
+
+/// The keys of one step, and their memory.
+pub(crate) struct Step {
+    pub(crate) parts: Vec<ScanPart>,
+    share: Share,
+}
+
+impl Step {
+    /// A key may keep as many other bytes of a read from the disk alive, or be held with its encoding.
+    fn bytes(&self) -> u64 {
+        let bytes = |kv: &KeyValue| 2 * (size_of::<KeyValue>() + kv.key.len() + kv.value.len());
+        self.parts.iter().flat_map(|part| &part.kvs).map(bytes).sum::<usize>() as u64
+    }
+}
+
+/// What a first pass has learned of a list.
+pub(crate) struct Outline {
+    /// The answer, in which one empty key stands for all keys of a range that has any.
+    pub(crate) response: Response,
+    /// For each of these ranges, the size of its keys.
+    pub(crate) sizes: Vec<u64>,
+}
+
+pub(crate) struct List {
+    api: Api,
+    header: ResponseHeader,
+    /// `None` once the member has no more to do with the list.
+    scan: Option<Box<Scan>>,
+    sort_share: Option<Share>,
+    /// The whole answer, if the first pass could keep it.
+    kept: VecDeque<Step>,
+}
+
+impl List {
+    /// Waits for the memory to sort in, if the scan needs any.
+    pub(crate) async fn begin(api: Api, header: ResponseHeader, mut scan: Box<Scan>) -> List {
+        let sorts = &api.lists.sorts;
+        let wanted = scan.sorted_keys().saturating_mul(SORTED_KEY_BYTES);
+        let bytes = wanted.min(sorts.bytes() / LISTS_A_POOL);
+        scan.limit_sorts(bytes);
+        let sort_share = if bytes > 0 { Some(sorts.take(bytes).await) } else { None };
+        List { api, header, scan: Some(scan), sort_share, kept: VecDeque::new() }
+    }
+
+    /// Reads the list once, since a message begins with its length, and the index knows the sizes of
+    /// records only roughly. The keys of a small list are kept if there is room; others are read again.
+    pub(crate) async fn measure(&mut self, size: fn(&KeyValue) -> u64) -> Result<Outline, Refusal> {
+        let budget = self.api.lists.clone();
+        if let (Some(scan), Some(bytes)) = (&mut self.scan, budget.max_list_bytes) {
+            scan.limit_answer(bytes);
+        }
+        let (mut kept, mut room) =
+            (Some(VecDeque::new()), budget.whole_answers.bytes() / LISTS_A_POOL);
+        let (mut marks, mut sizes) = (Vec::<ScanPart>::new(), Vec::new());
+        while let Some(mut step) = self.next().await? {
+            for part in &mut step.parts {
+                let kvs = std::mem::replace(&mut part.kvs, vec![KeyValue::default()]);
+                if marks.last().is_none_or(|last| last.range != part.range) {
+                    marks.push(part.clone());
+                    sizes.push(0);
+                }
+                sizes[marks.len() - 1] += kvs.iter().map(size).sum::<u64>();
+                part.kvs = kvs;
+            }
+            if sizes.iter().sum::<u64>() > u64::from(u32::MAX) {
+                return Err(Refusal::Member(Error::AnswerTooLarge { took_effect: false }));
+            }
+            kept = kept.and_then(|mut kept| {
+                let bytes = step.bytes();
+                room = room.checked_sub(bytes)?;
+                kept.push_back(Step { share: budget.whole_answers.try_take(bytes)?, ..step });
+                Some(kept)
+            });
+        }
+        let response = self.response(marks);
+        match kept {
+            Some(kept) => (self.kept, self.scan, self.sort_share) = (kept, None, None),
+            None => self.scan.iter_mut().for_each(|scan| scan.rewind()),
+        }
+        Ok(Outline { response, sizes })
+    }
+
+    /// The answer with these keys, after the last step.
+    pub(super) fn response(&self, parts: Vec<ScanPart>) -> Response {
+        match self.scan.as_ref().expect("no step has failed").response(parts) {
+            ResponseOp::Range(range) => {
+                Response::ResponseRange(translate::from_range(self.header, range))
+            }
+            ResponseOp::Txn(txn) => Response::ResponseTxn(translate::from_txn(self.header, txn)),
+            other => unreachable!("a scan answered with {other:?}"),
+        }
+    }
+
+    /// The next keys. The caller has to drop those before, or lists might wait for each other.
+    pub(crate) async fn next(&mut self) -> Result<Option<Step>, Refusal> {
+        let (budget, mut blocked_since) = (&self.api.lists, None);
+        while let Some(scan) = self.scan.take_if(|scan| !scan.is_done()) {
+            let turn = budget.steps.acquire().await.expect("nobody closes it");
+            let share = budget.parts.take(budget.max_step_bytes).await;
+            let stepped = self.api.member.continue_scan(scan).await?;
+            self.scan = Some(stepped.scan);
+            let mut step = Step { parts: stepped.parts, share };
+            if !step.parts.is_empty() {
+                step.share.shrink_to(step.bytes());
+                return Ok(Some(step));
+            }
+            drop((turn, step));
+            if !stepped.is_blocked {
+                blocked_since = None;
+            } else if blocked_since.get_or_insert_with(Instant::now).elapsed() < self.api.patience {
+                sleep(REPAIR_PAUSE).await;
+            } else {
+                return Err(Refusal::Member(Error::TimedOut));
+            }
+        }
+        Ok(self.kept.pop_front())
+    }
+
+    /// Waits until the client has taken the keys of a step. It may be as slow as it likes, unless other
+    /// lists wait for the memory that it holds.
+    pub(crate) async fn deliver(&self, sending: impl Future<Output = ()>) -> Result<(), Status> {
+        let (mut sending, budget) = (pin!(sending), &self.api.lists);
+        while timeout(MAX_STALL, &mut sending).await.is_err() {
+            let holds_parts = self.scan.is_some() && budget.parts.is_awaited();
+            if holds_parts || self.sort_share.is_some() && budget.sorts.is_awaited() {
+                return Err(Status::resource_exhausted(
+                    "etcdserver: the client reads its answer too slowly while others wait for memory; \
+                     read faster, or raise --list-memory-bytes",
+                ));
+            }
+        }
+        Ok(())
+    }
+}

@@ -27,4 +27,5 @@ mod scans;
 mod snapshots;
 mod space;
 mod started_over;
+mod steps;
 mod watches;

@@ -8,12 +8,15 @@ use quorate_raft::{EntryRange, LogIndex, Snapshot};
 
 use crate::config::Time;
 
-/// The entries and snapshots to apply, in order. They wait here while a record that they need is damaged.
+/// The entries and snapshots to apply, in order. They wait here for their step, and while a record
+/// that they need is damaged.
 #[derive(Debug, Default)]
 pub(crate) struct ApplyQueue {
     next: VecDeque<Next>,
     /// Behind which entry it waits, and since when.
     held_up: Option<(LogIndex, Time)>,
+    /// Applying has spent the budget of a step, and goes on with the next step of long work.
+    pub(crate) is_paused: bool,
 }
 
 #[derive(Debug)]
@@ -42,6 +45,12 @@ impl ApplyQueue {
             self.held_up = None;
         }
         next
+    }
+
+    /// Takes back what a step has left over.
+    pub(crate) fn put_back(&mut self, rest: Next) {
+        self.held_up = None;
+        self.next.push_front(rest);
     }
 
     /// Damage keeps the first of these entries from being applied.

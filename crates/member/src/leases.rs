@@ -40,6 +40,8 @@ use crate::request::{Request, RequestToken, ResponseBody};
 #[derive(Debug)]
 pub(crate) struct Leases {
     lessor: Lessor,
+    /// No lease expires before this entry is applied.
+    expiries_from: LogIndex,
     /// Of this member's clients, for the leader.
     questions: Questions,
 }
@@ -64,7 +66,7 @@ pub(crate) enum OnAppend {
 
 impl Leases {
     pub(crate) fn new(lessor: Lessor, first_question: u64) -> Leases {
-        Leases { lessor, questions: Questions::new(first_question) }
+        Leases { lessor, expiries_from: LogIndex::ZERO, questions: Questions::new(first_question) }
     }
 
     /// How many questions to the leader are open.
@@ -276,8 +278,17 @@ impl Leases {
         }
     }
 
+    /// Lets no lease expire until an entry is applied. Renewals wait behind a long write like other
+    /// reads, and their holders must not lose their leases for that.
+    pub(crate) fn put_off_expiries(&mut self, until: LogIndex) {
+        self.expiries_from = until;
+    }
+
     /// The revocation of the lease whose deadline passed first, if this member leads.
     pub(crate) fn next_expiry(&mut self, core: &Core) -> Option<Proposal> {
+        if core.state.applied < self.expiries_from {
+            return None;
+        }
         let id = self.lessor.due()?;
         let lease = core.state.store.leases().get(id).expect("what has a deadline is there");
         let revoke = LeaseRevokeRequest { id, grant: Some(lease.grant) };

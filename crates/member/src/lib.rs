@@ -52,6 +52,7 @@ mod member;
 mod member_changes;
 mod members;
 pub mod membership;
+mod opening;
 mod pending_requests;
 mod proposals;
 mod quota;

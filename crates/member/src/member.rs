@@ -34,6 +34,7 @@ use crate::leases::{Leases, Proposal};
 use crate::lessor::Lessor;
 use crate::log_upkeep::LogUpkeep;
 use crate::member_changes::Silences;
+use crate::opening::Opening;
 use crate::pending_requests::PendingRequests;
 use crate::quota::Quota;
 use crate::read_lease::ReadLease;
@@ -57,6 +58,7 @@ pub struct Member {
     leases: Leases,
     watches: Streams,
     pub(crate) snapshots: Snapshots,
+    opening: Opening,
     upkeep: Upkeep,
     log_upkeep: LogUpkeep,
     quota: Quota,
@@ -108,6 +110,7 @@ impl Member {
             leases: Leases::new(Lessor::new(&config), first),
             watches: Streams::new(Watches::new(config.watches, &store)),
             snapshots: Snapshots::new(kept),
+            opening: Opening::default(),
             upkeep: Upkeep::default(),
             log_upkeep: LogUpkeep::default(),
             quota: Quota::default(),
@@ -121,7 +124,8 @@ impl Member {
                 config,
                 now: Time(0),
                 is_reconfiguration_strict: true,
-                step_limit: Member::DEFAULT_STEP_LIMIT,
+                // A start applies all that its log says is committed: no peer waits for it yet.
+                step_limit: u64::MAX,
                 consensus: Consensus::new(raft, journal, read_lease),
                 state: AppliedState {
                     store,
@@ -147,6 +151,7 @@ impl Member {
             member.step(Event::Timer(TimerKind::Jitter));
         }
         member.finish(disk);
+        member.set_step_limit(Member::DEFAULT_STEP_LIMIT);
         member
     }
 
@@ -319,6 +324,9 @@ impl Member {
             Timer::Compaction => {
                 self.has_pending_work = false;
                 self.continue_scans(disk);
+                self.core.consensus.apply_queue.is_paused = false;
+                self.opening.is_paused = false;
+                self.finish_snapshot(disk);
                 self.upkeep.carry_out_compactions(&mut self.core, &mut self.actions, disk);
                 self.hashes.step(&self.core, &mut self.actions, disk);
             }
@@ -343,7 +351,7 @@ impl Member {
         if self.upkeep.is_awaited {
             self.actions.continue_work();
         }
-        self.finish_snapshot(batch, disk);
+        self.finish_snapshot(disk);
         self.snapshots.begin_fetching(batch, &mut self.core, &mut self.actions, disk);
         self.carry_out_actions();
         self.upkeep.halt_if_noted(batch, &mut self.actions);

@@ -10,7 +10,7 @@
 //! | [`Arriving`], being fetched | its last chunk is here | it is complete |
 //! | [`Arriving`], complete, of the leader | a leader is known | consensus takes it, and it is being installed, or it is forgotten |
 //! | [`Arriving`], complete, [offered](offers) | the log here has committed its last entry | it is being written |
-//! | being installed | its file is durable | the store becomes it, and it is the only one kept |
+//! | being installed | its file is durable, and its store opened | the store becomes it, and it is the only one kept |
 //! | [`Writing`] | its file is durable | it is kept, and the log before it compacted; if it was fetched, the store becomes it |
 //! | kept | two newer ones are | its file goes, and the segments that only it names |
 //!
@@ -86,6 +86,9 @@ impl Snapshots {
         if self.being_written.is_some() || self.being_installed.is_some() || is_behind {
             return;
         }
+        if core.state.store.is_in_long_write() {
+            return;
+        }
         let last = raft.view().snapshot.index;
         let soon = self.needs_new || journal.bytes() >= core.config.snapshot_bytes;
         let due = if soon { 1 } else { core.config.snapshot_every };
@@ -114,9 +117,20 @@ impl Snapshots {
         self.being_written = Some(Writing { batch, state, is_fetched });
     }
 
-    /// The snapshot that is durable with this batch.
-    pub(crate) fn take_written(&mut self, batch: BatchId) -> Option<Writing> {
-        self.being_written.take_if(|writing| writing.batch <= batch)
+    /// The snapshot that was being written, once it is durable.
+    pub(crate) fn written(&self, core: &Core) -> Option<&Writing> {
+        self.being_written
+            .as_ref()
+            .filter(|writing| core.consensus.journal.is_durable(writing.batch))
+    }
+
+    pub(crate) fn take_written(&mut self) -> Writing {
+        self.being_written.take().expect("it was written")
+    }
+
+    /// The leader's snapshot, which consensus has taken.
+    pub(crate) fn installed(&self) -> &StoredSnapshot {
+        self.being_installed.as_ref().expect("it came, and was written")
     }
 
     /// Consensus has taken the leader's snapshot in place of its log.

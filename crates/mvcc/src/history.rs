@@ -6,6 +6,7 @@
 use quorate_vfs::Disk;
 
 use crate::error::{Error, Failure};
+use crate::key_range::KeyRange;
 use crate::lease::{LeaseCheckpoint, LeaseGrantRequest};
 use crate::lease_table::Ttl;
 use crate::meter::{CHANGE_WORK, RECORD_WORK};
@@ -188,7 +189,7 @@ impl Store {
                 LeaseCheckpoint { id: grant.id, grant: grant_number, remaining: *remaining };
             self.checkpoint_leases(&[checkpoint]);
         }
-        self.attach_keys();
+        self.attach_keys(KeyRange::From(&[]));
         Ok(())
     }
 }

@@ -26,7 +26,7 @@ use bytes::Bytes;
 
 use crate::key_index::{Generation, KeyIndex, Life, Summary, Visible};
 use crate::key_range::KeyRange;
-use crate::meter::{KEY_WORK, Meter};
+use crate::meter::{CHANGE_WORK, KEY_WORK, Meter};
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::{Location, Record};
 
@@ -309,6 +309,29 @@ impl Index {
                 self.update(Place { chunk, at }, |key| key.tombstone(revision, tombstone));
             }
         }
+    }
+
+    /// Where to cut a range so that changing the keys before the cut takes about as much work as is
+    /// `left`, which is reduced by that. `None` if it is enough for all; the first key always fits. A key's
+    /// value counts too, since an answer or a watcher may want it.
+    pub(crate) fn cut(&self, range: KeyRange<'_>, left: &mut u64) -> Option<Bytes> {
+        if matches!(range, KeyRange::Key(_)) {
+            return None;
+        }
+        let (start, end) = self.places(range)?;
+        let mut is_first = true;
+        for chunk in (start.chunk..=end.chunk).filter(|chunk| self.chunks[*chunk].living() > 0) {
+            for at in self.part(chunk, start, end) {
+                if !std::mem::take(&mut is_first) && *left == 0 {
+                    return Some(Bytes::from(self.chunks[chunk].key(at)));
+                }
+                self.meter.add(KEY_WORK);
+                let newest = self.chunks[chunk].history(at).newest();
+                let work = newest.map_or(KEY_WORK, |newest| CHANGE_WORK + newest.size_bound());
+                *left = left.saturating_sub(work);
+            }
+        }
+        None
     }
 
     fn get(&self, key: &[u8]) -> Option<&KeyIndex> {

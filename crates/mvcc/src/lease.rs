@@ -108,11 +108,8 @@ impl Store {
         request: &LeaseRevokeRequest,
         disk: &dyn Disk,
     ) -> Result<LeaseRevokeResponse, Failure> {
-        let LeaseRevokeRequest { id, grant } = *request;
-        let lease = self.leases.get(id).ok_or(Error::LeaseNotFound)?;
-        if grant.is_some_and(|grant| grant != lease.grant) {
-            return Err(Error::LeaseNotFound.into());
-        }
+        self.check_revocation(request)?;
+        let id = request.id;
         let keys: Vec<Bytes> = self.leases.keys(id).map(Bytes::copy_from_slice).collect();
         let deleted = keys.len() as u64;
         let revision = self.transact(disk, Answer::Unwanted, |writer| {
@@ -125,6 +122,15 @@ impl Store {
         self.leases.remove(id);
         self.digest.revocation(id);
         Ok(LeaseRevokeResponse { revision, deleted })
+    }
+
+    /// Whether the lease is there, and of the grant that the request names.
+    pub(crate) fn check_revocation(&self, request: &LeaseRevokeRequest) -> Result<(), Error> {
+        let lease = self.leases.get(request.id).ok_or(Error::LeaseNotFound)?;
+        if request.grant.is_some_and(|grant| grant != lease.grant) {
+            return Err(Error::LeaseNotFound);
+        }
+        Ok(())
     }
 
     /// Whether a key may be attached to a lease.

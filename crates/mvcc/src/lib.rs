@@ -31,6 +31,9 @@ mod key_index;
 mod key_range;
 mod lease;
 mod lease_table;
+mod load;
+mod long_write;
+mod long_write_state;
 mod maintenance;
 mod maintenance_state;
 pub mod manifest;
@@ -64,10 +67,11 @@ pub use lease::{
     LeaseCheckpoint, LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
 };
 pub use lease_table::{GrantNumber, Lease, Leases, Ttl};
+pub use long_write::{Deleted, Deletion};
 pub use maintenance::Progress;
 pub use manifest::{Manifest, ManifestError};
 pub use meter::Budget;
-pub use open::{OpenError, Opened};
+pub use open::{OpenError, Opened, Replacement};
 pub use options::StoreOptions;
 pub use repair::{RepairError, Scrubber};
 pub use request::{

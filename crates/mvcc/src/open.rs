@@ -9,16 +9,33 @@ use std::collections::BTreeSet;
 
 use quorate_vfs::{Disk, DiskError, DiskPath, DiskView, ReadDisk};
 
-use crate::fingerprint::Fingerprint;
-use crate::index::Index;
+use crate::load::Loader;
 use crate::manifest::Manifest;
 use crate::options::StoreOptions;
-use crate::revision::ChangeRevision;
 use crate::revision_log::damage::Defect;
-use crate::revision_log::keys::{KeysEntry, KeysReader, check_keys};
-use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo};
-use crate::revision_log::{Location, Place, RevisionLog, Slot, rebuild_keys};
+use crate::revision_log::keys::check_keys;
+use crate::revision_log::segment::{SegmentId, SegmentInfo};
+use crate::revision_log::{Place, RevisionLog, rebuild_keys};
 use crate::store::Store;
+
+/// How often a replacement begins anew: a read may have gone wrong although the file is sound.
+const MAX_RESTARTS: u32 = 3;
+
+/// A received store that is opened in steps, while the one that it will replace still serves.
+#[derive(Debug)]
+pub struct Replacement {
+    manifest: Manifest,
+    loader: Option<Loader>,
+    restarts: u32,
+}
+
+impl Replacement {
+    /// The store that a manifest names, whose files are all here and durable, and stay.
+    #[must_use]
+    pub fn new(manifest: Manifest) -> Replacement {
+        Replacement { manifest, loader: None, restarts: 0 }
+    }
+}
 
 /// The work that opening a store needed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -87,28 +104,8 @@ impl Store {
             disk.sync_dir(&parent)?;
         }
         let place = Place { dir: dir.clone(), options };
-        Store::open_at(disk, place, manifest, SegmentId::default())
-    }
-
-    /// `unused` and what follows it was never the name of a segment, whatever the disk says.
-    fn open_at(
-        disk: &mut dyn Disk,
-        place: Place,
-        manifest: Option<&Manifest>,
-        unused: SegmentId,
-    ) -> Result<(Store, Opened), OpenError> {
-        let dir = &place.dir.clone();
-        let (mut files, mut newest) = (BTreeSet::new(), SegmentId::default());
-        for file in disk.list(dir)? {
-            newest = newest.max(SegmentId::of_file(file.name()).unwrap_or_default());
-            files.insert(file);
-        }
-        let named = manifest.iter().flat_map(|manifest| &manifest.segments).map(|info| info.id);
-        let newest = named.fold(newest, SegmentId::max);
-        let mut log = RevisionLog::new(Some(place), newest.next().max(unused));
-        log.files = files;
         let mut opened = Opened::default();
-        let empty = Store::with_log(log);
+        let empty = Store::empty_at(disk, place, manifest, SegmentId::default())?;
         let store = match manifest {
             Some(manifest) => {
                 let mut loading = Loading { disk, dir, manifest, opened: &mut opened };
@@ -120,6 +117,27 @@ impl Store {
         Ok((store, opened))
     }
 
+    /// An empty store that knows the files in its directory.
+    /// `unused` and what follows it was never the name of a segment, whatever the disk says.
+    fn empty_at(
+        disk: &dyn Disk,
+        place: Place,
+        manifest: Option<&Manifest>,
+        unused: SegmentId,
+    ) -> Result<Store, OpenError> {
+        let dir = &place.dir.clone();
+        let (mut files, mut newest) = (BTreeSet::new(), SegmentId::default());
+        for file in disk.list(dir)? {
+            newest = newest.max(SegmentId::of_file(file.name()).unwrap_or_default());
+            files.insert(file);
+        }
+        let named = manifest.iter().flat_map(|manifest| &manifest.segments).map(|info| info.id);
+        let newest = named.fold(newest, SegmentId::max);
+        let mut log = RevisionLog::new(Some(place), newest.next().max(unused));
+        log.files = files;
+        Ok(Store::with_log(log))
+    }
+
     /// Becomes the store that a manifest names, whose files are all here and durable: one that was
     /// [received](Store::receive). Writes nothing.
     ///
@@ -129,11 +147,77 @@ impl Store {
     /// # Panics
     /// If the store is all in memory.
     pub fn replace(&mut self, manifest: &Manifest, disk: &dyn Disk) -> Result<(), OpenError> {
+        self.replace_by(Replacement::new(manifest.clone()), disk)
+    }
+
+    /// Opens more of a replacement, for about this much [work](Store::work_done). Returns whether it is
+    /// ready for [`replace_by`](Store::replace_by).
+    ///
+    /// # Errors
+    /// If the files are not what the manifest says.
+    ///
+    /// # Panics
+    /// If the store is all in memory.
+    pub fn prepare(
+        &mut self,
+        next: &mut Replacement,
+        disk: &dyn Disk,
+        work: u64,
+    ) -> Result<bool, OpenError> {
         let place = self.log.place.clone().expect("a store in memory is not replaced");
-        // What was not created yet has a name all the same: what is arriving, for instance.
-        let unused = self.log.unused_id();
-        let (store, _) = Store::open_at(&mut ReadOnly(disk), place, Some(manifest), unused)?;
-        store.count_work(self.work_done());
+        let (dir, manifest) = (&place.dir.clone(), &next.manifest);
+        let mut loader = match next.loader.take() {
+            Some(loader) => loader,
+            None => {
+                // What was not created yet has a name all the same: what is arriving, for instance.
+                let empty = Store::empty_at(disk, place, Some(manifest), self.log.unused_id())?;
+                self.log.skip_ids(empty.log.unused_id());
+                Loader::new(empty, manifest, manifest.segments.clone())
+            }
+        };
+        let before = loader.store.work_done();
+        let loaded = loader.step(disk, work);
+        self.count_work(loader.store.work_done() - before);
+        match loaded {
+            Ok(is_ready) => {
+                next.loader = Some(loader);
+                Ok(is_ready)
+            }
+            Err(_) if next.restarts < MAX_RESTARTS => {
+                next.restarts += 1;
+                Ok(false)
+            }
+            Err((segment, reason)) => {
+                // If the segment is damaged, the error says where.
+                let (disk, opened) = (&mut ReadOnly(disk), &mut Opened::default());
+                let mut loading = Loading { disk, dir, manifest, opened };
+                for info in manifest.segments.iter().filter(|info| info.id == segment) {
+                    loading.with_intact_keys(*info, &mut loader.store.log)?;
+                }
+                Err(OpenError::Incoherent { segment, reason })
+            }
+        }
+    }
+
+    /// Like [`replace`](Store::replace), without the work that was [prepared](Store::prepare). No batch of
+    /// operations may be under way.
+    ///
+    /// # Errors
+    /// If the files are not what the manifest says. The store is as it was then.
+    ///
+    /// # Panics
+    /// If the store is all in memory.
+    pub fn replace_by(&mut self, mut next: Replacement, disk: &dyn Disk) -> Result<(), OpenError> {
+        while !self.prepare(&mut next, disk, u64::MAX)? {}
+        let (manifest, mut store) = (&next.manifest, next.loader.expect("it is ready").store);
+        let dir = &self.log.place.as_ref().expect("it has prepared the other").dir;
+        // This store may have created and removed files meanwhile.
+        store.log.files = disk.list(dir)?.into_iter().collect();
+        store.log.skip_ids(self.log.unused_id());
+        let (disk, opened) = (&mut ReadOnly(disk), &mut Opened::default());
+        Loading { disk, dir, manifest, opened }.finish(&manifest.segments, &mut store)?;
+        // The work of opening it is counted here already.
+        store.count_work(self.work_done() - store.work_done());
         *self = store;
         Ok(())
     }
@@ -201,16 +285,31 @@ struct Loading<'a> {
 impl Loading<'_> {
     fn run(&mut self, mut empty: Store) -> Result<Store, OpenError> {
         let mut segments = self.manifest.segments.clone();
-        let mut store = empty.clone();
-        if self.load_all(&segments, &mut store).is_err() {
-            // Something is damaged: each file is looked at by itself, and then all is loaded anew.
-            for info in &mut segments {
-                *info = self.with_intact_keys(*info, &mut empty.log)?;
+        let mut store = match self.load_all(&segments, empty.clone()) {
+            Ok(store) => store,
+            Err(_) => {
+                // Something is damaged: each file is looked at by itself, and then all is loaded anew.
+                for info in &mut segments {
+                    *info = self.with_intact_keys(*info, &mut empty.log)?;
+                }
+                self.load_all(&segments, empty)?
             }
-            store = empty;
-            self.load_all(&segments, &mut store)?;
-        }
-        for info in &segments {
+        };
+        self.finish(&segments, &mut store)?;
+        Ok(store)
+    }
+
+    fn load_all(&mut self, segments: &[SegmentInfo], empty: Store) -> Result<Store, OpenError> {
+        let mut loader = Loader::new(empty, self.manifest, segments.to_vec());
+        let loaded = loader.step(self.disk, u64::MAX);
+        self.opened.read_bytes += loader.read_bytes;
+        loaded.map_err(|(segment, reason)| OpenError::Incoherent { segment, reason })?;
+        Ok(loader.store)
+    }
+
+    /// Gives the files of a loaded store their lengths, so that it can be written.
+    fn finish(&mut self, segments: &[SegmentInfo], store: &mut Store) -> Result<(), OpenError> {
+        for info in segments {
             self.fill_up(info, &mut store.log)?;
         }
         if let Some(last) = segments.last() {
@@ -218,19 +317,6 @@ impl Loading<'_> {
             store.log.resume_tail();
             store.resume_work();
         }
-        Ok(store)
-    }
-
-    fn load_all(&mut self, segments: &[SegmentInfo], store: &mut Store) -> Result<(), OpenError> {
-        store.current = self.manifest.current;
-        store.compacted = self.manifest.compacted;
-        store.digest = Fingerprint::from_value(self.manifest.digest);
-        store.leases = self.manifest.leases();
-        for info in segments {
-            let slot = store.log.restore(Segment::restored(*info));
-            self.load(slot, info, &mut store.index, &mut store.log)?;
-        }
-        store.attach_keys();
         Ok(())
     }
 
@@ -261,51 +347,6 @@ impl Loading<'_> {
             }
             Err(defect) => self.rebuild(info, defect, log),
         }
-    }
-
-    /// Enters a segment's records into the index.
-    fn load(
-        &mut self,
-        slot: Slot,
-        info: &SegmentInfo,
-        index: &mut Index,
-        log: &mut RevisionLog,
-    ) -> Result<(), OpenError> {
-        let incoherent = |reason| OpenError::Incoherent { segment: info.id, reason };
-        let mut reader = KeysReader::new(self.dir, info);
-        let mut newest: Option<ChangeRevision> = None;
-        let (mut records, mut end) = (0, 0);
-        loop {
-            let block = reader.next_block(self.disk);
-            let block = block.map_err(|_| incoherent("its keys' file cannot be read"))?;
-            if block.is_empty() {
-                break;
-            }
-            for entry in block {
-                let KeysEntry { record, offset, frame_len, .. } = &entry;
-                let is_newer = match newest {
-                    Some(newest) => newest < record.revision,
-                    None => info.first == record.revision,
-                };
-                if !is_newer {
-                    return Err(incoherent("a change is not newer than the one before"));
-                }
-                newest = Some(record.revision);
-                (records, end) = (records + 1, u64::from(entry.end()));
-                let location = Location::new(slot, *offset, *frame_len);
-                index
-                    .load(record, location, self.manifest.compacted, |dead| log.note_dead(dead))
-                    .map_err(incoherent)?;
-            }
-        }
-        self.opened.read_bytes += info.keys.len;
-        if reader.extent() != info.keys {
-            return Err(incoherent("its keys' file is not the one that the manifest names"));
-        }
-        if newest != Some(info.last) || records != info.records || end != info.data.len {
-            return Err(incoherent("its records are not those that the manifest names"));
-        }
-        Ok(())
     }
 
     /// Gives a segment's data file its length, if it is missing or too short.

@@ -21,6 +21,7 @@ use crate::fingerprint::Fingerprint;
 use crate::index::{BYTES_A_CHANGE, Index};
 use crate::key_range::KeyRange;
 use crate::lease_table::Leases;
+use crate::long_write_state::LongWrite;
 use crate::maintenance_state::Maintenance;
 use crate::manifest::Manifest;
 use crate::request::{DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest};
@@ -44,6 +45,9 @@ pub struct Store {
     pub(crate) compacted: Revision,
     pub(crate) digest: Fingerprint,
     pub(crate) maintenance: Maintenance,
+    pub(crate) long_write: Option<Box<LongWrite>>,
+    /// The revision of the last long write.
+    pub(crate) written_in_parts: Option<Revision>,
 }
 
 impl Default for Store {
@@ -64,7 +68,7 @@ pub struct Reader<'a> {
 pub struct Applier<'a> {
     pub(crate) store: &'a mut Store,
     pub(crate) disk: &'a dyn Disk,
-    answer: Answer,
+    pub(crate) answer: Answer,
 }
 
 impl Store {
@@ -82,6 +86,8 @@ impl Store {
             compacted: Revision::NEVER_COMPACTED,
             digest: Fingerprint::new(),
             maintenance: Maintenance::default(),
+            long_write: None,
+            written_in_parts: None,
         }
     }
 
@@ -97,7 +103,7 @@ impl Store {
 
     /// How many keys exist at the current revision.
     pub fn key_count(&self) -> u64 {
-        self.index.living_keys()
+        self.long_write.as_ref().map_or_else(|| self.index.living_keys(), |write| write.key_count)
     }
 
     /// The leases.
@@ -109,7 +115,7 @@ impl Store {
     /// A digest of all changes, compactions and leases since the store was empty, in their order. Members
     /// that applied the same log have the same; it costs nothing to read.
     pub fn digest(&self) -> u64 {
-        self.digest.value()
+        self.long_write.as_ref().map_or(self.digest.value(), |write| write.digest)
     }
 
     /// Returns a reader of the store. `disk` is the one on which the store was opened.
@@ -181,8 +187,9 @@ impl Store {
     /// manifest [carries](Manifest::beside) it.
     ///
     /// # Panics
-    /// If the store is all in memory.
+    /// If the store is all in memory, or in a long write.
     pub fn checkpoint(&mut self, beside: Bytes) -> Manifest {
+        assert!(!self.is_in_long_write(), "a checkpoint lies between two requests");
         self.log.flush();
         Manifest {
             current: self.current,
@@ -232,10 +239,10 @@ impl Store {
         self.applier(&MemDisk::new()).delete_range(request).map_err(Failure::refusal)
     }
 
-    /// Rebuilds the table of attached keys of a store that was just opened.
-    pub(crate) fn attach_keys(&mut self) {
+    /// Rebuilds the table of attached keys of a store that was just opened, for a range of its keys.
+    pub(crate) fn attach_keys(&mut self, range: KeyRange<'_>) {
         let Store { index, leases, current, .. } = self;
-        for found in index.find(KeyRange::From(&[]), *current) {
+        for found in index.find(range, *current) {
             let lease = found.summary().and_then(|summary| summary.lease);
             if lease.is_some() {
                 leases.attach(&found.key(), None, lease);

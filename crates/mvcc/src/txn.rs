@@ -55,6 +55,24 @@ impl Store {
         })
     }
 
+    /// Decides and checks a transaction. Returns the branches that it takes, and the operations that
+    /// will run, with those of nested transactions in their place.
+    pub(crate) fn operations_of<'r>(
+        &self,
+        request: &'r TxnRequest,
+        disk: &dyn Disk,
+    ) -> Result<(Path, Vec<&'r RequestOp>), Failure> {
+        validate_applied_txn(request)?;
+        let (mut path, mut operations) = (Path::new(), Vec::new());
+        self.decide(request, &mut path, disk)?;
+        self.check(request, &mut path.iter())?;
+        assemble(request, &mut path.iter(), &mut |operation| {
+            operations.push(operation);
+            Ok(ResponseOp::Range(RangeResponse::default()))
+        })?;
+        Ok((path, operations))
+    }
+
     fn decide(&self, request: &TxnRequest, path: &mut Path, disk: &dyn Disk) -> Result<(), Damage> {
         let mut holds = true;
         for condition in &request.compare {
@@ -119,26 +137,46 @@ fn execute(
     request: &TxnRequest,
     path: &mut slice::Iter<'_, bool>,
 ) -> Result<TxnResponse, Failure> {
+    assemble(request, path, &mut |operation| execute_one(writer, operation))
+}
+
+/// Runs an operation that is no transaction.
+pub(crate) fn execute_one(
+    writer: &mut Writer<'_>,
+    operation: &RequestOp,
+) -> Result<ResponseOp, Failure> {
+    Ok(match operation {
+        RequestOp::Range(_) if !writer.answer.is_wanted() => {
+            ResponseOp::Range(RangeResponse::default())
+        }
+        RequestOp::Range(range) => {
+            let (revision, disk) = (writer.revision(), writer.disk);
+            match writer.store.read(range, revision, disk, &mut writer.answer) {
+                Err(Failure::Refused(_)) => unreachable!("the range's revision was checked"),
+                // From here on the transaction runs like one whose answer nobody waits for.
+                Err(Failure::TooLarge) => ResponseOp::Range(RangeResponse::default()),
+                response => ResponseOp::Range(response?),
+            }
+        }
+        RequestOp::Put(put) => ResponseOp::Put(writer.put(put)?),
+        RequestOp::DeleteRange(delete) => ResponseOp::DeleteRange(writer.delete_range(delete)?),
+        RequestOp::Txn(_) => unreachable!("the operations of a transaction run one by one"),
+    })
+}
+
+/// Builds a transaction's response from those to the operations that run, in their order.
+pub(crate) fn assemble<'r>(
+    request: &'r TxnRequest,
+    path: &mut slice::Iter<'_, bool>,
+    respond: &mut impl FnMut(&'r RequestOp) -> Result<ResponseOp, Failure>,
+) -> Result<TxnResponse, Failure> {
     let succeeded = next_decision(path);
     let operations = branch(request, succeeded);
     let mut responses = Vec::with_capacity(operations.len());
     for operation in operations {
         responses.push(match operation {
-            RequestOp::Range(_) if !writer.answer.is_wanted() => {
-                ResponseOp::Range(RangeResponse::default())
-            }
-            RequestOp::Range(range) => {
-                let (revision, disk) = (writer.revision(), writer.disk);
-                match writer.store.read(range, revision, disk, &mut writer.answer) {
-                    Err(Failure::Refused(_)) => unreachable!("the range's revision was checked"),
-                    // From here on the transaction runs like one whose answer nobody waits for.
-                    Err(Failure::TooLarge) => ResponseOp::Range(RangeResponse::default()),
-                    response => ResponseOp::Range(response?),
-                }
-            }
-            RequestOp::Put(put) => ResponseOp::Put(writer.put(put)?),
-            RequestOp::DeleteRange(delete) => ResponseOp::DeleteRange(writer.delete_range(delete)?),
-            RequestOp::Txn(nested) => ResponseOp::Txn(execute(writer, nested, path)?),
+            RequestOp::Txn(nested) => ResponseOp::Txn(assemble(nested, path, respond)?),
+            operation => respond(operation)?,
         });
     }
     // The caller fills the header of the outermost transaction. As in etcd, a nested one has none.

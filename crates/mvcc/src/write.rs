@@ -28,6 +28,8 @@ pub(crate) struct Writer<'a> {
     pub(crate) answer: Answer,
     /// The revision that the transaction takes if it changes something.
     main: Revision,
+    /// How many changes the earlier parts of a long write have made.
+    earlier: u32,
     /// The keys changed so far, each with its state before.
     changes: Vec<(Bytes, Option<Life>)>,
     /// The state of the log and the digest before the transaction.
@@ -46,7 +48,7 @@ impl Store {
         answer: Answer,
         change: impl FnOnce(&mut Writer<'_>) -> Result<T, E>,
     ) -> Result<T, Failure> {
-        let mut writer = Writer::begin(self, disk, answer);
+        let mut writer = Writer::behind(0, self, disk, answer);
         match change(&mut writer) {
             Ok(response) => writer.commit().complete(response),
             Err(error) => {
@@ -58,27 +60,41 @@ impl Store {
 }
 
 impl<'a> Writer<'a> {
-    fn begin(store: &'a mut Store, disk: &'a dyn Disk, answer: Answer) -> Writer<'a> {
+    /// Begins a transaction, or a part of a long write behind so many changes.
+    pub(crate) fn behind(
+        earlier: u32,
+        store: &'a mut Store,
+        disk: &'a dyn Disk,
+        answer: Answer,
+    ) -> Writer<'a> {
         let main = store.current.next();
         let before = (store.log.mark(), store.digest);
-        Writer { store, disk, answer, main, changes: Vec::new(), before }
+        Writer { store, disk, answer, main, earlier, changes: Vec::new(), before }
     }
 
     /// The store's revision as the transaction sees it.
     pub(crate) fn revision(&self) -> Revision {
-        if self.changes.is_empty() { self.store.current } else { self.main }
+        if self.earlier == 0 && self.changes.is_empty() { self.store.current } else { self.main }
     }
 
     /// Ends the transaction: its revision becomes the store's if it changed something. Returns how much
     /// room its response has left.
     fn commit(self) -> Answer {
+        let is_alone = self.changes.is_empty() || !self.store.is_in_long_write();
+        assert!(is_alone, "no write comes between the parts of a long one");
         self.store.current = self.revision();
         self.store.log.end_transaction();
         self.answer
     }
 
+    /// Ends a part of a long write. Returns the number of changes so far, and the room of the response.
+    pub(crate) fn end_part(self) -> (u32, Answer) {
+        self.store.log.end_transaction();
+        (self.earlier + self.changes.len() as u32, self.answer)
+    }
+
     /// Undoes the transaction.
-    fn roll_back(self) {
+    pub(crate) fn roll_back(self) {
         let Store { index, log, leases, digest, .. } = self.store;
         for (key, before) in self.changes.into_iter().rev() {
             let undone = index.life(&key);
@@ -110,7 +126,8 @@ impl<'a> Writer<'a> {
         let value = if request.ignore_value { &kept().value } else { &request.value };
         let lease = if request.ignore_lease { kept().lease } else { request.lease };
 
-        let revision = ChangeRevision { main: self.main, sub: self.changes.len() as u32 };
+        let revision =
+            ChangeRevision { main: self.main, sub: self.earlier + self.changes.len() as u32 };
         let Store { index, log, leases, digest, .. } = &mut *self.store;
         let kv = KeyValue {
             key: request.key.clone(),
@@ -150,7 +167,7 @@ impl<'a> Writer<'a> {
             if answers_previous {
                 newest_writes.push(newest);
             }
-            let revision = ChangeRevision { main, sub: changes.len() as u32 };
+            let revision = ChangeRevision { main, sub: self.earlier + changes.len() as u32 };
             let record = tombstone(key, life.created(), revision);
             leases.attach(key, life.lease(), None);
             changes.push((record.kv.key.clone(), Some(life)));

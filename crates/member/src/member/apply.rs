@@ -1,6 +1,9 @@
 //! Applies committed entries to the store, and to the state that is replicated beside it.
+//!
+//! A step applies entries until its budget is spent. An entry that deletes more keys than fit a step
+//! becomes a long write of the store, and counts as applied once that has ended.
 
-use quorate_mvcc::{Damage, Failure, LeaseGrantRequest};
+use quorate_mvcc::{Budget, Damage, Deleted, Deletion, Failure, LeaseGrantRequest};
 use quorate_raft::{EntryRange, LogIndex, NodeId};
 use quorate_vfs::Disk;
 
@@ -15,31 +18,95 @@ use crate::membership;
 use crate::proposals::RequestId;
 use crate::request::{Request, ResponseBody};
 
+/// The work of decoding and answering an entry, besides what the store does for it.
+const ENTRY_WORK: u64 = 512;
+
+/// Why an entry is not applied yet.
+enum Delay {
+    /// The step has done enough.
+    NextStep,
+    /// The disk has to take more of a long write first.
+    Disk,
+    Damage(Damage),
+}
+
+impl From<Damage> for Delay {
+    fn from(damage: Damage) -> Delay {
+        Delay::Damage(damage)
+    }
+}
+
 impl Member {
-    /// Applies the committed entries and snapshots, as far as the store can be read.
+    /// Applies committed entries and snapshots for one step, as far as the store can be read.
     pub(super) fn apply_committed(&mut self, disk: &dyn Disk) {
-        while let Some(next) = self.core.consensus.apply_queue.take_next() {
+        let budget = self.core.budget();
+        while !self.core.consensus.apply_queue.is_paused
+            && let Some(next) = self.core.consensus.apply_queue.take_next()
+        {
             match next {
-                Next::Snapshot(snapshot) => self.restore(&snapshot, disk),
+                Next::Snapshot(snapshot) => {
+                    if !self.restore(&snapshot, disk) {
+                        return self.core.consensus.apply_queue.put_back(Next::Snapshot(snapshot));
+                    }
+                }
                 Next::Entries(range) => {
                     let first = self.core.state.applied.next();
                     assert_eq!(range.first, first, "entries are applied in order");
-                    if let Err(damage) = self.apply(range, disk) {
+                    if let Err(delay) = self.apply(range, budget, disk) {
                         let first = self.core.state.applied.next();
-                        let (rest, now) = (EntryRange { first, ..range }, self.core.now);
-                        self.core.consensus.apply_queue.hold_up(rest, now);
-                        self.upkeep.note_damage(damage);
-                        return;
+                        return self.put_off(EntryRange { first, ..range }, delay);
                     }
                 }
             }
         }
     }
 
+    fn put_off(&mut self, rest: EntryRange, delay: Delay) {
+        let queue = &mut self.core.consensus.apply_queue;
+        match delay {
+            Delay::Damage(damage) => {
+                queue.hold_up(rest, self.core.now);
+                self.upkeep.note_damage(damage);
+            }
+            Delay::Disk => queue.put_back(Next::Entries(rest)),
+            Delay::NextStep => {
+                queue.put_back(Next::Entries(rest));
+                self.pause_applying();
+            }
+        }
+    }
+
+    /// Applying goes on with the next step of long work, so that the inputs until then stay cheap.
+    fn pause_applying(&mut self) {
+        self.core.consensus.apply_queue.is_paused = true;
+        self.actions.continue_work();
+        self.carry_out_actions();
+    }
+
     /// An error if an entry cannot be applied yet; those before it were.
-    fn apply(&mut self, range: EntryRange, disk: &dyn Disk) -> Result<(), Damage> {
+    fn apply(&mut self, range: EntryRange, budget: Budget, disk: &dyn Disk) -> Result<(), Delay> {
         let mut needed_space = false;
+        let applied = self.apply_entries(range, budget, &mut needed_space, disk);
+        if needed_space {
+            self.quota.writes_were_applied(&mut self.core, &mut self.actions);
+            self.carry_out_actions();
+        }
+        applied
+    }
+
+    fn apply_entries(
+        &mut self,
+        range: EntryRange,
+        budget: Budget,
+        needed_space: &mut bool,
+        disk: &dyn Disk,
+    ) -> Result<(), Delay> {
         for index in (range.first.0..=range.last.0).map(LogIndex) {
+            if budget.is_spent(&self.core.state.store) || self.core.consensus.apply_queue.is_paused
+            {
+                return Err(Delay::NextStep);
+            }
+            self.core.state.store.count_work(ENTRY_WORK);
             let entry = self.core.consensus.journal.get(index);
             let entry = entry.expect("a committed entry is in the log");
             if entry.kind == EntryKind::Change {
@@ -58,7 +125,7 @@ impl Member {
                 panic!("committed entry {index} cannot be decoded: {error}")
             });
             let result = self.apply_request(index, &header, &request, disk)?;
-            needed_space |= request.needs_space();
+            *needed_space |= request.needs_space();
             self.core.state.applied = index;
             if request.may_end_read_access() {
                 self.watches.recheck(&self.core, &mut self.requests.tokens, &mut self.actions);
@@ -72,10 +139,6 @@ impl Member {
                 self.reply(token, result);
             }
         }
-        if needed_space {
-            self.quota.writes_were_applied(&mut self.core, &mut self.actions);
-            self.carry_out_actions();
-        }
         Ok(())
     }
 
@@ -88,7 +151,10 @@ impl Member {
         header: &Header,
         request: &Request,
         disk: &dyn Disk,
-    ) -> Result<Result<ResponseBody, Error>, Damage> {
+    ) -> Result<Result<ResponseBody, Error>, Delay> {
+        if self.core.state.store.is_in_long_write() {
+            return self.continue_long_write(header, request, disk);
+        }
         let Member { core, requests, .. } = self;
         let is_awaited =
             header.requester == core.config.id && requests.proposals.is_awaited(header.id);
@@ -108,13 +174,59 @@ impl Member {
             }
             request => {
                 let most = core.config.max_answer_bytes;
+                let store = &mut core.state.store;
+                if let Some(deletion) = deletion(request)
+                    && store.is_long(deletion, core.step_limit)
+                {
+                    let begun =
+                        store.applier(disk).answering_within(most).begin_long_write(deletion);
+                    return match refusal(begun, Error::AnswerTooLarge { took_effect: false })? {
+                        Ok(()) => Err(Delay::NextStep),
+                        Err(refused) => Ok(Err(refused)),
+                    };
+                }
                 let result = core.state.apply(request, is_awaited, most, disk);
                 if let (Ok(_), Request::Lease(lease)) = (&result, request) {
                     self.leases.was_applied(lease);
                 }
-                refusal(result, Error::AnswerTooLarge { took_effect: true })
+                Ok(refusal(result, Error::AnswerTooLarge { took_effect: true })?)
             }
         }
+    }
+
+    /// Writes the next part of the entry that has begun.
+    fn continue_long_write(
+        &mut self,
+        header: &Header,
+        request: &Request,
+        disk: &dyn Disk,
+    ) -> Result<Result<ResponseBody, Error>, Delay> {
+        let Member { core, requests, .. } = self;
+        self.leases.put_off_expiries(core.consensus.raft.view().commit);
+        if core.state.store.is_ahead_of_disk() {
+            return Err(Delay::Disk);
+        }
+        let mut store = core.state.store.applier(disk);
+        if header.requester != core.config.id || !requests.proposals.is_awaited(header.id) {
+            store = store.without_answers();
+        }
+        let written = store.write_part(core.step_limit);
+        let written = refusal(written, Error::AnswerTooLarge { took_effect: true })?;
+        let Some(result) = written.transpose() else {
+            self.watches.follow_store(core, &mut self.actions, disk);
+            return Err(Delay::NextStep);
+        };
+        if let Request::Lease(lease) = request {
+            self.leases.was_applied(lease);
+        }
+        // A snapshot can be taken before the next long write begins.
+        self.pause_applying();
+        Ok(result.map(|deleted| match deleted {
+            Deleted::Range(response) => ResponseBody::DeleteRange(response),
+            Deleted::Txn(response) => ResponseBody::Txn(response),
+            Deleted::Revocation(response) => ResponseBody::Lease(LeaseResponse::Revoked(response)),
+            _ => unreachable!("a member begins no other long write"),
+        }))
     }
 
     /// The change at the entry that was applied last is in force, and committed.
@@ -191,6 +303,16 @@ impl AppliedState {
     pub(super) fn apply_alarm(&mut self, request: crate::alarms::AlarmRequest) -> ResponseBody {
         let alarms = self.cluster.alarms.apply(request);
         ResponseBody::Alarm { revision: self.store.revision(), alarms }
+    }
+}
+
+/// The request, if it is of a kind that may delete many keys.
+fn deletion(request: &Request) -> Option<Deletion<'_>> {
+    match request {
+        Request::DeleteRange(delete) => Some(Deletion::Range(delete)),
+        Request::Txn(txn) => Some(Deletion::Txn(txn)),
+        Request::Lease(LeaseRequest::Revoke(revoke)) => Some(Deletion::Revocation(revoke)),
+        _ => None,
     }
 }
 

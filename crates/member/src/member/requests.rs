@@ -11,9 +11,11 @@ use super::apply::refusal;
 use crate::authority::{identify, made_at, member_itself};
 use crate::codec::{self, Header};
 use crate::config::{Config, Time};
+use crate::core::AppliedState;
 use crate::error::Error;
 use crate::forwards::Ticket;
 use crate::io::{Output, PeerMessage};
+use crate::lease_questions::About;
 use crate::lease_requests::{LeaseRequest, LeaseResponse};
 use crate::leases;
 use crate::proposals::{RequestId, Waiting};
@@ -231,6 +233,9 @@ impl Member {
         let (budget, mut blocked) = (self.core.budget(), Vec::new());
         for read in self.requests.reads.ready(self.core.state.applied) {
             match read {
+                read if waits_for_long_write(&read, &self.core.state) => {
+                    self.requests.reads.push_confirmed(self.core.state.applied.next(), read);
+                }
                 Read::Client(asked) if !asked.request.is_read_only() => {
                     // By now it is known here whose token it brings, or that it is nobody's.
                     let token = asked.token;
@@ -360,6 +365,20 @@ impl Member {
         let result = result.map(|body| self.core.response(body));
         self.outputs.push_back(Output::Reply { token, result });
     }
+}
+
+/// Whether a read would see a part of a long write: the keys of leases have no revisions, and both
+/// answers and permissions depend on them.
+fn waits_for_long_write(read: &Read, state: &AppliedState) -> bool {
+    let is_judged = || state.cluster.auth.is_enabled();
+    state.store.is_in_long_write()
+        && match read {
+            Read::Lease(question) | Read::LeaseAnswered(question, _) => {
+                is_judged() || question.about == About::TimeLeft { keys: true }
+            }
+            Read::Client(asked) => is_judged() && matches!(asked.request, Request::Lease(_)),
+            Read::CatchUp => false,
+        }
 }
 
 /// Whether another member's payload is a request as this one would propose it. Once it is in the

@@ -8,28 +8,33 @@ use super::Member;
 use crate::cluster_state::ClusterState;
 use crate::config::Config;
 use crate::core::Core;
-use crate::io::BatchId;
 use crate::journal::StoredSnapshot;
+use crate::opening::Opening;
 use crate::snapshots::Writing;
 
 impl Member {
-    /// A batch is durable: perhaps with it a snapshot, so that the log can be shortened.
-    pub(super) fn finish_snapshot(&mut self, batch: BatchId, disk: &dyn Disk) {
-        let Some(Writing { state, is_fetched, .. }) = self.snapshots.take_written(batch) else {
+    /// Perhaps a snapshot is durable, so that the log can be shortened.
+    pub(super) fn finish_snapshot(&mut self, disk: &dyn Disk) {
+        let Some(Writing { state, is_fetched, .. }) = self.snapshots.written(&self.core) else {
             return;
         };
-        let snapshot = state.snapshot.index;
+        let (snapshot, core) = (state.snapshot.index, &mut self.core);
+        // The damage that held this member up may have been repaired meanwhile.
+        let known = core.state.applied.max(core.consensus.raft.view().snapshot.index);
+        let replaces = *is_fetched && snapshot > known;
+        if replaces && !self.opening.step(state, core, &mut self.actions, disk) {
+            return self.carry_out_actions();
+        }
+        self.opening = Opening::default();
+        let state = self.snapshots.take_written().state;
         // The leader has sent a newer one meanwhile. Until that is durable as well, this is the newest;
         // then it is the one before.
         if snapshot <= self.core.consensus.raft.view().snapshot.index {
             self.snapshots.keep(state);
             return;
         }
-        // The damage that held this member up may have been repaired meanwhile.
-        if is_fetched && snapshot > self.core.state.applied {
-            if !self.replace_store(&state, disk) {
-                return;
-            }
+        if replaces {
+            self.adopt(&state, disk);
             self.core.consensus.apply_queue.forget_through(snapshot);
             self.snapshots.fetched += 1;
         }
@@ -44,24 +49,24 @@ impl Member {
         self.snapshots.remove_unfinished(&mut self.core, disk);
     }
 
-    /// The leader's snapshot is durable: it is the state from now on.
-    pub(super) fn restore(&mut self, snapshot: &Snapshot, disk: &dyn Disk) {
-        let state = self.snapshots.take_installed();
+    /// The leader's snapshot is durable. Returns whether it is opened, and the state from now on.
+    pub(super) fn restore(&mut self, snapshot: &Snapshot, disk: &dyn Disk) -> bool {
+        let state = self.snapshots.installed();
         assert_eq!(state.snapshot, *snapshot, "it is the one that came last");
-        if self.replace_store(&state, disk) {
-            self.snapshots.keep_only(state, &mut self.core);
-        }
-    }
-
-    /// The store is the one of a snapshot that is durable, or else the member halts.
-    fn replace_store(&mut self, replacement: &StoredSnapshot, disk: &dyn Disk) -> bool {
-        let state = &mut self.core.state;
-        assert!(replacement.snapshot.index > state.applied, "a snapshot leads on");
-        // Damage that came between its writing and now is found when the member starts again.
-        if let Err(error) = state.store.replace(&replacement.manifest, disk) {
-            self.halt(error);
+        if !self.opening.step(state, &mut self.core, &mut self.actions, disk) {
+            self.carry_out_actions();
             return false;
         }
+        let state = self.snapshots.take_installed();
+        self.adopt(&state, disk);
+        self.snapshots.keep_only(state, &mut self.core);
+        true
+    }
+
+    /// The store has become that of a snapshot, and the rest of the member follows.
+    fn adopt(&mut self, replacement: &StoredSnapshot, disk: &dyn Disk) {
+        let state = &mut self.core.state;
+        assert!(replacement.snapshot.index > state.applied, "a snapshot leads on");
         state.cluster = ClusterState::of(&replacement.manifest);
         state.applied = replacement.snapshot.index;
         self.requests.proposals.skipped_entries();
@@ -70,7 +75,6 @@ impl Member {
         self.watches.recheck(&self.core, &mut self.requests.tokens, &mut self.actions);
         self.watches.follow_store(&self.core, &mut self.actions, disk);
         self.carry_out_actions();
-        true
     }
 }
 

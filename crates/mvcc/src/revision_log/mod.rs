@@ -82,6 +82,8 @@ pub(crate) struct RevisionLog {
     submitted: usize,
     /// Of the tail.
     keys: KeysWriter,
+    /// Set during a long write, with whether the tail is to end behind it.
+    held_tail: Option<bool>,
     /// Operations for the next batch.
     queue: Vec<DiskOp>,
     is_under_way: bool,
@@ -117,6 +119,7 @@ impl RevisionLog {
             encoded: 0,
             submitted: 0,
             keys: KeysWriter::default(),
+            held_tail: None,
             queue: Vec::new(),
             is_under_way: false,
             written_under_way: BTreeSet::new(),
@@ -415,6 +418,11 @@ impl RevisionLog {
     /// The name that comes next.
     pub(crate) fn unused_id(&self) -> SegmentId {
         self.next_id
+    }
+
+    /// Gives out no name below this one.
+    pub(crate) fn skip_ids(&mut self, unused: SegmentId) {
+        self.next_id = self.next_id.max(unused);
     }
 
     /// So many names for segments that come from elsewhere: the first of them.

@@ -47,6 +47,12 @@ impl RevisionLog {
         self.recent.range(begin..).map(|recent| &recent.record)
     }
 
+    /// The changes in memory from one on.
+    pub(crate) fn recent_from(&self, first: ChangeRevision) -> impl Iterator<Item = &Record> {
+        let begin = self.recent.partition_point(|recent| recent.record.revision < first);
+        self.recent.range(begin..).map(|recent| &recent.record)
+    }
+
     /// A walk over all records from a revision on; it may begin a little before.
     pub(crate) fn walk(&self, from: Revision) -> Walk<'_> {
         let in_memory = self.recent.partition_point(|recent| recent.record.revision.main < from);

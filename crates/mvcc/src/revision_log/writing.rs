@@ -80,6 +80,20 @@ impl RevisionLog {
         self.written_under_way.contains(&id) || segments_of(&self.queue).any(|other| other == id)
     }
 
+    /// Keeps the tail from ending during a long write: the changes of a revision lie in one segment.
+    pub(crate) fn hold_tail(&mut self) {
+        self.held_tail = Some(false);
+    }
+
+    /// Ends the tail if it would have ended while it was held, and returns whether it did.
+    pub(crate) fn release_tail(&mut self) -> bool {
+        let is_to_end = self.held_tail.take() == Some(true);
+        if is_to_end {
+            self.seal();
+        }
+        is_to_end
+    }
+
     /// Ends the tail early, if there is anything in it.
     pub(crate) fn end_tail(&mut self) {
         if self.segment(self.tail_slot()).end > 0 {
@@ -189,6 +203,10 @@ impl RevisionLog {
 
     /// Ends the tail, and begins a new one.
     fn seal(&mut self) {
+        if let Some(is_to_end) = &mut self.held_tail {
+            *is_to_end = true;
+            return;
+        }
         if self.place.is_some() {
             self.encode();
             self.sync_tail();

@@ -179,12 +179,13 @@ impl Watches {
         let (mut read, mut present) = (0, None);
         loop {
             let is_wanted = |record: &Record| {
-                record.revision.main >= begin
+                (begin..=self.head).contains(&record.revision.main)
                     && gathered.is_wanted(record, &cohort.interest, &self.watchers)
             };
             let record = match walk.next(disk, is_wanted) {
-                Ok(Some(record)) => record,
-                Ok(None) => {
+                Ok(Some(record)) if record.revision.main <= self.head => record,
+                // Later records are parts of a long write that has not ended.
+                Ok(_) => {
                     return Reached { next: self.head.next(), is_blocked: false };
                 }
                 Err(damage) => {

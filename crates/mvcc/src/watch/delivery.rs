@@ -3,7 +3,7 @@
 //! Guarantees that an event is built once for all its watchers, that a watcher is sent all events
 //! of a revision or none, and that a stream without room is sent none.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_vfs::Disk;
@@ -19,7 +19,7 @@ use crate::revision_log::damage::Damage;
 use crate::store::Store;
 
 /// Events to deliver, in the order of the changes.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Gathered {
     events: Vec<(WatcherId, Arc<Event>)>,
     /// The size of the events in memory, in bytes: with previous values, and each event once.
@@ -93,6 +93,12 @@ impl Gathered {
         });
     }
 
+    /// Drops the events of all other watchers.
+    pub(super) fn keep_for(&mut self, watchers: &BTreeSet<WatcherId>) {
+        self.events.retain(|(id, _)| watchers.contains(id));
+        self.stopped.retain(|id, _| watchers.contains(id));
+    }
+
     /// Drops all events from a revision on.
     pub(super) fn cut(&mut self, revision: Revision) {
         self.events.retain(|(_, event)| event.kv.mod_revision < revision);
@@ -152,9 +158,13 @@ impl Store {
 
 impl Watches {
     /// Sends the events of the store's newest transaction to the watchers in step. To be called
-    /// after each transaction, and after the store was replaced. Returns the damage that keeps
-    /// events from being built.
+    /// after each transaction, each part of a long write, and after the store was replaced. Returns the
+    /// damage that keeps events from being built.
     pub fn follow(&mut self, store: &Store, disk: &dyn Disk) -> Vec<Damage> {
+        if store.is_in_long_write() || store.written_in_parts == Some(self.head.next()) {
+            return self.follow_part(store, disk);
+        }
+        self.parts = None;
         let (last, current) = (self.head, store.revision());
         assert!(last <= current, "the store's revision never goes back");
         if last == current {

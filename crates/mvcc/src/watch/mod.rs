@@ -28,6 +28,7 @@
 mod catching_up;
 mod delivery;
 mod interest;
+mod parts;
 mod room;
 mod types;
 
@@ -35,6 +36,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use self::catching_up::{CohortId, Cohorts};
 use self::interest::{Interest, WatchedKeys};
+use self::parts::Parts;
 use self::room::{Rank, Room};
 pub use self::types::{
     CancelReason, Event, EventKind, StreamId, WatchId, WatchNews, WatchRequest, WatchResponse,
@@ -118,6 +120,8 @@ pub struct Watches {
     /// Watchers in step were sent everything up to this revision, the store's current one.
     head: Revision,
     in_step: Interest,
+    /// The events of a long write that is under way.
+    parts: Option<Parts>,
     cohorts: Cohorts,
     /// Streams that have room again, and watchers that wait for it.
     with_room: BTreeSet<StreamId>,
@@ -136,6 +140,7 @@ impl Watches {
             streams: BTreeMap::new(),
             head: store.revision(),
             in_step: Interest::default(),
+            parts: None,
             cohorts: Cohorts::default(),
             with_room: BTreeSet::new(),
             progress_requests: BTreeSet::new(),
@@ -325,6 +330,9 @@ impl Watches {
 
     /// Removes a watcher from its place.
     fn detach(&mut self, id: WatcherId) {
+        if let Some(parts) = &mut self.parts {
+            parts.watchers.remove(&id);
+        }
         let Watcher { keys, place, rank, .. } = &self.watchers[&id];
         match place {
             Place::InStep => self.in_step.remove(keys, id),

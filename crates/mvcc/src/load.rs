@@ -1,0 +1,138 @@
+//! Fills an empty store from the keys' files that a manifest names, in steps.
+//!
+//! Guarantees that the files are those of the manifest. Never writes or repairs one.
+
+use bytes::Bytes;
+use quorate_vfs::Disk;
+
+use crate::fingerprint::Fingerprint;
+use crate::key_range::KeyRange;
+use crate::manifest::Manifest;
+use crate::meter::Budget;
+use crate::revision::ChangeRevision;
+use crate::revision_log::keys::{KeysEntry, KeysReader};
+use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo};
+use crate::revision_log::{Location, Slot};
+use crate::store::Store;
+
+/// A store that is being filled.
+#[derive(Debug)]
+pub(crate) struct Loader {
+    pub(crate) store: Store,
+    /// The bytes of the keys' files that were read to their end.
+    pub(crate) read_bytes: u64,
+    /// The segments that have not begun.
+    segments: std::vec::IntoIter<SegmentInfo>,
+    segment: Option<SegmentLoader>,
+    /// The first key that is not attached to its lease yet; `None` once all are.
+    unattached: Option<Bytes>,
+}
+
+/// A segment whose records are being entered into the index.
+#[derive(Debug)]
+struct SegmentLoader {
+    slot: Slot,
+    info: SegmentInfo,
+    reader: KeysReader,
+    block: std::vec::IntoIter<KeysEntry>,
+    /// The last record so far, where it ends, and how many there were.
+    newest: Option<ChangeRevision>,
+    end: u64,
+    records: u64,
+}
+
+impl Loader {
+    /// `segments` are the manifest's, but for keys' files that were written anew.
+    pub(crate) fn new(mut store: Store, manifest: &Manifest, segments: Vec<SegmentInfo>) -> Loader {
+        store.current = manifest.current;
+        store.compacted = manifest.compacted;
+        store.digest = Fingerprint::from_value(manifest.digest);
+        store.leases = manifest.leases();
+        let (segments, unattached) = (segments.into_iter(), Some(Bytes::new()));
+        Loader { store, read_bytes: 0, segments, segment: None, unattached }
+    }
+
+    /// Does about this much work, and returns whether the store is complete. The error names a segment,
+    /// and what is wrong with it.
+    pub(crate) fn step(
+        &mut self,
+        disk: &dyn Disk,
+        work: u64,
+    ) -> Result<bool, (SegmentId, &'static str)> {
+        let store = &mut self.store;
+        let budget = store.budget(work.max(1));
+        while let Some(mut segment) =
+            self.segment.take().or_else(|| Some(SegmentLoader::new(self.segments.next()?, store)))
+        {
+            if !segment.step(store, disk, budget).map_err(|reason| (segment.info.id, reason))? {
+                self.segment = Some(segment);
+                return Ok(false);
+            }
+            self.read_bytes += segment.info.keys.len;
+        }
+        if let Some(first) = self.unattached.take() {
+            self.unattached = store.index.cut(KeyRange::From(&first), &mut budget.left(store));
+            store.attach_keys(match &self.unattached {
+                Some(rest) => KeyRange::Between(&first, rest),
+                None => KeyRange::From(&first),
+            });
+        }
+        Ok(self.unattached.is_none())
+    }
+}
+
+impl SegmentLoader {
+    fn new(info: SegmentInfo, store: &mut Store) -> SegmentLoader {
+        let slot = store.log.restore(Segment::restored(info));
+        let place = store.log.place.as_ref().expect("a store with files has a directory");
+        let (reader, block) = (KeysReader::new(&place.dir, &info), Vec::new().into_iter());
+        SegmentLoader { slot, info, reader, block, newest: None, end: 0, records: 0 }
+    }
+
+    /// Returns whether all records are entered.
+    fn step(
+        &mut self,
+        store: &mut Store,
+        disk: &dyn Disk,
+        budget: Budget,
+    ) -> Result<bool, &'static str> {
+        while !budget.is_spent(store) {
+            if self.block.len() == 0 {
+                let block = self.reader.next_block(disk);
+                self.block = block.map_err(|_| "its keys' file cannot be read")?.into_iter();
+            }
+            match self.block.next() {
+                Some(entry) => self.enter(&entry, store)?,
+                None => return self.check_end().map(|()| true),
+            }
+        }
+        Ok(false)
+    }
+
+    fn enter(&mut self, entry: &KeysEntry, store: &mut Store) -> Result<(), &'static str> {
+        let KeysEntry { record, offset, frame_len, .. } = entry;
+        let is_newer = match self.newest {
+            Some(newest) => newest < record.revision,
+            None => self.info.first == record.revision,
+        };
+        if !is_newer {
+            return Err("a change is not newer than the one before");
+        }
+        self.newest = Some(record.revision);
+        (self.records, self.end) = (self.records + 1, u64::from(entry.end()));
+        let location = Location::new(self.slot, *offset, *frame_len);
+        let Store { index, log, compacted, .. } = store;
+        index.load(record, location, *compacted, |dead| log.note_dead(dead))
+    }
+
+    fn check_end(&self) -> Result<(), &'static str> {
+        let info = &self.info;
+        if self.reader.extent() != info.keys {
+            return Err("its keys' file is not the one that the manifest names");
+        }
+        if (self.newest, self.records, self.end) != (Some(info.last), info.records, info.data.len) {
+            return Err("its records are not those that the manifest names");
+        }
+        Ok(())
+    }
+}

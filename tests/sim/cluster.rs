@@ -61,6 +61,7 @@ fn quiet() -> Schedule {
             quota: None,
             token_ttl: None,
             retention: None,
+            steps: None,
         },
         phases: Phases {
             drills: 0,

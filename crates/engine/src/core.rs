@@ -112,6 +112,8 @@ pub(crate) struct Process<M> {
     /// How many active faults hold it down, and make it stand still.
     pub(crate) down: u32,
     pub(crate) paused: u32,
+    /// It is at work on its last input until then.
+    pub(crate) busy_until: WorldTime,
     /// Healed for good: faults no longer touch it.
     pub(crate) healed: bool,
     /// [`World::keep_down`](super::World::keep_down) keeps it down, which is no fault of the
@@ -190,6 +192,7 @@ impl<M: Clone> Core<M> {
             full: 0,
             down: 0,
             paused: 0,
+            busy_until: WorldTime::ZERO,
             healed: false,
             kept_down: false,
             waiting: VecDeque::new(),
@@ -298,11 +301,11 @@ impl<M: Clone> Core<M> {
         self.record(|| Kind::Dropped { why: why.name().to_owned(), from, to, number });
     }
 
-    /// Whether a running process may handle an input at once: it does not stand still, and nothing
-    /// waits before.
+    /// Whether a running process may handle an input at once: it does not stand still, is not busy, and
+    /// nothing waits before.
     pub(crate) fn is_ready(&self, node: NodeId) -> bool {
         let process = &self.processes[node.index()];
-        !process.is_paused() && process.waiting.is_empty()
+        !process.is_paused() && process.waiting.is_empty() && process.busy_until <= self.now
     }
 
     /// Counts whether a handled message was duplicated, replayed or overtaken.

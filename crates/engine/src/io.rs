@@ -62,6 +62,12 @@ impl<'a, M: Clone> Io<'a, M> {
         self.core.set_timer(self.node, timer, after);
     }
 
+    /// Lets this step take time: inputs that come within it wait, in their order. What the step sends
+    /// leaves at its beginning.
+    pub fn work_for(&mut self, duration: Nanos) {
+        self.core.processes[self.node.index()].busy_until = self.core.now.saturating_add(duration);
+    }
+
     /// Disarms a timer; nothing happens when it is not armed.
     pub fn cancel_timer(&mut self, timer: TimerId) {
         self.core.processes[self.node.index()].timers.cancel(timer);

@@ -317,7 +317,7 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Lets a process handle an input now, or at the end of its pause.
+    /// Lets a process handle an input now, or at the end of its pause or its work.
     fn offer(
         &mut self,
         node: NodeId,
@@ -326,7 +326,11 @@ impl<S: System> World<S> {
         if self.core.is_ready(node) {
             return self.handle(node, pending);
         }
-        self.core.processes[node.index()].waiting.push_back(pending);
+        let process = &mut self.core.processes[node.index()];
+        if process.waiting.is_empty() && process.busy_until > self.core.now {
+            self.core.queue.push(process.busy_until, Event::Wake { node });
+        }
+        process.waiting.push_back(pending);
         self.core
             .count_effects(|fault| matches!(fault, Fault::Pause { node: n, .. } if *n == node));
         Ok(())
@@ -340,6 +344,10 @@ impl<S: System> World<S> {
             return if process.is_held_down() { Ok(()) } else { self.boot(node) };
         }
         if process.is_paused() {
+            return Ok(());
+        }
+        if process.busy_until > self.core.now && !process.waiting.is_empty() {
+            self.core.queue.push(process.busy_until, Event::Wake { node });
             return Ok(());
         }
         let Some(pending) = process.waiting.pop_front() else { return Ok(()) };

@@ -300,6 +300,7 @@ impl<S: System> World<S> {
         process.halting = false;
         process.timers.clear();
         process.waiting.clear();
+        process.busy_until = now;
         process.watch = None;
         if let Some(disk) = &mut process.disk {
             let cut = disk.cut(&self.core.disk_config, now);

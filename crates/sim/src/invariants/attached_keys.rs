@@ -33,6 +33,10 @@ impl AttachedKeys {
 
 /// `reader` reads from the same store.
 pub(super) fn check(node: NodeId, store: &Store, reader: Reader<'_>) -> Result<(), Violation> {
+    // A long write detaches keys before reads see them go. No client is told a lease's keys meanwhile.
+    if store.is_in_long_write() {
+        return Ok(());
+    }
     let everything = RangeRequest { keys_only: true, ..every_key() };
     // Other invariants judge whether a member repairs a store that it cannot read.
     let Ok(found) = reader.range(&everything) else { return Ok(()) };

@@ -36,6 +36,7 @@
 //! | 26 | WatchPrefix | `watch_prefix` |
 //! | — | AsDocumented | `as_documented` |
 //! | — | AttachedKeys | `attached_keys` |
+//! | — | BoundedSteps | `bounded_steps` |
 //! | — | ComesBack | `restart` |
 //! | — | FindsRot | `finds_rot` |
 //! | — | FreshIds | `fresh_ids` |
@@ -61,6 +62,7 @@ mod acknowledged_is_durable;
 mod as_documented;
 mod attached_keys;
 mod books;
+mod bounded_steps;
 mod candidate_term_not_in_log;
 mod committed_is_durable;
 mod configuration_from_log;
@@ -252,6 +254,10 @@ const STATEMENTS: &[(&str, &str)] = &[
         refusals::NAME,
         "a member answers in time; it refuses what etcd refuses, and nothing else without a reason",
     ),
+    (
+        bounded_steps::NAME,
+        "the work of a step depends on its limit, not on the size of a store or a backlog",
+    ),
     (within_limits::NAME, "a leader keeps to the limits on entries that are under way"),
 ];
 
@@ -279,6 +285,7 @@ pub(crate) struct Invariants {
     as_documented: as_documented::AsDocumented,
     specification: specification::Specification,
     within_limits: within_limits::WithinLimits,
+    bounded_steps: bounded_steps::BoundedSteps,
     reads_confirmed: reads_confirmed::ReadsConfirmed,
     fresh_ids: fresh_ids::FreshIds,
     attached_keys: attached_keys::AttachedKeys,
@@ -311,6 +318,7 @@ impl Invariants {
             specification: specification::Specification::default(),
             within_limits: within_limits::WithinLimits::new(members, limits),
             reads_confirmed: reads_confirmed::ReadsConfirmed::new(members),
+            bounded_steps: bounded_steps::BoundedSteps::new(&schedule),
             fresh_ids: fresh_ids::FreshIds::default(),
             attached_keys: attached_keys::AttachedKeys::new(members),
             renewed_logs: rot_repaired::RenewedLogs::new(members),
@@ -443,7 +451,7 @@ impl Invariants {
         let (health, store) = (node.member.health(), node.member.store());
         let rotten = node.member.log_damage().map(|rot| &rot.segment);
         self.renewed_logs.check(member, health.logs_damaged, rotten)?;
-        if self.attached_keys.is_due(member, health.found) {
+        if !store.is_in_long_write() && self.attached_keys.is_due(member, health.found) {
             attached_keys::check(step.node, store, store.reader(disk))?;
         }
         if change.restored() {
@@ -464,6 +472,7 @@ impl Invariants {
         // The specification comes last, so that a mistake is reported under the name of the invariant
         // that it breaks, if there is one.
         self.specification.check(step, Some(node), group)?;
+        self.bounded_steps.check(member, node)?;
         if self.drills.is_due(&change, matches!(step.cause, Cause::Disk { .. })) {
             let config = settings::config(&self.schedule, step.node, false, 1 << 32);
             self.drills.hold(&mut self.books, step.node, &config, disk)?;

@@ -25,7 +25,7 @@ use super::moments;
 use super::streams::Streams;
 use super::{settings, trace_message};
 use crate::engine::{Input, Io, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
-use crate::schedule::{MessageKind, Schedule};
+use crate::schedule::{MessageKind, Schedule, StepsPlan};
 
 /// How often a member looks after its store.
 const UPKEEP: Nanos = Nanos::from_millis(200);
@@ -50,6 +50,7 @@ pub(crate) struct MemberNode {
     heartbeat: Nanos,
     housekeeping: Nanos,
     quota: Option<u64>,
+    steps: Option<StepsPlan>,
     /// Whether the member has refused a write for lack of space of its own, and its alarm was not active since.
     is_short_of_space: bool,
     /// Whether any member's alarm NOSPACE was active after the last step.
@@ -112,6 +113,10 @@ pub(crate) struct Activity {
     pub(crate) now: u64,
     /// The last reading of the clock.
     pub(crate) reading: u64,
+    /// The work that it did, by the meter of its store.
+    pub(crate) work: u64,
+    /// The timer with which the step began.
+    pub(crate) timer: Option<Timer>,
     /// The token that came with a request.
     pub(crate) credential: Option<String>,
     /// The arrival of a message of consensus, if the step began with one.
@@ -207,6 +212,8 @@ impl Activity {
     }
 
     fn clear(&mut self) {
+        self.work = 0;
+        self.timer = None;
         self.credential = None;
         self.received = None;
         self.sent.clear();
@@ -260,8 +267,9 @@ impl MemberNode {
         let first_request_id = drawn >> 32 << 32;
         let config = settings::config(schedule, node, founds, first_request_id);
         let now = to_time(io.now());
-        let (member, report) = Member::start(config, io.disk(), now)
+        let (mut member, report) = Member::start(config, io.disk(), now)
             .map_err(|error| (no_start(&error), error.to_string()))?;
+        member.set_step_limit(plan.steps.map_or(u32::MAX, |steps| steps.limit).into());
         if report.torn_tail.is_some() {
             io.mark("torn-tail-repaired");
         }
@@ -299,6 +307,7 @@ impl MemberNode {
             heartbeat: plan.heartbeat,
             housekeeping: Nanos::from_nanos(plan.read_retry.as_nanos() / 2),
             quota: plan.quota,
+            steps: plan.steps,
             is_short_of_space: false,
             is_alarmed: false,
             applied_before: LogIndex::ZERO,
@@ -366,7 +375,7 @@ impl MemberNode {
                 for (stream, request) in asked {
                     self.activity.watched.push((stream, request.clone()));
                     let input = MemberInput::Watch { stream, request };
-                    self.member.handle(now, input, io.contents());
+                    self.step(now, input, io);
                 }
                 self.carry_out(io);
                 return;
@@ -380,7 +389,7 @@ impl MemberNode {
                 MemberInput::Disk { batch: BatchId(token), result }
             }
         };
-        self.member.handle(now, input, io.contents());
+        self.step(now, input, io);
         self.carry_out(io);
         if self.is_short_of_space {
             let alarm = Alarm { member: self.member.view().id, kind: AlarmKind::NoSpace };
@@ -388,6 +397,28 @@ impl MemberNode {
         }
         self.is_alarmed = has_alarm(&self.member);
         self.milestones.note(&self.member, io);
+    }
+
+    /// Hands the member an input, which takes time by the work that it causes.
+    fn step(&mut self, now: Time, input: MemberInput, io: &mut Io<'_, Message>) {
+        if let MemberInput::Timer(timer) = input {
+            self.activity.timer = Some(timer);
+        }
+        // Invariants read the store between steps, which its meter counts too.
+        let before = self.member.work_done();
+        self.member.handle(now, input, io.contents());
+        self.activity.work += self.member.work_done() - before;
+        let Some(steps) = self.steps else { return };
+        io.work_for(Nanos::from_nanos(self.activity.work * u64::from(steps.unit_ns)));
+        if self.member.store().is_in_long_write() {
+            io.mark("deleted-in-steps");
+        }
+    }
+
+    /// The time until the next step of long work.
+    fn pause(&self) -> Nanos {
+        let pending = self.steps.filter(|_| self.member.has_pending_work());
+        pending.map_or(COMPACTION, |steps| steps.pause)
     }
 
     fn open_session(
@@ -531,7 +562,7 @@ impl MemberNode {
                         Timer::Heartbeat => self.heartbeat,
                         Timer::Housekeeping => self.housekeeping,
                         Timer::Upkeep => UPKEEP,
-                        Timer::Compaction => COMPACTION,
+                        Timer::Compaction => self.pause(),
                         Timer::Watches => WATCHES,
                     };
                     io.set_timer(to_timer_id(timer), after);

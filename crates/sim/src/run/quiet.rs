@@ -276,6 +276,9 @@ fn pending_work_of(node: NodeId, state: &MemberNode) -> Option<String> {
     if member.is_writing() {
         return Some(format!("the disk of {node} is still at work"));
     }
+    if member.store().is_in_long_write() {
+        return Some(format!("{node} is still deleting keys"));
+    }
     if member.store().is_at_work() {
         return Some(format!("{node} is still carrying out a compaction"));
     }

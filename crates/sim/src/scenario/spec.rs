@@ -119,6 +119,7 @@ pub(crate) const MARKS: &[&str] = &[
     "joint-left-by-another-leader",
     "leader-removed",
     "learner-promoted",
+    "deleted-in-steps",
     "lease-ended",
     "lease-found-gone",
     "lease-read",

@@ -29,7 +29,7 @@ use crate::engine::{
 pub use authority::{AuthAction, Keys, Permits, ROOT};
 pub use change::{ChangeTextError, MemberChange, OperatorAction, PlannedChange};
 pub(crate) use cluster::MOST_DRIFT_PPM;
-pub use cluster::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
+pub use cluster::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan, StepsPlan};
 pub use lease::{Lease, LeaseAction};
 pub use locker::{Ending, LockerPlan, Turn, Wants};
 pub(crate) use message_kind::MessageKind;

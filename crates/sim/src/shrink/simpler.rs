@@ -5,7 +5,7 @@ use crate::engine::{Fault, NodeId};
 use crate::schedule::{LimitsPlan, Schedule, SnapshotPlan, WAL_SEGMENT_BYTES};
 
 /// Each function removes one special feature of the run, if the schedule has it.
-pub(super) const SIMPLER: [fn(&mut Schedule); 20] = [
+pub(super) const SIMPLER: [fn(&mut Schedule); 21] = [
     |schedule| schedule.watchers.clear(),
     |schedule| schedule.lockers.clear(),
     |schedule| schedule.operator.operations.clear(),
@@ -23,6 +23,7 @@ pub(super) const SIMPLER: [fn(&mut Schedule); 20] = [
     |schedule| schedule.cluster.limits = LimitsPlan::default(),
     |schedule| schedule.cluster.lease = None,
     |schedule| schedule.cluster.quota = None,
+    |schedule| schedule.cluster.steps = None,
     |schedule| schedule.cluster.priorities.clear(),
     |schedule| schedule.cluster.snapshots = SnapshotPlan::default(),
     |schedule| schedule.clients.iter_mut().for_each(|client| client.user = None),

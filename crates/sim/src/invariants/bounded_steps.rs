@@ -1,0 +1,122 @@
+//! BoundedSteps: the work of a step depends on its limit, not on the size of a store or a backlog.
+//!
+//! The work is what the store's meter has counted. Each kind of long work may use the limit, and exceed
+//! it by a record. The exceptions are those that `docs/limits.md` names.
+
+use prost::Message as _;
+use quorate_member::{EntryKind, Member, Timer};
+use quorate_proto::etcdserverpb::request_op::Request as Operation;
+use quorate_proto::etcdserverpb::{InternalRaftRequest, TxnRequest};
+use quorate_raft::LogIndex;
+
+use super::{Violation, ensure};
+use crate::engine::NodeId;
+use crate::nodes::{MemberNode, settings};
+use crate::schedule::Schedule;
+
+pub(super) const NAME: &str = "BoundedSteps";
+
+/// How many limits one step may use: for a snapshot, the entries behind it, a delete among these,
+/// its watchers, short reads and long ones.
+const MAX_BUDGETS: u64 = 6;
+/// The work of applying or fetching a record, without its bytes.
+const RECORD_WORK: u64 = 2_048;
+/// The work of passing the keys of one chunk of the index.
+const CHUNK_WORK: u64 = 8_192;
+/// Hashes and compactions have a budget in bytes. A byte of the smallest records is this much work.
+const UPKEEP_BYTE_WORK: u64 = 16;
+
+#[derive(Debug)]
+pub(super) struct BoundedSteps {
+    limit: Option<u64>,
+    upkeep_bytes: u64,
+    /// The size of the largest entry so far. No record has a larger value.
+    largest: u64,
+}
+
+impl BoundedSteps {
+    pub(super) fn new(schedule: &Schedule) -> BoundedSteps {
+        BoundedSteps {
+            limit: schedule.cluster.steps.map(|steps| steps.limit.into()),
+            upkeep_bytes: settings::config(schedule, NodeId(0), false, 0).upkeep_bytes as u64,
+            largest: 0,
+        }
+    }
+
+    pub(super) fn check(&mut self, index: usize, node: &MemberNode) -> Result<(), Violation> {
+        let MemberNode { member, activity, .. } = node;
+        if let (Some(first), Some(_)) = (activity.changed_from, self.limit) {
+            let entries = (first.0..).map_while(|index| member.entry(LogIndex(index)));
+            let sizes = entries.map(|entry| entry.payload.len() as u64);
+            self.largest = sizes.fold(self.largest, u64::max);
+        }
+        // Only the last entry of a step exceeds its budget: it was applied, or damage holds it up.
+        let last = || {
+            Some(
+                operations_at(member, member.applied())?
+                    + operations_at(member, member.applied().next())?,
+            )
+        };
+        self.judge(index, activity.work, activity.timer, last)
+    }
+
+    /// `operations` counts those of the transactions that the step may have ended with.
+    fn judge(
+        &self,
+        member: usize,
+        work: u64,
+        timer: Option<Timer>,
+        operations: impl FnOnce() -> Option<u64>,
+    ) -> Result<(), Violation> {
+        let Some(limit) = self.limit else { return Ok(()) };
+        let upkeep = match timer {
+            // Watchers that are behind read whole revisions.
+            Some(Timer::Watches) => return Ok(()),
+            Some(Timer::Compaction | Timer::Upkeep) => self.upkeep_bytes * UPKEEP_BYTE_WORK,
+            _ => 0,
+        };
+        let record = RECORD_WORK + 2 * self.largest;
+        let bound = MAX_BUDGETS * (limit + record) + CHUNK_WORK + upkeep;
+        let is_bounded =
+            work <= bound || operations().is_none_or(|count| work <= bound + count * 2 * record);
+        ensure(is_bounded, NAME, || {
+            format!(
+                "n{member} did {work} units of work in one step, where its limit of {limit} allows {bound}"
+            )
+        })
+    }
+}
+
+/// The number of comparisons and operations of an entry's transaction; `None` if it reads a range of keys.
+fn operations_at(member: &Member, index: LogIndex) -> Option<u64> {
+    let entry = member.entry(index).filter(|entry| entry.kind == EntryKind::Request);
+    let request = entry.and_then(|entry| InternalRaftRequest::decode(&entry.payload[..]).ok());
+    request.and_then(|request| request.txn).map_or(Some(0), |txn| operations_of(&txn))
+}
+
+fn operations_of(txn: &TxnRequest) -> Option<u64> {
+    let comparisons = txn.compare.iter().map(|compare| compare.range_end.is_empty().then_some(1));
+    let operations =
+        txn.success.iter().chain(&txn.failure).map(|operation| match &operation.request {
+            Some(Operation::RequestTxn(nested)) => operations_of(nested),
+            Some(Operation::RequestRange(range)) => range.range_end.is_empty().then_some(1),
+            _ => Some(1),
+        });
+    comparisons.chain(operations).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_may_exceed_its_limit_only_by_what_cannot_be_divided() {
+        let check = BoundedSteps { limit: Some(1_000), upkeep_bytes: 8_000, largest: 100 };
+        let passes = |work, timer, operations| check.judge(0, work, timer, || operations).is_ok();
+        assert!(passes(5_000, None, Some(0)));
+        assert!(!passes(100_000, None, Some(0)), "a hundred changes");
+        assert!(passes(100_000, None, Some(100)), "a hundred operations of one transaction");
+        assert!(passes(100_000, Some(Timer::Compaction), Some(0)), "a part of a hash");
+        assert!(!passes(1_000_000, Some(Timer::Compaction), Some(0)), "all of it");
+    }
+}

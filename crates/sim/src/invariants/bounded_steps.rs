@@ -23,8 +23,9 @@ const MAX_BUDGETS: u64 = 6;
 const RECORD_WORK: u64 = 2_048;
 /// The work of passing the keys of one chunk of the index.
 const CHUNK_WORK: u64 = 8_192;
-/// Hashes and compactions have a budget in bytes. A byte of the smallest records is this much work.
-const UPKEEP_BYTE_WORK: u64 = 16;
+/// Hashes and compactions have a budget in bytes. A byte of the smallest records is half this much work,
+/// and after a merge a hash passes as many again to find its place.
+const UPKEEP_BYTE_WORK: u64 = 32;
 
 #[derive(Debug)]
 pub(super) struct BoundedSteps {
@@ -50,6 +51,11 @@ impl BoundedSteps {
             let sizes = entries.map(|entry| entry.payload.len() as u64);
             self.largest = sizes.fold(self.largest, u64::max);
         }
+        // Watchers that are behind get a turn, in which they read whole revisions.
+        let catches_up = activity.timer == Some(Timer::Watches) || !activity.watched.is_empty();
+        if catches_up || activity.asked_for_deleted {
+            return Ok(());
+        }
         // Only the last entry of a step exceeds its budget: it was applied, or damage holds it up.
         let last = || {
             Some(
@@ -70,8 +76,6 @@ impl BoundedSteps {
     ) -> Result<(), Violation> {
         let Some(limit) = self.limit else { return Ok(()) };
         let upkeep = match timer {
-            // Watchers that are behind read whole revisions.
-            Some(Timer::Watches) => return Ok(()),
             Some(Timer::Compaction | Timer::Upkeep) => self.upkeep_bytes * UPKEEP_BYTE_WORK,
             _ => 0,
         };

@@ -145,6 +145,8 @@ pub(crate) struct Activity {
     pub(crate) asked_of_lease: Option<(RequestToken, LeaseRequest)>,
     /// The revision up to which the request was to compact with which the step began.
     pub(crate) asked_to_compact: Option<Revision>,
+    /// Whether the step began with a delete that is to be answered with the deleted keys.
+    pub(crate) asked_for_deleted: bool,
     /// Renewals that it said had succeeded, and for how long.
     pub(crate) renewed: Vec<(RequestToken, LeaseId, Ttl)>,
     /// Its responses to watchers.
@@ -229,6 +231,7 @@ impl Activity {
         self.replies.clear();
         self.asked_of_lease = None;
         self.asked_to_compact = None;
+        self.asked_for_deleted = false;
         self.renewed.clear();
         self.watch_responses.clear();
         self.watched.clear();
@@ -446,6 +449,8 @@ impl MemberNode {
         if let Request::Compact(compact) = &request {
             self.activity.asked_to_compact = Some(compact.revision);
         }
+        self.activity.asked_for_deleted =
+            matches!(request, Request::DeleteRange(delete) if delete.prev_kv);
         let is_of_others = matches!(
             request,
             Request::Auth(_)

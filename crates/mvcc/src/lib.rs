@@ -18,6 +18,7 @@
 //! ```
 
 mod answer;
+mod budget;
 mod compaction;
 mod error;
 mod fingerprint;
@@ -58,6 +59,7 @@ mod watch;
 mod write;
 mod write_set;
 
+pub use budget::Budget;
 pub use error::{Error, Failure};
 pub use hash::Hashing;
 pub use history::{Change, HistoryReader, Part};
@@ -70,7 +72,6 @@ pub use lease_table::{GrantNumber, Lease, Leases, Ttl};
 pub use long_write::{Deleted, Deletion};
 pub use maintenance::Progress;
 pub use manifest::{Manifest, ManifestError};
-pub use meter::Budget;
 pub use open::{OpenError, Opened, Replacement};
 pub use options::StoreOptions;
 pub use repair::{RepairError, Scrubber};

@@ -5,10 +5,10 @@
 use bytes::Bytes;
 use quorate_vfs::Disk;
 
+use crate::budget::Budget;
 use crate::fingerprint::Fingerprint;
 use crate::key_range::KeyRange;
 use crate::manifest::Manifest;
-use crate::meter::Budget;
 use crate::revision::ChangeRevision;
 use crate::revision_log::keys::{KeysEntry, KeysReader};
 use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo};

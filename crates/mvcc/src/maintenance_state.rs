@@ -1,11 +1,11 @@
 //! How far a store's background work has come, as data: [`maintenance`](crate::maintenance) does the work.
 
 use std::collections::VecDeque;
+use std::sync::Weak;
 
 use bytes::Bytes;
 
 use crate::index::Cursor;
-use crate::pin::Pins;
 use crate::revision::Revision;
 use crate::revision_log::Slot;
 use crate::revision_log::keys::{KeysEntry, KeysReader, KeysWriter};
@@ -80,4 +80,14 @@ pub(crate) struct Copying {
 #[derive(Clone, Debug)]
 pub(crate) struct Switching {
     pub(crate) reader: KeysReader,
+}
+
+/// The pins of a store.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Pins(pub(crate) Vec<Weak<Revision>>);
+
+impl Pins {
+    pub(crate) fn any_below(&self, revision: Revision) -> bool {
+        self.0.iter().filter_map(Weak::upgrade).any(|pinned| *pinned < revision)
+    }
 }

@@ -21,16 +21,6 @@ impl Pin {
     }
 }
 
-/// The pins of a store.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Pins(Vec<Weak<Revision>>);
-
-impl Pins {
-    pub(crate) fn any_below(&self, revision: Revision) -> bool {
-        self.0.iter().filter_map(Weak::upgrade).any(|pinned| *pinned < revision)
-    }
-}
-
 impl Store {
     /// Pins the oldest revision that is readable now.
     pub(crate) fn pin(&mut self) -> Pin {

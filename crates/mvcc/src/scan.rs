@@ -11,8 +11,9 @@ use std::slice;
 use quorate_vfs::Disk;
 
 use crate::answer::Answer;
+use crate::budget::Budget;
 use crate::error::{Error, Failure};
-use crate::meter::{Budget, KEY_WORK};
+use crate::meter::KEY_WORK;
 use crate::pin::Pin;
 use crate::range::RangeRead;
 use crate::range::view::{Keys, Next, View};

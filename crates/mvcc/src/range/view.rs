@@ -5,11 +5,12 @@
 use bytes::Bytes;
 use quorate_vfs::Disk;
 
+use crate::budget::Budget;
 use crate::error::Failure;
 use crate::index::Found;
 use crate::key_index::Summary;
 use crate::key_range::KeyRange;
-use crate::meter::{Budget, KEY_WORK, RECORD_WORK};
+use crate::meter::{KEY_WORK, RECORD_WORK};
 use crate::request::RangeRequest;
 use crate::response::KeyValue;
 use crate::revision::Revision;

@@ -104,6 +104,9 @@ fn too_many_waiting_requests_are_refused_and_memory_is_bounded() {
     let token = group.ask(0, get("a"));
     assert_eq!(group.answer(token), Err(Error::TooManyRequests));
     group.settle();
+    while group.members[0].has_pending_work() {
+        group.fire(0, Timer::Compaction);
+    }
     assert_eq!(group.replies.len(), limit, "the others are answered");
     let token = group.ask(0, get("a"));
     group.settle();

@@ -170,7 +170,9 @@ fn a_lease_whose_renewal_waits_behind_a_deletion_does_not_expire() {
 
 #[test]
 fn a_backlog_is_applied_in_steps() {
-    let mut group = filled(LIMIT);
+    let mut group = Group::led(1);
+    group.write([grant(1, 1_000)]);
+    group.members[0].set_step_limit(LIMIT);
     let tokens: Vec<_> = puts().map(|put| group.ask(0, put)).collect();
     assert!(work(&mut group, 0, usize::MAX) > 10);
     assert!(tokens.into_iter().all(|token| group.answer(token).is_ok()));

@@ -16,7 +16,7 @@ use quorate_sim::engine::{
     DiskConfig, Fault, Nanos, NetworkConfig, NodeId, ScheduledFault, WorldTime,
 };
 use quorate_sim::schedule::{
-    Action, ClientPlan, ClusterPlan, Ending, FORMAT, Floors, Key, Lease, LeaseAction, LeasePlan,
+    Action, ClientPlan, ClusterPlan, Ending, Floors, Key, Lease, LeaseAction, LeasePlan,
     LimitsPlan, LockerPlan, OperatorPlan, Phases, PlannedOperation, Schedule, SnapshotPlan, Turn,
     Value, Wants, WatcherPlan,
 };
@@ -41,7 +41,7 @@ fn quiet() -> Schedule {
         ClientPlan { user: None, operations: (0..300).map(operation).collect() }
     };
     Schedule {
-        format: FORMAT,
+        format: 2,
         scenario: "quiet".to_owned(),
         seed: Seed(1),
         noise_seed: Seed(1),
@@ -61,7 +61,6 @@ fn quiet() -> Schedule {
             quota: None,
             token_ttl: None,
             retention: None,
-            steps: None,
         },
         phases: Phases {
             drills: 0,

@@ -22,7 +22,7 @@ use crate::scenario::{Choices, Quantity};
 use crate::scenario::{LimitsSpec, Scenario, Spec, Within};
 use crate::schedule::{
     ClockPlan, ClusterPlan, FORMAT, LeasePlan, LimitsPlan, OperatorAction, Phases, Schedule,
-    SnapshotPlan, StepsPlan,
+    SnapshotPlan,
 };
 
 /// Priorities go from 0 up to this.
@@ -42,12 +42,6 @@ const LONGEST_ALARM: Nanos = Nanos::from_secs(4);
 const COMPACTS_BY_ITSELF: u32 = 150_000;
 const SHORTEST_HISTORY: Nanos = Nanos::from_millis(300);
 const LONGEST_HISTORY: Nanos = Nanos::from_millis(1_500);
-/// The share of runs in which steps are limited and take time, and what they draw from.
-const STEPS_SHARE: u32 = 500_000;
-const STEP_LIMITS: [u32; 4] = [1, 1_000, 2_500, 8_000];
-const UNIT_TIMES_NS: [u16; 3] = [1, 4, 16];
-const MIN_STEP_PAUSE: Nanos = Nanos::from_nanos(10_000);
-const MAX_STEP_PAUSE: Nanos = Nanos::from_nanos(600_000);
 /// An operator waits at most this long until no old messages are left.
 const LONGEST_DRAIN: Nanos = Nanos::from_millis(2_500);
 
@@ -164,18 +158,7 @@ fn cluster(spec: &Spec, draw: Draw, members: u32, spares: u32) -> ClusterPlan {
         quota: quota(spec, draw, wal_segment_bytes),
         token_ttl: authority::token_ttl(spec, draw),
         retention: retention(spec, draw),
-        steps: steps(draw),
     }
-}
-
-/// Limits so low that small stores need many steps for what only large ones need them in a real cluster.
-fn steps(draw: Draw) -> Option<StepsPlan> {
-    let mut stream = draw.stream("steps", 0, 0);
-    stream.chance(STEPS_SHARE).then(|| StepsPlan {
-        limit: *stream.pick(&STEP_LIMITS),
-        unit_ns: *stream.pick(&UNIT_TIMES_NS),
-        pause: stream.between(MIN_STEP_PAUSE, MAX_STEP_PAUSE),
-    })
 }
 
 /// How much history members keep, in the runs in which they compact by themselves. Those are some of the runs

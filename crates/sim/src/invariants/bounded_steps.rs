@@ -38,7 +38,7 @@ pub(super) struct BoundedSteps {
 impl BoundedSteps {
     pub(super) fn new(schedule: &Schedule) -> BoundedSteps {
         BoundedSteps {
-            limit: schedule.cluster.steps.map(|steps| steps.limit.into()),
+            limit: schedule.steps().map(|steps| steps.limit.into()),
             upkeep_bytes: settings::config(schedule, NodeId(0), false, 0).upkeep_bytes as u64,
             largest: 0,
         }

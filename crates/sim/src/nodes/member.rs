@@ -272,7 +272,7 @@ impl MemberNode {
         let now = to_time(io.now());
         let (mut member, report) = Member::start(config, io.disk(), now)
             .map_err(|error| (no_start(&error), error.to_string()))?;
-        member.set_step_limit(plan.steps.map_or(u32::MAX, |steps| steps.limit).into());
+        member.set_step_limit(schedule.steps().map_or(u32::MAX, |steps| steps.limit).into());
         if report.torn_tail.is_some() {
             io.mark("torn-tail-repaired");
         }
@@ -310,7 +310,7 @@ impl MemberNode {
             heartbeat: plan.heartbeat,
             housekeeping: Nanos::from_nanos(plan.read_retry.as_nanos() / 2),
             quota: plan.quota,
-            steps: plan.steps,
+            steps: schedule.steps(),
             is_short_of_space: false,
             is_alarmed: false,
             applied_before: LogIndex::ZERO,

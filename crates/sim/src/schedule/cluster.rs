@@ -60,23 +60,6 @@ pub struct ClusterPlan {
     /// Members compact what is older than this time, without anybody asking for it; left out: nothing.
     #[serde(rename = "retention_ns", default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<Nanos>,
-    /// How much work a step may do, and how long it takes; left out: any work, in no time.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub steps: Option<StepsPlan>,
-}
-
-/// The steps in which members do long work.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct StepsPlan {
-    /// See [`quorate_member::Member::set_step_limit`]. A change of a key is about 1,000 units of work.
-    pub limit: u32,
-    /// How long a unit of work takes, in nanoseconds.
-    pub unit_ns: u16,
-    /// How long a member waits for other inputs between two steps of long work.
-    #[serde(rename = "pause_ns")]
-    pub pause: Nanos,
 }
 
 /// When members take snapshots.
@@ -160,7 +143,6 @@ impl ClusterPlan {
             ("read_retry_ns", self.read_retry),
             ("client_timeout_ns", self.client_timeout),
             ("token_ttl_ns", self.token_ttl()),
-            ("steps.pause_ns", self.steps.map_or(LEAST_TIME, |steps| steps.pause)),
             ("retention_ns", self.retention.unwrap_or(LEAST_TIME)),
         ] {
             if time < LEAST_TIME {

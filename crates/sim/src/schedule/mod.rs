@@ -14,6 +14,7 @@ mod locker;
 mod message_kind;
 mod moment;
 mod operation;
+mod steps;
 mod watcher;
 
 use std::collections::BTreeMap;
@@ -29,19 +30,20 @@ use crate::engine::{
 pub use authority::{AuthAction, Keys, Permits, ROOT};
 pub use change::{ChangeTextError, MemberChange, OperatorAction, PlannedChange};
 pub(crate) use cluster::MOST_DRIFT_PPM;
-pub use cluster::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan, StepsPlan};
+pub use cluster::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
 pub use lease::{Lease, LeaseAction};
 pub use locker::{Ending, LockerPlan, Turn, Wants};
 pub(crate) use message_kind::MessageKind;
 pub use moment::Moment;
 pub use operation::{Action, Keeps, Key, OperationError, PlannedOperation, Value};
+pub(crate) use steps::{FORMAT_WITHOUT_STEPS, StepsPlan};
 pub use watcher::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
 
 /// The version of the schedule's form. A change of meaning raises it.
 ///
 /// A schedule of format 1 is read as one of format 2 without the entries that came with format 2:
-/// spares, an operator, snapshots, limits, leases.
-pub const FORMAT: u32 = 2;
+/// spares, an operator, snapshots, limits, leases. In format 3 the seed also draws a limit for the members' steps.
+pub const FORMAT: u32 = 3;
 /// The oldest form that is still read.
 pub const OLDEST_FORMAT: u32 = 1;
 

@@ -2,7 +2,9 @@
 //! chance, a cluster with usual or lower settings, fewer members.
 
 use crate::engine::{Fault, NodeId};
-use crate::schedule::{LimitsPlan, Schedule, SnapshotPlan, WAL_SEGMENT_BYTES};
+use crate::schedule::{
+    FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule, SnapshotPlan, WAL_SEGMENT_BYTES,
+};
 
 /// Each function removes one special feature of the run, if the schedule has it.
 pub(super) const SIMPLER: [fn(&mut Schedule); 21] = [
@@ -23,7 +25,11 @@ pub(super) const SIMPLER: [fn(&mut Schedule); 21] = [
     |schedule| schedule.cluster.limits = LimitsPlan::default(),
     |schedule| schedule.cluster.lease = None,
     |schedule| schedule.cluster.quota = None,
-    |schedule| schedule.cluster.steps = None,
+    |schedule| {
+        if schedule.steps().is_some() {
+            schedule.format = FORMAT_WITHOUT_STEPS;
+        }
+    },
     |schedule| schedule.cluster.priorities.clear(),
     |schedule| schedule.cluster.snapshots = SnapshotPlan::default(),
     |schedule| schedule.clients.iter_mut().for_each(|client| client.user = None),

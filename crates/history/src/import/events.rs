@@ -7,7 +7,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::edn::{Form, Forms, Kind};
-use super::transactions::is_transaction;
+use super::micro_ops::is_transaction;
 use super::{Fault, Import};
 use crate::spelling::closest;
 use crate::workload::WORKLOAD;

@@ -11,6 +11,7 @@ mod events;
 mod fifo_queues;
 mod jepsen_edn;
 mod jepsen_log;
+mod micro_ops;
 mod mutex;
 mod porcupine;
 mod queues;

@@ -6,52 +6,10 @@ use std::collections::BTreeSet;
 use super::Fault;
 use super::edn::{Form, Kind};
 use super::events::{Event, Type, Workload, of_clients};
+use super::micro_ops::{Function, MicroOp, is_transaction};
 use super::register::Values;
 use super::values::{ListWriter, canonical, key};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult, RegisterOp, RegisterResult, WorkloadKind};
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Function {
-    Append,
-    Read,
-    Write,
-}
-
-/// An operation in a transaction, as `[:append 5 1]`.
-struct MicroOp<'a> {
-    f: Function,
-    key: Form<'a>,
-    value: Form<'a>,
-}
-
-impl<'a> MicroOp<'a> {
-    fn of(form: Form<'a>) -> Option<Self> {
-        let [f, key, value] = form.tuple()?;
-        let f = match f.word()? {
-            "append" => Function::Append,
-            "r" | "read" => Function::Read,
-            "w" | "write" => Function::Write,
-            _ => return None,
-        };
-        Some(Self { f, key, value })
-    }
-
-    /// Refuses a completion that is about another key or function than its invocation.
-    fn expect(&self, is_read: bool, asked: &Data) -> Result<(), Fault> {
-        if is_read == (self.f == Function::Read) && key(self.key) == *asked {
-            return Ok(());
-        }
-        let verb = if is_read { "reads" } else { "writes" };
-        Err(self
-            .key
-            .fault(format!("this does not match its invocation, which {verb} {asked} here")))
-    }
-}
-
-/// Whether a value is a list of one or more micro-operations.
-pub(super) fn is_transaction(value: Form<'_>) -> bool {
-    value.kind == Kind::Sequence && value.items().next().and_then(MicroOp::of).is_some()
-}
 
 fn micro_ops<'a>(
     event: &Event<'a>,

@@ -4,6 +4,7 @@ use super::bank::Bank;
 use super::counters::{self, Counters};
 use super::events::{Event, Type, of_clients};
 use super::fifo_queues::FifoQueues;
+use super::micro_ops::is_transaction;
 use super::mutex::Mutex;
 use super::register::Register;
 use super::sets::Sets;
@@ -27,7 +28,7 @@ pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
         Some("generate") => WorkloadKind::UniqueIds,
         Some("transfer") => WorkloadKind::Bank,
         None if Bank::is_read_in(events) => WorkloadKind::Bank,
-        _ if of_clients(events).take(1).any(|first| transactions::is_transaction(first.value)) => {
+        _ if of_clients(events).take(1).any(|first| is_transaction(first.value)) => {
             if transactions::are_long_fork(events) {
                 WorkloadKind::LongFork
             } else {

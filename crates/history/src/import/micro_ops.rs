@@ -1,0 +1,49 @@
+//! The parts of a transaction, as Elle and Knossos write them.
+
+use super::Fault;
+use super::edn::{Form, Kind};
+use super::values::key;
+use crate::Data;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Function {
+    Append,
+    Read,
+    Write,
+}
+
+/// An operation in a transaction, as `[:append 5 1]`.
+pub(super) struct MicroOp<'a> {
+    pub(super) f: Function,
+    pub(super) key: Form<'a>,
+    pub(super) value: Form<'a>,
+}
+
+impl<'a> MicroOp<'a> {
+    pub(super) fn of(form: Form<'a>) -> Option<Self> {
+        let [f, key, value] = form.tuple()?;
+        let f = match f.word()? {
+            "append" => Function::Append,
+            "r" | "read" => Function::Read,
+            "w" | "write" => Function::Write,
+            _ => return None,
+        };
+        Some(Self { f, key, value })
+    }
+
+    /// Refuses a completion that is about another key or function than its invocation.
+    pub(super) fn expect(&self, is_read: bool, asked: &Data) -> Result<(), Fault> {
+        if is_read == (self.f == Function::Read) && key(self.key) == *asked {
+            return Ok(());
+        }
+        let verb = if is_read { "reads" } else { "writes" };
+        Err(self
+            .key
+            .fault(format!("this does not match its invocation, which {verb} {asked} here")))
+    }
+}
+
+/// Whether a value is a list of one or more micro-operations.
+pub(super) fn is_transaction(value: Form<'_>) -> bool {
+    value.kind == Kind::Sequence && value.items().next().and_then(MicroOp::of).is_some()
+}

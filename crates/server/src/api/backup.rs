@@ -42,13 +42,19 @@ pub(super) async fn send(
 
     let mut client = Client { answers, header, remaining_bytes: layout.size() };
     let mut pass = Pass::begin(Stream::new(layout), history, beside)?;
+    let mut unsent = Vec::new();
     while !pass.is_done {
         let bytes;
         (pass, bytes) = pass.step(&api, Stream::take_bytes).await?;
-        client.send(bytes.into()).await;
+        unsent.extend(bytes);
+        // As in etcd, a small store arrives in one part.
+        if unsent.len() >= PART_BYTES {
+            client.send(std::mem::take(&mut unsent).into()).await;
+        }
     }
     let (rest, checksum) = blocking(|| pass.writer.finish()?.finish()).await?;
-    client.send(rest.into()).await;
+    unsent.extend(rest);
+    client.send(unsent.into()).await;
     client.send(checksum.to_vec().into()).await;
     Ok(())
 }

@@ -14,6 +14,7 @@ const LISTS: &[(&str, &str, &str)] = &[
     ("duplicate-elements", "a x 1 | r x [1 1]", ""),
     ("incompatible-order", "a x 1 | a x 2 | r x [1 2] | r x [2 1]", ""),
     ("G0", "a x 1, a y 1 | a x 2, a y 2 | r x [1 2], r y [2 1]", ""),
+    ("G0", "a x 1, a x 4 | a x 2, a y 1 | a x 3, r y [1] | r x [1 2 3 4]", ""),
     ("G1a", "!a x 1 | r x [1]", "strong-read-uncommitted"),
     ("G1b", "a x 1, a x 2 | r x [1]", "strong-read-uncommitted"),
     ("future-read", "r x [1], a x 1", "strong-read-uncommitted"),

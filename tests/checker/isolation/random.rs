@@ -97,8 +97,28 @@ impl Case {
             case.txns.push(Txn { client, invoked, completed, fate, ops });
         }
         case.txns.sort_by_key(|txn| txn.invoked);
-        case.execute(random);
+        if shape != Shape::SingleOperations && random.percent(20) {
+            case.interleave(random);
+        } else {
+            case.execute(random);
+        }
         case
+    }
+
+    /// The operations of all transactions take effect one by one, without any isolation.
+    fn interleave(&mut self, random: &mut Random) {
+        let mut state = State::default();
+        let mut open: Vec<_> = self.txns.iter_mut().map(|txn| txn.ops.iter_mut()).collect();
+        while !open.is_empty() {
+            let next = random.below(open.len() as u64) as usize;
+            match open[next].next() {
+                Some((key, Micro::Write(value))) => self.shape.write(&mut state[*key], *value),
+                Some((key, op)) => *op = Micro::Read(state[*key].clone()),
+                None => {
+                    let _ = open.swap_remove(next);
+                }
+            }
+        }
     }
 
     /// Each transaction reads the writes of some of those before it.

@@ -130,11 +130,11 @@ impl Search<'_> {
         None
     }
 
-    /// Whether two edges in a row are one dependency: sessions, real time and a key's versions are transitive.
+    /// Whether two edges in a row are one dependency: sessions and real time are transitive. Writes of one key
+    /// are not, since another transaction's appends may lie between those of one.
     fn continues(&self, first: &Edge, second: &Edge) -> bool {
-        let is_transitive = matches!(first.kind, WriteWrite | Process | RealTime);
-        first.to >= self.transactions
-            || is_transitive && (first.kind, first.key) == (second.kind, second.key)
+        let is_transitive = matches!(first.kind, Process | RealTime);
+        first.to >= self.transactions || is_transitive && first.kind == second.kind
     }
 
     /// The closed walk that ends with `last`, unless it passes a transaction twice.

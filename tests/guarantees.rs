@@ -65,7 +65,7 @@ fn is_canary(name: &str) -> bool {
 
 #[test]
 fn every_pitfall_of_simulators_has_a_test_or_a_canary() {
-    let (page, known) = (page("pitfalls.md"), tests());
+    let (page, known) = (page("internals/pitfalls.md"), tests());
     let mut pitfalls = 0;
     for line in page.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();

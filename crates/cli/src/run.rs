@@ -17,7 +17,7 @@ use crate::program;
 use crate::replay::{ReplayArgs, repro_file};
 
 const EXAMPLES: &str = "\
-A cluster file says how nodes and clients start (docs/any-program.md has all fields):
+A cluster file says how nodes and clients start (docs/testing/any-program.md has all fields):
 
   [nodes]
   count = 3

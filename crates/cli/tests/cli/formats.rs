@@ -254,7 +254,7 @@ fn the_page_has_every_field_that_histories_have() {
 #[test]
 fn the_history_on_the_page_is_valid() {
     for (page, heading) in
-        [("docs/formats.md", "Histories"), ("docs/checking-histories.md", "The history format")]
+        [("docs/formats.md", "Histories"), ("docs/checking/histories.md", "The history format")]
     {
         let page = read(&root().join(page));
         let text = page.split_once(&format!("## {heading}\n")).expect("it has this heading").1;

@@ -74,6 +74,9 @@ const PAGES: [(&str, &str); 7] = [
     ),
 ];
 
+/// The folder's other pages, whose commands are not run.
+const REFERENCE_PAGES: &[&str] = &["README.md", "etcd-compatibility.md"];
+
 const PRELUDE: &str = r#"
 set -euxo pipefail
 refused() { local said; if said=$("${@:2}" 2>&1); then return 1; fi; grep "$1" <<<"$said"; }
@@ -178,5 +181,5 @@ fn every_page_of_the_guide_is_run_in_the_order_of_its_contents() {
     let rows = contents.lines().filter_map(|line| line.strip_prefix("| [")?.split(']').next());
     assert_eq!(rows.collect::<Vec<_>>(), PAGES.map(|(page, _)| page));
     let files = fs::read_dir(guide()).expect("it is a folder").count();
-    assert_eq!(files, PAGES.len() + 1, "a page is missing from the contents");
+    assert_eq!(files, PAGES.len() + REFERENCE_PAGES.len(), "a page is missing from the contents");
 }

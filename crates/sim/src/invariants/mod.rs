@@ -55,7 +55,7 @@
 //! | — | StopsForItsDisk | `stops_for_its_disk` |
 //! | — | WithinLimits | `within_limits` |
 //!
-//! `docs/specification.md` says by these numbers which of them the models hold as well.
+//! `docs/internals/specification.md` says by these numbers which of them the models hold as well.
 //! `drills` shows them starts that the run itself does not have.
 
 mod acknowledged_is_durable;

@@ -103,9 +103,7 @@ pub fn run(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Outcome, Str
         Ok(run_to_the_end(world, schedule)?.map(|it| liveness_failure(schedule, &it)))
     };
     // Full scans are too dear for every step.
-    let scan = |world: &mut World<Cluster>| {
-        Ok(world.system().invariants().at_end(&world.view()).err().map(from_violation))
-    };
+    let scan = |world: &mut _| Cluster::check(world, invariants::Event::End).map(|()| None);
     let alter = |world: &mut _| {
         let failure = |message| {
             Failure::new(FailureKind::Invariant, altered::NAME, altered::STATEMENT, message)
@@ -216,20 +214,24 @@ fn into_outcome(
     failure: Option<Failure>,
     schedule: &Schedule,
 ) -> Outcome {
+    let mut marks = world.marks();
+    for (mark, count) in world.system().shadow().exceptions.marks() {
+        *marks.entry(mark).or_default() += count;
+    }
     let mut outcome = Outcome {
         failure,
         trace_hash: world.trace_hash(),
         events: world.steps(),
         lived: world.now().since(WorldTime::ZERO),
         counters: *world.counters(),
-        marks: world.marks(),
-        operations: world.system().counts().clone(),
-        commits: world.system().invariants().commits(),
-        elections: world.system().invariants().elections(),
+        marks,
+        operations: world.system().final_counts(),
+        commits: world.system().shadow().committed.len() as u64,
+        elections: world.system().shadow().elections,
         empty: None,
         trace: world.take_trace(),
         took_effect: world.faults().map(|(_, took_effect)| took_effect).collect(),
-        refusals: world.system().refusals().clone(),
+        refusals: world.system().refusals.clone(),
         history: world.into_system().into_history(),
     };
     outcome.empty = missed_floor(schedule, &outcome);

@@ -6,6 +6,8 @@ use quorate_raft::Term;
 use super::{Change, Violation, ensure, slot_at};
 
 pub(crate) const NAME: &str = "CommitCurrentTerm";
+pub(crate) const STATEMENT: &str =
+    "a leader commits by counting only up to an entry of its own term";
 
 /// The node takes more for committed than before.
 pub(super) fn check(change: &Change<'_>) -> Result<(), Violation> {

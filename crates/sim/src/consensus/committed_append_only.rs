@@ -4,6 +4,7 @@
 use super::{Change, Violation, ensure};
 
 pub(crate) const NAME: &str = "CommittedAppendOnly";
+pub(crate) const STATEMENT: &str = "a committed log never shrinks and is never overwritten";
 
 pub(super) fn check(change: &Change<'_>) -> Result<(), Violation> {
     if change.booted {

@@ -8,6 +8,7 @@ use super::{Change, Violation, ensure};
 use crate::engine::NodeId;
 
 pub(crate) const NAME: &str = "ElectionSafety";
+pub(crate) const STATEMENT: &str = "at most one leader a term";
 
 /// Every leader that there was.
 #[derive(Debug, Default)]

@@ -15,11 +15,11 @@ pub(crate) struct Slot {
     pub(crate) term: Term,
     /// Hash over the entries up to here: two prefixes are equal if two numbers are.
     pub(crate) chain: u64,
-    /// The group that the log up to here comes to, where the caller keeps books of groups.
+    /// The group that the log up to here comes to, where the caller tracks groups.
     pub(crate) group: GroupId,
 }
 
-/// The name of a group in the caller's books.
+/// The name of a group in the caller's list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GroupId(pub(crate) u32);
 

@@ -5,6 +5,7 @@ use quorate_raft::LogIndex;
 use super::{Change, Violation, ensure};
 
 pub(crate) const NAME: &str = "LeaderAppendOnly";
+pub(crate) const STATEMENT: &str = "a leader never truncates or overwrites its log";
 
 pub(super) fn check(change: &Change<'_>, first_changed: LogIndex) -> Result<(), Violation> {
     // The step in which the node wins counts, too: it leads with the log with which it stood for

@@ -8,6 +8,8 @@ use quorate_raft::{LogIndex, Term};
 use super::{Change, Slot, Violation, ensure, slot_at};
 
 pub(crate) const NAME: &str = "LeaderCompleteness";
+pub(crate) const STATEMENT: &str =
+    "what was committed in a term is in every leader of a later term";
 
 /// For each term, the last entry that is known to be committed in it.
 #[derive(Debug, Default)]

@@ -6,6 +6,7 @@ use super::{Change, Slot, Violation, ensure, slot_at};
 use crate::engine::NodeId;
 
 pub(crate) const NAME: &str = "LogMatching";
+pub(crate) const STATEMENT: &str = "equal index and term imply equal prefixes";
 
 /// Every entry that there was, by index: for each term the one chain that leads to the entry.
 #[derive(Debug, Default)]

@@ -3,21 +3,8 @@
 //!
 //! These invariants look at the values that a node's term, vote, role, log and commit index take, and
 //! never at how they come about. [`Consensus`] judges a system that tells it of each of its nodes' steps,
-//! as `examples/raft-rs` does for raft-rs. The same code judges quorate's own members; there the books of
-//! `invariants` stand behind it, which know more.
-//!
-//! | invariant | file |
-//! | --- | --- |
-//! | ElectionSafety | `election_safety` |
-//! | LeaderAppendOnly | `leader_append_only` |
-//! | LogMatching | `log_matching` |
-//! | LeaderCompleteness | `leader_completeness` |
-//! | StateMachineSafety | `state_machine_safety` |
-//! | CommittedAppendOnly | `committed_append_only` |
-//! | MonotonicTermAndVote | `monotonic_term_and_vote` |
-//! | MonotonicLog | `monotonic_log` |
-//! | CommitCurrentTerm | `commit_current_term` |
-//! | SnapshotConsistent, as far as it concerns the log | `snapshot` |
+//! as `examples/raft-rs` does for raft-rs. The same code judges quorate's own members; there the shadow of
+//! `invariants` stands behind it, which knows more.
 
 pub(crate) mod commit_current_term;
 pub(crate) mod committed_append_only;

@@ -5,6 +5,8 @@ use quorate_raft::LogIndex;
 use super::{Change, Violation, ensure};
 
 pub(crate) const NAME: &str = "MonotonicLog";
+pub(crate) const STATEMENT: &str =
+    "terms in a log never decrease and never exceed the member's term";
 
 pub(super) fn check(change: &Change<'_>, first_changed: LogIndex) -> Result<(), Violation> {
     let (node, log, term) = (change.node, change.log, change.after.ballot.term);

@@ -9,6 +9,8 @@ use super::{Ballot, Change, Violation, ensure};
 use crate::engine::NodeId;
 
 pub(crate) const NAME: &str = "MonotonicTermAndVote";
+pub(crate) const STATEMENT: &str =
+    "the term never goes back and the vote is given once a term, across crashes";
 
 /// Every vote that a node let others know of.
 #[derive(Debug)]

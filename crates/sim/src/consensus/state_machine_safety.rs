@@ -6,6 +6,7 @@ use quorate_raft::LogIndex;
 use super::{Change, Slot, Violation, ensure, slot_at};
 
 pub(crate) const NAME: &str = "StateMachineSafety";
+pub(crate) const STATEMENT: &str = "committed prefixes agree across members and time";
 
 pub(super) fn check(change: &Change<'_>, committed: &[Slot]) -> Result<(), Violation> {
     let (node, commit) = (change.node, change.after.commit);

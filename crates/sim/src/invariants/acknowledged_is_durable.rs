@@ -3,19 +3,21 @@
 
 use quorate_raft::LogIndex;
 
-use super::books::{Books, Change, FOUNDING, Recovered};
-use super::{Violation, ensure};
+use super::shadow::{Change, FOUNDING, Recovered, ShadowCluster};
+use super::{Checked, ensure};
 
 pub(super) const NAME: &str = "AcknowledgedIsDurable";
+pub(super) const STATEMENT: &str = "entries that an answer to a client reflects are on the \
+    disks of a quorum, and a member still has its durable entries after a crash";
 
-pub(super) fn check(change: &Change<'_>, books: &Books) -> Result<(), Violation> {
-    check_doubt(books, change.member, change.after.abstains)?;
+pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+    check_doubt(shadow, change.member, change.after.abstains)?;
     for answer in &change.activity.answers {
         // The founding entry holds nothing that a client could be told of.
         if answer.applied <= FOUNDING {
             continue;
         }
-        let (group, copies) = books.vouched_for(change, answer.applied);
+        let (group, copies) = shadow.vouched_for(change, answer.applied);
         ensure(group.has_quorum(copies), NAME, || {
             format!(
                 "n{} told a client of entry {}, which is on the disks of [{copies}], no quorum of \
@@ -30,14 +32,14 @@ pub(super) fn check(change: &Change<'_>, books: &Books) -> Result<(), Violation>
 /// After a crash a member finds on its disk what was there before. If damage has taken some of it, the
 /// member knows how much that may have been, and takes no part in elections until it has it again.
 pub(super) fn check_recovery(
-    books: &Books,
+    shadow: &ShadowCluster,
     member: usize,
     recovered: &Recovered,
-) -> Result<(), Violation> {
-    let durable = &books.pages[member].durable;
-    let untouched = books.untouched(member);
-    let damaged = books.pages[member].damage.is_some();
-    check_doubt(books, member, recovered.abstains)?;
+) -> Checked {
+    let durable = &shadow.members[member].durable;
+    let untouched = shadow.untouched(member);
+    let damaged = shadow.members[member].damage.is_some();
+    check_doubt(shadow, member, recovered.abstains)?;
     let kept =
         recovered.log.len() >= untouched && recovered.log[..untouched] == durable[..untouched];
     if !kept && damaged && recovered.abstains {
@@ -59,8 +61,8 @@ pub(super) fn check_recovery(
 
 /// A member whose disk is sound is never in doubt about what it has acknowledged: a leader names no more
 /// to it than it holds.
-fn check_doubt(books: &Books, member: usize, abstains: bool) -> Result<(), Violation> {
-    ensure(books.pages[member].damage.is_some() || !abstains, NAME, || {
+fn check_doubt(shadow: &ShadowCluster, member: usize, abstains: bool) -> Checked {
+    ensure(shadow.members[member].damage.is_some() || !abstains, NAME, || {
         format!("n{member} abstains from elections, though nothing has damaged its disk")
     })
 }

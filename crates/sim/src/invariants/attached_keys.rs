@@ -7,12 +7,14 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use quorate_mvcc::{LeaseId, RangeRequest, Reader, Store};
+use quorate_mvcc::{LeaseId, RangeRequest, Store};
+use quorate_vfs::MemDisk;
 
-use super::{Violation, every_key};
+use super::{Checked, Context, Event, Invariant, MemberStep, Violation, every_key};
 use crate::engine::NodeId;
 
 pub(super) const NAME: &str = "AttachedKeys";
+pub(super) const STATEMENT: &str = "a lease has exactly the keys that are attached to it";
 
 type Attached = BTreeSet<(LeaseId, Bytes)>;
 
@@ -20,26 +22,34 @@ type Attached = BTreeSet<(LeaseId, Bytes)>;
 #[derive(Debug)]
 pub(super) struct AttachedKeys(Vec<u64>);
 
+impl Invariant for AttachedKeys {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let (store, found) = (step.node.member.store(), step.node.member.health().found);
+        let known = &mut self.0[run.member()];
+        let is_due = !store.is_in_long_write() && std::mem::replace(known, found) < found;
+        if is_due { check(run.step.node, store, step.disk) } else { Ok(()) }
+    }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        let Event::End = event else { return Ok(()) };
+        run.cluster.members().try_for_each(|(node, member, disk)| check(node, member.store(), disk))
+    }
+}
+
 impl AttachedKeys {
     pub(super) fn new(members: usize) -> AttachedKeys {
         AttachedKeys(vec![0; members])
     }
-
-    /// Whether the member has found damage in this step.
-    pub(super) fn is_due(&mut self, member: usize, found: u64) -> bool {
-        std::mem::replace(&mut self.0[member], found) < found
-    }
 }
 
-/// `reader` reads from the same store.
-pub(super) fn check(node: NodeId, store: &Store, reader: Reader<'_>) -> Result<(), Violation> {
+fn check(node: NodeId, store: &Store, disk: &MemDisk) -> Checked {
     // A long write detaches keys before reads see them go. No client is told a lease's keys meanwhile.
     if store.is_in_long_write() {
         return Ok(());
     }
     let everything = RangeRequest { keys_only: true, ..every_key() };
     // Other invariants judge whether a member repairs a store that it cannot read.
-    let Ok(found) = reader.range(&everything) else { return Ok(()) };
+    let Ok(found) = store.reader(disk).range(&everything) else { return Ok(()) };
     let by_keys: Attached =
         found.kvs.into_iter().filter_map(|kv| Some((kv.lease?, kv.key))).collect();
     let keys_of = |(id, _)| store.leases().keys(id).map(move |key| (id, key));
@@ -48,7 +58,7 @@ pub(super) fn check(node: NodeId, store: &Store, reader: Reader<'_>) -> Result<(
     compare(node, &by_keys, &by_leases)
 }
 
-fn compare(node: NodeId, by_keys: &Attached, by_leases: &Attached) -> Result<(), Violation> {
+fn compare(node: NodeId, by_keys: &Attached, by_leases: &Attached) -> Checked {
     let Some(odd) = by_keys.symmetric_difference(by_leases).next() else { return Ok(()) };
     let (says, denies) = if by_keys.contains(odd) { ("key", "lease") } else { ("lease", "key") };
     let (id, key) = (LeaseId::to_wire(Some(odd.0)), odd.1.escape_ascii());

@@ -9,12 +9,14 @@ use quorate_proto::etcdserverpb::request_op::Request as Operation;
 use quorate_proto::etcdserverpb::{InternalRaftRequest, TxnRequest};
 use quorate_raft::LogIndex;
 
-use super::{Violation, ensure};
+use super::{Checked, Context, Invariant, MemberStep, ensure};
 use crate::engine::NodeId;
 use crate::nodes::{MemberNode, settings};
 use crate::schedule::Schedule;
 
 pub(super) const NAME: &str = "BoundedSteps";
+pub(super) const STATEMENT: &str =
+    "the work of a step depends on its limit, not on the size of a store or a backlog";
 
 /// How many limits one step may use: for a snapshot, the entries behind it, a delete among these,
 /// its watchers, short reads and long ones.
@@ -35,17 +37,9 @@ pub(super) struct BoundedSteps {
     largest: u64,
 }
 
-impl BoundedSteps {
-    pub(super) fn new(schedule: &Schedule) -> BoundedSteps {
-        BoundedSteps {
-            limit: schedule.steps().map(|steps| steps.limit.into()),
-            upkeep_bytes: settings::config(schedule, NodeId(0), false, 0).upkeep_bytes as u64,
-            largest: 0,
-        }
-    }
-
-    pub(super) fn check(&mut self, index: usize, node: &MemberNode) -> Result<(), Violation> {
-        let MemberNode { member, activity, .. } = node;
+impl Invariant for BoundedSteps {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let MemberNode { member, activity, .. } = step.node;
         if let (Some(first), Some(_)) = (activity.changed_from, self.limit) {
             let entries = (first.0..).map_while(|index| member.entry(LogIndex(index)));
             let sizes = entries.map(|entry| entry.payload.len() as u64);
@@ -63,7 +57,17 @@ impl BoundedSteps {
                     + operations_at(member, member.applied().next())?,
             )
         };
-        self.judge(index, activity.work, activity.timer, last)
+        self.judge(run.member(), activity.work, activity.timer, last)
+    }
+}
+
+impl BoundedSteps {
+    pub(super) fn new(schedule: &Schedule) -> BoundedSteps {
+        BoundedSteps {
+            limit: schedule.steps().map(|steps| steps.limit.into()),
+            upkeep_bytes: settings::config(schedule, NodeId(0), false, 0).upkeep_bytes as u64,
+            largest: 0,
+        }
     }
 
     /// `operations` counts those of the transactions that the step may have ended with.
@@ -73,7 +77,7 @@ impl BoundedSteps {
         work: u64,
         timer: Option<Timer>,
         operations: impl FnOnce() -> Option<u64>,
-    ) -> Result<(), Violation> {
+    ) -> Checked {
         let Some(limit) = self.limit else { return Ok(()) };
         let upkeep = match timer {
             Some(Timer::Compaction | Timer::Upkeep) => self.upkeep_bytes * UPKEEP_BYTE_WORK,

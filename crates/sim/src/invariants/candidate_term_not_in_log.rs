@@ -8,39 +8,43 @@
 
 use quorate_raft::Role;
 
-use super::books::{Books, Change};
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, ensure};
 use crate::nodes::to_raft_id;
 
 pub(super) const NAME: &str = "CandidateTermNotInLog";
+pub(super) const STATEMENT: &str =
+    "no log holds an entry of the term of a candidate that may still win";
 
-pub(super) fn check(change: &Change<'_>, books: &Books) -> Result<(), Violation> {
-    let Some(written) = books.pages[change.member].log.last().map(|slot| slot.term) else {
+pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+    let last = change.first_changed.and_then(|_| shadow.members[change.member].log.last());
+    let Some(written) = last.map(|slot| slot.term) else {
         return Ok(());
     };
-    for page in &books.pages {
-        let stands =
-            page.running && page.state.role == Role::Candidate && page.state.term == written;
+    for replica in &shadow.members {
+        let stands = replica.running
+            && replica.state.role == Role::Candidate
+            && replica.state.term == written;
         if !stands {
             continue;
         }
-        let candidate = to_raft_id(page.node);
-        let may_vote = books.members(|voter| {
+        let candidate = to_raft_id(replica.node);
+        let may_vote = shadow.members_where(|voter| {
             let (term, vote) = match voter.running {
                 true => (voter.state.term, voter.state.vote),
                 false => (voter.durable_hard.term, voter.durable_hard.vote),
             };
             term < written || (term == written && vote.is_none_or(|vote| vote == candidate))
         });
-        let group = books.groups.get(page.group()).group;
-        let may_vote = match group == books.group(change.member) {
+        let group = shadow.groups.get(replica.group()).group;
+        let may_vote = match group == shadow.group(change.member) {
             true => may_vote,
-            false => may_vote.and(books.willing_voters(page)),
+            false => may_vote.and(shadow.willing_voters(replica)),
         };
         ensure(!group.has_quorum(may_vote), NAME, || {
             format!(
                 "n{} has an entry of term {written}, in which [{may_vote}] may still elect {}",
-                change.member, page.node
+                change.member, replica.node
             )
         })?;
     }

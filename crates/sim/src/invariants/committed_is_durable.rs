@@ -1,18 +1,20 @@
 //! Invariant 14: Committed entries are on the disks of a quorum of the group in force; the leader's own
 //! copy counts only if synced.
 
-use super::books::{Books, Change, FOUNDING};
-use super::{Violation, ensure};
+use super::shadow::{Change, FOUNDING, ShadowCluster};
+use super::{Checked, ensure};
 
 pub(super) const NAME: &str = "CommittedIsDurable";
+pub(super) const STATEMENT: &str =
+    "what is committed is on the disks of a quorum of the group in force";
 
-pub(super) fn check(change: &Change<'_>, books: &Books) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let commit = change.after.commit;
-    if commit <= FOUNDING {
+    if !change.commit_advanced() || commit <= FOUNDING {
         return Ok(());
     }
     // An entry that is missing even in the member's own log counts as being on no disk.
-    let (group, copies) = books.vouched_for(change, commit);
+    let (group, copies) = shadow.vouched_for(change, commit);
     ensure(group.has_quorum(copies), NAME, || {
         format!(
             "n{} takes entry {commit} for committed, which is on the disks of [{copies}], no quorum \

@@ -4,12 +4,14 @@
 
 use quorate_raft::{Configuration, LogIndex};
 
-use super::books::{Books, Change};
 use super::group::Group;
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, Invariant, Violation, ensure};
 use crate::consensus::GroupId;
 
 pub(super) const NAME: &str = "ConfigurationFromLog";
+pub(super) const STATEMENT: &str =
+    "the group in force is the latest one in the log, else the snapshot's";
 
 /// The group that each member went by at the last look, and the group that its log said then.
 #[derive(Debug)]
@@ -17,25 +19,27 @@ pub(crate) struct ConfigurationFromLog {
     found_right: Vec<(Configuration, GroupId)>,
 }
 
-impl ConfigurationFromLog {
-    pub(super) fn new(members: usize) -> ConfigurationFromLog {
-        ConfigurationFromLog { found_right: vec![Default::default(); members] }
-    }
-
-    pub(super) fn check(&mut self, change: &Change<'_>, books: &Books) -> Result<(), Violation> {
+impl Invariant for ConfigurationFromLog {
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         let found_right = &mut self.found_right[change.member];
         // In most steps neither group has changed, and to see that is cheaper than to compare the two.
         if found_right.1 == change.group && found_right.0 == *change.configuration {
             return Ok(());
         }
-        compare(change, books)?;
+        compare(change, shadow)?;
         *found_right = (change.configuration.clone(), change.group);
         Ok(())
     }
 }
 
-fn compare(change: &Change<'_>, books: &Books) -> Result<(), Violation> {
-    let (claimed, in_force) = (Group::of(change.configuration), books.groups.get(change.group));
+impl ConfigurationFromLog {
+    pub(super) fn new(members: usize) -> ConfigurationFromLog {
+        ConfigurationFromLog { found_right: vec![Default::default(); members] }
+    }
+}
+
+fn compare(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+    let (claimed, in_force) = (Group::of(change.configuration), shadow.groups.get(change.group));
     ensure(claimed == in_force.group, NAME, || {
         format!(
             "n{} goes by the group {claimed}, but its log says {} since entry {}",

@@ -1,12 +1,11 @@
-//! Damage to disks in the books: which members have not made up for it yet, and where more may happen.
+//! Damage to disks in the shadow: which members have not made up for it yet, and where more may happen.
 
 use quorate_raft::LogIndex;
 use quorate_vfs::MemDisk;
 
-use super::books::Books;
-use super::group::{Group, Members};
-use super::{Violation, rot_repaired};
-use crate::engine::{FileKind, NodeId};
+use super::shadow::ShadowCluster;
+use super::{Checked, rot_repaired};
+use crate::engine::FileKind;
 use crate::nodes::{MemberNode, doubtful};
 
 /// The steps that are still needed before a member has made up for damage to its disk.
@@ -34,12 +33,12 @@ impl Damage {
     }
 }
 
-impl Books {
+impl ShadowCluster {
     /// A fault destroys durable data in a member's files.
     pub(crate) fn damage(&mut self, member: usize, files: FileKind) {
-        self.pages[member].was_damaged = true;
-        self.pages[member].had_damaged_snapshots |= files == FileKind::Snapshot;
-        let damage = self.pages[member].damage.get_or_insert_default();
+        self.members[member].was_damaged = true;
+        self.members[member].had_damaged_snapshots |= files == FileKind::Snapshot;
+        let damage = self.members[member].damage.get_or_insert_default();
         damage.in_log |= files == FileKind::Log;
         damage.at_end |= files == FileKind::LogEnd;
         match files {
@@ -50,46 +49,6 @@ impl Books {
         }
     }
 
-    /// Whether the other members can make up for damage to a member's disk: none of them is damaged, and
-    /// they are a majority of every group that any member goes by, or may come to go by.
-    pub(crate) fn may_damage(&self, member: usize) -> bool {
-        let mut others = self.pages.iter().enumerate().filter(|(other, _)| *other != member);
-        // Before anything is committed, the other members may have nothing to repair the disk from.
-        if self.committed.is_empty() || others.any(|(_, page)| page.damage.is_some()) {
-            return false;
-        }
-        let intact: Members = (0..self.pages.len()).filter(|other| *other != member).collect();
-        let decide = |group: Group| group.is_empty() || group.has_quorum(intact);
-        self.pages.iter().all(|page| {
-            self.groups_after(&page.durable, page.durable_hard.commit).all(decide)
-                && self.possible_groups(page).all(decide)
-        })
-    }
-
-    /// Whether the members with sound disks are a quorum of a group, without the member `but`.
-    pub(crate) fn has_sound_quorum(&self, group: Group, but: Option<NodeId>) -> bool {
-        group.has_quorum(self.members(|page| page.damage.is_none() && Some(page.node) != but))
-    }
-
-    /// Whether the members that are left when some stay away are a quorum of every group that any member
-    /// goes by, or may come to go by. Each group counts as it is, and without the members that are
-    /// leaving. Where a disk is damaged or in doubt, every member may be needed.
-    pub(crate) fn can_do_without(&self, absent: Members, leaving: Members) -> bool {
-        let left: Members =
-            (0..self.pages.len()).filter(|member| !absent.contains(*member)).collect();
-        let decide = |group: Group| {
-            let after = group.after_leaving(leaving);
-            let decides = |group: Group| group.is_empty() || group.has_quorum(left);
-            decides(group) && decides(after)
-        };
-        self.pages.iter().all(|page| {
-            page.damage.is_none()
-                && !page.abstains()
-                && self.groups_after(&page.durable, page.durable_hard.commit).all(decide)
-                && self.possible_groups(page).all(decide)
-        })
-    }
-
     /// Notes whether a member has made up for damage: it has started or scrubbed since, has caught up,
     /// knows of no damage, takes part in elections, and will do so when it starts again.
     pub(crate) fn note_repairs(
@@ -97,9 +56,9 @@ impl Books {
         member: usize,
         node: &MemberNode,
         disk: &MemDisk,
-    ) -> Result<(), Violation> {
-        let page = &mut self.pages[member];
-        let Some(damage) = &mut page.damage else { return Ok(()) };
+    ) -> Checked {
+        let replica = &mut self.members[member];
+        let Some(damage) = &mut replica.damage else { return Ok(()) };
         if damage.needs_scrub {
             // The round that is under way may have passed the damaged place already.
             let rounds = node.member.health().scrubs;
@@ -110,8 +69,8 @@ impl Books {
         let whole =
             met && node.member.is_caught_up() && !node.member.view().abstains && !damage.is_known;
         if whole && doubtful(disk) == LogIndex::ZERO {
-            page.damage = None;
-            page.lost.clear();
+            replica.damage = None;
+            replica.lost.clear();
             rot_repaired::check_log(member, disk)?;
         }
         Ok(())

@@ -9,8 +9,8 @@
 use quorate_member::{Config, Member, Time};
 use quorate_vfs::{DiskFailure, MemDisk};
 
-use super::books::{Books, Change};
-use super::{Violation, check_recovery, ensure, starts_again};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, Violation, check_recovery, ensure, starts_again};
 use crate::consensus::{common_prefix, state_machine_safety};
 use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
 use crate::nodes::{exposed, is_set_aside};
@@ -58,16 +58,16 @@ impl Drills {
         false
     }
 
-    /// Holds a drill on a copy of a sound disk. The books are as they were afterwards.
+    /// Holds a drill on a copy of a sound disk. The shadow is as it was afterwards.
     pub(super) fn hold(
         &mut self,
-        books: &mut Books,
+        shadow: &mut ShadowCluster,
         node: NodeId,
         config: &Config,
         disk: &MemDisk,
-    ) -> Result<(), Violation> {
-        let page = books.pages[node.index()].clone();
-        if page.damage.is_some() {
+    ) -> Checked {
+        let replica = shadow.members[node.index()].clone();
+        if replica.damage.is_some() {
             return Ok(());
         }
         self.left -= 1;
@@ -75,7 +75,7 @@ impl Drills {
         disk.disarm();
         disk.set_full(false);
         let (member, stream) = (node.index(), &mut self.stream);
-        let mut drill = Drill { books, member, config, disk, stream, story: Vec::new() };
+        let mut drill = Drill { shadow, member, config, disk, stream, story: Vec::new() };
         let held = drill.run().map_err(|Violation { invariant, message }| {
             let story = drill.story.join(", ");
             Violation {
@@ -83,13 +83,13 @@ impl Drills {
                 message: format!("{message} (in a drill on a copy of its disk: {story})"),
             }
         });
-        books.pages[member] = page;
+        shadow.members[member] = replica;
         held
     }
 }
 
 struct Drill<'a> {
-    books: &'a mut Books,
+    shadow: &'a mut ShadowCluster,
     member: usize,
     config: &'a Config,
     disk: MemDisk,
@@ -99,10 +99,10 @@ struct Drill<'a> {
 }
 
 impl Drill<'_> {
-    fn run(&mut self) -> Result<(), Violation> {
+    fn run(&mut self) -> Checked {
         for _ in 0..STARTS {
             self.lose_power();
-            if self.stream.chance(ROTS) && self.books.may_damage(self.member) {
+            if self.stream.chance(ROTS) && self.shadow.may_damage(self.member) {
                 self.rot();
             }
             if self.stream.chance(INTERRUPTED) {
@@ -113,7 +113,7 @@ impl Drill<'_> {
                 Ok((member, _)) => self.judge(&member)?,
                 Err(error) => {
                     let reason = error.to_string();
-                    return starts_again::check(self.books, self.member, &reason, &self.disk);
+                    return starts_again::check(self.shadow, self.member, &reason, &self.disk);
                 }
             }
         }
@@ -140,7 +140,7 @@ impl Drill<'_> {
         let bit = byte * 8 + self.stream.below(7);
         self.disk.flip_bit(file, bit);
         self.disk.flip_bit(file, bit + 1);
-        self.books.damage(self.member, files);
+        self.shadow.damage(self.member, files);
         self.story.push(format!("byte {byte} of {file} rots"));
     }
 
@@ -154,12 +154,12 @@ impl Drill<'_> {
         self.lose_power();
     }
 
-    fn judge(&mut self, started: &Member) -> Result<(), Violation> {
+    fn judge(&mut self, started: &Member) -> Checked {
         let member = self.member;
-        let recovered = self.books.recovered(member, started, &self.disk)?;
-        check_recovery(self.books, member, &recovered)?;
+        let recovered = self.shadow.recovered(member, started, &self.disk)?;
+        check_recovery(self.shadow, member, &recovered)?;
         let commit = recovered.hard.commit;
-        let right = common_prefix(&recovered.log, &self.books.committed);
+        let right = common_prefix(&recovered.log, &self.shadow.committed);
         ensure(commit.0 <= right as u64, state_machine_safety::NAME, || {
             format!("n{member} takes {commit} entries for committed, of which {right} are")
         })?;

@@ -2,19 +2,21 @@
 //!
 //! Rot strikes few places in a run, and late rot fewer still, so that a search which leaves something out
 //! would pass for a complete one. So where the simulation has started a copy of a member at rest
-//! ([`restart`]), the copy searches all of its disk once. Then a bit of these files flips, anywhere, and a
+//! ([`comes_back`]), the copy searches all of its disk once. Then a bit of these files flips, anywhere, and a
 //! second search has to find it. A search that only begins well does not find it.
 //!
-//! [`restart`]: super::restart
+//! [`comes_back`]: super::comes_back
 
 use quorate_member::{BatchId, Health, Input, Member, Output, Time, Timer};
 use quorate_vfs::{DiskOp, MemDisk, ReadDisk};
 
-use super::{Violation, ensure};
+use super::{Checked, ensure};
 use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
 use crate::nodes::{directory, exposed, harmful_rot, is_set_aside};
 
 pub(super) const NAME: &str = "FindsRot";
+pub(super) const STATEMENT: &str =
+    "a member's next search finds whatever has rotted in its log or its snapshots' files";
 
 /// The number of bytes that the copy reads in each step of its searches: no file is larger.
 pub(super) const AT_ONCE: usize = 1 << 30;
@@ -107,7 +109,7 @@ pub(super) fn check(
     begun: Vec<BatchId>,
     steps: usize,
     chance: u64,
-) -> Result<(), Violation> {
+) -> Checked {
     alone.complete_operations(begun);
     // One round, and the beginning of the next.
     alone.search(steps / 2);

@@ -6,11 +6,13 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use super::books::Change;
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, Invariant, ensure};
 use crate::schedule::MessageKind;
 
 pub(super) const NAME: &str = "FreshIds";
+pub(super) const STATEMENT: &str =
+    "a restarted member asks nothing under a number that it has used before";
 
 /// The numbers that each member has used for each kind of question. They count up within a life.
 #[derive(Debug, Default)]
@@ -22,8 +24,8 @@ struct Used {
     now: Option<RangeInclusive<u64>>,
 }
 
-impl FreshIds {
-    pub(super) fn check(&mut self, change: &Change<'_>) -> Result<(), Violation> {
+impl Invariant for FreshIds {
+    fn check(&mut self, change: &Change<'_>, _: &ShadowCluster) -> Checked {
         let member = change.member;
         if change.booted {
             for (_, used) in self.0.iter_mut().filter(|((of, _), _)| *of == member) {

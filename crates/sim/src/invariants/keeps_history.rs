@@ -6,11 +6,13 @@ use std::collections::BTreeSet;
 
 use quorate_mvcc::Revision;
 
-use super::books::Change;
-use super::{Violation, ensure};
+use super::shadow::Change;
+use super::{Checked, Context, Invariant, MemberStep, ensure};
 use crate::engine::{Nanos, WorldTime};
 
 pub(super) const NAME: &str = "KeepsHistory";
+pub(super) const STATEMENT: &str =
+    "members compact unasked only what is older than the history that they are to keep";
 
 #[derive(Debug)]
 pub(crate) struct KeepsHistory {
@@ -22,22 +24,21 @@ pub(crate) struct KeepsHistory {
     asked: BTreeSet<Revision>,
     /// The latest compaction at any member.
     compacted: Revision,
-    /// The latest one that members may have made by themselves, until the history has it.
-    by_itself: Option<Revision>,
+}
+
+impl Invariant for KeepsHistory {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        self.check(run.step.time, step.change)
+    }
 }
 
 impl KeepsHistory {
     pub(super) fn new(kept: Nanos) -> KeepsHistory {
         let (made, asked) = (vec![WorldTime::ZERO; 2], BTreeSet::new());
-        KeepsHistory { kept, made, asked, compacted: Revision(0), by_itself: None }
+        KeepsHistory { kept, made, asked, compacted: Revision(0) }
     }
 
-    /// The compaction that members may have made by themselves since the last look.
-    pub(super) fn take_by_itself(&mut self) -> Option<Revision> {
-        self.by_itself.take()
-    }
-
-    pub(super) fn check(&mut self, now: WorldTime, change: &Change<'_>) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, now: WorldTime, change: &Change<'_>) -> Checked {
         self.asked.extend(change.activity.asked_to_compact);
         let newest = change.store.revision.0 as usize;
         if newest >= self.made.len() {
@@ -51,8 +52,6 @@ impl KeepsHistory {
         // A read of an earlier time needs the revision that was in force then.
         let since = self.made[compacted.0 as usize];
         let is_old = now.since(since) >= self.kept;
-        // A client that was refused, or gave up, may have asked for the same one.
-        self.by_itself = Some(compacted).filter(|_| self.kept < Nanos::from_nanos(u64::MAX));
         let is_asked = self.asked.contains(&compacted);
         ensure(is_old || is_asked, NAME, || {
             format!(

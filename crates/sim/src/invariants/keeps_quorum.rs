@@ -4,11 +4,39 @@
 //! The cluster would stand still until a missing member returns. In a run they all do, so that no client sees
 //! more than a pause. Time is counted in the leader's heartbeats, as in [`steps_down`](super::steps_down).
 
-use super::books::Change;
 use super::group::{Group, Members};
-use super::{Violation, ensure, is_leader};
+use super::reads_confirmed::ReadsConfirmed;
+use super::shadow::Change;
+use super::steps_down::StepsDown;
+use super::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
 
 pub(super) const NAME: &str = "KeepsQuorum";
+pub(super) const STATEMENT: &str = "a leader removes no live voter without which it has no quorum";
+
+/// Also runs the two invariants that know whom a leader has heard.
+pub(super) struct KeepsQuorum(StepsDown, ReadsConfirmed);
+
+impl KeepsQuorum {
+    pub(super) fn new(members: usize) -> KeepsQuorum {
+        KeepsQuorum(StepsDown::new(members), ReadsConfirmed::new(members))
+    }
+}
+
+impl Invariant for KeepsQuorum {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let (KeepsQuorum(steps_down, reads), change) = (self, step.change);
+        if !is_leader(change.before.role) && !is_leader(change.after.role) {
+            return Ok(());
+        }
+        let (leader, patience) = (change.member, step.node.patience());
+        let groups = [change.group_before, change.group].map(|id| run.shadow.groups.get(id).group);
+        if change.group != change.group_before {
+            check(change, groups, reads.live(leader), steps_down.heard(leader, patience))?;
+        }
+        steps_down.check(run.step.cause, change, groups[1], patience)?;
+        reads.check(change, groups)
+    }
+}
 
 /// `live` have just answered the leader. It knows that all members outside of `heard` are missing.
 pub(super) fn check(
@@ -16,7 +44,7 @@ pub(super) fn check(
     [before, after]: [Group; 2],
     live: Members,
     heard: Members,
-) -> Result<(), Violation> {
+) -> Checked {
     // An operator who changes several members at once is trusted to know.
     if !is_leader(change.before.role)
         || !is_leader(change.after.role)

@@ -3,15 +3,27 @@
 
 use quorate_raft::{Role, Term};
 
-use super::books::Change;
-use super::{Violation, ensure, is_leader};
+use super::shadow::Change;
+use super::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
+use crate::nodes::to_time;
 
 pub(super) const NAME: &str = "LeaseExclusion";
+pub(super) const STATEMENT: &str = "while a lease is valid, nobody leads in a later term";
 
 /// The latest term in which any member led, and that member.
 #[derive(Debug, Default)]
 pub(crate) struct LeaseExclusion {
     latest: Option<(Term, usize)>,
+}
+
+impl Invariant for LeaseExclusion {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        self.check(step.change, run.shadow.members.len(), |member| {
+            let node = run.shadow.members[member].node;
+            let member = &run.cluster.member(node)?.member;
+            member.holds_lease(to_time(run.cluster.local_time(node))).then(|| member.view().term)
+        })
+    }
 }
 
 impl LeaseExclusion {
@@ -22,7 +34,7 @@ impl LeaseExclusion {
         change: &Change<'_>,
         members: usize,
         lease_of: impl Fn(usize) -> Option<Term>,
-    ) -> Result<(), Violation> {
+    ) -> Checked {
         let (member, term) = (change.member, change.after.term);
         if change.became(Role::Leader) {
             // A delayed win of an older term breaks no other member's lease. The late winner may not

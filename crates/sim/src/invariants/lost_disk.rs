@@ -8,12 +8,13 @@ use quorate_member::{HaltReason, Input, Member, Output, PeerMessage, RecoveryErr
 use quorate_raft::Body;
 use quorate_vfs::MemDisk;
 
-use super::{Violation, ensure};
-use crate::engine::{NodeId, NoiseSeed, Stream};
+use super::{Checked, Context, Invariant, MemberStep, Violation, ensure};
+use crate::engine::{Cause, NodeId, NoiseSeed, Stream};
 use crate::nodes::{settings, to_node};
-use crate::schedule::Schedule;
 
 pub(super) const NAME: &str = "RefusesLostDisk";
+pub(super) const STATEMENT: &str =
+    "a member that has run before refuses an empty disk, and another member's";
 
 /// The share of runs that have the check, in parts of a million.
 const SHARE_OF_RUNS: u32 = 250_000;
@@ -27,22 +28,15 @@ pub(super) struct LostDisk {
     stream: Stream,
 }
 
-impl LostDisk {
-    pub(super) fn new(seed: NoiseSeed) -> LostDisk {
-        let mut stream = Stream::new(seed, "lost-disk", 0, 0);
-        let within = 2 << stream.below(MAX_BATCHES_EXPONENT);
-        let batches_left = stream.chance(SHARE_OF_RUNS).then(|| stream.below(within));
-        LostDisk { batches_left, stream }
-    }
-
-    /// The undamaged disk of `witness` has completed a batch.
-    pub(super) fn check(
-        &mut self,
-        schedule: &Schedule,
-        witness: &Member,
-        disk: &MemDisk,
-    ) -> Result<(), Violation> {
+impl Invariant for LostDisk {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let Some(left) = &mut self.batches_left else { return Ok(()) };
+        let is_sound = step.node.activity.halted.is_none()
+            && run.shadow.members[run.member()].damage.is_none();
+        if !is_sound || !matches!(run.step.cause, Cause::Disk { .. }) {
+            return Ok(());
+        }
+        let (schedule, witness) = (run.schedule, &step.node.member);
         *left = left.saturating_sub(1);
         let view = witness.view();
         let is_settled = view.membership.current_index() <= witness.applied();
@@ -63,7 +57,7 @@ impl LostDisk {
         let start = |node, founds, disk: &mut MemDisk| {
             Member::start(settings::config(schedule, node, founds, 1 << 32), disk, Time(0))
         };
-        let mut copy = disk.clone();
+        let mut copy = step.disk.clone();
         copy.disarm();
         copy.set_full(false);
 
@@ -82,6 +76,15 @@ impl LostDisk {
                 "{victim} {what} with an empty disk, though {witness} knows that it has run"
             ),
         })
+    }
+}
+
+impl LostDisk {
+    pub(super) fn new(seed: NoiseSeed) -> LostDisk {
+        let mut stream = Stream::new(seed, "lost-disk", 0, 0);
+        let within = 2 << stream.below(MAX_BATCHES_EXPONENT);
+        let batches_left = stream.chance(SHARE_OF_RUNS).then(|| stream.below(within));
+        LostDisk { batches_left, stream }
     }
 }
 

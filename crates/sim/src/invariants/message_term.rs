@@ -2,13 +2,14 @@
 //! lead, or vote, in it twice. The term that a client is told is on the disk, too, since it must never go
 //! back.
 
-use super::books::{Books, Change};
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, ensure};
 
 pub(super) const NAME: &str = "MessageTerm";
+pub(super) const STATEMENT: &str = "the term of a message or an answer is on its sender's disk";
 
-pub(super) fn check(change: &Change<'_>, books: &Books) -> Result<(), Violation> {
-    let durable = books.pages[change.member].durable_hard.term;
+pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+    let durable = shadow.members[change.member].durable_hard.term;
     let sent = change.activity.sent_term;
     ensure(sent <= durable, NAME, || {
         format!("n{} sent a message of term {sent}, but {durable} is on its disk", change.member)

@@ -4,12 +4,14 @@
 
 use quorate_raft::{LogIndex, Role, Term};
 
-use super::books::{Books, Change, Page};
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster, ShadowMember};
+use super::{Checked, Context, Event, Invariant, ensure};
 use crate::consensus::slot_at;
 use crate::nodes::to_node;
 
 pub(super) const NAME: &str = "MonotonicMatch";
+pub(super) const STATEMENT: &str = "a match index never goes back in a term, lies below next, \
+    and its entries are on the follower's disk";
 
 /// The match indexes of each leader, by member, as they were last seen.
 #[derive(Debug)]
@@ -17,13 +19,9 @@ pub(crate) struct MonotonicMatch {
     matched: Vec<Vec<(Term, LogIndex)>>,
 }
 
-impl MonotonicMatch {
-    pub(super) fn new(members: usize) -> MonotonicMatch {
-        MonotonicMatch { matched: vec![vec![(Term(0), LogIndex::ZERO); members]; members] }
-    }
-
-    pub(super) fn check(&mut self, change: &Change<'_>, books: &Books) -> Result<(), Violation> {
-        check_acknowledgements(change, books)?;
+impl Invariant for MonotonicMatch {
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+        check_acknowledgements(change, shadow)?;
         if change.after.role != Role::Leader {
             return Ok(());
         }
@@ -44,17 +42,17 @@ impl MonotonicMatch {
             let earlier = if seen.0 == term { seen.1 } else { LogIndex::ZERO };
             *seen = (term, matched);
             // A follower whose disk has lost entries says so, and its match index may go back.
-            let forgot = earlier <= books.pages[peer].doubtful;
+            let forgot = earlier <= shadow.members[peer].doubtful;
             ensure(matched >= earlier || forgot, NAME, || {
                 format!(
                     "n{}, leading term {term}, has n{peer} at match {matched} after {earlier}",
                     change.member
                 )
             })?;
-            let follower = &books.pages[peer];
+            let follower = &shadow.members[peer];
             // Another leader may have changed the follower's log since.
             let current = follower.durable_hard.term <= term;
-            let holds = is_on_disk(follower, &books.pages[change.member], matched);
+            let holds = is_on_disk(follower, &shadow.members[change.member], matched);
             ensure(!current || holds, NAME, || {
                 format!(
                     "n{}, leading term {term}, counts on n{peer} up to {matched}, which is not on its disk",
@@ -65,12 +63,19 @@ impl MonotonicMatch {
         Ok(())
     }
 
-    /// The member's machine was replaced: the match indexes that were seen for its old disk no longer
-    /// hold.
-    pub(super) fn forget(&mut self, member: usize) {
-        for seen in &mut self.matched {
-            seen[member] = (Term(0), LogIndex::ZERO);
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        if let Event::Replaced = event {
+            for seen in &mut self.matched {
+                seen[run.member()] = (Term(0), LogIndex::ZERO);
+            }
         }
+        Ok(())
+    }
+}
+
+impl MonotonicMatch {
+    pub(super) fn new(members: usize) -> MonotonicMatch {
+        MonotonicMatch { matched: vec![vec![(Term(0), LogIndex::ZERO); members]; members] }
     }
 
     /// A member that no longer belongs to the group begins anew when it returns, perhaps with another
@@ -86,20 +91,20 @@ impl MonotonicMatch {
 
 /// Whether the entries that one log holds up to an index are on a disk. Entries past that log's end are
 /// not.
-fn is_on_disk(disk: &Page, log: &Page, index: LogIndex) -> bool {
+fn is_on_disk(disk: &ShadowMember, log: &ShadowMember, index: LogIndex) -> bool {
     let slot = slot_at(&log.log, index);
     (slot.is_some() || index == LogIndex::ZERO) && disk.vouches_for(index, slot)
 }
 
-fn check_acknowledgements(change: &Change<'_>, books: &Books) -> Result<(), Violation> {
-    let page = &books.pages[change.member];
+fn check_acknowledgements(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+    let replica = &shadow.members[change.member];
     for (term, matched) in &change.activity.accepted {
         // An acknowledgement of an older term waited for its write, and the log has changed since. Like
         // any late message, it is true of the time when it was made.
         if *term < change.after.term {
             continue;
         }
-        ensure(is_on_disk(page, page, *matched), NAME, || {
+        ensure(is_on_disk(replica, replica, *matched), NAME, || {
             format!(
                 "n{} acknowledged entries up to {matched} in term {term}, which are not on its disk",
                 change.member

@@ -3,27 +3,30 @@
 
 use quorate_raft::Role;
 
-use super::books::{Books, Change};
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, ensure};
 use crate::consensus::slot_at;
 use crate::nodes::to_node;
 
 pub(super) const NAME: &str = "MoreUpToDate";
+pub(super) const STATEMENT: &str =
+    "a candidate that gets a vote has every entry that the voter knows to be committed";
 
-pub(super) fn check(change: &Change<'_>, books: &Books) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let (before, after) = (&change.before, &change.after);
     let news = (before.term, before.vote) != (after.term, after.vote);
     let Some(candidate) = after.vote.filter(|_| news && !change.booted) else { return Ok(()) };
-    let page = &books.pages[to_node(candidate).index()];
+    let replica = &shadow.members[to_node(candidate).index()];
     // The check applies only while the candidate has the log with which it asked.
-    if !page.running || page.state.term != after.term || page.state.role == Role::Follower {
+    if !replica.running || replica.state.term != after.term || replica.state.role == Role::Follower
+    {
         return Ok(());
     }
-    let slot = slot_at(&books.pages[change.member].log, after.commit);
-    ensure(page.holds(after.commit, slot), NAME, || {
+    let slot = slot_at(&shadow.members[change.member].log, after.commit);
+    ensure(replica.holds(after.commit, slot), NAME, || {
         format!(
             "n{} votes in term {} for {}, which lacks entry {}, committed here",
-            change.member, after.term, page.node, after.commit
+            change.member, after.term, replica.node, after.commit
         )
     })
 }

@@ -2,17 +2,27 @@
 //! logs are not ahead of its own. The quorums that could elect them have a voter in common. So only one
 //! of the two can be elected in a term, whatever groups they go by (§6).
 
-use super::books::Books;
 use super::group::{Group, Members, can_be_disjoint};
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, Context, Event, Invariant, ensure};
 
 pub(super) const NAME: &str = "NoDisjointQuorums";
+pub(super) const STATEMENT: &str =
+    "the quorums that could elect any two members have a voter in common";
 
-/// The members that could be elected, and their voters. The list is kept from step to step only to reuse
-/// its memory.
-#[derive(Debug, Default)]
-pub(crate) struct NoDisjointQuorums {
-    electable: Vec<Candidate>,
+pub(super) struct NoDisjointQuorums;
+
+impl Invariant for NoDisjointQuorums {
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+        if change.booted || change.first_changed.is_some() { check(shadow) } else { Ok(()) }
+    }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        match event {
+            Event::Stopped | Event::Replaced => check(run.shadow),
+            _ => Ok(()),
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -23,36 +33,34 @@ struct Candidate {
     willing: Members,
 }
 
-impl NoDisjointQuorums {
-    pub(super) fn check(&mut self, books: &Books) -> Result<(), Violation> {
-        // Majorities of one group always have a voter in common.
-        let first = books.pages[0].group();
-        if books.pages.iter().all(|page| page.group() == first) {
-            return Ok(());
-        }
-        self.electable.clear();
-        for (member, page) in books.pages.iter().enumerate() {
-            // A member that votes by a group which may still be taken back stands for election, too,
-            // though its own vote may not count (dissertation 4.2.2).
-            let mut groups = books.possible_groups(page);
-            if page.abstains() || !groups.any(|group| group.electorate().contains(member)) {
-                continue;
-            }
-            let group = books.group(member);
-            let willing = books.willing_voters(page);
-            if group.has_quorum(willing) {
-                self.electable.push(Candidate { member, group, willing });
-            }
-        }
-        for (position, one) in self.electable.iter().enumerate() {
-            for other in &self.electable[position + 1..] {
-                let apart = one.group != other.group
-                    && can_be_disjoint((one.group, one.willing), (other.group, other.willing));
-                ensure(!apart, NAME, || violated(one, other))?;
-            }
-        }
-        Ok(())
+pub(super) fn check(shadow: &ShadowCluster) -> Checked {
+    // Majorities of one group always have a voter in common.
+    let first = shadow.members[0].group();
+    if shadow.members.iter().all(|replica| replica.group() == first) {
+        return Ok(());
     }
+    let mut electable = Vec::new();
+    for (member, replica) in shadow.members.iter().enumerate() {
+        // A member that votes by a group which may still be taken back stands for election, too,
+        // though its own vote may not count (dissertation 4.2.2).
+        let mut groups = shadow.possible_groups(replica);
+        if replica.abstains() || !groups.any(|group| group.electorate().contains(member)) {
+            continue;
+        }
+        let group = shadow.group(member);
+        let willing = shadow.willing_voters(replica);
+        if group.has_quorum(willing) {
+            electable.push(Candidate { member, group, willing });
+        }
+    }
+    for (position, one) in electable.iter().enumerate() {
+        for other in &electable[position + 1..] {
+            let apart = one.group != other.group
+                && can_be_disjoint((one.group, one.willing), (other.group, other.willing));
+            ensure(!apart, NAME, || violated(one, other))?;
+        }
+    }
+    Ok(())
 }
 
 fn violated(one: &Candidate, other: &Candidate) -> String {

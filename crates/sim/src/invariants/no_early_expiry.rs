@@ -12,11 +12,13 @@ use quorate_mvcc::{GrantNumber, Lease, LeaseId, Ttl};
 use quorate_proto::etcdserverpb::InternalRaftRequest;
 use quorate_raft::LogIndex;
 
-use super::books::Change;
-use super::{Violation, ensure};
+use super::shadow::Change;
+use super::{Checked, Context, Invariant, MemberStep, Violation, ensure};
 use crate::engine::{Nanos, WorldTime};
 
 pub(super) const NAME: &str = "NoEarlyExpiry";
+pub(super) const STATEMENT: &str =
+    "no lease ends by time before all of its time has passed since its last renewal";
 
 /// The first bytes of entries that grant and revoke leases: fields 8 and 9 of the message, which come
 /// before its header.
@@ -41,6 +43,16 @@ struct Life {
     lives_until: WorldTime,
     /// The time at which the lease was seen to be gone, by time alone.
     expired: Option<WorldTime>,
+}
+
+impl Invariant for NoEarlyExpiry {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let member = &step.node.member;
+        let payload = |index| member.entry(index).map(|entry| &entry.payload[..]);
+        self.check(run.step.time, step.change, payload, |id| {
+            member.store().leases().get(id).copied()
+        })
+    }
 }
 
 impl NoEarlyExpiry {

@@ -4,18 +4,21 @@
 
 use quorate_raft::LogIndex;
 
-use super::books::{Books, Change};
 use super::group::{Group, can_be_disjoint};
-use super::{Violation, ensure, is_leader};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, ensure, is_leader};
 use crate::consensus::slot_at;
 
 pub(super) const NAME: &str = "OnePendingConfiguration";
+pub(super) const STATEMENT: &str = "a leader changes the group only when the change before and \
+    an entry of its own term are committed, and no two quorums before and after can do without \
+    each other";
 
-pub(super) fn check(change: &Change<'_>, books: &Books) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     if change.group == change.group_before || !is_leader(change.after.role) {
         return Ok(());
     }
-    let log = &books.pages[change.member].log;
+    let log = &shadow.members[change.member].log;
     let term = change.after.term;
     for index in (change.before.last_index.next().0..=log.len() as u64).map(LogIndex) {
         let group_at = |index| slot_at(log, index).map_or(Default::default(), |slot| slot.group);
@@ -23,7 +26,7 @@ pub(super) fn check(change: &Change<'_>, books: &Books) -> Result<(), Violation>
         if id == before {
             continue;
         }
-        let (before, after) = (books.groups.get(before), books.groups.get(id).group);
+        let (before, after) = (shadow.groups.get(before), shadow.groups.get(id).group);
         let commit = change.after.commit;
         ensure(before.since <= commit, NAME, || {
             format!(

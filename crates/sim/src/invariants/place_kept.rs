@@ -7,35 +7,36 @@
 
 use std::collections::BTreeSet;
 
-use quorate_history::{EtcdOp, Event, EventKind, Op, Step};
+use quorate_history::{self as history, EtcdOp, EventKind, Op, Step};
 use quorate_mvcc::{LeaseId, Revision};
 
-use super::{Violation, ensure};
-use crate::engine::{NodeId, View};
-use crate::nodes::{ClusterNode, ClusterWorld, Loss};
+use super::{Checked, Context, Event, Invariant, ensure};
+use crate::engine::NodeId;
+use crate::nodes::{ClusterNode, Loss};
 
 pub(super) const NAME: &str = "PlaceKept";
+pub(super) const STATEMENT: &str = "a client keeps its lock or its place in the queue unless \
+    its lease ends or a range with its key is deleted";
 
-/// A locker has just found that it has lost its place. `history` is that of all clients so far.
-pub(crate) fn check(
-    loss: &Loss,
-    view: &View<'_, impl ClusterWorld>,
-    history: &[Event],
-) -> Result<(), Violation> {
-    let members = view.running().filter_map(|(node, state)| {
-        let ClusterNode::Member(state) = state else { return None };
-        let store = state.member.store();
-        Some((node, store.revision(), store.leases().get(loss.lease).is_some()))
-    });
-    compare(loss, members, history)
+pub(super) struct PlaceKept;
+
+impl Invariant for PlaceKept {
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        let Event::ClientStep(ClusterNode::Locker(locker)) = event else { return Ok(()) };
+        let Some(loss) = &locker.loss else { return Ok(()) };
+        let members = run.cluster.members().map(|(node, member, _)| {
+            (node, member.store().revision(), member.store().leases().get(loss.lease).is_some())
+        });
+        compare(loss, members, run.history)
+    }
 }
 
 /// `members` has each member's revision, and whether the member has the lease.
 fn compare(
     loss: &Loss,
     members: impl IntoIterator<Item = (NodeId, Revision, bool)>,
-    history: &[Event],
-) -> Result<(), Violation> {
+    history: &[history::Event],
+) -> Checked {
     let mut members = members.into_iter();
     let keeper = members.find(|(_, revision, has_lease)| *has_lease && *revision >= loss.revision);
     let Some((node, ..)) = keeper else { return Ok(()) };
@@ -48,7 +49,7 @@ fn compare(
 }
 
 /// Whether a range with the key may have been deleted since the locker asked for its place.
-fn may_be_deleted(loss: &Loss, history: &[Event]) -> bool {
+fn may_be_deleted(loss: &Loss, history: &[history::Event]) -> bool {
     let mut deletes = BTreeSet::new();
     for event in history {
         let EventKind::Operation { id, step, .. } = &event.kind else { continue };
@@ -81,7 +82,7 @@ mod tests {
 
     use super::*;
 
-    fn at(revision: i64, has_lease: bool, history: &[Event]) -> Result<(), Violation> {
+    fn at(revision: i64, has_lease: bool, history: &[history::Event]) -> Checked {
         let lease = LeaseId::from_wire(7).expect("it is not 0");
         let loss = Loss { key: "lock/7".into(), lease, asked_at: Time(0), revision: Revision(5) };
         compare(&loss, [(NodeId(1), Revision(revision), has_lease)], history)
@@ -100,7 +101,7 @@ mod tests {
         let explains = |key: &str, end: Option<&str>, outcome| {
             let (key, range_end) = (key.into(), end.map(Into::into));
             let delete = EtcdOp::DeleteRange(DeleteRange { key, range_end, prev_kv: false });
-            let event = |step| Event {
+            let event = |step| history::Event {
                 time: Time(1),
                 kind: EventKind::Operation { client: ClientId(1), id: OperationId(1), step },
             };

@@ -1,32 +1,35 @@
 //! A leader gives a learner a vote only once the learner has most of its log. Otherwise the cluster may
 //! need, for its next quorum, a member that cannot be part of one yet (dissertation 4.2.1).
 
-use super::books::{Books, Change};
 use super::group::Members;
-use super::{Violation, ensure, is_leader};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, ensure, is_leader};
 
 pub(super) const NAME: &str = "PromotedInStep";
+pub(super) const STATEMENT: &str =
+    "a learner becomes a voter only when it has most of the leader's log";
 
 /// Members promote a learner at nine tenths of the log. Here a little less is enough, since this check
 /// looks at the disk later than the leader did.
 const LEAST_TENTHS: u64 = 8;
 
-pub(super) fn check(change: &Change<'_>, books: &Books) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     // A leader that has just been elected brings changes of earlier leaders with it.
     let leads = is_leader(change.after.role) && is_leader(change.before.role);
     if change.group == change.group_before || !leads {
         return Ok(());
     }
-    let (before, after) = (books.groups.get(change.group_before), books.groups.get(change.group));
+    let (before, after) = (shadow.groups.get(change.group_before), shadow.groups.get(change.group));
     let promoted: Members = before.group.learners.and(after.group.voters);
     let last = change.before.last_index.0;
-    for (member, page) in books.pages.iter().enumerate() {
+    for (member, replica) in shadow.members.iter().enumerate() {
         // This leader could not know what the learner has heard from a later leader, or has lost.
-        let is_out_of_sight = page.durable_hard.term > change.after.term || page.doubtful.0 > 0;
+        let is_out_of_sight =
+            replica.durable_hard.term > change.after.term || replica.doubtful.0 > 0;
         if !promoted.contains(member) || is_out_of_sight {
             continue;
         }
-        let held = page.durable.len() as u64;
+        let held = replica.durable.len() as u64;
         ensure(held * 10 >= last * LEAST_TENTHS, NAME, || {
             format!(
                 "n{} gives n{member} a vote, which has {held} of its {last} entries",

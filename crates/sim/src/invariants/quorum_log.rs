@@ -1,24 +1,45 @@
 //! Invariant 9: If a member knows an entry to be committed, every quorum of its group has a member with that
 //! entry. So no candidate without the entry wins an election.
 
-use super::books::{Books, FOUNDING};
-use super::{Violation, ensure};
+use super::shadow::{Change, FOUNDING, ShadowCluster};
+use super::{Checked, Context, Event, Invariant, ensure};
 use crate::consensus::slot_at;
 
 pub(super) const NAME: &str = "QuorumLog";
+pub(super) const STATEMENT: &str = "if a member knows an entry to be committed, every quorum \
+    of its group has a member with that entry";
+
+pub(super) struct QuorumLog;
+
+impl Invariant for QuorumLog {
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+        if change.booted || change.truncated() {
+            return check_all(shadow);
+        }
+        let is_due = change.commit_advanced() || change.group != change.group_before;
+        if is_due { check(shadow, change.member) } else { Ok(()) }
+    }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        match event {
+            Event::Stopped | Event::Replaced => check_all(run.shadow),
+            _ => Ok(()),
+        }
+    }
+}
 
 /// Checks one member that runs.
-pub(super) fn check(books: &Books, member: usize) -> Result<(), Violation> {
-    let page = &books.pages[member];
-    let commit = page.state.commit;
+pub(super) fn check(shadow: &ShadowCluster, member: usize) -> Checked {
+    let replica = &shadow.members[member];
+    let commit = replica.state.commit;
     // All founders have the same first entry, but not all of them have started yet.
     if commit <= FOUNDING {
         return Ok(());
     }
-    let slot = slot_at(&page.log, commit);
+    let slot = slot_at(&replica.log, commit);
     // Members that abstain vote for no candidate.
-    let lacking = books.members(|other| !other.abstains() && !other.holds(commit, slot));
-    let group = books.group(member);
+    let lacking = shadow.members_where(|other| !other.abstains() && !other.holds(commit, slot));
+    let group = shadow.group(member);
     ensure(!group.has_quorum(lacking), NAME, || {
         format!(
             "[{lacking}] are a quorum of {group} and lack entry {commit}, which n{member} takes for \
@@ -28,8 +49,8 @@ pub(super) fn check(books: &Books, member: usize) -> Result<(), Violation> {
 }
 
 /// Checks all members that run, after a member's log was shortened.
-pub(super) fn check_all(books: &Books) -> Result<(), Violation> {
-    (0..books.pages.len())
-        .filter(|&member| books.pages[member].running)
-        .try_for_each(|member| check(books, member))
+pub(super) fn check_all(shadow: &ShadowCluster) -> Checked {
+    (0..shadow.members.len())
+        .filter(|&member| shadow.members[member].running)
+        .try_for_each(|member| check(shadow, member))
 }

@@ -1,13 +1,15 @@
 //! Invariant 19: A member answers a linearizable read from a state that has everything that any client
 //! had been told of before the read began.
 
-use super::books::Change;
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, ensure};
 use crate::nodes::RequestKind;
 
 pub(super) const NAME: &str = "ReadSafety";
+pub(super) const STATEMENT: &str =
+    "a linearizable read sees all that was acknowledged before it began";
 
-pub(super) fn check(change: &Change<'_>) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>, _: &ShadowCluster) -> Checked {
     for answer in &change.activity.answers {
         if answer.kind != RequestKind::LinearizableRead {
             continue;

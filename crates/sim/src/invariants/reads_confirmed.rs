@@ -9,12 +9,14 @@ use std::collections::BTreeMap;
 
 use quorate_raft::{ReadId, Term};
 
-use super::books::Change;
 use super::group::{Group, Members};
-use super::{Violation, ensure, is_leader};
+use super::shadow::Change;
+use super::{Checked, ensure, is_leader};
 use crate::nodes::Confirmation;
 
 pub(super) const NAME: &str = "ReadsConfirmed";
+pub(super) const STATEMENT: &str = "a leader gives a read index only when a quorum has \
+    confirmed its leadership since the question came";
 
 /// The rounds of heartbeats of each member's last term as a leader.
 #[derive(Debug)]
@@ -47,11 +49,7 @@ impl ReadsConfirmed {
     }
 
     /// `groups` are those that the member went by before the step and after it.
-    pub(super) fn check(
-        &mut self,
-        change: &Change<'_>,
-        groups: [Group; 2],
-    ) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, change: &Change<'_>, groups: [Group; 2]) -> Checked {
         if !is_leader(change.after.role) {
             return Ok(());
         }

@@ -16,11 +16,13 @@ use quorate_wal::inspect::{self, Segment, What};
 
 use super::drills::near_the_end;
 use super::finds_rot::{self, Alone};
-use super::{Violation, ensure};
+use super::{Checked, ensure};
 use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
 use crate::nodes::{directory, exposed};
 
 pub(super) const NAME: &str = "RepairsAlone";
+pub(super) const STATEMENT: &str = "a member without others sets a flipped bit right, and \
+    brings back a record whose value its log has";
 
 /// The number of copies that are damaged, each in one place.
 const COPIES: usize = 4;
@@ -51,7 +53,7 @@ pub(super) struct Original<'a> {
     pub(super) now: Time,
 }
 
-pub(super) fn check(original: Original<'_>, chance: u64) -> Result<(), Violation> {
+pub(super) fn check(original: Original<'_>, chance: u64) -> Checked {
     let store = original.member.store().reader(original.disk);
     // Other invariants judge whether a member can read its store.
     let Ok(expected) = store.hash_kv(None) else { return Ok(()) };

@@ -7,14 +7,16 @@
 use quorate_mvcc::Revision;
 use quorate_raft::Term;
 
-use super::books::{Books, Change};
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, Context, Event, Invariant, ensure};
 use crate::consensus::slot_at;
 
 pub(super) const NAME: &str = "RevisionMonotonic";
+pub(super) const STATEMENT: &str =
+    "at one member neither revision nor term ever goes back; what it applied is on its disk";
 
 #[derive(Clone, Copy, Debug)]
-struct Told {
+struct Answered {
     term: Term,
     revision: i64,
     /// The store's revision and its compacted revision, in the present life.
@@ -24,24 +26,16 @@ struct Told {
 /// The revisions and terms that each member has told its clients.
 #[derive(Debug)]
 pub(crate) struct RevisionMonotonic {
-    told: Vec<Told>,
+    told: Vec<Answered>,
 }
 
 const NEW_STORE: (Revision, Revision) = (Revision::INITIAL, Revision::NEVER_COMPACTED);
-const NOTHING: Told = Told { term: Term(0), revision: 0, store: NEW_STORE };
+const NOTHING: Answered = Answered { term: Term(0), revision: 0, store: NEW_STORE };
 
-impl RevisionMonotonic {
-    pub(super) fn new(members: usize) -> RevisionMonotonic {
-        RevisionMonotonic { told: vec![NOTHING; members] }
-    }
-
-    pub(super) fn forget(&mut self, member: usize) {
-        self.told[member] = NOTHING;
-    }
-
-    pub(super) fn check(&mut self, change: &Change<'_>, books: &Books) -> Result<(), Violation> {
-        let (page, applied) = (&books.pages[change.member], change.after.applied);
-        ensure(page.holds_durably(applied, slot_at(&page.log, applied)), NAME, || {
+impl Invariant for RevisionMonotonic {
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+        let (replica, applied) = (&shadow.members[change.member], change.after.applied);
+        ensure(replica.holds_durably(applied, slot_at(&replica.log, applied)), NAME, || {
             format!("n{} has applied entry {applied}, which is not on its disk", change.member)
         })?;
         let told = &mut self.told[change.member];
@@ -73,5 +67,18 @@ impl RevisionMonotonic {
         })?;
         told.store = now;
         Ok(())
+    }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        if let Event::Replaced = event {
+            self.told[run.member()] = NOTHING;
+        }
+        Ok(())
+    }
+}
+
+impl RevisionMonotonic {
+    pub(super) fn new(members: usize) -> RevisionMonotonic {
+        RevisionMonotonic { told: vec![NOTHING; members] }
     }
 }

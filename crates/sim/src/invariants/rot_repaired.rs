@@ -7,34 +7,40 @@
 
 use quorate_vfs::{DiskPath, MemDisk};
 
-use super::books::Books;
-use super::{Violation, ensure};
+use super::shadow::ShadowCluster;
+use super::{Checked, Context, Event, Invariant, MemberStep, ensure};
 use crate::engine::FileKind;
-use crate::nodes::{directory, harmful_rot};
+use crate::nodes::{directory, harmful_rot, rot_to_repair};
 
 pub(super) const NAME: &str = "RotRepaired";
+pub(super) const STATEMENT: &str =
+    "nothing is left of rot on the disk of a member that has looked for it since";
 
 /// Checks at the end of a run that no rot is left in any file.
 pub(super) fn check(
-    books: &Books,
+    shadow: &ShadowCluster,
     member: usize,
     left: Option<(&DiskPath, u64)>,
-) -> Result<(), Violation> {
+) -> Checked {
     // A member gets rid of some damaged files by new snapshots. Each needs a new entry, and a member that was
     // removed gets none.
-    let group = books.committed.last().map(|slot| books.groups.get(slot.group).group);
+    let group = shadow.committed.last().map(|slot| shadow.groups.get(slot.group).group);
     let is_removed = group.is_some_and(|group| !group.contains(member));
-    if books.pages[member].damage.is_some() || is_removed { Ok(()) } else { refuse(member, left) }
+    if shadow.members[member].damage.is_some() || is_removed {
+        Ok(())
+    } else {
+        refuse(member, left)
+    }
 }
 
 /// Checks the log when a member takes its disk for sound again. Repairs of the store may still be on
 /// their way to the disk, but the member sets the log right when it reads it.
-pub(super) fn check_log(member: usize, disk: &MemDisk) -> Result<(), Violation> {
+pub(super) fn check_log(member: usize, disk: &MemDisk) -> Checked {
     let log = directory(FileKind::Log);
     refuse(member, harmful_rot(disk).find(|(file, _)| file.is_in(&log)))
 }
 
-fn refuse(member: usize, left: Option<(&DiskPath, u64)>) -> Result<(), Violation> {
+fn refuse(member: usize, left: Option<(&DiskPath, u64)>) -> Checked {
     ensure(left.is_none(), NAME, || {
         let (file, byte) = left.expect("one was found");
         format!("n{member} takes its disk for sound, and byte {byte} of {file} has rotted")
@@ -43,21 +49,31 @@ fn refuse(member: usize, left: Option<(&DiskPath, u64)>) -> Result<(), Violation
 
 /// For each member, how often it has found its log damaged since its start, and in which file the last time.
 #[derive(Debug)]
-pub(super) struct RenewedLogs(Vec<Option<(u64, DiskPath)>>);
+pub(super) struct RotRepaired(Vec<Option<(u64, DiskPath)>>);
 
-impl RenewedLogs {
-    pub(super) fn new(members: usize) -> RenewedLogs {
-        RenewedLogs(vec![None; members])
+impl Invariant for RotRepaired {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let member = &step.node.member;
+        let rotten = member.log_damage().map(|rot| &rot.segment);
+        self.check(run.member(), member.health().logs_damaged, rotten)
+    }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        let Event::End = event else { return Ok(()) };
+        run.cluster.members().try_for_each(|(node, member, disk)| {
+            check(run.shadow, node.index(), rot_to_repair(member, disk).next())
+        })
+    }
+}
+
+impl RotRepaired {
+    pub(super) fn new(members: usize) -> RotRepaired {
+        RotRepaired(vec![None; members])
     }
 
     /// A member counts further damage only once it has reported its log renewed, so that has to be in another
     /// file.
-    pub(super) fn check(
-        &mut self,
-        member: usize,
-        count: u64,
-        file: Option<&DiskPath>,
-    ) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, member: usize, count: u64, file: Option<&DiskPath>) -> Checked {
         let known = &mut self.0[member];
         if known.as_ref().map_or(0, |(count, _)| *count) == count {
             return Ok(());
@@ -78,7 +94,7 @@ mod tests {
     #[test]
     fn a_renewed_log_is_rid_of_its_damaged_file() {
         let [first, second] = ["1.wal", "2.wal"].map(|name| DiskPath::new(name).expect("a path"));
-        let mut logs = RenewedLogs::new(1);
+        let mut logs = RotRepaired::new(1);
         // The member finds damage, restarts, finds it again, and then finds other damage.
         for (count, file) in
             [(1, Some(&first)), (1, Some(&first)), (0, None), (1, Some(&first)), (2, Some(&second))]

@@ -6,25 +6,43 @@ use std::collections::BTreeMap;
 use quorate_mvcc::Reader;
 use quorate_raft::{LogIndex, ProtocolView};
 
-use super::books::{Books, Change};
 use super::group::Group;
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, Context, Invariant, MemberStep, Violation, ensure};
 use crate::consensus::{Slot, slot_at, snapshot};
 use crate::engine::NodeId;
 
 pub(super) use snapshot::NAME;
+pub(super) const STATEMENT: &str =
+    "a snapshot has index, term, group and contents of the committed log there";
 
-pub(super) fn check(change: &Change<'_>, books: &Books) -> Result<(), Violation> {
+pub(super) struct SnapshotConsistent;
+
+impl Invariant for SnapshotConsistent {
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+        check(change, shadow)
+    }
+
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        if !step.change.restored() {
+            return Ok(());
+        }
+        let others = run.cluster.stores().filter(|(other, _)| *other != run.step.node);
+        check_store(run.member(), step.node.member.store().reader(step.disk), others)
+    }
+}
+
+pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let snapshot = change.snapshot;
     if snapshot.index == change.before.snapshot {
         return Ok(());
     }
-    let Some(slot) = slot_at(&books.committed, snapshot.index) else {
-        let node = books.pages[change.member].node;
-        return Err(snapshot::beyond(node, snapshot.index, books.committed.len()));
+    let Some(slot) = slot_at(&shadow.committed, snapshot.index) else {
+        let node = shadow.members[change.member].node;
+        return Err(snapshot::beyond(node, snapshot.index, shadow.committed.len()));
     };
     let (claimed, committed) =
-        (Group::of(&snapshot.configuration), books.groups.get(slot.group).group);
+        (Group::of(&snapshot.configuration), shadow.groups.get(slot.group).group);
     ensure(snapshot.term == slot.term && claimed == committed, NAME, || {
         format!(
             "n{}'s snapshot of entry {} has term {} and the group {claimed}, but the committed log \
@@ -40,7 +58,7 @@ pub(super) fn check_store<'a>(
     member: usize,
     restored: Reader<'_>,
     others: impl IntoIterator<Item = (NodeId, Reader<'a>)>,
-) -> Result<(), Violation> {
+) -> Checked {
     // Most of the others are at the same revision.
     let mut hashes = BTreeMap::new();
     for (other, store) in others {

@@ -4,44 +4,41 @@
 
 use quorate_member::Member;
 use quorate_raft as raft;
-use quorate_spec::trace::{self, End, Event, Group, Run, ServerId, Shown};
+use quorate_spec::trace::{self, End, Group, Run, ServerId, Shown};
 
-use super::Violation;
-use super::group;
-use crate::engine::{Cause, Step};
-use crate::nodes::{MemberNode, to_node};
+use super::{Checked, Context, Event, Invariant, MemberStep, Violation, group};
+use crate::nodes::to_node;
 
 pub(super) const NAME: &str = "Specification";
+pub(super) const STATEMENT: &str = "every event of a member is a step of the specification";
 
 /// The run so far, as the specification sees it.
 #[derive(Debug, Default)]
 pub(crate) struct Specification(Run);
 
-impl Specification {
-    /// Steps through an event of a member. `node` is `None` if the member does not run. `group` decided
-    /// what the member has committed and whether it leads.
-    pub(super) fn check(
-        &mut self,
-        step: &Step,
-        node: Option<&MemberNode>,
-        group: group::Group,
-    ) -> Result<(), Violation> {
-        let event = match step.cause {
-            Cause::Boot { .. } => &Event::Start,
-            Cause::Crash | Cause::PowerLoss | Cause::Halt => &Event::Stop,
-            Cause::Replaced => &Event::Replace,
-            Cause::Damage(_) => &Event::Damage,
-            Cause::Message { .. } | Cause::Timer(_) | Cause::Disk { .. } => {
-                node.and_then(|node| node.activity.received.as_ref()).unwrap_or(&Event::Other)
-            }
-        };
-        let after = node.map(|node| shown(&node.member));
-        let after = after.as_ref().map(|after| (after, &group as &dyn Group));
-        let sent = node.map_or(&[][..], |node| &node.activity.sent);
-        self.0
-            .step(step.node.0, event, after, sent)
-            .map_err(|divergence| Violation { invariant: NAME, message: divergence.to_string() })
+impl Invariant for Specification {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let (activity, groups) = (&step.node.activity, &run.shadow.groups);
+        let received = activity.received.as_ref().unwrap_or(&trace::Event::Other);
+        let event = if step.change.booted { &trace::Event::Start } else { received };
+        let group: &dyn Group = &groups.get(step.change.decided_by(groups)).group;
+        let after = (&shown(&step.node.member), group);
+        self.0.step(run.step.node.0, event, Some(after), &activity.sent).map_err(violation)
     }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        let event = match event {
+            Event::Stopped => trace::Event::Stop,
+            Event::Replaced => trace::Event::Replace,
+            Event::Damaged => trace::Event::Damage,
+            _ => return Ok(()),
+        };
+        self.0.step(run.step.node.0, &event, None, &[]).map_err(violation)
+    }
+}
+
+fn violation(divergence: impl ToString) -> Violation {
+    Violation { invariant: NAME, message: divergence.to_string() }
 }
 
 fn shown(member: &Member) -> Shown {

@@ -8,30 +8,57 @@ use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::Wal;
 
-use super::books::Books;
 use super::group::Group;
-use super::{Violation, ensure};
+use super::shadow::ShadowCluster;
+use super::{Checked, Context, Event, Invariant, MemberStep, Violation, ensure};
 use crate::consensus::slot_at;
 use crate::engine::FileKind;
+use crate::exceptions::Exception;
 use crate::nodes::{directory, is_set_aside};
 
 pub(super) const NAME: &str = "StartsAgain";
+pub(super) const STATEMENT: &str = "a member starts from whatever crashes, losses of power and \
+    failed operations leave on its disk; it refuses nothing but damage to its log";
+
+pub(super) struct StartsAgain;
+
+impl Invariant for StartsAgain {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        if step.node.activity.repaired_log {
+            check_repairs(run.member(), step.disk)?;
+        }
+        Ok(())
+    }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        let (shadow, member) = (run.shadow, run.member());
+        match event {
+            Event::Started(node) => check_snapshots(shadow, member, &node.activity.unreadable),
+            Event::Refused(reason) => {
+                check(shadow, member, reason, run.cluster.disk(run.step.node))
+            }
+            Event::End => (run.cluster.members())
+                .try_for_each(|(node, _, disk)| check_set_aside(shadow, node.index(), disk)),
+            _ => Ok(()),
+        }
+    }
+}
 
 /// The member has refused to start for this reason.
 pub(super) fn check(
-    books: &Books,
+    shadow: &ShadowCluster,
     member: usize,
     reason: &str,
     disk: &MemDisk,
-) -> Result<(), Violation> {
-    let damage = books.pages[member].damage.unwrap_or_default();
-    if damage.in_log {
+) -> Checked {
+    let damage = shadow.members[member].damage.unwrap_or_default();
+    if shadow.exceptions.allow(Exception::RefusesDamagedLog, damage.in_log) {
         return Ok(());
     }
-    ensure(damage.at_end && was_alone(books, member), NAME, || {
+    ensure(damage.at_end && was_alone(shadow, member), NAME, || {
         format!("n{member} does not start, though nothing has damaged its log: {reason}")
     })?;
-    ensure(!names_another_member(books, member, disk), NAME, || {
+    ensure(!names_another_member(shadow, member, disk), NAME, || {
         format!(
             "n{member} does not start, though its log names a member that can repair it: {reason}"
         )
@@ -40,19 +67,19 @@ pub(super) fn check(
 
 /// Whether the member was once all of its group. It takes itself for alone again if it loses the records that
 /// name the others.
-fn was_alone(books: &Books, member: usize) -> bool {
+fn was_alone(shadow: &ShadowCluster, member: usize) -> bool {
     let is_alone = |group: Group| {
-        (0..books.pages.len()).all(|other| group.contains(other) == (other == member))
+        (0..shadow.members.len()).all(|other| group.contains(other) == (other == member))
     };
-    books.groups_after(&books.pages[member].durable, LogIndex::ZERO).any(is_alone)
+    shadow.groups_after(&shadow.members[member].durable, LogIndex::ZERO).any(is_alone)
 }
 
 /// Whether an intact record of the log names another member that has stayed since: a snapshot's record names
 /// the whole group, and an entry the members that it adds.
-fn names_another_member(books: &Books, member: usize, disk: &MemDisk) -> bool {
+fn names_another_member(shadow: &ShadowCluster, member: usize, disk: &MemDisk) -> bool {
     let Ok(intact) = Wal::read(disk, &directory(FileKind::Log)) else { return false };
-    let log = &books.pages[member].durable;
-    let group_at = |index| slot_at(log, index).map(|slot| books.groups.get(slot.group).group);
+    let log = &shadow.members[member].durable;
+    let group_at = |index| slot_at(log, index).map(|slot| shadow.groups.get(slot.group).group);
     let entries = intact.entries().map(|entry| {
         let index = LogIndex(entry.index);
         (index, entry.term, group_at(index.previous()))
@@ -61,26 +88,29 @@ fn names_another_member(books: &Books, member: usize, disk: &MemDisk) -> bool {
         intact.snapshots().iter().map(|noted| (LogIndex(noted.index), noted.term, None));
     entries.chain(snapshots).any(|(index, term, before)| {
         let is_named = |other: &usize| before.is_none_or(|before| !before.contains(*other));
-        let stays = |other| books.groups_after(log, index).all(|group| group.contains(other));
+        let stays = |other| shadow.groups_after(log, index).all(|group| group.contains(other));
         slot_at(log, index).is_some_and(|slot| slot.term.0 == term)
-            && (0..books.pages.len()).filter(|other| *other != member).filter(is_named).any(stays)
+            && (0..shadow.members.len())
+                .filter(|other| *other != member)
+                .filter(is_named)
+                .any(stays)
     })
 }
 
 /// The member has started, and takes these snapshots for damaged.
 pub(super) fn check_snapshots(
-    books: &Books,
+    shadow: &ShadowCluster,
     member: usize,
     unreadable: &[DiskPath],
-) -> Result<(), Violation> {
-    ensure(unreadable.is_empty() || books.pages[member].had_damaged_snapshots, NAME, || {
+) -> Checked {
+    ensure(unreadable.is_empty() || shadow.members[member].had_damaged_snapshots, NAME, || {
         let file = &unreadable[0];
         format!("n{member} takes {file} for damaged, though nothing has damaged its snapshots")
     })
 }
 
 /// The member has started. Whatever it has left unrepaired would lie among the records that it writes next.
-pub(super) fn check_repairs(member: usize, disk: &MemDisk) -> Result<(), Violation> {
+pub(super) fn check_repairs(member: usize, disk: &MemDisk) -> Checked {
     let left = match Wal::read(disk, &directory(FileKind::Log)) {
         Err(error) => error.to_string(),
         Ok(log) => match (log.torn_tail(), log.damage().first()) {
@@ -97,12 +127,8 @@ pub(super) fn check_repairs(member: usize, disk: &MemDisk) -> Result<(), Violati
 
 /// Checks at the end of a run that a member has set files aside as damaged only if a fault had damaged
 /// its disk.
-pub(super) fn check_set_aside(
-    books: &Books,
-    member: usize,
-    disk: &MemDisk,
-) -> Result<(), Violation> {
-    if books.pages[member].was_damaged {
+pub(super) fn check_set_aside(shadow: &ShadowCluster, member: usize, disk: &MemDisk) -> Checked {
+    if shadow.members[member].was_damaged {
         return Ok(());
     }
     let kinds = [FileKind::Log, FileKind::Snapshot];

@@ -5,13 +5,15 @@
 //! The check counts time in the heartbeats that the leader has sent: so a leader whose process stood
 //! still has not lost any.
 
-use super::books::Change;
 use super::group::{Group, Members};
+use super::shadow::Change;
 use super::{Violation, ensure, is_leader};
 use crate::engine::Cause;
 use crate::nodes::HEARTBEAT_TIMER;
 
 pub(super) const NAME: &str = "StepsDown";
+pub(super) const STATEMENT: &str =
+    "a leader that no quorum answers leads no longer than two election timeouts";
 
 /// The answers that each leader has heard.
 #[derive(Debug)]

@@ -4,20 +4,26 @@
 use quorate_member::HaltReason;
 use quorate_vfs::DiskError;
 
-use super::books::Books;
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster};
+use super::{Checked, ensure};
 
 pub(super) const NAME: &str = "StopsForItsDisk";
+pub(super) const STATEMENT: &str = "a member stops only because its disk failed or is damaged, \
+    never because it asked for what cannot be done";
 
-/// The member has stopped for this reason.
-pub(super) fn check(books: &Books, member: usize, reason: &HaltReason) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+    let halted = change.activity.halted.as_ref();
+    halted.map_or(Ok(()), |reason| check_reason(shadow, change.member, reason))
+}
+
+pub(super) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltReason) -> Checked {
     let is_disks = match reason {
         HaltReason::Disk(error) => {
             matches!(error, DiskError::Io { .. } | DiskError::NoSpace { .. })
         }
         // A member that has not heard of its removal yet may tell a replaced machine that it has run.
-        HaltReason::AlreadyStarted(_) => books.pages[member].was_replaced,
-        _ => books.pages[member].damage.is_some(),
+        HaltReason::AlreadyStarted(_) => shadow.members[member].was_replaced,
+        _ => shadow.members[member].damage.is_some(),
     };
     ensure(is_disks, NAME, || {
         format!("n{member} stops, though its disk neither failed nor is damaged: {reason}")

@@ -7,12 +7,13 @@ use quorate_member::{AlarmKind, ClusterState};
 use quorate_mvcc::Reader;
 use quorate_raft::LogIndex;
 
-use super::books::{Change, StoreState, digest_of};
-use super::{Violation, ensure, stores};
-use crate::engine::{DigestHasher, NodeId, View};
-use crate::nodes::{ClusterWorld, FALSE_ALARM};
+use super::shadow::{Change, ShadowCluster, StoreState, digest_of};
+use super::{Checked, Context, Event, Invariant, ensure};
+use crate::engine::{DigestHasher, NodeId};
+use crate::nodes::FALSE_ALARM;
 
 pub(super) const NAME: &str = "StoresAgree";
+pub(super) const STATEMENT: &str = "members that applied the same entries hold the same store";
 
 /// The digest of all replicated state after each entry, where some member stopped to apply there.
 #[derive(Debug, Default)]
@@ -20,8 +21,8 @@ pub(crate) struct StoresAgree {
     digests: Vec<Option<u64>>,
 }
 
-impl StoresAgree {
-    pub(super) fn check(&mut self, change: &Change<'_>) -> Result<(), Violation> {
+impl Invariant for StoresAgree {
+    fn check(&mut self, change: &Change<'_>, _: &ShadowCluster) -> Checked {
         // Members raise this alarm when they find that their stores differ. The operator raises it, too,
         // but names no member.
         let mut corrupt = change.cluster.alarms().list(Some(AlarmKind::Corrupt));
@@ -46,6 +47,14 @@ impl StoresAgree {
             )
         })
     }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        match event {
+            Event::AtRest => super::comes_back::check_all(run, self),
+            Event::End => compare(run.cluster.stores()),
+            _ => Ok(()),
+        }
+    }
 }
 
 impl StoresAgree {
@@ -68,13 +77,7 @@ fn digest(store: &StoreState, cluster: u64) -> u64 {
 }
 
 /// Compares the full contents of the stores.
-pub(super) fn check_fully(view: &View<'_, impl ClusterWorld>) -> Result<(), Violation> {
-    compare(stores(view))
-}
-
-pub(super) fn compare<'a>(
-    stores: impl IntoIterator<Item = (NodeId, Reader<'a>)>,
-) -> Result<(), Violation> {
+pub(crate) fn compare<'a>(stores: impl IntoIterator<Item = (NodeId, Reader<'a>)>) -> Checked {
     let mut seen = Vec::new();
     for (node, store) in stores {
         // Other invariants judge whether a member repairs a store that it cannot read.

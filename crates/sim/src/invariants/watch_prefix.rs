@@ -12,12 +12,14 @@ use quorate_mvcc::{
     CancelReason, Event, EventKind, KeyValue, RangeRequest, Reader, Revision, StreamId, WatchId,
     WatchNews, WatchRequest, WatchResponse,
 };
-use quorate_vfs::Disk;
 
-use super::{Violation, ensure, every_key};
+use super::{Checked, Context, Invariant, MemberStep, ensure, every_key};
 use crate::nodes::MemberNode;
+use crate::schedule::Schedule;
 
 pub(super) const NAME: &str = "WatchPrefix";
+pub(super) const STATEMENT: &str =
+    "each watcher was told exactly the changes that it asked for, in order, up to where it is";
 
 type Name = (usize, StreamId, WatchId);
 
@@ -45,19 +47,9 @@ struct Watched {
 /// The first revision that changes anything.
 const FIRST: i64 = 2;
 
-impl WatchPrefix {
-    pub(super) fn new(has_watchers: bool) -> WatchPrefix {
-        WatchPrefix { is_idle: !has_watchers, ..WatchPrefix::default() }
-    }
-
-    /// Looks at the changes that a member told its watchers in a step.
-    pub(super) fn check(
-        &mut self,
-        member: usize,
-        node: &MemberNode,
-        disk: &dyn Disk,
-        booted: bool,
-    ) -> Result<(), Violation> {
+impl Invariant for WatchPrefix {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let (member, MemberStep { change, node, disk }) = (run.member(), *step);
         if self.is_idle {
             return Ok(());
         }
@@ -69,7 +61,7 @@ impl WatchPrefix {
             let changes = is_readable.then(|| changes(&store.reader(disk), revision)).flatten();
             self.truth.push(changes);
         }
-        if booted {
+        if change.booted {
             self.asked.retain(|(of, _), _| *of != member);
             self.watches.retain(|(of, ..), _| *of != member);
         }
@@ -92,6 +84,13 @@ impl WatchPrefix {
         let is_news = !activity.watch_responses.is_empty() || self.truth.len() > before;
         if is_news { self.check_positions(member, node) } else { Ok(()) }
     }
+}
+
+impl WatchPrefix {
+    pub(super) fn new(schedule: &Schedule) -> WatchPrefix {
+        let is_idle = schedule.watchers.is_empty() && schedule.lockers.is_empty();
+        WatchPrefix { is_idle, ..WatchPrefix::default() }
+    }
 
     fn check_response(
         &mut self,
@@ -99,7 +98,7 @@ impl WatchPrefix {
         stream: StreamId,
         response: &WatchResponse,
         compacted: Revision,
-    ) -> Result<(), Violation> {
+    ) -> Checked {
         if response.news == WatchNews::Created {
             let asked = self.asked.get_mut(&(member, stream)).and_then(VecDeque::pop_front);
             let request = asked.expect("a watch is confirmed that was asked for");
@@ -130,7 +129,7 @@ impl WatchPrefix {
     }
 
     /// No watch is farther than its watcher was told.
-    fn check_positions(&mut self, member: usize, node: &MemberNode) -> Result<(), Violation> {
+    fn check_positions(&mut self, member: usize, node: &MemberNode) -> Checked {
         let all =
             (member, StreamId(0), WatchId(i64::MIN))..(member + 1, StreamId(0), WatchId(i64::MIN));
         for ((_, stream, watch), watched) in self.watches.range_mut(all) {
@@ -179,7 +178,7 @@ impl Watched {
         truth: &[Option<Vec<Event>>],
         compacted: Revision,
         who: &dyn Fn() -> String,
-    ) -> Result<(), Violation> {
+    ) -> Checked {
         match &response.news {
             WatchNews::Created => unreachable!("it was seen to"),
             WatchNews::Events { events, is_fragment } => {

@@ -6,13 +6,14 @@
 
 use quorate_raft::{Log, LogIndex};
 
-use super::books::Change;
-use super::{Violation, ensure, is_leader};
+use super::shadow::Change;
+use super::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
 use crate::engine::Cause;
 use crate::nodes::Parcel;
 use crate::schedule::LimitsPlan;
 
 pub(super) const NAME: &str = "WithinLimits";
+pub(super) const STATEMENT: &str = "a leader keeps to the limits on entries that are under way";
 
 /// The limits, and how much each leader has under way.
 #[derive(Debug)]
@@ -29,17 +30,18 @@ struct UnderWay {
     bytes: u64,
 }
 
+impl Invariant for WithinLimits {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        self.check(run.step.cause, step.change, step.node.member.view().log)
+    }
+}
+
 impl WithinLimits {
     pub(super) fn new(members: usize, limits: LimitsPlan) -> WithinLimits {
         WithinLimits { limits, under_way: vec![vec![UnderWay::default(); members]; members] }
     }
 
-    pub(super) fn check(
-        &mut self,
-        cause: Cause,
-        change: &Change<'_>,
-        log: &Log,
-    ) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, cause: Cause, change: &Change<'_>, log: &Log) -> Checked {
         let under_way = &mut self.under_way[change.member];
         if !change.leads_on() {
             under_way.fill(UnderWay::default());
@@ -72,7 +74,7 @@ fn check_parcel(
     parcel: &Parcel,
     under_way: UnderWay,
     limits: &LimitsPlan,
-) -> Result<(), Violation> {
+) -> Checked {
     let Parcel { to, entries, bytes } = *parcel;
     let fits = entries <= limits.entries_per_message as usize
         && (bytes <= limits.bytes_per_message || entries == 1);
@@ -96,12 +98,7 @@ fn check_parcel(
 }
 
 /// A leader takes no proposal while too many bytes wait to be committed, unless nothing else waits.
-fn check_uncommitted(
-    change: &Change<'_>,
-    first: LogIndex,
-    log: &Log,
-    most: u64,
-) -> Result<(), Violation> {
+fn check_uncommitted(change: &Change<'_>, first: LogIndex, log: &Log, most: u64) -> Checked {
     let (next, last) = (change.after.commit.next(), log.last_index());
     if next >= first || next > last {
         return Ok(());

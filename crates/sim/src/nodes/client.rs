@@ -9,18 +9,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_auth::Request as AuthRequest;
-use quorate_history::{ClientId, OperationId, Recorder};
+use quorate_history::{ClientId, OperationId};
 use quorate_member::{AlarmKind, Error, Request, Response, ResponseBody};
 use quorate_mvcc::{KeyValue, ResponseOp, Revision};
 use serde_json::{Value as Json, json};
 
+use super::alarm_recovery::AlarmRecovery;
 use super::login::Login;
 use super::message::Message;
 use super::refusals;
-use super::relief::Relief;
 use super::translate::{to_operation, to_request, to_result};
-use super::{PAUSE, world_time};
+use super::{ClientContext, PAUSE, world_time};
 use crate::engine::{Input, Io, LocalTime, Nanos, NodeId, TimerId};
+use crate::phase::Phase;
 use crate::schedule::{
     Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
 };
@@ -46,7 +47,8 @@ const PROBE_VALUES: u32 = 1_000;
 /// How long a prober's lease lives, in seconds.
 const PROBE_TTL: u32 = 5;
 
-/// The outcomes of all clients' operations, and the phase of the run.
+/// The outcomes of all clients' operations.
+#[non_exhaustive]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientCounts {
     /// Operations invoked.
@@ -61,15 +63,14 @@ pub struct ClientCounts {
     pub ok_after_heal: u64,
     /// For each member node whether its prober got all its answers.
     pub probers_done: Vec<bool>,
-    /// Whether the faults are over.
+    /// Whether the faults were over when the run ended.
+    #[deprecated(note = "it is no count")]
     pub healed: bool,
-    /// Whether no client may write, so that the cluster comes to rest.
+    /// Whether the run ended while no client could write.
+    #[deprecated(note = "it is no count")]
     pub quiet: bool,
-    /// How often faults struck the cluster at rest. Probers begin anew each time.
-    pub(crate) strikes: u32,
-    /// Whether only the last examination is left, in which probers write once more.
-    pub(crate) is_examined: bool,
-    /// Whether an alarm is active that a client has to end.
+    /// Whether the run ended with an alarm that no client had begun to end.
+    #[deprecated(note = "it is no count")]
     pub needs_relief: bool,
     /// The highest revision that any client was told.
     pub newest: i64,
@@ -105,11 +106,11 @@ pub(crate) struct ClientNode {
     open: Option<Open>,
     pub(super) login: Login,
     knowledge: Knowledge,
-    relief: Relief,
+    recovery: AlarmRecovery,
     /// Whether the open request is there to end an alarm, and not in the client's plan.
-    is_relieving: bool,
-    /// The counts' `quiet`, `is_examined` and `strikes` when the client last looked.
-    phase: (bool, bool, u32),
+    is_recovering: bool,
+    /// The phase for which a prober asks.
+    phase: Phase,
     /// What is wrong with an answer, if something is.
     pub(super) wrong_answer: Option<String>,
 }
@@ -228,9 +229,9 @@ impl ClientNode {
             open: None,
             login: Login::of(user),
             knowledge: Knowledge::default(),
-            relief: Relief::new(index >= schedule.clients.len()),
-            is_relieving: false,
-            phase: (false, false, 0),
+            recovery: AlarmRecovery::new(index >= schedule.clients.len()),
+            is_recovering: false,
+            phase: Phase::Recovery,
             wrong_answer: None,
         };
         if let Some(first) = client.planned() {
@@ -242,22 +243,21 @@ impl ClientNode {
     pub(crate) fn handle(
         &mut self,
         input: Input<Message>,
-        recorder: &mut Recorder,
-        counts: &mut ClientCounts,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         match input {
             Input::Timer(NEXT) => {
-                if !self.is_idle(counts, io) {
-                    self.invoke(recorder, counts, io);
+                if !self.is_idle(run, io) {
+                    self.invoke(run, io);
                 }
             }
-            Input::Timer(_) => self.give_up(recorder, counts, io),
+            Input::Timer(_) => self.give_up(run, io),
             Input::Message { message: Message::Reply { id, result }, .. } => {
                 // An answer to an operation that the client gave up comes too late.
                 if let Some(open) = self.open.take_if(|open| open.request_id == id) {
                     io.cancel_timer(TIMEOUT);
-                    self.complete(open, *result, recorder, counts, io);
+                    self.complete(open, *result, run, io);
                 }
             }
             Input::Message { .. } | Input::Disk { .. } => unreachable!("clients get replies only"),
@@ -273,56 +273,53 @@ impl ClientNode {
 
     /// Whether the client has nothing to do for now. While no client may write, the schedule's clients do
     /// nothing, and probers only read, each thing once. After that probers begin anew.
-    fn is_idle(&mut self, counts: &mut ClientCounts, io: &mut Io<'_, Message>) -> bool {
+    fn is_idle(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) -> bool {
         if let Plan::Probe(member, _) = self.plan {
-            let phase = (counts.quiet, counts.is_examined, counts.strikes);
+            // A prober's first request coincides with the heal.
+            let phase = if run.phase.is_healed() { run.phase } else { Phase::Recovery };
             if self.phase != phase {
                 (self.phase, self.position) = (phase, 0);
-                self.relief = Relief::new(true);
+                self.recovery = AlarmRecovery::new(true);
                 return false;
             }
-            if counts.needs_relief && self.sees_to_alarms(counts, io) {
-                counts.needs_relief = false;
-                self.relief.look();
+            if *run.alarm_is_active && self.sees_to_alarms(run, io) {
+                *run.alarm_is_active = false;
+                self.recovery.look();
             }
-            if !counts.probers_done[member.index()] || !self.relief.is_done() {
+            if !run.counts.probers_done[member.index()] || !self.recovery.is_done() {
                 return false;
             }
         }
-        if counts.quiet {
+        if run.phase.is_quiet() {
             io.set_timer(NEXT, PAUSE);
         }
-        counts.quiet
+        run.phase.is_quiet()
     }
 
-    fn invoke(
-        &mut self,
-        recorder: &mut Recorder,
-        counts: &mut ClientCounts,
-        io: &mut Io<'_, Message>,
-    ) {
+    fn invoke(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let Some(planned) = self.planned().map(|planned| planned.member) else { return };
         let is_prober = matches!(self.plan, Plan::Probe(..));
         // A prober's own member may never answer its reads, and other clients rely on it to end alarms.
-        let relief = self.relief.request(&self.knowledge).filter(|_| is_prober || self.wary == 0);
-        let is_relief = relief.is_some();
-        // A login may fail as well, before the relief does.
-        let others = self.repeats + if is_relief { self.relief.failures() } else { 0 };
+        let recovery =
+            self.recovery.request(&self.knowledge).filter(|_| is_prober || self.wary == 0);
+        let ends_alarm = recovery.is_some();
+        // A login may fail as well, before a step of the recovery does.
+        let others = self.repeats + if ends_alarm { self.recovery.failures() } else { 0 };
         let next = NodeId((planned.0 + others) % self.schedule.cluster.member_nodes());
-        let next = self.login.next_member(next, counts.healed);
+        let next = self.login.next_member(next, run.phase.is_healed());
         let member = match self.plan {
-            Plan::Probe(..) if !is_relief => planned,
+            Plan::Probe(..) if !ends_alarm => planned,
             _ => next,
         };
-        (self.is_relieving, self.reads_first) = (false, false);
-        if self.log_in(member, recorder, counts, io) {
+        (self.is_recovering, self.reads_first) = (false, false);
+        if self.log_in(member, run, io) {
             return;
         }
-        self.is_relieving = is_relief;
-        self.reads_first = is_prober && self.wary > 0 && !counts.quiet;
+        self.is_recovering = ends_alarm;
+        self.reads_first = is_prober && self.wary > 0 && !run.phase.is_quiet();
         let Some(planned) = self.planned() else { return };
         let planned = match (&self.plan, &planned.action) {
-            (_, action) if self.wary > 0 || counts.quiet => {
+            (_, action) if self.wary > 0 || run.phase.is_quiet() => {
                 to_request(&action.reading(), &self.knowledge)
             }
             // A prober writes another value each time, so that a later answer tells which attempts took
@@ -333,9 +330,9 @@ impl ClientNode {
             }
             (_, action) => to_request(action, &self.knowledge),
         };
-        let request = relief.unwrap_or(planned);
-        let operation = recorder.invoke(world_time(io.now()), self.id, to_operation(&request));
-        counts.invoked += 1;
+        let request = recovery.unwrap_or(planned);
+        let operation = run.recorder.invoke(world_time(io.now()), self.id, to_operation(&request));
+        run.counts.invoked += 1;
         self.send(operation, member, request, io);
     }
 
@@ -357,19 +354,14 @@ impl ClientNode {
         self.open = Some(open);
     }
 
-    fn give_up(
-        &mut self,
-        recorder: &mut Recorder,
-        counts: &mut ClientCounts,
-        io: &mut Io<'_, Message>,
-    ) {
+    fn give_up(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let Some(open) = self.open.take() else { return };
-        recorder.info(world_time(io.now()), open.operation, "the client gave up waiting");
-        self.note_unknown(&open, counts, io);
-        if self.is_relieving {
-            io.set_timer(NEXT, self.relief.note(None));
+        run.recorder.info(world_time(io.now()), open.operation, "the client gave up waiting");
+        self.note_unknown(&open, run, io);
+        if self.is_recovering {
+            io.set_timer(NEXT, self.recovery.note(None));
         } else {
-            self.proceed(Attempt::Unknown, counts, io);
+            self.proceed(Attempt::Unknown, run, io);
         }
     }
 
@@ -377,12 +369,11 @@ impl ClientNode {
         &mut self,
         open: Open,
         result: Result<Response, Error>,
-        recorder: &mut Recorder,
-        counts: &mut ClientCounts,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         if open.is_login() {
-            return self.continue_login(&open, result, recorder, counts, io);
+            return self.continue_login(&open, result, run, io);
         }
         let now = world_time(io.now());
         let refusal = result.as_ref().err().copied();
@@ -393,21 +384,21 @@ impl ClientNode {
             &self.schedule.cluster.limits,
         )
         .err();
-        let relieved = self.is_relieving.then(|| self.relief.note(Some(&result)));
+        let pause = self.is_recovering.then(|| self.recovery.note(Some(&result)));
         let attempt = match result {
             Ok(response) => {
-                recorder.ok(now, open.operation, to_result(&open.request, &response));
+                run.recorder.ok(now, open.operation, to_result(&open.request, &response));
                 self.knowledge.note_response(&open.request, &response);
-                counts.newest = counts.newest.max(self.knowledge.revision);
-                counts.ok += 1;
-                if counts.healed && matches!(self.plan, Plan::Scheduled(_)) {
-                    counts.ok_after_heal += 1;
+                run.counts.newest = run.counts.newest.max(self.knowledge.revision);
+                run.counts.ok += 1;
+                if run.phase.is_healed() && matches!(self.plan, Plan::Scheduled(_)) {
+                    run.counts.ok_after_heal += 1;
                 }
                 Attempt::Answered
             }
             Err(error) if error.is_definite() => {
-                recorder.fail(now, open.operation, error.to_string());
-                counts.failed += 1;
+                run.recorder.fail(now, open.operation, error.to_string());
+                run.counts.failed += 1;
                 match error {
                     Error::Store(error) => {
                         io.mark(match error {
@@ -436,8 +427,8 @@ impl ClientNode {
                     }
                     Error::NoSpace => {
                         io.mark("refused-as-full");
-                        if self.sees_to_alarms(counts, io) {
-                            self.relief.begin(AlarmKind::NoSpace);
+                        if self.sees_to_alarms(run, io) {
+                            self.recovery.begin(AlarmKind::NoSpace);
                         }
                         Attempt::Refused
                     }
@@ -446,8 +437,8 @@ impl ClientNode {
                         // The alarm refuses the reads as well by which the client would learn what became of
                         // its write.
                         self.wary = 0;
-                        if self.sees_to_alarms(counts, io) {
-                            self.relief.begin(AlarmKind::Corrupt);
+                        if self.sees_to_alarms(run, io) {
+                            self.recovery.begin(AlarmKind::Corrupt);
                         }
                         Attempt::Refused
                     }
@@ -455,24 +446,24 @@ impl ClientNode {
                 }
             }
             Err(error) => {
-                recorder.info(now, open.operation, error.to_string());
-                self.note_unknown(&open, counts, io);
+                run.recorder.info(now, open.operation, error.to_string());
+                self.note_unknown(&open, run, io);
                 Attempt::Unknown
             }
         };
-        match relieved {
+        match pause {
             Some(pause) => io.set_timer(NEXT, pause),
-            None => self.proceed(attempt, counts, io),
+            None => self.proceed(attempt, run, io),
         }
     }
 
     /// Whether clients see to alarms at this time.
-    fn sees_to_alarms(&self, counts: &ClientCounts, io: &Io<'_, Message>) -> bool {
-        self.schedule.phases.sees_to_alarms(io.now().since(LocalTime::EPOCH), counts.quiet)
+    fn sees_to_alarms(&self, run: &ClientContext<'_>, io: &Io<'_, Message>) -> bool {
+        self.schedule.phases.sees_to_alarms(io.now().since(LocalTime::EPOCH), run.phase.is_quiet())
     }
 
-    fn note_unknown(&mut self, open: &Open, counts: &mut ClientCounts, io: &mut Io<'_, Message>) {
-        counts.unknown += 1;
+    fn note_unknown(&mut self, open: &Open, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+        run.counts.unknown += 1;
         io.mark("outcome-unknown");
         // Only a write to the store makes the client read first. As long as an alarm refuses everything,
         // reads would tell it nothing.
@@ -492,7 +483,7 @@ impl ClientNode {
     pub(super) fn proceed(
         &mut self,
         attempt: Attempt,
-        counts: &mut ClientCounts,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         let is_prober = matches!(self.plan, Plan::Probe(..));
@@ -525,13 +516,13 @@ impl ClientNode {
             }
             None => {
                 if let Plan::Probe(member, _) = &self.plan {
-                    counts.probers_done[member.index()] = true;
+                    run.counts.probers_done[member.index()] = true;
                     // Lockers and watchers still rely on the probers to see to alarms.
                     self.position -= 1;
-                    if counts.quiet {
+                    if run.phase.is_quiet() {
                         return io.set_timer(NEXT, PAUSE);
                     }
-                    self.relief.look();
+                    self.recovery.look();
                     io.set_timer(NEXT, LOOKS_AFTER_ALARMS);
                 }
             }

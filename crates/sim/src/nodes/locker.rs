@@ -8,13 +8,12 @@
 //! In the history a locker is several clients: one for the name that it wants to hold, and one each for its
 //! requests, its renewals and its watches.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_history::{
-    ClientId, Data, EtcdOp, EtcdResponse, EtcdResult, LockResponse, MemberId, OperationId,
-    Recorder, Term, Time,
+    ClientId, Data, EtcdOp, EtcdResponse, EtcdResult, LockResponse, MemberId, OperationId, Term,
+    Time,
 };
 use quorate_member::recipes::{Acquisition, Departure, Observation, Place, Step, proclaim};
 use quorate_member::{
@@ -30,7 +29,7 @@ use super::asking::Asking;
 use super::message::Message;
 use super::streams::{Frame, Line};
 use super::translate::{lease, revision, to_watch, to_watch_response};
-use super::{PAUSE, world_time};
+use super::{ClientContext, PAUSE, world_time};
 use crate::engine::{Input, Io, Nanos, NodeId, TimerId};
 use crate::schedule::{Ending, LockerPlan, Schedule, Turn, Wants};
 
@@ -133,19 +132,6 @@ struct Waiting {
     request: WatchRequest,
 }
 
-/// The parts of the world that a locker needs.
-pub(crate) struct Company<'a> {
-    pub(crate) recorder: &'a mut Recorder,
-    /// The members that the locker can ask.
-    pub(crate) members: Vec<NodeId>,
-    /// Whether the faults are over.
-    pub(crate) healed: bool,
-    /// Whether lockers begin no turns, so that the cluster comes to rest.
-    pub(crate) quiet: bool,
-    /// The keys of the lockers that died as holders.
-    pub(crate) left_behind: &'a mut BTreeSet<Bytes>,
-}
-
 fn client(locker: usize, number: u64) -> ClientId {
     ClientId(FIRST_CLIENT + locker as u64 * CLIENTS + number)
 }
@@ -243,38 +229,38 @@ impl LockerNode {
     pub(crate) fn handle(
         &mut self,
         input: Input<Message>,
-        company: &mut Company<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         self.loss = None;
         match input {
-            Input::Timer(ADVANCE) => self.advance(company, io),
+            Input::Timer(ADVANCE) => self.advance(run, io),
             Input::Timer(TIMEOUT) => {
-                self.asking.give_up(company.recorder, io);
-                self.answered(Err(Error::TimedOut), company, io);
+                self.asking.give_up(run.recorder, io);
+                self.answered(Err(Error::TimedOut), run, io);
             }
-            Input::Timer(RENEW) => self.renew(company, io),
+            Input::Timer(RENEW) => self.renew(run, io),
             Input::Timer(RENEWAL_TIMEOUT) => {
-                self.renewing.give_up(company.recorder, io);
+                self.renewing.give_up(run.recorder, io);
                 self.moves += 1;
             }
-            Input::Timer(CHECK_CONNECTION) => self.check_connection(company, io),
-            Input::Timer(_) => self.give_up_waiting(company, io),
+            Input::Timer(CHECK_CONNECTION) => self.check_connection(run, io),
+            Input::Timer(_) => self.give_up_waiting(run, io),
             Input::Message { message: Message::Reply { id, result }, .. } => {
                 if self.renewing.waits_for(id) {
-                    let renewed = self.renewing.answered(*result, company.recorder, io);
+                    let renewed = self.renewing.answered(*result, run.recorder, io);
                     self.moves += u32::from(renewed.is_some_and(|renewed| renewed.is_err()));
                 } else if self.asking.waits_for(id)
-                    && let Some(result) = self.asking.answered(*result, company.recorder, io)
+                    && let Some(result) = self.asking.answered(*result, run.recorder, io)
                 {
-                    self.answered(result, company, io);
+                    self.answered(result, run, io);
                 }
             }
             Input::Message { message: Message::Stream { connection, number, frame }, .. } => {
                 let Some(waiting) = &mut self.waiting else { return };
                 for frame in waiting.line.receive(connection, number, frame) {
-                    if self.is_over(&frame, company, io) {
-                        return self.end_wait(company, io);
+                    if self.is_over(&frame, run, io) {
+                        return self.end_wait(run, io);
                     }
                 }
             }
@@ -283,43 +269,43 @@ impl LockerNode {
     }
 
     /// Takes the next step of the turn.
-    fn advance(&mut self, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
+    fn advance(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         match &self.doing {
-            Doing::Resting => self.begin_turn(company, io),
+            Doing::Resting => self.begin_turn(run, io),
             Doing::Opening if self.has_session && self.turn().wants == Wants::Lead => {
                 io.mark("session-used-again");
                 self.has_session = false;
-                self.compete(company, io);
-                self.advance(company, io);
+                self.compete(run, io);
+                self.advance(run, io);
             }
             Doing::Opening => {
                 // An earlier request of unknown outcome may have granted a lease, which runs out by itself.
                 self.has_session = false;
                 self.leases += 1;
                 let (id, ttl) = (Some(self.lease()), Ttl(u64::from(self.plan().ttl)));
-                self.ask(Request::Lease(LeaseRequest::Grant { id, ttl }), company, io);
+                self.ask(Request::Lease(LeaseRequest::Grant { id, ttl }), run, io);
             }
             Doing::Wanting(acquisition) => match acquisition.next() {
-                Step::Ask(request) => self.ask(request, company, io),
+                Step::Ask(request) => self.ask(request, run, io),
                 Step::Wait(watch) => {
                     io.mark("lock-waited-for");
                     self.waited_for = Some(watch.key.clone());
-                    self.wait(watch, company, io);
+                    self.wait(watch, run, io);
                 }
-                Step::Done(Ok(place)) => self.begin_holding(place, company, io),
+                Step::Done(Ok(place)) => self.begin_holding(place, run, io),
                 Step::Done(Err(error)) => {
                     io.mark("lock-lost-in-the-row");
                     let operation = self.operation.take().expect("it wants a lock");
-                    company.recorder.fail(world_time(io.now()), operation, error.to_string());
+                    run.recorder.fail(world_time(io.now()), operation, error.to_string());
                     self.rest(BACKOFF, io);
                 }
             },
-            Doing::Holding(hold) => match self.next_request(hold, company.healed) {
-                Some(request) => self.ask(request, company, io),
-                None => self.end_turn(company, io),
+            Doing::Holding(hold) => match self.next_request(hold, run.phase.is_healed()) {
+                Some(request) => self.ask(request, run, io),
+                None => self.end_turn(run, io),
             },
             Doing::Leaving(departure) => match departure.next() {
-                Step::Ask(request) => self.ask(request, company, io),
+                Step::Ask(request) => self.ask(request, run, io),
                 Step::Wait(_) => unreachable!("who leaves waits for nobody"),
                 Step::Done(result) => {
                     let operation = self.operation.take().expect("it gives a lock back");
@@ -328,26 +314,26 @@ impl LockerNode {
                         Ok(()) => {
                             self.has_session =
                                 self.plan().session && self.turn().wants == Wants::Lead;
-                            company.recorder.ok(now, operation, self.header.clone());
+                            run.recorder.ok(now, operation, self.header.clone());
                         }
-                        Err(error) => company.recorder.info(now, operation, error.to_string()),
+                        Err(error) => run.recorder.info(now, operation, error.to_string()),
                     }
                     self.rest(self.turn().pace, io);
                 }
             },
             Doing::Observing(observation) => match observation.next() {
-                Step::Ask(request) => self.ask(request, company, io),
-                Step::Wait(watch) => self.wait(watch, company, io),
+                Step::Ask(request) => self.ask(request, run, io),
+                Step::Wait(watch) => self.wait(watch, run, io),
                 Step::Done(_) => self.rest(BACKOFF, io),
             },
         }
     }
 
-    fn begin_turn(&mut self, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
+    fn begin_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         if self.held_since_heal {
             return;
         }
-        if company.quiet {
+        if run.phase.is_quiet() {
             return io.set_timer(ADVANCE, PAUSE);
         }
         self.turns += 1;
@@ -356,30 +342,30 @@ impl LockerNode {
         self.doing = match self.turn().wants {
             // In all other cases an observer competes for the name itself, so that there is a leader to
             // observe.
-            Wants::Observe if is_bounded && !company.healed => {
+            Wants::Observe if is_bounded && !run.phase.is_healed() => {
                 io.set_timer(PATIENCE, self.turn().patience);
                 self.observed = None;
                 Doing::Observing(Observation::of(self.name()))
             }
             _ => Doing::Opening,
         };
-        self.advance(company, io);
+        self.advance(run, io);
     }
 
-    fn ask(&mut self, request: Request, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
-        let hasty = self.plan().haste.filter(|_| !company.healed);
+    fn ask(&mut self, request: Request, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+        let hasty = self.plan().haste.filter(|_| !run.phase.is_healed());
         self.asking.wait_for(hasty.unwrap_or(self.schedule.cluster.client_timeout));
-        self.asking.ask(self.member(company), request, company.recorder, io);
+        self.asking.ask(self.member(run), request, run.recorder, io);
     }
 
-    fn member(&self, company: &Company<'_>) -> NodeId {
-        company.members[(self.plan().member.0 + self.moves) as usize % company.members.len()]
+    fn member(&self, run: &ClientContext<'_>) -> NodeId {
+        run.members[(self.plan().member.0 + self.moves) as usize % run.members.len()]
     }
 
     fn answered(
         &mut self,
         result: Result<Response, Error>,
-        company: &mut Company<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         if let Ok(response) = &result {
@@ -397,7 +383,7 @@ impl LockerNode {
         match &mut self.doing {
             Doing::Resting => {}
             Doing::Opening if failed => {}
-            Doing::Opening => self.compete(company, io),
+            Doing::Opening => self.compete(run, io),
             Doing::Wanting(acquisition) => {
                 acquisition.answered(result);
                 if let Step::Done(Err(_)) = acquisition.next() {
@@ -429,11 +415,11 @@ impl LockerNode {
             }
         }
         self.moves += u32::from(failed);
-        if pause > Nanos::ZERO { io.set_timer(ADVANCE, pause) } else { self.advance(company, io) }
+        if pause > Nanos::ZERO { io.set_timer(ADVANCE, pause) } else { self.advance(run, io) }
     }
 
     /// Begins to compete for the name, now that the locker has a lease.
-    fn compete(&mut self, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
+    fn compete(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         io.set_timer(RENEW, self.renewal());
         if self.turn().patience > Nanos::ZERO {
             io.set_timer(PATIENCE, self.turn().patience);
@@ -445,7 +431,7 @@ impl LockerNode {
         if self.asked_again_from.is_none() {
             self.asked_at = now;
         }
-        self.operation = Some(company.recorder.invoke(now, client(self.index, 0), asked));
+        self.operation = Some(run.recorder.invoke(now, client(self.index, 0), asked));
         self.doing = Doing::Wanting(match self.turn().wants {
             Wants::Lead => Acquisition::campaign(name, id, self.value_of_write(0)),
             Wants::Lock | Wants::Observe => Acquisition::lock(name, id),
@@ -458,21 +444,26 @@ impl LockerNode {
         Bytes::from(format!("{}.{}{again}.{number}", self.index, self.turns))
     }
 
-    fn begin_holding(&mut self, place: Place, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
+    fn begin_holding(
+        &mut self,
+        place: Place,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_, Message>,
+    ) {
         io.mark("lock-held");
         if self.asked_again_from.is_some_and(|before| before != place.revision) {
             let (key, asked_at) = (place.key.clone(), self.asked_at);
             self.loss = Some(Loss { key, lease: place.lease, asked_at, revision: place.revision });
         }
-        if self.waited_for.take().is_some_and(|key| company.left_behind.contains(&key)) {
+        if self.waited_for.take().is_some_and(|key| run.left_behind.contains(&key)) {
             io.mark("lock-taken-over");
         }
         io.cancel_timer(PATIENCE);
-        self.held_since_heal |= company.healed;
+        self.held_since_heal |= run.phase.is_healed();
         let operation = self.operation.take().expect("it wants a lock");
         let response = EtcdResponse::Lock(LockResponse { key: Some(Data::from(&place.key[..])) });
         let answer = EtcdResult { response, ..self.header.clone() };
-        company.recorder.ok(world_time(io.now()), operation, answer);
+        run.recorder.ok(world_time(io.now()), operation, answer);
         let writes = self.turn().writes;
         self.doing = Doing::Holding(Hold { place, writes, is_unsure: false, has_slept: false });
         io.set_timer(ADVANCE, self.turn().pace);
@@ -503,26 +494,26 @@ impl LockerNode {
         }))
     }
 
-    fn end_turn(&mut self, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
-        let ends = if company.healed { Ending::Release } else { self.turn().ends };
+    fn end_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+        let ends = if run.phase.is_healed() { Ending::Release } else { self.turn().ends };
         let sleeps = self.ttl() + Nanos::from_nanos(self.ttl().as_nanos() / 2);
         let Doing::Holding(hold) = &mut self.doing else { unreachable!("it holds the name") };
         match ends {
             Ending::Sleep if !hold.has_slept => {
                 (hold.has_slept, hold.writes) = (true, 1);
-                self.stop_renewing(company, io);
+                self.stop_renewing(run, io);
                 io.set_timer(ADVANCE, sleeps);
             }
             Ending::Die => {
-                company.left_behind.insert(hold.place.key.clone());
+                run.left_behind.insert(hold.place.key.clone());
                 self.rest(BACKOFF, io);
-                self.stop_renewing(company, io);
+                self.stop_renewing(run, io);
             }
             Ending::AskAgain if self.asked_again_from.is_none() => {
                 io.mark("lock-asked-for-again");
                 self.asked_again_from = Some(hold.place.revision);
-                self.compete(company, io);
-                self.advance(company, io);
+                self.compete(run, io);
+                self.advance(run, io);
             }
             Ending::Release | Ending::Sleep | Ending::AskAgain => {
                 let place = hold.place.clone();
@@ -530,7 +521,7 @@ impl LockerNode {
                     Wants::Lead => Departure::resign(&place),
                     Wants::Lock | Wants::Observe => Departure::unlock(place.key.clone()),
                 };
-                self.begin_leaving(place.key, departure, company, io);
+                self.begin_leaving(place.key, departure, run, io);
             }
         }
     }
@@ -539,20 +530,22 @@ impl LockerNode {
         &mut self,
         key: Bytes,
         departure: Departure,
-        company: &mut Company<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         let asked = EtcdOp::Unlock { key: Data::from(&key[..]) };
         self.operation =
-            Some(company.recorder.invoke(world_time(io.now()), client(self.index, 0), asked));
+            Some(run.recorder.invoke(world_time(io.now()), client(self.index, 0), asked));
         self.doing = Doing::Leaving(departure);
-        self.advance(company, io);
+        self.advance(run, io);
     }
 
     /// Ends a wait or an observation that has lasted for long enough.
-    fn give_up_waiting(&mut self, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
+    fn give_up_waiting(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let key = match &self.doing {
-            Doing::Wanting(acquisition) if !company.healed => Some(acquisition.key().clone()),
+            Doing::Wanting(acquisition) if !run.phase.is_healed() => {
+                Some(acquisition.key().clone())
+            }
             Doing::Observing(_) => None,
             _ => return,
         };
@@ -560,12 +553,12 @@ impl LockerNode {
             // The locker first waits for the answer to its open request.
             return io.set_timer(PATIENCE, BACKOFF);
         }
-        self.stop_waiting("it lost patience", company, io);
+        self.stop_waiting("it lost patience", run, io);
         let Some(key) = key else { return self.rest(BACKOFF, io) };
         io.mark("lock-given-up-in-the-row");
         let operation = self.operation.take().expect("it wants a lock");
-        company.recorder.info(world_time(io.now()), operation, "it lost patience");
-        self.begin_leaving(key.clone(), Departure::unlock(key), company, io);
+        run.recorder.info(world_time(io.now()), operation, "it lost patience");
+        self.begin_leaving(key.clone(), Departure::unlock(key), run, io);
     }
 
     fn rest(&mut self, pause: Nanos, io: &mut Io<'_, Message>) {
@@ -580,11 +573,11 @@ impl LockerNode {
         Nanos::from_nanos(self.ttl().as_nanos() / 3)
     }
 
-    fn renew(&mut self, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
+    fn renew(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         io.set_timer(RENEW, self.renewal());
         if !self.renewing.is_open() {
             let request = Request::Lease(LeaseRequest::KeepAlive(self.lease()));
-            self.renewing.ask(self.member(company), request, company.recorder, io);
+            self.renewing.ask(self.member(run), request, run.recorder, io);
         }
     }
 
@@ -593,34 +586,34 @@ impl LockerNode {
         [&self.asking, &self.renewing].into_iter().find_map(|client| client.wrong_answer.as_deref())
     }
 
-    fn stop_renewing(&mut self, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
+    fn stop_renewing(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         io.cancel_timer(RENEW);
-        self.renewing.give_up(company.recorder, io);
+        self.renewing.give_up(run.recorder, io);
     }
 
-    fn wait(&mut self, watch: WatchRequest, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
+    fn wait(&mut self, watch: WatchRequest, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let request = WatchRequest { id: Some(WATCH), ..watch };
         self.connections += 1;
-        let mut line = Line::open(self.member(company), self.connections);
+        let mut line = Line::open(self.member(run), self.connections);
         line.send(Frame::Ask(StreamRequest::Room(ROOM)), io);
         if let Some(token) = self.asking.token() {
             line.send(Frame::Ask(StreamRequest::Identify(token.to_owned())), io);
         }
         line.send(Frame::Ask(StreamRequest::Create(request.clone())), io);
         let now = world_time(io.now());
-        let operation = company.recorder.invoke(now, client(self.index, 3), to_watch(&request));
+        let operation = run.recorder.invoke(now, client(self.index, 3), to_watch(&request));
         self.waiting = Some(Waiting { line, operation, request });
         io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
     }
 
     /// Looks whether the member is still there.
-    fn check_connection(&mut self, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
+    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let Some(waiting) = &mut self.waiting else { return };
-        let has_left = !company.members.contains(&waiting.line.member());
+        let has_left = !run.members.contains(&waiting.line.member());
         if waiting.line.is_silent() || has_left {
             io.mark("lock-watch-broken");
             self.moves += 1;
-            return self.end_wait(company, io);
+            return self.end_wait(run, io);
         }
         waiting.line.send(Frame::Ping, io);
         io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
@@ -630,7 +623,7 @@ impl LockerNode {
     fn is_over(
         &mut self,
         frame: &Frame,
-        company: &mut Company<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) -> bool {
         let Frame::Tell(result) = frame else { return false };
@@ -642,31 +635,31 @@ impl LockerNode {
         }
         let Some(waiting) = &self.waiting else { return false };
         let told = to_watch_response(&waiting.request, response);
-        company.recorder.watch(world_time(io.now()), waiting.operation, told);
+        run.recorder.watch(world_time(io.now()), waiting.operation, told);
         !matches!(response.news, WatchNews::Created | WatchNews::Progress)
     }
 
     /// Ends the wait, for whatever reason, and looks again.
-    fn end_wait(&mut self, company: &mut Company<'_>, io: &mut Io<'_, Message>) {
-        self.stop_waiting("the wait is over", company, io);
+    fn end_wait(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+        self.stop_waiting("the wait is over", run, io);
         match &mut self.doing {
             Doing::Wanting(acquisition) => acquisition.woken(),
             Doing::Observing(observation) => observation.woken(),
             _ => unreachable!("nobody else waits"),
         }
-        self.advance(company, io);
+        self.advance(run, io);
     }
 
     fn stop_waiting(
         &mut self,
         why: &'static str,
-        company: &mut Company<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         if let Some(mut waiting) = self.waiting.take() {
             io.cancel_timer(CHECK_CONNECTION);
             waiting.line.send(Frame::Ask(StreamRequest::Cancel(WATCH)), io);
-            company.recorder.info(world_time(io.now()), waiting.operation, why);
+            run.recorder.info(world_time(io.now()), waiting.operation, why);
         }
     }
 

@@ -8,13 +8,13 @@
 use quorate_auth::{
     Error as AuthError, Request as AuthRequest, Response as AuthResponse, passwords,
 };
-use quorate_history::{EtcdOp, Recorder};
+use quorate_history::EtcdOp;
 use quorate_member::{Error, Request, Response, ResponseBody};
 
-use super::client::{Attempt, ClientCounts, ClientNode, Open};
+use super::client::{Attempt, ClientNode, Open};
 use super::message::Message;
 use super::translate::to_result;
-use super::world_time;
+use super::{ClientContext, world_time};
 use crate::engine::{Io, NodeId};
 
 /// A client's knowledge of its own user.
@@ -133,13 +133,12 @@ impl ClientNode {
     pub(super) fn log_in(
         &mut self,
         member: NodeId,
-        recorder: &mut Recorder,
-        counts: &mut ClientCounts,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) -> bool {
         let Some(first) = self.login.begin() else { return false };
-        let operation = recorder.invoke(world_time(io.now()), self.id, to_login(&first));
-        counts.invoked += 1;
+        let operation = run.recorder.invoke(world_time(io.now()), self.id, to_login(&first));
+        run.counts.invoked += 1;
         self.send(operation, member, first, io);
         true
     }
@@ -149,8 +148,7 @@ impl ClientNode {
         &mut self,
         open: &Open,
         result: Result<Response, Error>,
-        recorder: &mut Recorder,
-        counts: &mut ClientCounts,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         let now = world_time(io.now());
@@ -165,24 +163,24 @@ impl ClientNode {
                 return;
             }
             Step::In(response) => {
-                recorder.ok(now, open.operation, to_result(&open.request, &response));
-                counts.ok += 1;
+                run.recorder.ok(now, open.operation, to_result(&open.request, &response));
+                run.counts.ok += 1;
                 io.mark("logged-in");
-                self.proceed(Attempt::Refused, counts, io);
+                self.proceed(Attempt::Refused, run, io);
                 return;
             }
             Step::Out(error) => error,
         };
         if error.is_definite() {
-            recorder.fail(now, open.operation, error.to_string());
-            counts.failed += 1;
+            run.recorder.fail(now, open.operation, error.to_string());
+            run.counts.failed += 1;
         } else {
-            recorder.info(now, open.operation, error.to_string());
-            counts.unknown += 1;
+            run.recorder.info(now, open.operation, error.to_string());
+            run.counts.unknown += 1;
         }
         let has_no_user = error == Error::Auth(AuthError::AuthenticationFailed);
         let attempt = if has_no_user { Attempt::Answered } else { Attempt::Refused };
-        self.proceed(attempt, counts, io);
+        self.proceed(attempt, run, io);
     }
 }
 

@@ -62,7 +62,7 @@ pub(crate) struct MemberNode {
     /// The oldest request if its time was over when the member looked after its store last.
     overdue: Option<RequestToken>,
     /// What is wrong with an answer that the member gave, or owes, if something is.
-    pub(super) wrong_answer: Option<String>,
+    pub(crate) wrong_answer: Option<String>,
 }
 
 fn has_alarm(member: &Member) -> bool {

@@ -6,6 +6,7 @@
 //! [`run`](crate::run) connects the nodes to the world.
 
 mod administration;
+mod alarm_recovery;
 mod asking;
 mod authority;
 mod client;
@@ -20,7 +21,6 @@ mod milestones;
 mod moments;
 mod operator;
 pub(crate) mod refusals;
-mod relief;
 pub(crate) mod settings;
 mod streams;
 mod trace_message;
@@ -28,9 +28,17 @@ mod translate;
 mod watcher;
 pub(crate) mod wording;
 
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use quorate_history::Recorder;
+use quorate_member::Member;
+use quorate_mvcc::Reader;
+use quorate_vfs::MemDisk;
 use serde_json::Value;
 
-use crate::engine::{Cause, LocalTime, Nanos, Step, System};
+use crate::engine::{Cause, LocalTime, Nanos, NodeId, Step, System, View};
+use crate::phase::Phase;
 
 pub use client::ClientCounts;
 pub(crate) use client::{ClientNode, FIRST_PROBE_KEY};
@@ -38,7 +46,7 @@ pub(crate) use confirmation::Confirmation;
 pub(crate) use disks::{
     directory, doubtful, exposed, harmful_rot, is_set_aside, log_is_durable, rot_to_repair,
 };
-pub(crate) use locker::{Company, LockerNode, Loss};
+pub(crate) use locker::{LockerNode, Loss};
 #[cfg(test)]
 pub(crate) use member::Answer;
 pub(crate) use member::{
@@ -46,11 +54,11 @@ pub(crate) use member::{
     to_raft_id, to_time,
 };
 pub use message::Message;
-pub(crate) use operator::{FALSE_ALARM, OperatorNode, Surroundings};
+pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
 pub(crate) use settings::MAX_REQUEST_BYTES;
 pub(crate) use settings::store_segment_bytes;
 pub use streams::{Connection, Frame};
-pub(crate) use watcher::{Around, WatcherNode};
+pub(crate) use watcher::WatcherNode;
 
 /// While clients may not write, they look again after this time whether they may.
 pub(crate) const PAUSE: Nanos = Nanos::from_millis(100);
@@ -58,19 +66,18 @@ pub(crate) const PAUSE: Nanos = Nanos::from_millis(100);
 /// A node of the cluster's world.
 #[derive(Debug)]
 pub(crate) enum ClusterNode {
-    /// A member.
     Member(Box<MemberNode>),
-    /// A client.
     Client(Box<ClientNode>),
-    /// The operator.
     Operator(Box<OperatorNode>),
-    /// A watcher.
     Watcher(Box<WatcherNode>),
-    /// A locker.
     Locker(Box<LockerNode>),
 }
 
 impl ClusterNode {
+    pub(crate) fn as_member(&self) -> Option<&MemberNode> {
+        if let ClusterNode::Member(member) = self { Some(member) } else { None }
+    }
+
     pub(crate) fn describe(&self) -> Value {
         match self {
             ClusterNode::Member(member) => member.describe(),
@@ -93,10 +100,60 @@ impl ClusterNode {
     }
 }
 
-/// A world in which a cluster lives.
-pub(crate) trait ClusterWorld: System<Node = ClusterNode, Message = Message> {}
+/// What all kinds of clients share.
+pub(crate) struct ClientContext<'a> {
+    pub(crate) phase: Phase,
+    pub(crate) recorder: &'a mut Recorder,
+    pub(crate) counts: &'a mut ClientCounts,
+    /// The members that watchers and lockers ask. While faults strike, these include nodes outside
+    /// the cluster, whose answers may be old, but not wrong.
+    pub(crate) members: &'a [NodeId],
+    /// Whether the run has seen an alarm that no prober has begun to end.
+    pub(crate) alarm_is_active: &'a mut bool,
+    /// The keys of the lockers that died as holders.
+    pub(crate) left_behind: &'a mut BTreeSet<Bytes>,
+}
 
-impl<S: System<Node = ClusterNode, Message = Message>> ClusterWorld for S {}
+/// The engine's [`View`], for code that does not know the run's [`System`].
+pub(crate) trait ClusterView {
+    fn node(&self, node: NodeId) -> Option<&ClusterNode>;
+    fn running(&self) -> Box<dyn Iterator<Item = (NodeId, &ClusterNode)> + '_>;
+    fn disk(&self, member: NodeId) -> &MemDisk;
+    fn local_time(&self, node: NodeId) -> LocalTime;
+}
+
+impl<S: System<Node = ClusterNode>> ClusterView for View<'_, S> {
+    fn node(&self, node: NodeId) -> Option<&ClusterNode> {
+        self.node(node)
+    }
+
+    fn running(&self) -> Box<dyn Iterator<Item = (NodeId, &ClusterNode)> + '_> {
+        Box::new(self.running())
+    }
+
+    fn disk(&self, member: NodeId) -> &MemDisk {
+        self.disk(member).expect("a member has a disk")
+    }
+
+    fn local_time(&self, node: NodeId) -> LocalTime {
+        self.local_time(node)
+    }
+}
+
+impl dyn ClusterView + '_ {
+    pub(crate) fn member(&self, node: NodeId) -> Option<&MemberNode> {
+        self.node(node)?.as_member()
+    }
+
+    /// The running members, also those outside the group.
+    pub(crate) fn members(&self) -> impl Iterator<Item = (NodeId, &Member, &MemDisk)> {
+        self.running().filter_map(|(id, node)| Some((id, &node.as_member()?.member, self.disk(id))))
+    }
+
+    pub(crate) fn stores(&self) -> impl Iterator<Item = (NodeId, Reader<'_>)> {
+        self.members().map(|(node, member, disk)| (node, member.store().reader(disk)))
+    }
+}
 
 /// Clients have a perfect clock: what it shows, less its beginning, is the world's time.
 pub(crate) fn world_time(now: LocalTime) -> quorate_history::Time {

@@ -67,7 +67,7 @@ pub(crate) struct OperatorNode {
 }
 
 /// The parts of the world that the operator needs for a moment.
-pub(crate) struct Surroundings<'a> {
+pub(crate) struct OperatorContext<'a> {
     /// The latest configuration that is committed anywhere.
     pub(crate) committed: &'a Configuration,
     /// Whether a member may forget everything without harm to the cluster.
@@ -135,23 +135,23 @@ impl OperatorNode {
     pub(crate) fn handle(
         &mut self,
         input: Input<Message>,
-        around: &mut Surroundings<'_>,
+        run: &mut OperatorContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         match input {
-            Input::Timer(NEXT) => self.proceed(around, io),
+            Input::Timer(NEXT) => self.proceed(run, io),
             Input::Timer(_) => {
                 self.open = None;
                 self.ask_another(io);
             }
             Input::Message { message: Message::Reply { id, result }, .. } => {
-                if self.open == Some(id) || self.is_late_hash(&result, around) {
+                if self.open == Some(id) || self.is_late_hash(&result, run) {
                     self.open = None;
                     io.cancel_timer(TIMEOUT);
                     match *result {
                         result if self.is_logging_in => self.continue_login(id, result, io),
-                        Ok(response) => self.succeed(&response, around, io),
-                        Err(error) => self.fail(error, around, io),
+                        Ok(response) => self.succeed(&response, run, io),
+                        Err(error) => self.fail(error, run, io),
                     }
                 }
             }
@@ -162,13 +162,13 @@ impl OperatorNode {
     /// Whether an answer is a hash while the operator waits for one. A member takes a hash in many steps, which
     /// may last longer than the operator's timeout. Each further request would only wait behind the earlier
     /// ones.
-    fn is_late_hash(&self, result: &Result<Response, Error>, around: &Surroundings<'_>) -> bool {
+    fn is_late_hash(&self, result: &Result<Response, Error>, run: &OperatorContext<'_>) -> bool {
         let is_hash = |response: &Response| {
             matches!(response.body, ResponseBody::Hash { .. } | ResponseBody::HashKv(_))
         };
         let wants_hash = |planned: &PlannedChange| match planned.action {
             OperatorAction::Administer(number) => {
-                let request = administration::request(number, around.committed);
+                let request = administration::request(number, run.committed);
                 matches!(request, Request::Hash | Request::HashKv(_))
             }
             _ => false,
@@ -177,7 +177,7 @@ impl OperatorNode {
         has_asked && result.as_ref().is_ok_and(is_hash) && self.present().is_some_and(wants_hash)
     }
 
-    fn proceed(&mut self, around: &mut Surroundings<'_>, io: &mut Io<'_, Message>) {
+    fn proceed(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
         loop {
             let Some(planned) = self.present().cloned() else { return };
             let begins = LocalTime::EPOCH + planned.not_before;
@@ -185,18 +185,18 @@ impl OperatorNode {
                 io.set_timer(NEXT, begins.since(io.now()));
                 return;
             }
-            if self.has_happened(around.committed) {
-                self.finish(around, io);
+            if self.has_happened(run.committed) {
+                self.finish(run, io);
                 continue;
             }
-            match self.step(&planned.action, around, io.now()) {
+            match self.step(&planned.action, run, io.now()) {
                 Step::Wait(time) => {
                     io.set_timer(NEXT, time);
                     return;
                 }
                 Step::Ask(request) => {
                     if self.attempts == 0 {
-                        record(around, io, &planned, "begins", None);
+                        record(run, io, &planned, "begins", None);
                     }
                     self.ask(request, io);
                     return;
@@ -207,20 +207,20 @@ impl OperatorNode {
                     let takes = MACHINE_TAKES.saturating_add(drained);
                     io.replace_machine(node, takes);
                     self.clean_from.insert(node, io.now().saturating_add(takes));
-                    self.finish(around, io);
+                    self.finish(run, io);
                 }
-                Step::Skip(why) => self.skip(&why, around, io),
+                Step::Skip(why) => self.skip(&why, run, io),
             }
         }
     }
 
-    fn step(&mut self, action: &OperatorAction, around: &Surroundings<'_>, now: LocalTime) -> Step {
-        let committed = around.committed;
+    fn step(&mut self, action: &OperatorAction, run: &OperatorContext<'_>, now: LocalTime) -> Step {
+        let committed = run.committed;
         match action {
             OperatorAction::Transfer(node) => {
                 let to = to_raft_id(*node);
                 if committed.is_voter(to) {
-                    self.transfer(to, around)
+                    self.transfer(to, run)
                 } else {
                     Step::Skip(format!("{node} does not vote"))
                 }
@@ -230,32 +230,32 @@ impl OperatorNode {
                 let mut others = committed.voters.clone();
                 others.retain(|voter| *voter != leader);
                 match others.get(*number as usize % others.len().max(1)) {
-                    Some(to) => self.transfer(*to, around),
+                    Some(to) => self.transfer(*to, run),
                     None => Step::Skip("nobody else votes".to_owned()),
                 }
             }
-            OperatorAction::ReplaceDisk(node) => self.replacement(*node, around, now),
+            OperatorAction::ReplaceDisk(node) => self.replacement(*node, run, now),
             OperatorAction::FalseAlarm => {
                 Step::Ask(Request::Alarm(AlarmRequest::Activate(FALSE_ALARM)))
             }
             OperatorAction::Administer(number) => {
                 Step::Ask(administration::request(*number, committed))
             }
-            _ => self.change(action, around, now),
+            _ => self.change(action, run, now),
         }
     }
 
     /// The operator asks only once for a transfer to a member that stays down, which the leader has to give
     /// up. Each further attempt would take from the time in which the cluster has to become live.
-    fn transfer(&self, to: RaftId, around: &Surroundings<'_>) -> Step {
-        if self.attempts > 0 && (around.stays_down)(to_node(to)) {
+    fn transfer(&self, to: RaftId, run: &OperatorContext<'_>) -> Step {
+        if self.attempts > 0 && (run.stays_down)(to_node(to)) {
             return Step::Skip(format!("{} does not come back", to_node(to)));
         }
         Step::Ask(Request::TransferLeadership(to))
     }
 
-    fn replacement(&mut self, node: NodeId, around: &Surroundings<'_>, now: LocalTime) -> Step {
-        let committed = around.committed;
+    fn replacement(&mut self, node: NodeId, run: &OperatorContext<'_>, now: LocalTime) -> Step {
+        let committed = run.committed;
         let leaving = committed.is_joint() && committed.auto_leave;
         if after_leaving(committed).contains(to_raft_id(node)) || committed.is_joint() && !leaving {
             return Step::Skip(format!("{node} belongs to the cluster"));
@@ -265,7 +265,7 @@ impl OperatorNode {
         }
         match self.clean_from.get(&node) {
             Some(clean) if *clean > now => Step::Wait(clean.since(now)),
-            _ if (around.may_replace)(node) => Step::ReplaceMachine(node),
+            _ if (run.may_replace)(node) => Step::ReplaceMachine(node),
             _ if self.waits < MAX_WAITS => {
                 self.waits += 1;
                 Step::Wait(BACKOFF)
@@ -277,10 +277,10 @@ impl OperatorNode {
     fn change(
         &mut self,
         action: &OperatorAction,
-        around: &Surroundings<'_>,
+        run: &OperatorContext<'_>,
         now: LocalTime,
     ) -> Step {
-        let committed = around.committed;
+        let committed = run.committed;
         let change = to_change(action);
         let present = after_leaving(committed);
         let request = as_administrator(action, &present);
@@ -301,7 +301,7 @@ impl OperatorNode {
                 Ok(next) => next,
                 Err(error) => return Step::Skip(error.to_string()),
             };
-            if !(around.may_change_to)(&next) {
+            if !(run.may_change_to)(&next) {
                 return Step::Skip("the group would depend on a damaged disk".to_owned());
             }
             let joining = next.members().into_iter().filter(|member| !present.contains(*member));
@@ -358,7 +358,7 @@ impl OperatorNode {
     fn succeed(
         &mut self,
         response: &Response,
-        around: &mut Surroundings<'_>,
+        run: &mut OperatorContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         match &response.body {
@@ -370,11 +370,11 @@ impl OperatorNode {
             | ResponseBody::HashKv { .. } => {}
             other => unreachable!("{other:?} answers nothing that an operator asks"),
         }
-        self.finish(around, io);
+        self.finish(run, io);
         io.set_timer(NEXT, Nanos::ZERO);
     }
 
-    fn fail(&mut self, error: Error, around: &mut Surroundings<'_>, io: &mut Io<'_, Message>) {
+    fn fail(&mut self, error: Error, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
         if self.login.is_demanded(error) {
             io.set_timer(NEXT, Nanos::ZERO);
             return;
@@ -384,34 +384,34 @@ impl OperatorNode {
             matches!(action, Some(OperatorAction::Transfer(_) | OperatorAction::TransferAny(_)));
         let administers = matches!(action, Some(OperatorAction::Administer(_)));
         if administers && administration::is_final(error) {
-            self.finish(around, io);
+            self.finish(run, io);
             io.set_timer(NEXT, Nanos::ZERO);
             return;
         }
         if transfers && (error == Error::BadTransferee || self.attempts >= MAX_TRANSFERS) {
-            self.skip(&error.to_string(), around, io);
+            self.skip(&error.to_string(), run, io);
             io.set_timer(NEXT, Nanos::ZERO);
             return;
         }
         let awaited: &[RaftId] = match error {
             Error::Unhealthy => {
                 io.mark("refused-as-unhealthy");
-                &around.committed.voters
+                &run.committed.voters
             }
-            Error::LearnerNotReady => &around.committed.learners,
+            Error::LearnerNotReady => &run.committed.learners,
             _ => &[],
         };
         if let Some(down) =
-            awaited.iter().map(|id| to_node(*id)).find(|node| (around.stays_down)(*node))
+            awaited.iter().map(|id| to_node(*id)).find(|node| (run.stays_down)(*node))
         {
             // The operator would wait for this member for ever.
-            self.skip(&format!("{down} does not come back"), around, io);
+            self.skip(&format!("{down} does not come back"), run, io);
             io.set_timer(NEXT, Nanos::ZERO);
             return;
         }
         let may_stay = matches!(error, Error::NotEnoughStarted | Error::TooManyLearners);
         if may_stay && self.attempts >= MAX_REFUSALS {
-            self.skip(&error.to_string(), around, io);
+            self.skip(&error.to_string(), run, io);
             io.set_timer(NEXT, Nanos::ZERO);
             return;
         }
@@ -432,18 +432,18 @@ impl OperatorNode {
         }
     }
 
-    fn skip(&mut self, why: &str, around: &mut Surroundings<'_>, io: &mut Io<'_, Message>) {
+    fn skip(&mut self, why: &str, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
         io.mark("operator-skipped");
         if let Some(planned) = self.present() {
-            record(around, io, planned, "skipped", Some(why));
+            record(run, io, planned, "skipped", Some(why));
         }
         self.advance();
     }
 
-    fn finish(&mut self, around: &mut Surroundings<'_>, io: &mut Io<'_, Message>) {
+    fn finish(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
         if let Some(planned) = self.present() {
-            let members = around.committed.to_string();
-            record(around, io, planned, "done", Some(&members));
+            let members = run.committed.to_string();
+            record(run, io, planned, "done", Some(&members));
         }
         if let Some(expected) = self.expected() {
             let voters = &after_leaving(expected).voters;
@@ -483,7 +483,7 @@ fn after_leaving(configuration: &Configuration) -> Configuration {
 
 /// Records an act of the operator among the faults, for people and the viewer.
 fn record(
-    around: &mut Surroundings<'_>,
+    run: &mut OperatorContext<'_>,
     io: &Io<'_, Message>,
     planned: &PlannedChange,
     outcome: &str,
@@ -496,7 +496,7 @@ fn record(
         let name = if outcome == "skipped" { "reason" } else { "members" };
         event[name] = detail.into();
     }
-    around.recorder.fault(world_time(io.now()), event);
+    run.recorder.fault(world_time(io.now()), event);
 }
 
 /// The request of an administrator of etcd for an action; `None` where only consensus has such a change.

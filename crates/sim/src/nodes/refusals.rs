@@ -11,8 +11,6 @@ use quorate_mvcc::{Error as StoreError, PutRequest, RangeRequest, RequestOp, Txn
 use super::settings::MAX_REQUEST_BYTES;
 use crate::schedule::LimitsPlan;
 
-pub(crate) const NAME: &str = "Refusals";
-
 /// etcd's default for the operations of a transaction.
 const MAX_OPERATIONS: usize = 128;
 /// How deep transactions may nest.

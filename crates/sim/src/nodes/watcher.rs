@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use quorate_auth::Error as AuthError;
-use quorate_history::{ClientId, EtcdResponse, EtcdResult, MemberId, OperationId, Recorder, Term};
+use quorate_history::{ClientId, EtcdResponse, EtcdResult, MemberId, OperationId, Term};
 use quorate_member::{Error, StreamRequest, StreamResponse};
 use quorate_mvcc::{CancelReason, Revision, WatchId, WatchNews, WatchRequest};
 use serde_json::{Value as Json, json};
@@ -17,8 +17,8 @@ use super::asking::Asking;
 use super::message::Message;
 use super::streams::{Connection, Frame, Line};
 use super::translate::{key_range, revision, to_watch, to_watch_response};
-use super::world_time;
-use crate::engine::{Input, Io, LocalTime, Nanos, NodeId, TimerId};
+use super::{ClientContext, world_time};
+use crate::engine::{Input, Io, LocalTime, Nanos, TimerId};
 use crate::schedule::{PlannedWatch, Schedule, WatchStart, WatcherPlan};
 
 const CONNECT: TimerId = TimerId(0);
@@ -86,18 +86,6 @@ impl Watching {
     fn wants_no_changes(&self) -> bool {
         self.request.no_put && self.request.no_delete
     }
-}
-
-/// The parts of the world that a watcher needs.
-pub(crate) struct Around<'a> {
-    pub(crate) recorder: &'a mut Recorder,
-    /// The highest revision that any client was told.
-    pub(crate) newest: i64,
-    /// The members that the watcher can ask. As long as there are faults, they include nodes that have left
-    /// the cluster, or never belonged to it: their answers may be old, but not wrong.
-    pub(crate) members: Vec<NodeId>,
-    /// Whether no client writes. Members then have to tell unasked that nothing happens.
-    pub(crate) quiet: bool,
 }
 
 /// Whether a watcher relies on asking how far it is. Other watchers wait until a member tells them. Members
@@ -187,35 +175,35 @@ impl WatcherNode {
     pub(crate) fn handle(
         &mut self,
         input: Input<Message>,
-        around: &mut Around<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         match input {
-            Input::Timer(CONNECT) => self.connect(around, io),
-            Input::Timer(CHECK_CONNECTION) => self.check_connection(around, io),
+            Input::Timer(CONNECT) => self.connect(run, io),
+            Input::Timer(CHECK_CONNECTION) => self.check_connection(run, io),
             Input::Timer(READ) => self.read(io),
-            Input::Timer(LEAVE) => self.leave(around, io),
+            Input::Timer(LEAVE) => self.leave(run, io),
             Input::Timer(_) => {
-                self.asking.give_up(around.recorder, io);
+                self.asking.give_up(run.recorder, io);
                 io.set_timer(CONNECT, BACKOFF);
             }
             Input::Message { message: Message::Reply { id, result }, .. } => {
                 if self.asking.waits_for(id)
-                    && self.asking.answered(*result, around.recorder, io).is_some()
+                    && self.asking.answered(*result, run.recorder, io).is_some()
                 {
                     io.set_timer(CONNECT, BACKOFF);
                 }
             }
             Input::Message { message: Message::Stream { connection, number, frame }, .. } => {
-                self.receive(connection, number, frame, around, io);
+                self.receive(connection, number, frame, run, io);
             }
             Input::Message { .. } | Input::Disk { .. } => unreachable!("watchers get answers only"),
         }
     }
 
-    fn connect(&mut self, around: &mut Around<'_>, io: &mut Io<'_, Message>) {
+    fn connect(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let (first, room, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
-        let next = around.members[(first + self.connections) as usize % around.members.len()];
+        let next = run.members[(first + self.connections) as usize % run.members.len()];
         let member = self.asking.login.next_member(next, self.is_healed(io));
         self.connections += 1;
         self.session = Some(Session {
@@ -232,32 +220,32 @@ impl WatcherNode {
         }
         self.send(Frame::Ask(StreamRequest::Room(u64::from(room))), io);
         for at in 0..self.watches.len() {
-            self.open(at, around, io);
+            self.open(at, run, io);
         }
         io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
         io.set_timer(LEAVE, stays);
     }
 
     /// Asks for a watch from the revision that it needs next.
-    fn open(&mut self, at: usize, around: &mut Around<'_>, io: &mut Io<'_, Message>) {
+    fn open(&mut self, at: usize, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let names = self.index.is_multiple_of(2);
         let watch = &mut self.watches[at];
         watch.request.id = names.then_some(WatchId(at as i64 + 1));
         let first = |revision: i64| Some(Revision(revision.max(1)));
         watch.request.start = match (watch.next, watch.start) {
             // A watch that begins with the next change would keep the others waiting for their answer.
-            (Some(next), _) if self.asks => first(next.0.min(around.newest)),
+            (Some(next), _) if self.asks => first(next.0.min(run.counts.newest)),
             (Some(next), _) => Some(next),
             (None, WatchStart::Now) => None,
-            (None, WatchStart::Back(back)) => first(around.newest - i64::from(back)),
-            (None, WatchStart::Ahead(ahead)) => first(around.newest + i64::from(ahead)),
+            (None, WatchStart::Back(back)) => first(run.counts.newest - i64::from(back)),
+            (None, WatchStart::Ahead(ahead)) => first(run.counts.newest + i64::from(ahead)),
         };
         if watch.next.is_some() {
             io.mark("watch-resumed");
         }
         let client = client(self.index, at as u64);
         let now = world_time(io.now());
-        watch.operation = Some(around.recorder.invoke(now, client, to_watch(&watch.request)));
+        watch.operation = Some(run.recorder.invoke(now, client, to_watch(&watch.request)));
         watch.next = watch.request.start;
         let create = StreamRequest::Create(watch.request.clone());
         self.session.as_mut().expect("it is connected").asked.push_back(at);
@@ -273,16 +261,16 @@ impl WatcherNode {
     }
 
     /// Looks whether the member is still there.
-    fn check_connection(&mut self, around: &mut Around<'_>, io: &mut Io<'_, Message>) {
+    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let Some(session) = &mut self.session else { return };
         if session.line.is_silent() {
-            return self.reconnect_elsewhere("the watcher heard nothing any more", around, io);
+            return self.reconnect_elsewhere("the watcher heard nothing any more", run, io);
         }
-        if !around.members.contains(&session.line.member()) {
-            return self.reconnect_elsewhere("the member has left the cluster", around, io);
+        if !run.members.contains(&session.line.member()) {
+            return self.reconnect_elsewhere("the member has left the cluster", run, io);
         }
         session.beats += 1;
-        let asks_now = self.asks || (session.beats.is_multiple_of(2) && !around.quiet);
+        let asks_now = self.asks || (session.beats.is_multiple_of(2) && !run.phase.is_quiet());
         self.send(Frame::Ping, io);
         if asks_now {
             self.send(Frame::Ask(StreamRequest::Progress), io);
@@ -297,18 +285,18 @@ impl WatcherNode {
     }
 
     /// Ends its watches, and goes on elsewhere when that is confirmed.
-    fn leave(&mut self, around: &mut Around<'_>, io: &mut Io<'_, Message>) {
+    fn leave(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let is_healed = self.is_healed(io);
         let Some(session) = &mut self.session else { return };
         if !session.asked.is_empty() {
-            return self.reconnect_elsewhere("a watch was not confirmed in time", around, io);
+            return self.reconnect_elsewhere("a watch was not confirmed in time", run, io);
         }
         // Once the faults are over the watcher stays, and its member has to tell it everything.
         if is_healed {
             return;
         }
         if session.names.is_empty() {
-            return self.reconnect_elsewhere("it left", around, io);
+            return self.reconnect_elsewhere("it left", run, io);
         }
         session.is_leaving = true;
         for watch in session.names.keys().copied().collect::<Vec<_>>() {
@@ -319,12 +307,12 @@ impl WatcherNode {
     fn reconnect_elsewhere(
         &mut self,
         why: &'static str,
-        around: &mut Around<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         for watch in &mut self.watches {
             if let Some(operation) = watch.operation.take() {
-                around.recorder.info(world_time(io.now()), operation, why);
+                run.recorder.info(world_time(io.now()), operation, why);
             }
         }
         self.session = None;
@@ -338,7 +326,7 @@ impl WatcherNode {
         connection: Connection,
         number: u32,
         frame: Frame,
-        around: &mut Around<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         let Some(session) = &mut self.session else { return };
@@ -348,8 +336,8 @@ impl WatcherNode {
             }
             match frame {
                 Frame::Tell(result) => match *result {
-                    Ok(response) => self.take_response(&response, around, io),
-                    Err(error) => self.end_refused_stream(error, around, io),
+                    Ok(response) => self.take_response(&response, run, io),
+                    Err(error) => self.end_refused_stream(error, run, io),
                 },
                 Frame::Pong => {}
                 Frame::Ask(_) | Frame::Ping => unreachable!("watchers speak so, not members"),
@@ -360,12 +348,12 @@ impl WatcherNode {
     fn end_refused_stream(
         &mut self,
         error: Error,
-        around: &mut Around<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         let member = self.session.as_ref().expect("it is connected").line.member();
-        self.reconnect_elsewhere("the member ended the stream", around, io);
-        if self.asking.log_in(member, error, around.recorder, io) {
+        self.reconnect_elsewhere("the member ended the stream", run, io);
+        if self.asking.log_in(member, error, run.recorder, io) {
             io.cancel_timer(CONNECT);
         }
     }
@@ -373,14 +361,14 @@ impl WatcherNode {
     fn take_response(
         &mut self,
         told: &StreamResponse,
-        around: &mut Around<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         let response = &told.response;
         if let WatchNews::Canceled(CancelReason::InvalidToken | CancelReason::NoToken) =
             response.news
         {
-            return self.end_refused_stream(Error::Auth(AuthError::InvalidToken), around, io);
+            return self.end_refused_stream(Error::Auth(AuthError::InvalidToken), run, io);
         }
         let session = self.session.as_mut().expect("it is connected");
         let plan = &self.schedule.watchers[self.index];
@@ -395,7 +383,7 @@ impl WatcherNode {
         }
         if let (WatchId::ALL, WatchNews::Canceled(reason)) = (response.watch, &response.news) {
             let at = session.asked.pop_front().expect("it was asked for");
-            return self.refuse_watch(at, *reason, around, io);
+            return self.refuse_watch(at, *reason, run, io);
         }
         let concerned: Vec<usize> = match response.watch {
             WatchId::ALL => session.names.values().copied().collect(),
@@ -405,7 +393,7 @@ impl WatcherNode {
         for at in concerned {
             let watch = &mut self.watches[at];
             let operation = watch.operation.expect("it is open");
-            around.recorder.watch(now, operation, to_watch_response(&watch.request, response));
+            run.recorder.watch(now, operation, to_watch_response(&watch.request, response));
             match &response.news {
                 WatchNews::Created => {
                     watch.next.get_or_insert(response.revision.next());
@@ -424,7 +412,7 @@ impl WatcherNode {
                     watch.next = watch.next.max(Some(response.revision.next()));
                 }
                 WatchNews::Canceled(reason) => {
-                    self.take_cancellation(at, *reason, told, around, io);
+                    self.take_cancellation(at, *reason, told, run, io);
                     return;
                 }
             }
@@ -436,13 +424,13 @@ impl WatcherNode {
         &mut self,
         at: usize,
         reason: CancelReason,
-        around: &mut Around<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         assert_eq!(reason, CancelReason::NotPermitted, "a planned watch is a possible one");
         io.mark("watch-not-permitted");
         let operation = self.watches[at].operation.take().expect("it was asked for");
-        around.recorder.info(world_time(io.now()), operation, "the watch was refused");
+        run.recorder.info(world_time(io.now()), operation, "the watch was refused");
     }
 
     fn take_cancellation(
@@ -450,7 +438,7 @@ impl WatcherNode {
         at: usize,
         reason: CancelReason,
         told: &StreamResponse,
-        around: &mut Around<'_>,
+        run: &mut ClientContext<'_>,
         io: &mut Io<'_, Message>,
     ) {
         let session = self.session.as_mut().expect("it is connected");
@@ -464,17 +452,17 @@ impl WatcherNode {
             term: Some(Term(told.term.0)),
             response: EtcdResponse::Done {},
         };
-        around.recorder.ok(world_time(io.now()), operation, result);
+        run.recorder.ok(world_time(io.now()), operation, result);
         match reason {
             CancelReason::Compacted(oldest) => {
                 io.mark("watch-compacted");
                 watch.next = Some(oldest);
                 // Members that compact by themselves may get ahead of what any client was told.
-                around.newest = around.newest.max(oldest.0);
+                run.counts.newest = run.counts.newest.max(oldest.0);
                 // A watch that is opened anew while the others end would keep the watcher from leaving for
                 // ever.
                 if !is_leaving {
-                    self.open(at, around, io);
+                    self.open(at, run, io);
                 }
             }
             CancelReason::Asked if watch.passing => watch.next = None,
@@ -483,7 +471,7 @@ impl WatcherNode {
             other => panic!("a planned watch is a possible one, but: {other:?}"),
         }
         if is_leaving && self.watches.iter().all(|watch| watch.operation.is_none()) {
-            self.reconnect_elsewhere("it left", around, io);
+            self.reconnect_elsewhere("it left", run, io);
         }
     }
 

@@ -13,8 +13,9 @@ use super::Stopped;
 use super::liveness::leader;
 use super::system::Cluster;
 use crate::engine::{Input, Nanos, NodeId, World};
-use crate::invariants::do_stores_differ;
-use crate::nodes::{ClusterNode, FIRST_PROBE_KEY, Message, to_node, to_raft_id};
+use crate::invariants::stores_agree;
+use crate::nodes::{ClusterNode, ClusterView, FIRST_PROBE_KEY, Message, to_node, to_raft_id};
+use crate::phase::Phase;
 use crate::schedule::{Key, Schedule};
 
 pub(super) const NAME: &str = "CorruptionNoticed";
@@ -42,7 +43,7 @@ pub(super) fn check_alteration(
     let Some(node) = schedule.phases.altered.and_then(|first| follower(world, first)) else {
         return Ok(None);
     };
-    world.system_mut().end_history();
+    world.system_mut().enter(Phase::Corruption);
     world.system_mut().altered = Some(Altered { node, goes_on: true });
     let (begin, within) = (world.now(), schedule.phases.live_within);
     let (mut differs_since, mut compared_at) = (None, begin);
@@ -106,6 +107,10 @@ fn differs(world: &World<Cluster>, node: NodeId) -> bool {
         let member = &state.member;
         leader.applied() == member.applied() && leader.store().digest() != member.store().digest()
     })
+}
+
+fn do_stores_differ(cluster: &dyn ClusterView) -> bool {
+    stores_agree::compare(cluster.stores()).is_err()
 }
 
 fn is_noticed(world: &World<Cluster>, node: NodeId) -> bool {

@@ -18,7 +18,7 @@ pub(super) struct Backlog {
 impl Backlog {
     /// `besides` is the time that the caller waits for beyond the bound, such as that of leases.
     pub(super) fn new(world: &World<Cluster>, besides: Nanos) -> Backlog {
-        let within = world.system().schedule().phases.live_within;
+        let within = world.system().schedule.phases.live_within;
         Backlog { left: left(world), allowed: Nanos::from_nanos(within.as_nanos() / 2) + besides }
     }
 

@@ -14,8 +14,10 @@ use super::system::Cluster;
 use super::told::Told;
 use super::{Stopped, quiet};
 use crate::engine::{Nanos, NodeId, World, WorldTime};
+use crate::exceptions::Exception;
 use crate::nodes::settings::attributes;
 use crate::nodes::{ClusterNode, OperatorNode, to_node};
+use crate::phase::Phase;
 use crate::schedule::Schedule;
 
 /// How often the run looks whether the cluster has recovered.
@@ -37,18 +39,19 @@ pub(super) fn run(
     for node in &absent {
         world.keep_down(*node)?;
     }
-    world.system_mut().note_absent(absent.clone());
+    world.system_mut().absent.clone_from(&absent);
     heal(world, &absent);
-    world.system_mut().counts_mut().healed = true;
+
     let within = schedule.phases.live_within;
     if schedule.phases.quiet
         && let Some(missing) = quiet::come_to_rest(world, schedule, &absent)?
     {
         return Ok(Some(format!("and without a write, {missing}")));
     }
+    world.system_mut().enter(Phase::Recovery);
     let begin = world.now();
     world.run_until(begin + LIVE_AT_LEAST)?;
-    let counts = world.system_mut().counts_mut();
+    let counts = &mut world.system_mut().counts;
     counts.newest_after_heal = counts.newest;
     if absent.is_empty() {
         return wait_until_recovered(world, &absent, begin + within);
@@ -58,7 +61,7 @@ pub(super) fn run(
         return Ok(Some(format!("and without {}, {missing}", names.join(" and "))));
     }
     world.mark("live-without-some");
-    world.system_mut().note_absent(Vec::new());
+    world.system_mut().absent.clear();
     heal(world, &[]);
     let returned = world.now();
     world.run_until(returned + RETURN_AT_LEAST)?;
@@ -94,8 +97,8 @@ fn absent(world: &mut World<Cluster>, schedule: &Schedule) -> Vec<NodeId> {
     let stay_down = schedule.phases.stay_down;
     // Schedules without `stay_down` are older, and never relied on a member that leaves.
     let can_do_without = |absent: &[NodeId]| match stay_down {
-        true => system.invariants().can_do_without(absent, &leaving),
-        false => system.invariants().can_do_without(&[absent, &leaving].concat(), &[]),
+        true => system.shadow().can_do_without(absent, &leaving),
+        false => system.shadow().can_do_without(&[absent, &leaving].concat(), &[]),
     };
     if stay_down && !candidates.is_empty() {
         let down = (0..schedule.cluster.member_nodes()).map(NodeId);
@@ -113,6 +116,7 @@ fn absent(world: &mut World<Cluster>, schedule: &Schedule) -> Vec<NodeId> {
     }
     if absent.len() < schedule.phases.absent.len() {
         world.mark("absent-needed");
+        world.mark(Exception::AbsentMemberNeeded.mark());
     }
     absent
 }
@@ -132,7 +136,7 @@ fn wait_until_recovered(
     if let Some(missing) = unserved.or_else(|| missing_at_lockers(world)) {
         return Ok(Some(missing));
     }
-    let mut told = Told::new(world, Revision(world.system().counts().newest_after_heal));
+    let mut told = Told::new(world, Revision(world.system().counts.newest_after_heal));
     while let Some(missing) = missing_at_watchers(world) {
         if !told.is_news(world) {
             return Ok(Some(missing));
@@ -184,7 +188,7 @@ fn missing_at_lockers(world: &World<Cluster>) -> Option<String> {
 }
 
 fn missing_at_watchers(world: &World<Cluster>) -> Option<String> {
-    let newest = Revision(world.system().counts().newest_after_heal);
+    let newest = Revision(world.system().counts.newest_after_heal);
     world.view().running().find_map(|(_, node)| match node {
         ClusterNode::Watcher(watcher) => watcher.lacks(newest, false),
         _ => None,
@@ -225,7 +229,7 @@ pub(super) fn missing_at_members(
     state.configuration.members().into_iter().map(to_node).find_map(|node| {
         // A member that refuses its disk waits for a person. The refusal itself was judged when the member did not
         // start.
-        if absent.contains(&node) || system.refusals().contains_key(&node) {
+        if absent.contains(&node) || system.refusals.contains_key(&node) {
             return None;
         }
         match view.node(node) {
@@ -245,7 +249,7 @@ fn missing_at_member(
     leader: &Member,
     applied: Option<LogIndex>,
 ) -> Option<String> {
-    if !system.counts().probers_done[node.index()] {
+    if !system.counts.probers_done[node.index()] {
         return Some(format!("the prober of {node} has not got all its answers"));
     }
     if !member.is_caught_up() {
@@ -262,7 +266,7 @@ fn missing_at_member(
             leader.applied()
         ));
     }
-    if !is_listed(leader, member.view().id, &attributes(system.schedule(), node)) {
+    if !is_listed(leader, member.view().id, &attributes(&system.schedule, node)) {
         return Some(format!("the list of members lacks what {node} publishes about itself"));
     }
     None

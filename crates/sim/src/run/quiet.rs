@@ -19,8 +19,10 @@ use super::liveness::{leader, missing_at_members};
 use super::system::Cluster;
 use super::told::Told;
 use super::{Stopped, space};
-use crate::engine::{Nanos, NodeId, ScheduledFault, Stop, World, WorldTime};
+use crate::engine::{Nanos, NodeId, ScheduledFault, World, WorldTime};
+use crate::invariants::Event;
 use crate::nodes::{ClusterNode, MemberNode, rot_to_repair, to_raft_id};
+use crate::phase::Phase;
 use crate::schedule::{Action, LeaseAction, Schedule};
 
 /// How often the run looks whether the cluster has come to rest.
@@ -43,21 +45,18 @@ pub(super) fn come_to_rest(
     schedule: &Schedule,
     absent: &[NodeId],
 ) -> Result<Option<String>, Stopped> {
-    world.system_mut().counts_mut().quiet = true;
+    world.system_mut().enter(Phase::Quiet);
     let mut missing = wait_until_at_rest(world, schedule, absent)?;
     if missing.is_none() {
         world.mark("came-to-rest");
         let struck = inject_faults(world, schedule, absent)?;
         if !struck.is_empty() {
+            world.system_mut().enter(Phase::QuietAgain);
             missing = wait_until_at_rest(world, schedule, absent)?
                 .map(|missing| format!("after {} at rest, {missing}", struck.join(" and ")));
             world.mark("came-to-rest-again");
         }
     }
-    let counts = world.system_mut().counts_mut();
-    counts.quiet = false;
-    // Probers ask their members for everything again, writes too.
-    counts.probers_done.fill(false);
     Ok(missing)
 }
 
@@ -73,7 +72,7 @@ fn inject_faults(
         let without = [absent, &nodes].concat();
         // The other members have to make up for the data that a fault destroys.
         let is_spared = nodes.iter().any(|node| absent.contains(node))
-            || fault.destroys() && !world.system().invariants().can_do_without(&without, &[]);
+            || fault.destroys() && !world.system().shadow().can_do_without(&without, &[]);
         if is_spared || !world.strike(fault)? {
             continue;
         }
@@ -87,10 +86,6 @@ fn inject_faults(
     }
     world.run_until(world.now() + lasts)?;
     world.let_go(&down);
-    // Members have to answer their probers once more.
-    let counts = world.system_mut().counts_mut();
-    counts.strikes += u32::from(!struck.is_empty());
-    counts.probers_done.fill(false);
     Ok(struck)
 }
 
@@ -102,7 +97,7 @@ fn wait_until_at_rest(
     absent: &[NodeId],
 ) -> Result<Option<String>, Stopped> {
     let within = schedule.phases.live_within;
-    let newest = Revision(world.system().counts().newest);
+    let newest = Revision(world.system().counts.newest);
     // A locker gets the lock of a dead holder when the holder's lease has ended, and leaves a lease itself.
     // And no lease ends before a client has seen to an alarm.
     let alarms = schedule.phases.alarms_seen_every.unwrap_or(Nanos::ZERO) * 2;
@@ -139,15 +134,12 @@ fn wait_until_at_rest(
         let has_alarm =
             |leader: &Member| leader.cluster_state().alarms().list(None).next().is_some();
         let is_alarmed = leader(world).is_some_and(has_alarm);
-        world.system_mut().counts_mut().needs_relief |= is_alarmed;
+        world.system_mut().alarm_is_active |= is_alarmed;
         count_removed_members_as_done(world);
         let look_at = (world.now() + LOOK_EVERY).min(deadline);
         world.run_until(look_at)?;
     }
-    if let Some(step) = world.last_step() {
-        let at_rest = world.system().invariants().at_rest(&world.view(), step.index);
-        at_rest.map_err(|violation| Stop::Violation { step, violation })?;
-    }
+    Cluster::check(world, Event::AtRest)?;
     Ok(None)
 }
 
@@ -158,7 +150,7 @@ fn count_removed_members_as_done(world: &mut World<Cluster>) {
     let is_done = operator.is_none_or(|operator| operator.present().is_none());
     let members = leader(world).map(|leader| leader.view().configuration.members());
     let Some(members) = members.filter(|_| is_done) else { return };
-    let probers = &mut world.system_mut().counts_mut().probers_done;
+    let probers = &mut world.system_mut().counts.probers_done;
     for (node, is_done) in (0..).map(NodeId).zip(probers) {
         *is_done |= !members.contains(&to_raft_id(node));
     }

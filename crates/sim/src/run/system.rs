@@ -11,31 +11,40 @@ use quorate_raft::{Configuration, LogIndex};
 use quorate_vfs::DiskPath;
 use serde_json::{Map, Value};
 
+use super::Stopped;
 use super::altered::Altered;
 use super::rewind::Rewound;
 use crate::consensus::Violation;
 use crate::engine::{
-    Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, System, TimerId, View, WorldTime,
+    Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, Stop, System, TimerId, View, World,
+    WorldTime,
 };
-use crate::invariants::{Invariants, place_kept};
+use crate::invariants::group::Group;
+use crate::invariants::{Event, Invariants, Observed, ShadowCluster};
 use crate::nodes::wording::{self, MemberState};
 use crate::nodes::{
-    Around, ClientCounts, ClientNode, ClusterNode, Company, LockerNode, MemberNode, Message,
-    OperatorNode, Surroundings, WatcherNode, directory, exposed, from_timer_id, refusals, to_node,
+    ClientContext, ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message,
+    OperatorContext, OperatorNode, WatcherNode, directory, exposed, from_timer_id, to_node,
     to_raft_id,
 };
+use crate::phase::Phase;
 use crate::schedule::Schedule;
 
 /// Under this number the history lists what members do unasked.
 const MEMBERS_THEMSELVES: u64 = 1_000_000;
 
 /// The cluster in its world.
-#[derive(Debug)]
 pub(crate) struct Cluster {
-    schedule: Arc<Schedule>,
+    phase: Phase,
+    pub(super) schedule: Arc<Schedule>,
     recorder: Recorder,
     invariants: Invariants,
-    counts: ClientCounts,
+    pub(super) counts: ClientCounts,
+    pub(super) alarm_is_active: bool,
+    /// The members that watchers and lockers ask.
+    reachable: Vec<NodeId>,
+    /// The latest compaction at any member.
+    compacted: Revision,
     /// For each client node, which of its requests have reached a member: a connection delivers a
     /// request once or never, however often the network delivers its packets.
     delivered: Vec<Vec<bool>>,
@@ -46,9 +55,9 @@ pub(crate) struct Cluster {
     /// The member nodes whose machine was replaced. They no longer found the cluster when they start.
     replaced: Vec<bool>,
     /// The members that refuse what their disks hold, and why.
-    refusals: BTreeMap<NodeId, String>,
+    pub(super) refusals: BTreeMap<NodeId, String>,
     /// The members that stay down at first when the faults are over.
-    absent: Vec<NodeId>,
+    pub(super) absent: Vec<NodeId>,
     /// The keys of lockers that died as holders.
     left_behind: BTreeSet<Bytes>,
     /// The request for the members' state after a step, if the run is repeated for that.
@@ -73,6 +82,10 @@ impl Cluster {
             counts: ClientCounts { probers_done: vec![false; members], ..ClientCounts::default() },
             delivered: vec![Vec::new(); clients + 1 + schedule.watchers.len()],
             operator_asks: None,
+            phase: Phase::Faults,
+            alarm_is_active: false,
+            reachable: (0..members as u32).map(NodeId).collect(),
+            compacted: Revision(0),
             committed: (LogIndex::ZERO, Configuration::of_voters(founders)),
             replaced: vec![false; members],
             refusals: BTreeMap::new(),
@@ -120,43 +133,42 @@ impl Cluster {
         self.members() + self.schedule.clients.len() + self.members()
     }
 
-    /// The members that clients can ask. As long as there are faults, they include nodes that have left the
-    /// cluster, or never belonged to it.
-    fn reachable(&self) -> Vec<NodeId> {
-        if self.counts.healed {
-            self.committed.1.members().into_iter().map(to_node).collect()
-        } else {
-            (0..self.schedule.cluster.member_nodes()).map(NodeId).collect()
+    /// Begins a phase. Members have to answer their probers anew in each.
+    pub(super) fn enter(&mut self, phase: Phase) {
+        self.phase = phase;
+        self.note_reachable();
+        match phase {
+            Phase::Corruption => self.history = Some(self.recorder.clone().into_history()),
+            _ => self.counts.probers_done.fill(false),
         }
+    }
+
+    fn note_reachable(&mut self) {
+        if self.phase.is_healed() {
+            self.reachable = self.committed.1.members().into_iter().map(to_node).collect();
+        }
+    }
+
+    /// Shows the invariants an event between two steps.
+    pub(super) fn check(world: &World<Cluster>, event: Event<'_>) -> Result<(), Stopped> {
+        let (system, step) = (world.system(), world.last_step().expect("members have started"));
+        let (phase, history) = (system.phase, system.recorder.events());
+        let seen = Observed { step: &step, phase, cluster: &world.view(), history };
+        system.invariants.on(event, seen).map_err(|violation| Stop::Violation { step, violation })
     }
 
     pub(crate) fn is_member(&self, node: NodeId) -> bool {
         node.index() < self.members()
     }
 
-    pub(crate) fn invariants(&self) -> &Invariants {
-        &self.invariants
+    pub(crate) fn shadow(&self) -> &ShadowCluster {
+        &self.invariants.shadow
     }
 
-    pub(crate) fn schedule(&self) -> &Schedule {
-        &self.schedule
-    }
-
-    pub(crate) fn counts(&self) -> &ClientCounts {
-        &self.counts
-    }
-
-    pub(crate) fn counts_mut(&mut self) -> &mut ClientCounts {
-        &mut self.counts
-    }
-
-    /// The members that stay down, since they refuse what their disks hold, and why.
-    pub(crate) fn refusals(&self) -> &BTreeMap<NodeId, String> {
-        &self.refusals
-    }
-
-    pub(crate) fn note_absent(&mut self, absent: Vec<NodeId>) {
-        self.absent = absent;
+    #[expect(deprecated, reason = "the released fields keep their meaning")]
+    pub(super) fn final_counts(&self) -> ClientCounts {
+        let (healed, quiet) = (self.phase.is_healed(), self.phase.is_quiet());
+        ClientCounts { healed, quiet, needs_relief: self.alarm_is_active, ..self.counts.clone() }
     }
 
     pub(crate) fn record_fault(&mut self, at: WorldTime, fault: Value) {
@@ -166,16 +178,14 @@ impl Cluster {
     /// Members have compacted, perhaps by themselves. For those who judge the history, somebody has asked for
     /// that and does not know what became of it.
     fn record_compaction(&mut self, at: WorldTime, revision: Revision) {
+        if revision <= self.compacted || self.schedule.cluster.retention.is_none() {
+            return;
+        }
+        self.compacted = revision;
         let (at, nobody) = (quorate_history::Time(at.as_nanos()), ClientId(MEMBERS_THEMSELVES));
         let compaction = EtcdOp::Compact { at: quorate_history::Revision(revision.0 as u64) };
         let operation = self.recorder.invoke(at, nobody, compaction);
         self.recorder.info(at, operation, "members compact by themselves");
-    }
-
-    /// Ends the history: nothing that clients see from now on is judged.
-    pub(super) fn end_history(&mut self) {
-        self.history = Some(self.recorder.clone().into_history());
-        self.counts.is_examined = true;
     }
 
     pub(crate) fn into_history(self) -> History {
@@ -191,7 +201,14 @@ impl Cluster {
         let (index, configuration) = view.membership.at(view.commit);
         if index > self.committed.0 {
             self.committed = (index, configuration.clone());
+            self.note_reachable();
         }
+    }
+
+    fn client_context(&mut self) -> ClientContext<'_> {
+        let Cluster { recorder, counts, alarm_is_active, left_behind, .. } = self;
+        let (phase, members) = (self.phase, &self.reachable);
+        ClientContext { phase, recorder, counts, members, alarm_is_active, left_behind }
     }
 
     /// Whether a request arrives for the first time, and its connection is open.
@@ -264,46 +281,29 @@ impl System for Cluster {
                     member.clear_activity();
                     return;
                 }
-                let acknowledged = self.invariants.acknowledged();
+                let acknowledged = self.invariants.shadow.acknowledged;
                 let before = io.is_traced().then(|| MemberState::of(&member.member));
                 member.handle(input, acknowledged, io);
                 if let Some(before) = before {
                     wording::note_step(&before, member, io);
                 }
             }
-            ClusterNode::Client(client) => {
-                client.handle(input, &mut self.recorder, &mut self.counts, io);
-            }
-            ClusterNode::Watcher(watcher) => {
-                let (members, newest) = (self.reachable(), self.counts.newest);
-                let (recorder, quiet) = (&mut self.recorder, self.counts.quiet);
-                let mut around = Around { recorder, newest, members, quiet };
-                watcher.handle(input, &mut around, io);
-            }
-            ClusterNode::Locker(locker) => {
-                let mut company = Company {
-                    members: self.reachable(),
-                    recorder: &mut self.recorder,
-                    healed: self.counts.healed,
-                    quiet: self.counts.quiet,
-                    left_behind: &mut self.left_behind,
-                };
-                locker.handle(input, &mut company, io);
-            }
+            ClusterNode::Client(client) => client.handle(input, &mut self.client_context(), io),
+            ClusterNode::Watcher(watcher) => watcher.handle(input, &mut self.client_context(), io),
+            ClusterNode::Locker(locker) => locker.handle(input, &mut self.client_context(), io),
             ClusterNode::Operator(operator) => {
-                let before = operator.open();
-                let may_replace = |node| self.invariants.may_replace(node);
+                let (before, shadow) = (operator.open(), &self.invariants.shadow);
                 // Members that refuse their disks wait for a person.
                 let stays_down =
                     |node| self.refusals.contains_key(&node) || self.absent.contains(&node);
-                let mut around = Surroundings {
+                let mut context = OperatorContext {
                     committed: &self.committed.1,
-                    may_replace: &may_replace,
-                    may_change_to: &|next| self.invariants.may_change_to(next),
+                    may_replace: &|node| shadow.may_replace(node.index()),
+                    may_change_to: &|next| shadow.has_sound_quorum(Group::of(next), None),
                     stays_down: &stays_down,
                     recorder: &mut self.recorder,
                 };
-                operator.handle(input, &mut around, io);
+                operator.handle(input, &mut context, io);
                 if operator.open() != before {
                     self.operator_asks = operator.open();
                 }
@@ -316,36 +316,23 @@ impl System for Cluster {
             // The caller does not need the rest of the run.
             return Err(Violation { invariant: "Rewound", message: String::new() });
         }
-        if let Some(message) = view.node(step.node).and_then(ClusterNode::wrong_answer) {
-            return Err(Violation { invariant: refusals::NAME, message: message.to_owned() });
-        }
-        if let Some(ClusterNode::Locker(locker)) = view.node(step.node)
-            && let Some(loss) = &locker.loss
-        {
-            place_kept::check(loss, view, self.recorder.events())?;
-        }
-        if !self.is_member(step.node) {
-            return Ok(());
-        }
         if step.cause == Cause::Replaced {
             self.replaced[step.node.index()] = true;
             self.refusals.remove(&step.node);
         }
-        if let Some(reason) = self.refusals.get(&step.node) {
-            let disk = view.disk(step.node).expect("a member has a disk");
-            self.invariants.refused(step.node, reason, disk)?;
-        }
         if let Some(ClusterNode::Member(node)) = view.node(step.node) {
             self.note_committed(node);
+            self.record_compaction(step.time, node.member.store().compact_revision());
         }
-        if self.altered.is_some() {
+        if self.phase == Phase::Corruption {
             return Ok(());
         }
-        self.invariants.observe(step, view)?;
-        if let Some(revision) = self.invariants.take_own_compaction() {
-            self.record_compaction(step.time, revision);
+        let (phase, history) = (self.phase, self.recorder.events());
+        let seen = Observed { step, phase, cluster: view, history };
+        if let Some(reason) = self.refusals.get(&step.node) {
+            self.invariants.on(Event::Refused(reason), seen)?;
         }
-        Ok(())
+        self.invariants.observe(seen)
     }
 
     fn directory(&self, node: NodeId, files: FileKind) -> Option<DiskPath> {
@@ -359,7 +346,10 @@ impl System for Cluster {
         view: &View<'_, Cluster>,
     ) -> Option<Vec<Exposed>> {
         let asked = self.operator_in(view).and_then(OperatorNode::expected);
-        let allowed = self.is_member(node) && self.invariants.may_damage(node, asked);
+        let does_without = |next| self.shadow().has_sound_quorum(Group::of(next), Some(node));
+        let allowed = self.is_member(node)
+            && self.shadow().may_damage(node.index())
+            && asked.is_none_or(does_without);
         let disk = view.disk(node).filter(|_| allowed)?;
         Some(exposed(disk, files))
     }

@@ -50,8 +50,8 @@ use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use quorate_raft::{LogIndex, Role};
 use quorate_vfs::MemDisk;
 
-use super::books::{Books, Change, StoreState};
-use super::{Violation, ensure};
+use super::shadow::{Change, ShadowCluster, StoreState};
+use super::{Checked, Context, Invariant, MemberStep, Violation, ensure};
 use crate::consensus::slot_at;
 use crate::nodes::Reply;
 
@@ -66,6 +66,8 @@ use tokens::Tokens;
 use watches::Streams;
 
 pub(super) const NAME: &str = "AsDocumented";
+pub(super) const STATEMENT: &str = "users, roles, tokens, alarms and members are what etcd's \
+    rules make of the committed log, and so is what those are told who change them";
 
 /// The first bytes of entries that may change what the model knows: an alarm, which is field 10 of the
 /// message, or a header, which is field 100 and comes first where there is no field below it.
@@ -110,6 +112,12 @@ pub(crate) struct AsDocumented {
     stores: Vec<StoreState>,
 }
 
+impl Invariant for AsDocumented {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        self.check(step.change, run.shadow, &step.node.member, step.disk)
+    }
+}
+
 impl AsDocumented {
     /// `token_ttl`: the time for which members know a token that no client shows them, in nanoseconds.
     pub(super) fn new(members: usize, token_ttl: u64) -> AsDocumented {
@@ -132,13 +140,13 @@ impl AsDocumented {
     pub(super) fn check(
         &mut self,
         change: &Change<'_>,
-        books: &Books,
+        shadow: &ShadowCluster,
         member: &Member,
         disk: &MemDisk,
     ) -> Result<(), Violation> {
         let (before, applied) = (change.before.applied, change.after.applied);
         for index in self.growth.len() as u64..=applied.0 {
-            self.follow(LogIndex(index), change.member, books, member);
+            self.follow(LogIndex(index), change.member, shadow, member);
         }
         if applied != before || change.booted || change.restored() {
             self.check_state(change)?;
@@ -155,15 +163,15 @@ impl AsDocumented {
     }
 
     /// Follows an entry with the first member that has applied it, which still has it in its log.
-    fn follow(&mut self, index: LogIndex, node: usize, books: &Books, member: &Member) {
+    fn follow(&mut self, index: LogIndex, node: usize, shadow: &ShadowCluster, member: &Member) {
         let entry = member.entry(index).expect("who applies an entry first has it in its log");
         let latest = &self.versions.last().expect("there is the first one").state;
         let is_restricted = latest.is_restricted();
         let mut growth = Growth::default();
         if entry.kind == EntryKind::Change {
-            let slot = slot_at(&books.pages[node].log, index).expect("its log has the entry");
+            let slot = slot_at(&shadow.members[node].log, index).expect("its log has the entry");
             let mut next = latest.clone();
-            next.members.follow(books.groups.get(slot.group).group, &entry.payload);
+            next.members.follow(shadow.groups.get(slot.group).group, &entry.payload);
             self.enter(index, next);
         } else if let Some(first) = entry.payload.first() {
             growth = Growth::PERHAPS;

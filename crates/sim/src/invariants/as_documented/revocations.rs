@@ -15,7 +15,7 @@ use super::auth::Sender;
 use super::lease_keys::keys_of;
 use super::permissions::Need;
 use super::{AsDocumented, NAME, Violation, ensure};
-use crate::invariants::books::Change;
+use crate::invariants::shadow::Change;
 
 /// A request to end a lease, while authentication is on.
 #[derive(Debug)]

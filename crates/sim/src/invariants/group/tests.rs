@@ -95,7 +95,7 @@ proptest! {
         let mut configuration = Configuration::default();
         let mut group = Group::default();
         for change in changes {
-            // A change that raft refuses never gets into a log, where the books would see it.
+            // A change that raft refuses never gets into a log, where the shadow would see it.
             let Ok(next) = configuration.changed_by(&change) else { continue };
             group = group.changed_by(&encode(&change)).expect("it is possible");
             prop_assert_eq!(group, Group::of(&next));

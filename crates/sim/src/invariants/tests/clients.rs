@@ -18,12 +18,12 @@ use crate::{Seed, generate};
 
 #[test]
 fn read_safety_reports_a_linearizable_read_that_misses_an_acknowledged_write() {
-    let books = books(&[&[1, 1], &[1, 1], &[]]);
+    let shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
     let reads = |kind, applied, acknowledged| {
-        let mut made = Made::idle(&books, 0);
+        let mut made = Made::idle(&shadow, 0);
         let answered = answer(kind, 1, 5, applied);
         made.activity.answers.push(Answer { acknowledged: LogIndex(acknowledged), ..answered });
-        read_safety::check(&made.change())
+        read_safety::check(&made.change(), &shadow)
     };
     assert_eq!(reads(RequestKind::LinearizableRead, 2, 2), Ok(()));
     assert_eq!(reads(RequestKind::SerializableRead, 1, 2), Ok(()), "that one may be stale");
@@ -33,12 +33,12 @@ fn read_safety_reports_a_linearizable_read_that_misses_an_acknowledged_write() {
 
 #[test]
 fn stores_agree_reports_two_stores_after_the_same_entries() {
-    let books = books(&[&[1, 1], &[1, 1], &[1, 1]]);
+    let shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     let mut invariant = StoresAgree::default();
     let mut applies = |member, applied, digest| {
-        let mut made = Made::idle(&books, member);
+        let mut made = Made::idle(&shadow, member);
         (made.after.applied, made.store.digest) = (LogIndex(applied), digest);
-        invariant.check(&made.change())
+        invariant.check(&made.change(), &shadow)
     };
     assert_eq!(applies(0, 2, 17), Ok(()));
     assert_eq!(applies(1, 1, 3), Ok(()), "it has not applied all of it");
@@ -71,14 +71,14 @@ fn stores_agree_reports_stores_that_hash_differently_at_the_end() {
 
 #[test]
 fn revision_monotonic_reports_answers_that_go_back_even_over_a_restart() {
-    let books = books(&[&[1], &[1], &[1]]);
+    let shadow = shadow(&[&[1], &[1], &[1]]);
     let mut invariant = RevisionMonotonic::new(3);
     let mut answers = |member, term, revision, booted| {
-        let mut made = Made::idle(&books, member);
+        let mut made = Made::idle(&shadow, member);
         made.booted = booted;
         let told = answer(RequestKind::SerializableRead, term, revision, 1);
         made.activity.answers.push(told);
-        invariant.check(&made.change(), &books)
+        invariant.check(&made.change(), &shadow)
     };
     assert_eq!(answers(0, 2, 9, false), Ok(()));
     assert_eq!(answers(0, 2, 9, false), Ok(()), "the same again");
@@ -91,13 +91,13 @@ fn revision_monotonic_reports_answers_that_go_back_even_over_a_restart() {
 
 #[test]
 fn revision_monotonic_reports_a_store_that_goes_back_within_a_life() {
-    let books = books(&[&[1], &[1], &[1]]);
+    let shadow = shadow(&[&[1], &[1], &[1]]);
     let mut invariant = RevisionMonotonic::new(3);
     let mut holds = |revision, compacted, booted| {
-        let mut made = Made::idle(&books, 0);
+        let mut made = Made::idle(&shadow, 0);
         (made.store.revision, made.booted) = (Revision(revision), booted);
         made.store.compacted = Revision(compacted);
-        invariant.check(&made.change(), &books)
+        invariant.check(&made.change(), &shadow)
     };
     assert_eq!(holds(7, 4, false), Ok(()));
     assert_eq!(holds(3, 2, true), Ok(()), "a new life begins with what was committed on its disk");
@@ -107,39 +107,42 @@ fn revision_monotonic_reports_a_store_that_goes_back_within_a_life() {
 
 #[test]
 fn revision_monotonic_reports_an_applied_entry_that_is_not_durable() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[1, 1]]);
-    books.pages[0].durable.pop();
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
+    shadow.members[0].durable.pop();
     let applies = |applied| {
-        let mut made = Made::idle(&books, 0);
+        let mut made = Made::idle(&shadow, 0);
         made.after.applied = LogIndex(applied);
-        RevisionMonotonic::new(3).check(&made.change(), &books)
+        RevisionMonotonic::new(3).check(&made.change(), &shadow)
     };
     assert_eq!(applies(1), Ok(()));
     assert_reports(applies(2), revision_monotonic::NAME, "entry 2, which is not on its disk");
 }
 
 #[test]
-fn the_books_record_the_commits_and_answers_of_a_step() {
+fn the_shadow_records_the_commits_and_answers_of_a_step() {
     let mut invariants = Invariants::new(Arc::new(generate(
         &Scenario::find("smoke").expect("it is shipped"),
         Seed(1),
     )));
-    invariants.books = books(&[&[1, 1], &[1, 1], &[]]);
-    let mut made = Made::committing(&invariants.books, 0, 2);
+    invariants.shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
+    let mut made = Made::committing(&invariants.shadow, 0, 2);
     made.after.term = Term(1);
     made.activity.answers.push(answer(RequestKind::Write, 1, 3, 2));
-    assert_eq!(invariants.check(&made.change()), Ok(()));
-    invariants.books.record_committed(&made.change());
-    assert_eq!((invariants.commits(), invariants.acknowledged()), (2, LogIndex(2)));
+    assert_eq!(invariants.all.get_mut().check(&made.change(), &invariants.shadow), Ok(()));
+    invariants.shadow.record_committed(&made.change());
+    assert_eq!(
+        (invariants.shadow.committed.len(), invariants.shadow.acknowledged),
+        (2, LogIndex(2))
+    );
 }
 
 #[test]
 fn fresh_ids_reports_a_number_of_an_earlier_life_of_the_same_member() {
-    let (books, mut ids) = (books(&[&[1], &[1]]), FreshIds::default());
+    let (shadow, mut ids) = (shadow(&[&[1], &[1]]), FreshIds::default());
     let mut ask = |member, booted, id| {
-        let mut made = Made { booted, ..Made::idle(&books, member) };
+        let mut made = Made { booted, ..Made::idle(&shadow, member) };
         made.activity.questions.push((MessageKind::ReadIndex, id));
-        ids.check(&made.change())
+        ids.check(&made.change(), &shadow)
     };
     for (member, booted, id) in
         [(0, true, 5), (0, false, 6), (1, true, 5), (0, false, 6), (0, true, 4)]

@@ -9,9 +9,9 @@ use quorate_raft::{HardState, LogIndex, Progress, Role, Term};
 use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath, MemDisk};
 use quorate_wal::{Wal, WalOptions};
 
-use super::super::books::{Recovered, ballot};
 use super::super::monotonic_match::{self, MonotonicMatch};
-use super::super::no_disjoint_quorums::NoDisjointQuorums;
+use super::super::no_disjoint_quorums;
+use super::super::shadow::{Recovered, ballot};
 use super::super::{
     acknowledged_is_durable, committed_is_durable, monotonic_term_and_vote, quorum_log,
     rot_repaired, starts_again, stops_for_its_disk,
@@ -26,39 +26,40 @@ fn abstaining(terms: &[u64], doubtful: u64) -> Recovered {
 }
 
 /// n1 of three has lost all but its first entry to damage, and has come up.
-fn damaged(books: &mut Books) {
-    books.damage(1, FileKind::Log);
-    books.crash(1);
-    books.boot(1, abstaining(&[1], 3), true);
+fn damaged(shadow: &mut ShadowCluster) {
+    shadow.damage(1, FileKind::Log);
+    shadow.crash(1);
+    shadow.boot(1, abstaining(&[1], 3), true);
 }
 
 #[test]
 fn a_damaged_member_may_restart_without_entries_that_it_counts_as_doubtful() {
-    let mut books = books(&[&[1, 1, 1], &[], &[]]);
-    let restarts = |books: &Books, found| acknowledged_is_durable::check_recovery(books, 0, &found);
+    let mut shadow = shadow(&[&[1, 1, 1], &[], &[]]);
+    let restarts =
+        |shadow: &ShadowCluster, found| acknowledged_is_durable::check_recovery(shadow, 0, &found);
     let name = acknowledged_is_durable::NAME;
-    let undamaged = restarts(&books, abstaining(&[1, 1], 3));
+    let undamaged = restarts(&shadow, abstaining(&[1, 1], 3));
     assert_reports(undamaged, name, "n0 abstains from elections, though nothing has damaged");
-    let whole = restarts(&books, abstaining(&[1, 1, 1], 3));
+    let whole = restarts(&shadow, abstaining(&[1, 1, 1], 3));
     assert_reports(whole, name, "n0 abstains from elections, though nothing has damaged");
-    books.damage(0, FileKind::Log);
-    assert_eq!(restarts(&books, abstaining(&[1, 1], 3)), Ok(()));
-    assert_eq!(restarts(&books, abstaining(&[1, 1], 7)), Ok(()), "it may be too careful");
-    let careless = restarts(&books, abstaining(&[1, 1], 2));
+    shadow.damage(0, FileKind::Log);
+    assert_eq!(restarts(&shadow, abstaining(&[1, 1], 3)), Ok(()));
+    assert_eq!(restarts(&shadow, abstaining(&[1, 1], 7)), Ok(()), "it may be too careful");
+    let careless = restarts(&shadow, abstaining(&[1, 1], 2));
     assert_reports(careless, name, "those up to 2 to be in doubt, but it had 3");
-    let silent = restarts(&books, recovered(log(&[1, 1])));
+    let silent = restarts(&shadow, recovered(log(&[1, 1])));
     assert_reports(silent, name, "with 2 entries, but 3 others");
-    assert_eq!(restarts(&books, recovered(log(&[1, 1, 1]))), Ok(()), "the damage was harmless");
+    assert_eq!(restarts(&shadow, recovered(log(&[1, 1, 1]))), Ok(()), "the damage was harmless");
 }
 
 #[test]
 fn a_damaged_member_keeps_its_term_and_its_vote() {
-    let mut books = books(&[&[2], &[2], &[2]]);
-    books.pages[0].durable_hard.vote = Some(raft_id(1));
-    books.damage(0, FileKind::Log);
+    let mut shadow = shadow(&[&[2], &[2], &[2]]);
+    shadow.members[0].durable_hard.vote = Some(raft_id(1));
+    shadow.damage(0, FileKind::Log);
     let restarts = |term, vote| {
         let found = ballot(HardState { term: Term(term), vote, commit: LogIndex::ZERO });
-        let durable = ballot(books.pages[0].durable_hard);
+        let durable = ballot(shadow.members[0].durable_hard);
         monotonic_term_and_vote::check_recovery(NodeId(0), durable, found)
     };
     assert_reports(restarts(2, None), monotonic_term_and_vote::NAME, "without its vote in term 2");
@@ -68,119 +69,121 @@ fn a_damaged_member_keeps_its_term_and_its_vote() {
 
 #[test]
 fn doubtful_entries_count_as_durable_until_the_member_votes_again() {
-    let mut books = books(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
-    let commits =
-        |books: &Books| committed_is_durable::check(&Made::committing(books, 0, 3).change(), books);
-    damaged(&mut books);
-    assert_eq!(commits(&books), Ok(()));
-    books.crash(1);
-    assert_eq!(commits(&books), Ok(()), "it will be in doubt again when it comes up");
-    books.boot(1, abstaining(&[1], 3), true);
-    books.pages[1].state.abstains = false;
-    assert_eq!(commits(&books), Ok(()), "its disk still says that it is in doubt");
+    let mut shadow = shadow(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
+    let commits = |shadow: &ShadowCluster| {
+        committed_is_durable::check(&Made::committing(shadow, 0, 3).change(), shadow)
+    };
+    damaged(&mut shadow);
+    assert_eq!(commits(&shadow), Ok(()));
+    shadow.crash(1);
+    assert_eq!(commits(&shadow), Ok(()), "it will be in doubt again when it comes up");
+    shadow.boot(1, abstaining(&[1], 3), true);
+    shadow.members[1].state.abstains = false;
+    assert_eq!(commits(&shadow), Ok(()), "its disk still says that it is in doubt");
     // n1 had another entry there.
-    books.pages[1].lost = vec![forged(&[1, 1, 1], 7)];
-    assert_reports(commits(&books), committed_is_durable::NAME, "on the disks of [n0], no quorum");
-    books.pages[1].lost.clear();
-    assert_reports(commits(&books), committed_is_durable::NAME, "on the disks of [n0], no quorum");
+    shadow.members[1].lost = vec![forged(&[1, 1, 1], 7)];
+    assert_reports(commits(&shadow), committed_is_durable::NAME, "on the disks of [n0], no quorum");
+    shadow.members[1].lost.clear();
+    assert_reports(commits(&shadow), committed_is_durable::NAME, "on the disks of [n0], no quorum");
 }
 
 #[test]
 fn entries_lost_to_a_first_damage_stay_doubtful_after_a_second() {
-    let mut books = books(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
-    damaged(&mut books);
-    rewrite(&mut books, 1, &[1, 2]);
-    books.damage(1, FileKind::Log);
-    books.crash(1);
-    books.boot(1, abstaining(&[], 3), true);
+    let mut shadow = shadow(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
+    damaged(&mut shadow);
+    rewrite(&mut shadow, 1, &[1, 2]);
+    shadow.damage(1, FileKind::Log);
+    shadow.crash(1);
+    shadow.boot(1, abstaining(&[], 3), true);
     let holds = |terms: &[u64]| {
         let log = log(terms);
-        books.pages[1].vouches_for(LogIndex(log.len() as u64), log.last().copied())
+        shadow.members[1].vouches_for(LogIndex(log.len() as u64), log.last().copied())
     };
     assert!(holds(&[1, 1, 1]) && holds(&[1, 2]));
     assert!(!holds(&[1, 2, 2]));
 }
 
 /// n1's log in memory and on its disk goes on from an entry as these terms say.
-fn rewrite(books: &mut Books, kept: usize, terms: &[u64]) {
-    let page = &mut books.pages[1];
-    page.log = log(terms);
-    page.durable.truncate(kept);
-    page.durable.extend_from_slice(&log(terms)[kept..]);
+fn rewrite(shadow: &mut ShadowCluster, kept: usize, terms: &[u64]) {
+    let replica = &mut shadow.members[1];
+    replica.log = log(terms);
+    replica.durable.truncate(kept);
+    replica.durable.extend_from_slice(&log(terms)[kept..]);
 }
 
 #[test]
 fn quorum_log_ignores_a_quorum_with_a_member_that_abstains() {
-    let mut books = books(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
-    books.committed = log(&[1, 1, 1]);
-    books.pages[0].state.commit = LogIndex(3);
-    damaged(&mut books);
-    assert_eq!(quorum_log::check_all(&books), Ok(()), "n1 elects nobody");
-    books.pages[1].state.abstains = false;
-    let lacking = quorum_log::check_all(&books);
+    let mut shadow = shadow(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
+    shadow.committed = log(&[1, 1, 1]);
+    shadow.members[0].state.commit = LogIndex(3);
+    damaged(&mut shadow);
+    assert_eq!(quorum_log::check_all(&shadow), Ok(()), "n1 elects nobody");
+    shadow.members[1].state.abstains = false;
+    let lacking = quorum_log::check_all(&shadow);
     assert_reports(lacking, quorum_log::NAME, "[n1 n2] are a quorum of n0 n1 n2 and lack entry 3");
 }
 
 #[test]
 fn no_disjoint_quorums_does_not_count_a_voter_that_abstains() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[1, 1], &[1, 1]]);
-    change_group(&mut books, 0, 2, &voters(&[0, 1, 2]));
-    change_group(&mut books, 3, 2, &voters(&[2, 3]));
-    let check = |books: &Books| NoDisjointQuorums::default().check(books);
-    check(&books).expect_err("n3 and n2, and n0 and n1");
-    books.pages[2].state.abstains = true;
-    assert_eq!(check(&books), Ok(()), "n2 does not vote for n3");
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1], &[1, 1]]);
+    change_group(&mut shadow, 0, 2, &voters(&[0, 1, 2]));
+    change_group(&mut shadow, 3, 2, &voters(&[2, 3]));
+    let check = no_disjoint_quorums::check;
+    check(&shadow).expect_err("n3 and n2, and n0 and n1");
+    shadow.members[2].state.abstains = true;
+    assert_eq!(check(&shadow), Ok(()), "n2 does not vote for n3");
 }
 
 #[test]
 fn monotonic_match_lets_a_match_go_back_only_for_entries_that_the_follower_has_lost() {
-    let mut books = books(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
-    let leads = |books: &Books, invariant: &mut MonotonicMatch, matched: u64| {
-        let mut made = Made::into_role(books, 0, Role::Leader, 1);
+    let mut shadow = shadow(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
+    let leads = |shadow: &ShadowCluster, invariant: &mut MonotonicMatch, matched: u64| {
+        let mut made = Made::into_role(shadow, 0, Role::Leader, 1);
         let mut progress = Progress::new(raft_id(1), LogIndex(3));
         progress.matched = LogIndex(matched);
         made.progress.push(progress);
-        invariant.check(&made.change(), books)
+        invariant.check(&made.change(), shadow)
     };
     let mut invariant = MonotonicMatch::new(3);
-    assert_eq!(leads(&books, &mut invariant, 3), Ok(()));
-    damaged(&mut books);
-    assert_eq!(leads(&books, &mut invariant, 1), Ok(()), "it was told");
-    assert_eq!(leads(&books, &mut invariant, 3), Ok(()), "an answer from before came late");
-    books.pages[1].doubtful = LogIndex(2);
-    let back = leads(&books, &mut invariant, 1);
+    assert_eq!(leads(&shadow, &mut invariant, 3), Ok(()));
+    damaged(&mut shadow);
+    assert_eq!(leads(&shadow, &mut invariant, 1), Ok(()), "it was told");
+    assert_eq!(leads(&shadow, &mut invariant, 3), Ok(()), "an answer from before came late");
+    shadow.members[1].doubtful = LogIndex(2);
+    let back = leads(&shadow, &mut invariant, 1);
     assert_reports(back, monotonic_match::NAME, "n1 at match 1 after 3");
-    books.pages[1].lost.clear();
-    let counts = leads(&books, &mut MonotonicMatch::new(3), 3);
+    shadow.members[1].lost.clear();
+    let counts = leads(&shadow, &mut MonotonicMatch::new(3), 3);
     assert_reports(counts, monotonic_match::NAME, "up to 3, which is not on its disk");
 }
 
 #[test]
 fn only_a_member_whose_log_is_damaged_may_refuse_to_start() {
-    let mut books = books(&[&[1], &[1], &[1]]);
-    let check =
-        |books: &Books| starts_again::check(books, 0, "the log is corrupt", &MemDisk::new());
-    let assert_may_not = |books: &Books| {
-        let message = "n0 does not start, though nothing has damaged its log: the log is corrupt";
-        assert_reports(check(books), starts_again::NAME, message);
+    let mut shadow = shadow(&[&[1], &[1], &[1]]);
+    let check = |shadow: &ShadowCluster| {
+        starts_again::check(shadow, 0, "the log is corrupt", &MemDisk::new())
     };
-    assert_may_not(&books);
+    let assert_may_not = |shadow: &ShadowCluster| {
+        let message = "n0 does not start, though nothing has damaged its log: the log is corrupt";
+        assert_reports(check(shadow), starts_again::NAME, message);
+    };
+    assert_may_not(&shadow);
     for files in [FileKind::Store, FileKind::Snapshot, FileKind::LogEnd] {
-        books.damage(0, files);
-        assert_may_not(&books);
+        shadow.damage(0, files);
+        assert_may_not(&shadow);
     }
-    books.damage(0, FileKind::Log);
-    assert_eq!(check(&books), Ok(()));
-    books.replace(0);
-    assert_may_not(&books);
+    shadow.damage(0, FileKind::Log);
+    assert_eq!(check(&shadow), Ok(()));
+    shadow.replace(0);
+    assert_may_not(&shadow);
 }
 
 #[test]
 fn a_member_that_was_alone_may_refuse_only_if_it_has_lost_the_entry_that_adds_another() {
-    let mut books = books(&[&[], &[]]);
-    change_group(&mut books, 0, 1, &voters(&[0]));
-    change_group(&mut books, 0, 1, &voters(&[0, 1]));
-    books.damage(0, FileKind::LogEnd);
+    let mut shadow = shadow(&[&[], &[]]);
+    change_group(&mut shadow, 0, 1, &voters(&[0]));
+    change_group(&mut shadow, 0, 1, &voters(&[0, 1]));
+    shadow.damage(0, FileKind::LogEnd);
     let with_intact = |entries: u64| {
         let mut disk = MemDisk::new();
         let log = directory(FileKind::Log);
@@ -189,7 +192,7 @@ fn a_member_that_was_alone_may_refuse_only_if_it_has_lost_the_entry_that_adds_an
         let mut wal = created.expect("the disk is sound");
         wal.append(None, (1..=entries).map(|index| Entry { term: 1, index, ..Entry::default() }));
         DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("the disk is sound");
-        starts_again::check(&books, 0, "it is alone", &disk)
+        starts_again::check(&shadow, 0, "it is alone", &disk)
     };
     assert_eq!(with_intact(1), Ok(()));
     assert_reports(with_intact(2), starts_again::NAME, "its log names a member that can repair it");
@@ -197,24 +200,24 @@ fn a_member_that_was_alone_may_refuse_only_if_it_has_lost_the_entry_that_adds_an
 
 #[test]
 fn stops_for_its_disk_reports_a_member_that_stops_after_a_wrong_request_to_its_disk() {
-    let mut books = books(&[&[1], &[1], &[1]]);
+    let mut shadow = shadow(&[&[1], &[1], &[1]]);
     let path = || DiskPath::new("member/store/in.data").expect("a name");
-    let check = |books: &Books, error| stops_for_its_disk::check(books, 0, &error);
+    let check = |shadow: &ShadowCluster, error| stops_for_its_disk::check_reason(shadow, 0, &error);
     let gone = || HaltReason::Disk(DiskError::NotFound { path: path() });
     let message =
         "n0 stops, though its disk neither failed nor is damaged: member/store/in.data: no";
-    assert_reports(check(&books, gone()), stops_for_its_disk::NAME, message);
-    assert_eq!(check(&books, HaltReason::Disk(DiskError::NoSpace { path: path() })), Ok(()));
+    assert_reports(check(&shadow, gone()), stops_for_its_disk::NAME, message);
+    assert_eq!(check(&shadow, HaltReason::Disk(DiskError::NoSpace { path: path() })), Ok(()));
     let damaged = || HaltReason::Snapshot(OpenError::Disk(DiskError::NotFound { path: path() }));
-    assert_reports(check(&books, damaged()), stops_for_its_disk::NAME, "cannot be opened");
-    books.damage(0, FileKind::Store);
-    assert_eq!(check(&books, damaged()), Ok(()));
-    assert_reports(check(&books, gone()), stops_for_its_disk::NAME, message);
+    assert_reports(check(&shadow, damaged()), stops_for_its_disk::NAME, "cannot be opened");
+    shadow.damage(0, FileKind::Store);
+    assert_eq!(check(&shadow, damaged()), Ok(()));
+    assert_reports(check(&shadow, gone()), stops_for_its_disk::NAME, message);
 }
 
 #[test]
 fn a_disk_may_be_damaged_only_if_the_other_members_can_repair_it() {
-    let mut three = books(&[&[1, 1], &[1, 1], &[1, 1]]);
+    let mut three = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     assert!(!three.may_damage(0), "nothing is committed yet");
     three.committed = log(&[1]);
     assert!(three.may_damage(0));
@@ -223,49 +226,50 @@ fn a_disk_may_be_damaged_only_if_the_other_members_can_repair_it() {
     assert!(three.may_damage(0), "but it may be hit again");
     three.crash(0);
     three.boot(0, recovered(log(&[1, 1])), true);
-    let damage = three.pages[0].damage.expect("it has not caught up");
+    let damage = three.members[0].damage.expect("it has not caught up");
     assert!(damage.in_log && !damage.needs_start && !damage.needs_scrub);
     assert!(!three.may_damage(1), "it has only just started");
-    three.pages[0].damage = None;
+    three.members[0].damage = None;
     assert!(three.may_damage(1));
     // A later leader may take back a change that is not committed, or keep it.
     change_group(&mut three, 0, 2, &voters(&[0, 1]));
     assert!(three.may_damage(2));
     assert!(!three.may_damage(1), "n0 alone is no majority of n0 and n1");
-    let mut one = books(&[&[1]]);
+    let mut one = shadow(&[&[1]]);
     one.committed = log(&[1]);
     assert!(!one.may_damage(0), "nobody has what it would lose");
 }
 
 #[test]
 fn damage_to_a_store_lasts_until_a_scrub_and_damage_to_a_log_until_a_restart() {
-    let mut books = books(&[&[1], &[1], &[1]]);
+    let mut shadow = shadow(&[&[1], &[1], &[1]]);
     for files in [FileKind::Store, FileKind::Log] {
-        books.damage(0, files);
+        shadow.damage(0, files);
     }
-    let needs = |books: &Books| {
-        let damage = books.pages[0].damage.expect("it is damaged");
+    let needs = |shadow: &ShadowCluster| {
+        let damage = shadow.members[0].damage.expect("it is damaged");
         (damage.needs_start, damage.needs_scrub)
     };
-    assert_eq!(needs(&books), (true, true));
-    books.crash(0);
-    books.boot(0, recovered(log(&[1])), true);
-    assert_eq!(needs(&books), (false, true));
-    books.damage(0, FileKind::Snapshot);
-    assert_eq!(needs(&books), (true, true));
+    assert_eq!(needs(&shadow), (true, true));
+    shadow.crash(0);
+    shadow.boot(0, recovered(log(&[1])), true);
+    assert_eq!(needs(&shadow), (false, true));
+    shadow.damage(0, FileKind::Snapshot);
+    assert_eq!(needs(&shadow), (true, true));
 }
 
 #[test]
 fn a_member_that_takes_a_sound_snapshot_for_damaged_is_reported() {
-    let mut books = books(&[&[1], &[1], &[1]]);
+    let mut shadow = shadow(&[&[1], &[1], &[1]]);
     let file = DiskPath::new("member/snap/1").unwrap();
-    let finds =
-        |books: &Books| starts_again::check_snapshots(books, 0, std::slice::from_ref(&file));
-    books.damage(0, FileKind::Store);
-    assert_eq!(starts_again::check_snapshots(&books, 0, &[]), Ok(()));
-    assert_reports(finds(&books), starts_again::NAME, "nothing has damaged its snapshots");
-    books.damage(0, FileKind::Snapshot);
-    assert_eq!(finds(&books), Ok(()));
+    let finds = |shadow: &ShadowCluster| {
+        starts_again::check_snapshots(shadow, 0, std::slice::from_ref(&file))
+    };
+    shadow.damage(0, FileKind::Store);
+    assert_eq!(starts_again::check_snapshots(&shadow, 0, &[]), Ok(()));
+    assert_reports(finds(&shadow), starts_again::NAME, "nothing has damaged its snapshots");
+    shadow.damage(0, FileKind::Snapshot);
+    assert_eq!(finds(&shadow), Ok(()));
 }
 
 #[test]
@@ -282,13 +286,14 @@ fn a_member_that_knows_of_no_damage_has_no_rotten_byte_on_its_disk() {
     disk.write(&file, 0, &[7; 100]).expect("the disk is sound");
     disk.sync(&file).expect("the disk is sound");
     disk.sync_dir(&log).expect("the disk is sound");
-    let mut books = books(&[&[1]]);
-    let check =
-        |books: &Books, disk: &MemDisk| rot_repaired::check(books, 0, disk.rotten_bytes().next());
-    assert_eq!(check(&books, &disk), Ok(()));
+    let mut shadow = shadow(&[&[1]]);
+    let check = |shadow: &ShadowCluster, disk: &MemDisk| {
+        rot_repaired::check(shadow, 0, disk.rotten_bytes().next())
+    };
+    assert_eq!(check(&shadow, &disk), Ok(()));
     assert!(disk.flip_bit(&file, 81));
-    assert_reports(check(&books, &disk), rot_repaired::NAME, "byte 10 of");
+    assert_reports(check(&shadow, &disk), rot_repaired::NAME, "byte 10 of");
     assert_reports(rot_repaired::check_log(0, &disk), rot_repaired::NAME, "byte 10 of");
-    books.damage(0, FileKind::Log);
-    assert_eq!(check(&books, &disk), Ok(()), "the member is repairing it");
+    shadow.damage(0, FileKind::Log);
+    assert_eq!(check(&shadow, &disk), Ok(()), "the member is repairing it");
 }

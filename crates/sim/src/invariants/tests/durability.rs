@@ -2,14 +2,14 @@
 
 use quorate_raft::{LogIndex, Progress, Role, Term};
 
+use super::super::comes_back::{self, Known};
 use super::super::monotonic_match::{self, MonotonicMatch};
-use super::super::restart::{self, Known};
 use super::super::{acknowledged_is_durable, committed_is_durable, quorum_log};
 use super::*;
 
 /// A step of n0, which leads a term and takes n1 to hold its log up to `matched`.
-fn leads(books: &Books, term: u64, matched: u64, next: u64) -> Made {
-    let mut made = Made::into_role(books, 0, Role::Leader, term);
+fn leads(shadow: &ShadowCluster, term: u64, matched: u64, next: u64) -> Made {
+    let mut made = Made::into_role(shadow, 0, Role::Leader, term);
     let mut progress = Progress::new(raft_id(1), LogIndex(next - 1));
     progress.matched = LogIndex(matched);
     made.progress.push(progress);
@@ -18,39 +18,39 @@ fn leads(books: &Books, term: u64, matched: u64, next: u64) -> Made {
 
 #[test]
 fn monotonic_match_reports_a_match_that_goes_back_within_a_term() {
-    let books = books(&[&[1, 1], &[1, 1], &[]]);
+    let shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
     let mut invariant = MonotonicMatch::new(3);
-    assert_eq!(invariant.check(&leads(&books, 1, 2, 3).change(), &books), Ok(()));
-    let back = invariant.check(&leads(&books, 1, 1, 3).change(), &books);
+    assert_eq!(invariant.check(&leads(&shadow, 1, 2, 3).change(), &shadow), Ok(()));
+    let back = invariant.check(&leads(&shadow, 1, 1, 3).change(), &shadow);
     assert_reports(back, monotonic_match::NAME, "n1 at match 1 after 2");
-    let another = invariant.check(&leads(&books, 2, 0, 3).change(), &books);
+    let another = invariant.check(&leads(&shadow, 2, 0, 3).change(), &shadow);
     assert_eq!(another, Ok(()), "a new term begins knowing nothing");
-    let past_next = invariant.check(&leads(&books, 2, 2, 2).change(), &books);
+    let past_next = invariant.check(&leads(&shadow, 2, 2, 2).change(), &shadow);
     assert_reports(past_next, monotonic_match::NAME, "match 2 and next 2");
 }
 
 #[test]
 fn monotonic_match_reports_a_leader_that_counts_entries_that_are_not_durable() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[]]);
-    books.pages[1].durable.pop();
-    let relies = |books: &Books, matched| {
-        MonotonicMatch::new(3).check(&leads(books, 1, matched, 4).change(), books)
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
+    shadow.members[1].durable.pop();
+    let relies = |shadow: &ShadowCluster, matched| {
+        MonotonicMatch::new(3).check(&leads(shadow, 1, matched, 4).change(), shadow)
     };
-    assert_eq!(relies(&books, 1), Ok(()));
-    assert_reports(relies(&books, 2), monotonic_match::NAME, "up to 2, which is not on its disk");
-    assert_reports(relies(&books, 3), monotonic_match::NAME, "up to 3, which is not on its disk");
-    books.pages[1].durable_hard.term = Term(2);
-    assert_eq!(relies(&books, 2), Ok(()), "a later leader may have overwritten it");
+    assert_eq!(relies(&shadow, 1), Ok(()));
+    assert_reports(relies(&shadow, 2), monotonic_match::NAME, "up to 2, which is not on its disk");
+    assert_reports(relies(&shadow, 3), monotonic_match::NAME, "up to 3, which is not on its disk");
+    shadow.members[1].durable_hard.term = Term(2);
+    assert_eq!(relies(&shadow, 2), Ok(()), "a later leader may have overwritten it");
 }
 
 #[test]
 fn monotonic_match_reports_a_follower_that_acknowledges_entries_that_are_not_durable() {
-    let mut books = books(&[&[2, 2], &[], &[]]);
-    books.pages[0].durable.pop();
+    let mut shadow = shadow(&[&[2, 2], &[], &[]]);
+    shadow.members[0].durable.pop();
     let accepts = |term, matched| {
-        let mut made = Made::idle(&books, 0);
+        let mut made = Made::idle(&shadow, 0);
         made.activity.accepted.push((Term(term), LogIndex(matched)));
-        MonotonicMatch::new(3).check(&made.change(), &books)
+        MonotonicMatch::new(3).check(&made.change(), &shadow)
     };
     assert_eq!(accepts(2, 1), Ok(()));
     assert_eq!(accepts(2, 0), Ok(()), "nothing is everywhere");
@@ -61,44 +61,44 @@ fn monotonic_match_reports_a_follower_that_acknowledges_entries_that_are_not_dur
 
 #[test]
 fn quorum_log_reports_a_quorum_that_could_elect_a_leader_without_a_committed_entry() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[1]]);
-    books.committed = log(&[1, 1]);
-    books.pages[0].state.commit = LogIndex(2);
-    assert_eq!(quorum_log::check_all(&books), Ok(()), "each majority has one of the two");
-    books.pages[1].durable.pop();
-    assert_eq!(quorum_log::check_all(&books), Ok(()), "it runs, and has the entry in memory");
-    books.crash(1);
-    let lacking = quorum_log::check_all(&books);
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1]]);
+    shadow.committed = log(&[1, 1]);
+    shadow.members[0].state.commit = LogIndex(2);
+    assert_eq!(quorum_log::check_all(&shadow), Ok(()), "each majority has one of the two");
+    shadow.members[1].durable.pop();
+    assert_eq!(quorum_log::check_all(&shadow), Ok(()), "it runs, and has the entry in memory");
+    shadow.crash(1);
+    let lacking = quorum_log::check_all(&shadow);
     assert_reports(lacking, quorum_log::NAME, "[n1 n2] are a quorum of n0 n1 n2 and lack entry 2");
 }
 
 #[test]
 fn committed_is_durable_reports_a_commit_that_a_majority_has_not_synced() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[1]]);
-    let commits = |books: &Books, commit| {
-        committed_is_durable::check(&Made::committing(books, 0, commit).change(), books)
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1]]);
+    let commits = |shadow: &ShadowCluster, commit| {
+        committed_is_durable::check(&Made::committing(shadow, 0, commit).change(), shadow)
     };
-    assert_eq!(commits(&books, 2), Ok(()));
-    books.pages[0].durable.pop();
-    let counted = commits(&books, 2);
+    assert_eq!(commits(&shadow, 2), Ok(()));
+    shadow.members[0].durable.pop();
+    let counted = commits(&shadow, 2);
     assert_reports(counted, committed_is_durable::NAME, "on the disks of [n1], no quorum");
-    assert_eq!(commits(&books, 1), Ok(()));
-    let past_the_end = commits(&books, 3);
+    assert_eq!(commits(&shadow, 1), Ok(()));
+    let past_the_end = commits(&shadow, 3);
     assert_reports(past_the_end, committed_is_durable::NAME, "on the disks of [], no quorum");
 }
 
 #[test]
 fn acknowledged_is_durable_reports_an_answer_from_an_entry_that_no_majority_has_synced() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[1]]);
-    let answers = |books: &Books, applied| {
-        let mut made = Made::idle(books, 0);
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1]]);
+    let answers = |shadow: &ShadowCluster, applied| {
+        let mut made = Made::idle(shadow, 0);
         made.activity.answers.push(answer(RequestKind::Write, 1, 5, applied));
-        acknowledged_is_durable::check(&made.change(), books)
+        acknowledged_is_durable::check(&made.change(), shadow)
     };
-    assert_eq!(answers(&books, 2), Ok(()));
-    assert_eq!(answers(&books, 0), Ok(()), "the empty store needs no entry");
-    books.pages[1].durable.pop();
-    let early = answers(&books, 2);
+    assert_eq!(answers(&shadow, 2), Ok(()));
+    assert_eq!(answers(&shadow, 0), Ok(()), "the empty store needs no entry");
+    shadow.members[1].durable.pop();
+    let early = answers(&shadow, 2);
     assert_reports(
         early,
         acknowledged_is_durable::NAME,
@@ -108,9 +108,9 @@ fn acknowledged_is_durable_reports_an_answer_from_an_entry_that_no_majority_has_
 
 #[test]
 fn acknowledged_is_durable_reports_a_durable_entry_that_is_missing_after_a_restart() {
-    let books = books(&[&[1, 1, 1], &[], &[]]);
+    let shadow = shadow(&[&[1, 1, 1], &[], &[]]);
     let restarts =
-        |log: Vec<Slot>| acknowledged_is_durable::check_recovery(&books, 0, &recovered(log));
+        |log: Vec<Slot>| acknowledged_is_durable::check_recovery(&shadow, 0, &recovered(log));
     assert_eq!(restarts(log(&[1, 1, 1])), Ok(()));
     assert_eq!(restarts(log(&[1, 1, 1, 1])), Ok(()), "the batch under way was carried out");
     let name = acknowledged_is_durable::NAME;
@@ -120,60 +120,60 @@ fn acknowledged_is_durable_reports_a_durable_entry_that_is_missing_after_a_resta
 
 #[test]
 fn the_entries_of_a_batch_are_durable_once_it_has_completed() {
-    let mut books = books(&[&[1, 1]]);
-    rewrite(&mut books, 2, &[1, 1, 1, 1]);
-    books.pages[0].submitted(7);
-    rewrite(&mut books, 4, &[1, 1, 1, 1, 1]);
-    assert_eq!(books.pages[0].durable, log(&[1, 1]));
-    books.completed(0, 7, true);
-    assert_eq!(books.pages[0].durable, log(&[1, 1, 1, 1]), "what came later is in no batch yet");
+    let mut shadow = shadow(&[&[1, 1]]);
+    rewrite(&mut shadow, 2, &[1, 1, 1, 1]);
+    shadow.members[0].submitted(7);
+    rewrite(&mut shadow, 4, &[1, 1, 1, 1, 1]);
+    assert_eq!(shadow.members[0].durable, log(&[1, 1]));
+    shadow.completed(0, 7, true);
+    assert_eq!(shadow.members[0].durable, log(&[1, 1, 1, 1]), "what came later is in no batch yet");
 }
 
 #[test]
 fn only_entries_that_no_batch_under_way_replaces_are_sure_to_survive_a_crash() {
-    let mut books = books(&[&[1, 1, 1]]);
-    assert_eq!(books.untouched(0), 3);
-    rewrite(&mut books, 1, &[1, 2]);
-    assert_eq!(books.untouched(0), 3, "the disk knows nothing of it");
-    books.pages[0].submitted(1);
-    assert_eq!(books.untouched(0), 1, "a crash may leave either");
-    books.completed(0, 1, true);
-    assert_eq!((books.untouched(0), &books.pages[0].durable), (2, &log(&[1, 2])));
+    let mut shadow = shadow(&[&[1, 1, 1]]);
+    assert_eq!(shadow.untouched(0), 3);
+    rewrite(&mut shadow, 1, &[1, 2]);
+    assert_eq!(shadow.untouched(0), 3, "the disk knows nothing of it");
+    shadow.members[0].submitted(1);
+    assert_eq!(shadow.untouched(0), 1, "a crash may leave either");
+    shadow.completed(0, 1, true);
+    assert_eq!((shadow.untouched(0), &shadow.members[0].durable), (2, &log(&[1, 2])));
 }
 
 #[test]
 fn an_unsynced_batch_is_durable_after_the_next_synced_one() {
-    let mut books = books(&[&[1]]);
-    rewrite(&mut books, 1, &[1, 1]);
-    books.pages[0].submitted(1);
-    books.completed(0, 1, false);
-    assert_eq!(books.pages[0].durable, log(&[1]));
-    rewrite(&mut books, 2, &[1, 1, 1]);
-    books.pages[0].submitted(2);
-    books.completed(0, 2, true);
-    assert_eq!(books.pages[0].durable, log(&[1, 1, 1]));
+    let mut shadow = shadow(&[&[1]]);
+    rewrite(&mut shadow, 1, &[1, 1]);
+    shadow.members[0].submitted(1);
+    shadow.completed(0, 1, false);
+    assert_eq!(shadow.members[0].durable, log(&[1]));
+    rewrite(&mut shadow, 2, &[1, 1, 1]);
+    shadow.members[0].submitted(2);
+    shadow.completed(0, 2, true);
+    assert_eq!(shadow.members[0].durable, log(&[1, 1, 1]));
 }
 
 #[test]
 fn entries_that_a_restart_finds_only_in_the_page_cache_are_durable_after_the_next_batch() {
-    let mut books = books(&[&[1]]);
-    books.crash(0);
+    let mut shadow = shadow(&[&[1]]);
+    shadow.crash(0);
     let found = || recovered(log(&[1, 1, 1]));
-    books.boot(0, found(), false);
-    assert_eq!(books.pages[0].durable, log(&[1]));
-    rewrite(&mut books, 3, &[1, 1, 1, 2]);
-    books.pages[0].submitted(1);
-    books.completed(0, 1, true);
-    assert_eq!(books.pages[0].durable, log(&[1, 1, 1, 2]));
-    books.crash(0);
-    books.boot(0, found(), true);
-    assert_eq!(books.pages[0].durable, log(&[1, 1, 1]), "a clean disk is taken at its word");
+    shadow.boot(0, found(), false);
+    assert_eq!(shadow.members[0].durable, log(&[1]));
+    rewrite(&mut shadow, 3, &[1, 1, 1, 2]);
+    shadow.members[0].submitted(1);
+    shadow.completed(0, 1, true);
+    assert_eq!(shadow.members[0].durable, log(&[1, 1, 1, 2]));
+    shadow.crash(0);
+    shadow.boot(0, found(), true);
+    assert_eq!(shadow.members[0].durable, log(&[1, 1, 1]), "a clean disk is taken at its word");
 }
 
 /// The first member's log in memory becomes another one after `kept` entries.
-fn rewrite(books: &mut Books, kept: usize, terms: &[u64]) {
-    books.pages[0].log = log(terms);
-    books.pages[0].changed_after(kept);
+fn rewrite(shadow: &mut ShadowCluster, kept: usize, terms: &[u64]) {
+    shadow.members[0].log = log(terms);
+    shadow.members[0].changed_after(kept);
 }
 
 #[test]
@@ -183,17 +183,17 @@ fn comes_back_reports_state_that_a_restart_would_change() {
         last: (LogIndex(7), Term(3)),
         files: ["member/store/2".to_owned()].into(),
     };
-    let compare = |then: &Known, is_alone| restart::compare(NodeId(0), &now, then, is_alone);
+    let compare = |then: &Known, is_alone| comes_back::compare(NodeId(0), &now, then, is_alone);
     assert_eq!(compare(&now, false), Ok(()));
     let elected = Known { ballot: (Term(4), Some(raft_id(0))), ..now.clone() };
     assert_eq!(compare(&elected, true), Ok(()), "a single voter elects itself");
-    assert_reports(compare(&elected, false), restart::NAME, "has the term and vote");
+    assert_reports(compare(&elected, false), comes_back::NAME, "has the term and vote");
     let longer = Known { last: (LogIndex(8), Term(3)), ..now.clone() };
-    assert_reports(compare(&longer, false), restart::NAME, "the log of n0 ends with");
+    assert_reports(compare(&longer, false), comes_back::NAME, "the log of n0 ends with");
     let tidier = Known { files: Default::default(), ..now.clone() };
     assert_reports(
         compare(&tidier, false),
-        restart::NAME,
+        comes_back::NAME,
         "would remove at a restart: member/store/2",
     );
 }

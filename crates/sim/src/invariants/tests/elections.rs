@@ -11,26 +11,26 @@ use crate::nodes::HEARTBEAT_TIMER;
 
 #[test]
 fn more_up_to_date_reports_a_vote_for_a_candidate_that_lacks_a_committed_entry() {
-    let mut books = books(&[&[1, 1], &[1], &[1, 1, 1]]);
+    let mut shadow = shadow(&[&[1, 1], &[1], &[1, 1, 1]]);
     for candidate in [1, 2] {
-        books.pages[candidate].state.role = Role::Candidate;
-        books.pages[candidate].state.term = Term(2);
+        shadow.members[candidate].state.role = Role::Candidate;
+        shadow.members[candidate].state.term = Term(2);
     }
     let votes = |candidate| {
-        let mut made = Made::committing(&books, 0, 2);
+        let mut made = Made::committing(&shadow, 0, 2);
         made.after.term = Term(2);
         made.after.vote = Some(raft_id(candidate));
         made
     };
-    assert_eq!(more_up_to_date::check(&votes(2).change(), &books), Ok(()));
-    let lacking = more_up_to_date::check(&votes(1).change(), &books);
+    assert_eq!(more_up_to_date::check(&votes(2).change(), &shadow), Ok(()));
+    let lacking = more_up_to_date::check(&votes(1).change(), &shadow);
     assert_reports(lacking, more_up_to_date::NAME, "for n1, which lacks entry 2");
     let mut uncommitted = votes(1);
     uncommitted.after.commit = LogIndex(1);
-    assert_eq!(more_up_to_date::check(&uncommitted.change(), &books), Ok(()));
+    assert_eq!(more_up_to_date::check(&uncommitted.change(), &shadow), Ok(()));
     let late = votes(1);
-    let mut moved_on = super::books(&[&[1, 1], &[1], &[1, 1, 1]]);
-    moved_on.pages[1].state.term = Term(3);
+    let mut moved_on = super::shadow(&[&[1, 1], &[1], &[1, 1, 1]]);
+    moved_on.members[1].state.term = Term(3);
     assert_eq!(
         more_up_to_date::check(&late.change(), &moved_on),
         Ok(()),
@@ -40,67 +40,67 @@ fn more_up_to_date_reports_a_vote_for_a_candidate_that_lacks_a_committed_entry()
 
 #[test]
 fn message_term_reports_a_message_or_answer_whose_term_is_not_durable() {
-    let books = books(&[&[2], &[2], &[2]]);
-    let mut sends = Made::idle(&books, 0);
+    let shadow = shadow(&[&[2], &[2], &[2]]);
+    let mut sends = Made::idle(&shadow, 0);
     sends.activity.sent_term = Term(2);
-    assert_eq!(message_term::check(&sends.change(), &books), Ok(()));
+    assert_eq!(message_term::check(&sends.change(), &shadow), Ok(()));
     sends.activity.sent_term = Term(3);
-    let sent = message_term::check(&sends.change(), &books);
+    let sent = message_term::check(&sends.change(), &shadow);
     assert_reports(sent, message_term::NAME, "a message of term 3, but 2 is on its disk");
-    let mut answers = Made::idle(&books, 0);
+    let mut answers = Made::idle(&shadow, 0);
     answers.activity.answers.push(answer(RequestKind::Write, 2, 5, 1));
-    assert_eq!(message_term::check(&answers.change(), &books), Ok(()));
+    assert_eq!(message_term::check(&answers.change(), &shadow), Ok(()));
     answers.activity.answers.push(answer(RequestKind::SerializableRead, 3, 5, 1));
-    let told = message_term::check(&answers.change(), &books);
+    let told = message_term::check(&answers.change(), &shadow);
     assert_reports(told, message_term::NAME, "told a client of term 3");
 }
 
 #[test]
 fn candidate_term_not_in_log_reports_an_entry_of_a_term_whose_election_is_open() {
-    let mut books = books(&[&[1, 3], &[1], &[1]]);
+    let mut shadow = shadow(&[&[1, 3], &[1], &[1]]);
     let candidate = raft_id(1);
-    books.pages[1].state.role = Role::Candidate;
-    (books.pages[1].state.term, books.pages[1].state.vote) = (Term(3), Some(candidate));
-    let has_entry = Made::idle(&books, 0);
-    let open = candidate_term_not_in_log::check(&has_entry.change(), &books);
+    shadow.members[1].state.role = Role::Candidate;
+    (shadow.members[1].state.term, shadow.members[1].state.vote) = (Term(3), Some(candidate));
+    let has_entry = Made { first_changed: Some(LogIndex(1)), ..Made::idle(&shadow, 0) };
+    let open = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
     assert_reports(open, candidate_term_not_in_log::NAME, "in which [n0 n1 n2] may still elect n1");
     // The other two have voted for the leader that wrote the entry.
     for voter in [0, 2] {
-        (books.pages[voter].state.term, books.pages[voter].state.vote) =
+        (shadow.members[voter].state.term, shadow.members[voter].state.vote) =
             (Term(3), Some(raft_id(0)));
     }
-    let decided = candidate_term_not_in_log::check(&has_entry.change(), &books);
+    let decided = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
     assert_eq!(decided, Ok(()), "the candidate has lost and does not know it");
     // One of the two is down, and the state on its disk would let it vote again.
-    books.pages[2].running = false;
-    let forgotten = candidate_term_not_in_log::check(&has_entry.change(), &books);
+    shadow.members[2].running = false;
+    let forgotten = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
     assert_reports(forgotten, candidate_term_not_in_log::NAME, "n0 has an entry of term 3");
 }
 
 #[test]
 fn candidate_term_not_in_log_accounts_for_members_with_another_group() {
-    let mut books = books(&[&[1], &[1], &[1]]);
+    let mut shadow = shadow(&[&[1], &[1], &[1]]);
     let candidate = raft_id(1);
-    books.pages[1].state.role = Role::Candidate;
-    (books.pages[1].state.term, books.pages[1].state.vote) = (Term(3), Some(candidate));
+    shadow.members[1].state.role = Role::Candidate;
+    (shadow.members[1].state.term, shadow.members[1].state.vote) = (Term(3), Some(candidate));
     // The others have decided that n0 is the only member, and n0 has elected itself.
     for (member, term) in [(0, 1), (2, 1), (0, 3)] {
-        change_group(&mut books, member, term, &voters(&[0]));
+        change_group(&mut shadow, member, term, &voters(&[0]));
     }
-    let has_entry = Made::idle(&books, 0);
-    let decided = candidate_term_not_in_log::check(&has_entry.change(), &books);
+    let has_entry = Made { first_changed: Some(LogIndex(1)), ..Made::idle(&shadow, 0) };
+    let decided = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
     assert_eq!(decided, Ok(()), "n2 knows more than the candidate");
-    books.pages[2].log.truncate(1);
-    let open = candidate_term_not_in_log::check(&has_entry.change(), &books);
+    shadow.members[2].log.truncate(1);
+    let open = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
     assert_reports(open, candidate_term_not_in_log::NAME, "in which [n1 n2] may still elect n1");
 }
 
 #[test]
 fn steps_down_reports_a_leader_that_goes_on_without_a_quorum() {
-    let books = books(&[&[1], &[1], &[1]]);
+    let shadow = shadow(&[&[1], &[1], &[1]]);
     let group = Group::of(&voters(&[0, 1, 2]));
     let leads = || {
-        let mut made = Made::into_role(&books, 0, Role::Leader, 1);
+        let mut made = Made::into_role(&shadow, 0, Role::Leader, 1);
         made.before = made.after;
         made
     };
@@ -125,7 +125,7 @@ fn steps_down_reports_a_leader_that_goes_on_without_a_quorum() {
         "n0 still leads 3 heartbeats after it heard a quorum",
     );
     // n0 has crashed meanwhile, and was elected again.
-    let wins = Made::into_role(&books, 0, Role::Leader, 2);
+    let wins = Made::into_role(&shadow, 0, Role::Leader, 2);
     assert_eq!(invariant.check(message, &wins.change(), group, 3), Ok(()));
     assert_eq!(invariant.check(heartbeat, &leads().change(), group, 3), Ok(()), "it begins anew");
 }

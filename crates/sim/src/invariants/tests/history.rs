@@ -6,11 +6,11 @@ use crate::engine::{Nanos, WorldTime};
 
 #[test]
 fn only_old_history_is_compacted_unasked() {
-    let books = books(&[&[1], &[1], &[1]]);
+    let shadow = shadow(&[&[1], &[1], &[1]]);
     let compacts = |asked: Option<i64>, at_ms: u64| {
         let mut invariant = KeepsHistory::new(Nanos::from_millis(500));
         let mut step = |at_ms, revision, compacted, asked: Option<i64>| {
-            let mut made = Made::idle(&books, 0);
+            let mut made = Made::idle(&shadow, 0);
             made.store.revision = Revision(revision);
             made.store.compacted = Revision(compacted);
             made.activity.asked_to_compact = asked.map(Revision);

@@ -37,8 +37,8 @@ impl Seen {
         payload: &[u8],
         activity: impl FnOnce(&mut Activity),
     ) -> Result<(), Violation> {
-        let books = books(&[&[1], &[1], &[1]]);
-        let mut made = Made::idle(&books, 0);
+        let shadow = shadow(&[&[1], &[1], &[1]]);
+        let mut made = Made::idle(&shadow, 0);
         made.after.applied = LogIndex(self.applied);
         activity(&mut made.activity);
         let now = WorldTime::from_millis(at_ms);

@@ -21,8 +21,8 @@ fn limits() -> LimitsPlan {
 }
 
 /// A step in which n0 leads on, and sends n1 messages of so many entries and bytes.
-fn sends(books: &Books, messages: &[(usize, u64)]) -> Made {
-    let mut made = Made::into_role(books, 0, Role::Leader, 1);
+fn sends(shadow: &ShadowCluster, messages: &[(usize, u64)]) -> Made {
+    let mut made = Made::into_role(shadow, 0, Role::Leader, 1);
     (made.before.role, made.before.term) = (made.after.role, made.after.term);
     let parcels = messages.iter().map(|&(entries, bytes)| Parcel { to: 1, entries, bytes });
     made.activity.parcels.extend(parcels);
@@ -31,10 +31,10 @@ fn sends(books: &Books, messages: &[(usize, u64)]) -> Made {
 
 #[test]
 fn a_leader_sends_no_more_than_the_limits_allow_before_it_hears_its_follower_again() {
-    let (books, log) = (books(&[&[1], &[1], &[1]]), Log::new());
+    let (shadow, log) = (shadow(&[&[1], &[1], &[1]]), Log::new());
     let sent = |messages: &[(usize, u64)]| {
         let mut check = WithinLimits::new(3, limits());
-        check.check(NOTHING_HEARD, &sends(&books, messages).change(), &log)
+        check.check(NOTHING_HEARD, &sends(&shadow, messages).change(), &log)
     };
     assert_eq!(sent(&[(2, 100), (1, 500)]), Ok(()), "one entry may be as large as it is");
     assert_reports(sent(&[(3, 30)]), NAME, "3 entries of 30 bytes in one message");
@@ -43,7 +43,7 @@ fn a_leader_sends_no_more_than_the_limits_allow_before_it_hears_its_follower_aga
     assert_reports(sent(&[(1, 150), (1, 1)]), NAME, "1 messages of 150 bytes are not answered");
 
     let mut check = WithinLimits::new(3, limits());
-    let mut step = |cause| check.check(cause, &sends(&books, &[(1, 1), (1, 1)]).change(), &log);
+    let mut step = |cause| check.check(cause, &sends(&shadow, &[(1, 1), (1, 1)]).change(), &log);
     assert_eq!(step(NOTHING_HEARD), Ok(()));
     assert_eq!(step(Cause::Message { from: NodeId(1), number: 0 }), Ok(()));
     assert_reports(step(Cause::Message { from: NodeId(2), number: 0 }), NAME, "not answered");
@@ -51,11 +51,11 @@ fn a_leader_sends_no_more_than_the_limits_allow_before_it_hears_its_follower_aga
 
 #[test]
 fn a_leader_takes_no_proposal_while_too_many_bytes_wait() {
-    let books = books(&[&[1], &[1], &[1]]);
+    let shadow = shadow(&[&[1], &[1], &[1]]);
     let appends = |sizes: &[u32]| {
         let mut log = Log::new();
         log.extend(sizes.iter().map(|&size| EntryMeta { term: Term(1), size }));
-        let mut made = sends(&books, &[]);
+        let mut made = sends(&shadow, &[]);
         made.first_changed = Some(log.last_index());
         WithinLimits::new(3, limits()).check(NOTHING_HEARD, &made.change(), &log)
     };

@@ -4,9 +4,9 @@ use quorate_raft::{LogIndex, Progress, Role, Term};
 
 use super::super::configuration_from_log::{self, ConfigurationFromLog};
 use super::super::monotonic_match::MonotonicMatch;
-use super::super::no_disjoint_quorums::{self, NoDisjointQuorums};
+use super::super::no_disjoint_quorums;
 use super::super::{
-    committed_is_durable, forgotten_votes, monotonic_term_and_vote, one_pending_configuration,
+    any_raft, committed_is_durable, monotonic_term_and_vote, one_pending_configuration,
     promoted_in_step,
 };
 use super::*;
@@ -18,74 +18,74 @@ fn joint(incoming: &[u32], outgoing: &[u32]) -> Configuration {
 
 #[test]
 fn configuration_from_log_reports_a_group_that_is_not_in_the_log() {
-    let mut books = books(&[&[1, 1], &[1], &[1]]);
+    let mut shadow = shadow(&[&[1, 1], &[1], &[1]]);
     let mut invariant = ConfigurationFromLog::new(3);
-    let mut goes_by = |books: &Books, nodes: &[u32]| {
-        let mut made = Made::idle(books, 0);
+    let mut goes_by = |shadow: &ShadowCluster, nodes: &[u32]| {
+        let mut made = Made::idle(shadow, 0);
         made.configuration = voters(nodes);
-        invariant.check(&made.change(), books)
+        invariant.check(&made.change(), shadow)
     };
-    assert_eq!(goes_by(&books, &[0, 1, 2]), Ok(()));
-    change_group(&mut books, 0, 1, &voters(&[0, 1]));
-    assert_eq!(goes_by(&books, &[0, 1]), Ok(()), "from the moment at which it is in the log");
-    let stale = goes_by(&books, &[0, 1, 2]);
+    assert_eq!(goes_by(&shadow, &[0, 1, 2]), Ok(()));
+    change_group(&mut shadow, 0, 1, &voters(&[0, 1]));
+    assert_eq!(goes_by(&shadow, &[0, 1]), Ok(()), "from the moment at which it is in the log");
+    let stale = goes_by(&shadow, &[0, 1, 2]);
     assert_reports(stale, configuration_from_log::NAME, "but its log says n0 n1 since entry 3");
-    books.pages[0].log.pop();
-    let kept = goes_by(&books, &[0, 1]);
+    shadow.members[0].log.pop();
+    let kept = goes_by(&shadow, &[0, 1]);
     assert_reports(kept, configuration_from_log::NAME, "but its log says n0 n1 n2 since entry 1");
-    books.pages[0].log.clear();
-    let unfounded = goes_by(&books, &[0, 1]);
+    shadow.members[0].log.clear();
+    let unfounded = goes_by(&shadow, &[0, 1]);
     assert_reports(unfounded, configuration_from_log::NAME, "but its log says nobody");
 }
 
 /// n0, which leads term 2 and has `commit` committed, changes the group.
-fn changes(books: &mut Books, commit: u64, to: &Configuration) -> Made {
-    let mut made = Made::committing(books, 0, commit);
+fn changes(shadow: &mut ShadowCluster, commit: u64, to: &Configuration) -> Made {
+    let mut made = Made::committing(shadow, 0, commit);
     (made.after.role, made.after.term) = (Role::Leader, Term(2));
-    made.before.last_index = LogIndex(books.pages[0].log.len() as u64);
-    change_group(books, 0, 2, to);
+    made.before.last_index = LogIndex(shadow.members[0].log.len() as u64);
+    change_group(shadow, 0, 2, to);
     made.first_changed = Some(made.before.last_index.next());
-    made.group = books.pages[0].group();
+    made.group = shadow.members[0].group();
     made
 }
 
 #[test]
 fn one_pending_configuration_reports_a_change_before_the_one_before_is_committed() {
-    let mut books = books(&[&[1, 2], &[1], &[1]]);
-    let first = changes(&mut books, 2, &voters(&[0, 1]));
-    assert_eq!(one_pending_configuration::check(&first.change(), &books), Ok(()));
-    let second = changes(&mut books, 2, &voters(&[0]));
+    let mut shadow = shadow(&[&[1, 2], &[1], &[1]]);
+    let first = changes(&mut shadow, 2, &voters(&[0, 1]));
+    assert_eq!(one_pending_configuration::check(&first.change(), &shadow), Ok(()));
+    let second = changes(&mut shadow, 2, &voters(&[0]));
     let name = one_pending_configuration::NAME;
-    let early = one_pending_configuration::check(&second.change(), &books);
+    let early = one_pending_configuration::check(&second.change(), &shadow);
     assert_reports(early, name, "though 2 is committed and the change of entry 3 is not");
     let mut follows = second;
     follows.after.role = Role::Follower;
-    let told = one_pending_configuration::check(&follows.change(), &books);
+    let told = one_pending_configuration::check(&follows.change(), &shadow);
     assert_eq!(told, Ok(()), "a follower may hear of two at once");
-    books.pages[0].log.pop();
-    let later = changes(&mut books, 3, &voters(&[0]));
-    assert_eq!(one_pending_configuration::check(&later.change(), &books), Ok(()));
+    shadow.members[0].log.pop();
+    let later = changes(&mut shadow, 3, &voters(&[0]));
+    assert_eq!(one_pending_configuration::check(&later.change(), &shadow), Ok(()));
 }
 
 #[test]
 fn one_pending_configuration_reports_a_change_by_a_leader_without_a_commit_in_its_term() {
-    let mut books = books(&[&[1, 1, 2], &[1], &[1]]);
-    let made = changes(&mut books, 2, &voters(&[0, 1]));
-    let early = one_pending_configuration::check(&made.change(), &books);
+    let mut shadow = shadow(&[&[1, 1, 2], &[1], &[1]]);
+    let made = changes(&mut shadow, 2, &voters(&[0, 1]));
+    let early = one_pending_configuration::check(&made.change(), &shadow);
     let name = one_pending_configuration::NAME;
     assert_reports(early, name, "no entry of its term 2 is committed");
-    books.pages[0].log.pop();
-    let made = changes(&mut books, 3, &voters(&[0, 1]));
-    assert_eq!(one_pending_configuration::check(&made.change(), &books), Ok(()));
+    shadow.members[0].log.pop();
+    let made = changes(&mut shadow, 3, &voters(&[0, 1]));
+    assert_eq!(one_pending_configuration::check(&made.change(), &shadow), Ok(()));
 }
 
 #[test]
 fn one_pending_configuration_reports_groups_with_disjoint_quorums() {
-    let mut apart = books(&[&[1, 2], &[1], &[1], &[], &[]]);
+    let mut apart = shadow(&[&[1, 2], &[1], &[1], &[], &[]]);
     let made = changes(&mut apart, 2, &voters(&[0, 1]));
     let two_gone = one_pending_configuration::check(&made.change(), &apart);
     assert_reports(two_gone, one_pending_configuration::NAME, "from n0 n1 n2 n3 n4 to n0 n1");
-    let mut together = books(&[&[1, 2], &[1], &[1], &[], &[]]);
+    let mut together = shadow(&[&[1, 2], &[1], &[1], &[], &[]]);
     let made = changes(&mut together, 2, &joint(&[0, 1], &[0, 1, 2, 3, 4]));
     assert_eq!(one_pending_configuration::check(&made.change(), &together), Ok(()));
 }
@@ -93,159 +93,161 @@ fn one_pending_configuration_reports_groups_with_disjoint_quorums() {
 #[test]
 fn promoted_in_step_reports_a_vote_for_a_learner_that_lacks_much_of_the_log() {
     // n3 is a learner; the entry that makes it one is the tenth.
-    let mut books = books(&[&[2; 9], &[2; 9], &[2; 9], &[2; 7]]);
+    let mut shadow = shadow(&[&[2; 9], &[2; 9], &[2; 9], &[2; 7]]);
     let learns = Configuration { learners: vec![raft_id(3)], ..voters(&[0, 1, 2]) };
-    change_group(&mut books, 0, 2, &learns);
-    let before = books.pages[0].group();
-    let mut promotes = changes(&mut books, 10, &voters(&[0, 1, 2, 3]));
+    change_group(&mut shadow, 0, 2, &learns);
+    let before = shadow.members[0].group();
+    let mut promotes = changes(&mut shadow, 10, &voters(&[0, 1, 2, 3]));
     (promotes.before.role, promotes.group_before) = (Role::Leader, before);
-    let check = |made: &Made, books: &Books| promoted_in_step::check(&made.change(), books);
-    let early = check(&promotes, &books);
+    let check =
+        |made: &Made, shadow: &ShadowCluster| promoted_in_step::check(&made.change(), shadow);
+    let early = check(&promotes, &shadow);
     assert_reports(early, promoted_in_step::NAME, "n0 gives n3 a vote, which has 7 of its 10");
-    books.pages[3].durable = log(&[2; 8]);
-    assert_eq!(check(&promotes, &books), Ok(()), "that is most of it");
-    books.pages[3].durable.clear();
-    assert!(check(&promotes, &books).is_err());
+    shadow.members[3].durable = log(&[2; 8]);
+    assert_eq!(check(&promotes, &shadow), Ok(()), "that is most of it");
+    shadow.members[3].durable.clear();
+    assert!(check(&promotes, &shadow).is_err());
     promotes.before.role = Role::Candidate;
-    assert_eq!(check(&promotes, &books), Ok(()), "it was decided by a leader before it");
+    assert_eq!(check(&promotes, &shadow), Ok(()), "it was decided by a leader before it");
     promotes.before.role = Role::Leader;
-    books.pages[3].durable_hard.term = Term(3);
-    assert_eq!(check(&promotes, &books), Ok(()), "a later leader may have cut its log");
+    shadow.members[3].durable_hard.term = Term(3);
+    assert_eq!(check(&promotes, &shadow), Ok(()), "a later leader may have cut its log");
 }
 
 #[test]
 fn no_disjoint_quorums_reports_two_groups_that_could_each_elect_a_leader() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[1, 1], &[1, 1]]);
-    let check = |books: &Books| NoDisjointQuorums::default().check(books);
-    assert_eq!(check(&books), Ok(()), "majorities of one group overlap");
-    change_group(&mut books, 0, 2, &voters(&[0]));
-    let alone = check(&books);
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1], &[1, 1]]);
+    let check = no_disjoint_quorums::check;
+    assert_eq!(check(&shadow), Ok(()), "majorities of one group overlap");
+    change_group(&mut shadow, 0, 2, &voters(&[0]));
+    let alone = check(&shadow);
     assert_reports(alone, no_disjoint_quorums::NAME, "n0 could be elected by n0");
-    books.pages[0].log.pop();
-    change_group(&mut books, 0, 2, &voters(&[0, 1, 2]));
-    assert_eq!(check(&books), Ok(()), "any two of those three leave two of the four");
-    change_group(&mut books, 3, 2, &voters(&[2, 3]));
-    let apart = check(&books);
+    shadow.members[0].log.pop();
+    change_group(&mut shadow, 0, 2, &voters(&[0, 1, 2]));
+    assert_eq!(check(&shadow), Ok(()), "any two of those three leave two of the four");
+    change_group(&mut shadow, 3, 2, &voters(&[2, 3]));
+    let apart = check(&shadow);
     assert_reports(apart, no_disjoint_quorums::NAME, "and at the same time n3 by");
     // n1 and n2 have in their logs the entry that n3 would have to overrule.
     for member in [1, 2] {
-        change_group(&mut books, member, 3, &voters(&[0, 1, 2]));
+        change_group(&mut shadow, member, 3, &voters(&[0, 1, 2]));
     }
-    assert_eq!(check(&books), Ok(()), "n2 no longer votes for n3");
+    assert_eq!(check(&shadow), Ok(()), "n2 no longer votes for n3");
 }
 
 #[test]
 fn committed_is_durable_goes_by_the_group_before_a_change() {
-    let mut books = books(&[&[1, 2], &[1, 2], &[1], &[1], &[1]]);
-    books.pages[0].log.pop();
-    change_group(&mut books, 0, 2, &voters(&[0, 1, 2]));
-    let before = books.pages[0].group();
-    let committed = books.pages[0].log.clone();
-    books.pages[0].durable = committed.clone();
-    books.pages[1].durable = committed;
-    change_group(&mut books, 0, 2, &joint(&[0, 3, 4], &[0, 1, 2]));
-    let mut commits = Made::committing(&books, 0, 2);
-    let late = committed_is_durable::check(&commits.change(), &books);
+    let mut shadow = shadow(&[&[1, 2], &[1, 2], &[1], &[1], &[1]]);
+    shadow.members[0].log.pop();
+    change_group(&mut shadow, 0, 2, &voters(&[0, 1, 2]));
+    let before = shadow.members[0].group();
+    let committed = shadow.members[0].log.clone();
+    shadow.members[0].durable = committed.clone();
+    shadow.members[1].durable = committed;
+    change_group(&mut shadow, 0, 2, &joint(&[0, 3, 4], &[0, 1, 2]));
+    let mut commits = Made::committing(&shadow, 0, 2);
+    let late = committed_is_durable::check(&commits.change(), &shadow);
     assert_reports(late, committed_is_durable::NAME, "no quorum of n0 n3 n4 | n0 n1 n2");
     commits.group_before = before;
-    assert_eq!(committed_is_durable::check(&commits.change(), &books), Ok(()));
+    assert_eq!(committed_is_durable::check(&commits.change(), &shadow), Ok(()));
 }
 
 #[test]
 fn a_joint_group_needs_a_majority_of_both_halves() {
-    let mut books = books(&[&[1, 2], &[1, 2], &[1], &[1], &[1]]);
-    books.pages[0].log.pop();
-    change_group(&mut books, 0, 2, &joint(&[0, 1], &[0, 2, 3]));
-    let commits =
-        |books: &Books| committed_is_durable::check(&Made::committing(books, 0, 2).change(), books);
-    assert_reports(commits(&books), committed_is_durable::NAME, "no quorum of n0 n1 | n0 n2 n3");
-    let first = books.pages[0].log.clone();
-    books.pages[1].durable = first.clone();
-    assert_reports(commits(&books), committed_is_durable::NAME, "on the disks of [n0 n1], no");
-    books.pages[2].durable = first;
-    assert_eq!(commits(&books), Ok(()));
+    let mut shadow = shadow(&[&[1, 2], &[1, 2], &[1], &[1], &[1]]);
+    shadow.members[0].log.pop();
+    change_group(&mut shadow, 0, 2, &joint(&[0, 1], &[0, 2, 3]));
+    let commits = |shadow: &ShadowCluster| {
+        committed_is_durable::check(&Made::committing(shadow, 0, 2).change(), shadow)
+    };
+    assert_reports(commits(&shadow), committed_is_durable::NAME, "no quorum of n0 n1 | n0 n2 n3");
+    let first = shadow.members[0].log.clone();
+    shadow.members[1].durable = first.clone();
+    assert_reports(commits(&shadow), committed_is_durable::NAME, "on the disks of [n0 n1], no");
+    shadow.members[2].durable = first;
+    assert_eq!(commits(&shadow), Ok(()));
 }
 
 #[test]
 fn committed_is_durable_goes_by_the_group_that_committed_the_entry() {
-    let mut books = books(&[&[1, 2], &[1, 2], &[1], &[1], &[1]]);
-    let commits = |books: &Books, member| {
-        committed_is_durable::check(&Made::committing(books, member, 2).change(), books)
+    let mut shadow = shadow(&[&[1, 2], &[1, 2], &[1], &[1], &[1]]);
+    let commits = |shadow: &ShadowCluster, member| {
+        committed_is_durable::check(&Made::committing(shadow, member, 2).change(), shadow)
     };
-    assert_reports(commits(&books, 1), committed_is_durable::NAME, "[n0 n1], no quorum");
+    assert_reports(commits(&shadow, 1), committed_is_durable::NAME, "[n0 n1], no quorum");
     // n0 was the first to know the entry committed, when it went by a smaller group that n1 has not heard
     // of.
-    books.committed = log(&[1, 2]);
-    books.committed_by = books.groups.enter(LogIndex(3), Group::of(&voters(&[0, 1, 2])));
-    assert_eq!(commits(&books, 1), Ok(()));
+    shadow.committed = log(&[1, 2]);
+    shadow.committed_by = shadow.groups.enter(LogIndex(3), Group::of(&voters(&[0, 1, 2])));
+    assert_eq!(commits(&shadow, 1), Ok(()));
 }
 
 #[test]
 fn a_disk_is_not_replaced_while_its_members_vote_could_decide_an_election() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[1, 1]]);
-    books.pages.iter_mut().for_each(|page| page.state.commit = LogIndex(2));
-    assert!(!books.may_replace(2), "n0 could be elected by n2 alone");
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
+    shadow.members.iter_mut().for_each(|replica| replica.state.commit = LogIndex(2));
+    assert!(!shadow.may_replace(2), "n0 could be elected by n2 alone");
     for member in [0, 1] {
-        change_group(&mut books, member, 1, &voters(&[0, 1]));
+        change_group(&mut shadow, member, 1, &voters(&[0, 1]));
     }
-    assert!(!books.may_replace(2), "its removal is not committed, and may be taken back");
-    books.pages[0].state.commit = LogIndex(3);
-    books.pages[1].state.commit = LogIndex(3);
-    assert!(books.may_replace(2));
-    assert!(!books.may_replace(1), "it belongs to the group");
+    assert!(!shadow.may_replace(2), "its removal is not committed, and may be taken back");
+    shadow.members[0].state.commit = LogIndex(3);
+    shadow.members[1].state.commit = LogIndex(3);
+    assert!(shadow.may_replace(2));
+    assert!(!shadow.may_replace(1), "it belongs to the group");
     // n2 has not heard of the change, and n1 is no longer there to keep it from leading.
-    change_group(&mut books, 0, 1, &voters(&[0]));
-    books.pages[0].state.commit = LogIndex(4);
-    assert!(!books.may_replace(1), "n2 could be elected by n1");
-    let heard = books.pages[0].log[..3].to_vec();
-    books.pages[2].log.clear();
-    books.pages[2].durable.clear();
-    assert!(!books.may_replace(1), "n2 would vote for n1 when that has got the beginning again");
-    books.pages[2].log.clone_from(&heard);
-    assert!(!books.may_replace(1), "n2 could crash, and then do so");
-    books.pages[2].durable = heard;
-    assert!(!books.may_replace(1), "n2 may take back what it does not know to be committed");
-    books.pages[2].state.commit = LogIndex(3);
+    change_group(&mut shadow, 0, 1, &voters(&[0]));
+    shadow.members[0].state.commit = LogIndex(4);
+    assert!(!shadow.may_replace(1), "n2 could be elected by n1");
+    let heard = shadow.members[0].log[..3].to_vec();
+    shadow.members[2].log.clear();
+    shadow.members[2].durable.clear();
+    assert!(!shadow.may_replace(1), "n2 would vote for n1 when that has got the beginning again");
+    shadow.members[2].log.clone_from(&heard);
+    assert!(!shadow.may_replace(1), "n2 could crash, and then do so");
+    shadow.members[2].durable = heard;
+    assert!(!shadow.may_replace(1), "n2 may take back what it does not know to be committed");
+    shadow.members[2].state.commit = LogIndex(3);
     assert!(
-        books.may_replace(1),
+        shadow.may_replace(1),
         "n2 goes by a group without itself, and has all of the older one"
     );
-    books.replace(2);
-    assert!(!books.may_replace(1), "the founders' group would begin anew with n1 and n2");
+    shadow.replace(2);
+    assert!(!shadow.may_replace(1), "the founders' group would begin anew with n1 and n2");
 }
 
 #[test]
 fn a_disk_is_not_replaced_while_a_leader_counts_on_its_entries() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[1, 1], &[1, 1]]);
-    books.pages.iter_mut().for_each(|page| page.state.commit = LogIndex(2));
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1], &[1, 1]]);
+    shadow.members.iter_mut().for_each(|replica| replica.state.commit = LogIndex(2));
     for member in [1, 2] {
-        change_group(&mut books, member, 2, &voters(&[0, 1, 2]));
-        books.pages[member].state.commit = LogIndex(3);
+        change_group(&mut shadow, member, 2, &voters(&[0, 1, 2]));
+        shadow.members[member].state.commit = LogIndex(3);
     }
-    assert!(books.may_replace(3), "n0 alone goes by a group with it, and three of four elect");
-    books.pages[0].state.role = Role::Leader;
-    assert!(!books.may_replace(3), "n0 has yet to hear that it no longer leads");
+    assert!(shadow.may_replace(3), "n0 alone goes by a group with it, and three of four elect");
+    shadow.members[0].state.role = Role::Leader;
+    assert!(!shadow.may_replace(3), "n0 has yet to hear that it no longer leads");
 }
 
 #[test]
 fn monotonic_term_and_vote_reports_an_empty_disk_at_a_member_of_the_group() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[1, 1]]);
-    books.committed = books.pages[0].log.clone();
-    let member = forgotten_votes::check(&books, 2);
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
+    shadow.committed = shadow.members[0].log.clone();
+    let member = any_raft::check_replacement(&shadow, 2);
     assert_reports(member, monotonic_term_and_vote::NAME, "n2 gets an empty disk");
-    change_group(&mut books, 0, 1, &voters(&[0, 1]));
-    books.committed = books.pages[0].log.clone();
-    assert_eq!(forgotten_votes::check(&books, 2), Ok(()), "it was removed");
-    let removed = forgotten_votes::check(&books, 1);
+    change_group(&mut shadow, 0, 1, &voters(&[0, 1]));
+    shadow.committed = shadow.members[0].log.clone();
+    assert_eq!(any_raft::check_replacement(&shadow, 2), Ok(()), "it was removed");
+    let removed = any_raft::check_replacement(&shadow, 1);
     assert_reports(removed, monotonic_term_and_vote::NAME, "the group n0 n1 of entry 3");
 }
 
 #[test]
 fn monotonic_match_begins_anew_when_a_member_is_added_again() {
-    let mut books = books(&[&[1, 1], &[1, 1], &[1, 1]]);
+    let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     let mut invariant = MonotonicMatch::new(3);
-    let leads = |books: &Books, peers: &[(u32, u64)]| {
-        let mut made = Made::into_role(books, 0, Role::Leader, 1);
+    let leads = |shadow: &ShadowCluster, peers: &[(u32, u64)]| {
+        let mut made = Made::into_role(shadow, 0, Role::Leader, 1);
         made.progress = peers
             .iter()
             .map(|&(peer, matched)| {
@@ -256,31 +258,33 @@ fn monotonic_match_begins_anew_when_a_member_is_added_again() {
             .collect();
         made
     };
-    let with_both = leads(&books, &[(1, 2), (2, 2)]);
-    assert_eq!(invariant.check(&with_both.change(), &books), Ok(()));
-    let mut without = leads(&books, &[(1, 2)]);
-    without.group = books.groups.enter(LogIndex(3), Group::of(&voters(&[0, 1])));
-    assert_eq!(invariant.check(&without.change(), &books), Ok(()));
-    books.replace(2);
-    let anew = invariant.check(&leads(&books, &[(1, 2), (2, 0)]).change(), &books);
+    let with_both = leads(&shadow, &[(1, 2), (2, 2)]);
+    assert_eq!(invariant.check(&with_both.change(), &shadow), Ok(()));
+    let mut without = leads(&shadow, &[(1, 2)]);
+    without.group = shadow.groups.enter(LogIndex(3), Group::of(&voters(&[0, 1])));
+    assert_eq!(invariant.check(&without.change(), &shadow), Ok(()));
+    shadow.replace(2);
+    let anew = invariant.check(&leads(&shadow, &[(1, 2), (2, 0)]).change(), &shadow);
     assert_eq!(anew, Ok(()), "its match went back, as its disk did");
-    let with_both = leads(&books, &[(1, 2), (2, 2)]);
-    let kept = invariant.check(&with_both.change(), &books);
+    let with_both = leads(&shadow, &[(1, 2), (2, 2)]);
+    let kept = invariant.check(&with_both.change(), &shadow);
     let name = super::super::monotonic_match::NAME;
     assert_reports(kept, name, "counts on n2 up to 2, which is not on its disk");
-    assert_eq!(invariant.check(&with_both.change(), &books), Ok(()), "it was reported");
+    assert_eq!(invariant.check(&with_both.change(), &shadow), Ok(()), "it was reported");
     invariant.forget(2);
-    let never_dropped = invariant.check(&with_both.change(), &books);
+    let never_dropped = invariant.check(&with_both.change(), &shadow);
     assert_reports(never_dropped, name, "counts on n2 up to 2, which is not on its disk");
 }
 
 #[test]
 fn a_member_that_leaves_counts_for_quorums_until_it_has_left() {
-    let set = |nodes: &[usize]| nodes.iter().copied().collect();
-    let four = books(&[&[1], &[1], &[1], &[1]]);
-    assert!(four.can_do_without(set(&[0]), set(&[])));
-    assert!(four.can_do_without(set(&[0]), set(&[3])), "n1, n2 and n3 decide, and then n1 and n2");
-    assert!(!four.can_do_without(set(&[0, 1]), set(&[])));
-    let three = books(&[&[1], &[1], &[1]]);
-    assert!(!three.can_do_without(set(&[0]), set(&[2])), "n1 would be one of two");
+    let four = shadow(&[&[1], &[1], &[1], &[1]]);
+    assert!(four.can_do_without(&[NodeId(0)], &[]));
+    assert!(
+        four.can_do_without(&[NodeId(0)], &[NodeId(3)]),
+        "n1, n2 and n3 decide, and then n1 and n2"
+    );
+    assert!(!four.can_do_without(&[NodeId(0), NodeId(1)], &[]));
+    let three = shadow(&[&[1], &[1], &[1]]);
+    assert!(!three.can_do_without(&[NodeId(0)], &[NodeId(2)]), "n1 would be one of two");
 }

@@ -1,6 +1,6 @@
 //! Each invariant reports what it forbids, and is silent about steps that come close to it.
 //!
-//! The tests make up books and steps, since correct members never break an invariant. The canaries show
+//! The tests make up shadow and steps, since correct members never break an invariant. The canaries show
 //! that members with a mistake do.
 
 mod clients;
@@ -24,14 +24,14 @@ use quorate_raft::{
 };
 
 pub(super) use self::lone::lone_member;
-use super::books::{Books, Change, FOUNDING, Recovered, State, StoreState};
 use super::group::Group;
-use super::{Violation, statement};
+use super::shadow::{Change, FOUNDING, Recovered, ShadowCluster, State, StoreState};
+use super::{Invariant, Violation, statement};
 use crate::consensus::{GroupId, Slot};
 use crate::engine::NodeId;
 use crate::nodes::{Activity, Answer, RequestKind, to_raft_id};
 
-/// The group that all members of [`books`] found with the first entries of their logs.
+/// The group that all members of [`shadow`] found with the first entries of their logs.
 const FOUNDERS: GroupId = GroupId(1);
 
 /// A log with entries of these terms, whose payloads are the same in every such log.
@@ -55,31 +55,31 @@ fn voters(nodes: &[u32]) -> Configuration {
 }
 
 /// A member's log goes on with an entry that leads to a group.
-fn change_group(books: &mut Books, member: usize, term: u64, to: &Configuration) {
-    let since = LogIndex(books.pages[member].log.len() as u64 + 1);
-    let group = books.groups.enter(since, Group::of(to));
-    let page = &mut books.pages[member];
-    let chain = page.log.last().map_or(0, |slot| slot.chain).wrapping_mul(31) + term;
-    page.log.push(Slot { term: Term(term), chain, group });
-    page.durable.clone_from(&page.log);
-    page.state.last_index = since;
+fn change_group(shadow: &mut ShadowCluster, member: usize, term: u64, to: &Configuration) {
+    let since = LogIndex(shadow.members[member].log.len() as u64 + 1);
+    let group = shadow.groups.enter(since, Group::of(to));
+    let replica = &mut shadow.members[member];
+    let chain = replica.log.last().map_or(0, |slot| slot.chain).wrapping_mul(31) + term;
+    replica.log.push(Slot { term: Term(term), chain, group });
+    replica.durable.clone_from(&replica.log);
+    replica.state.last_index = since;
 }
 
 /// Members that run and have all of their logs on disk, each a follower in its last entry's term.
-fn books(logs: &[&[u64]]) -> Books {
-    let mut books = Books::new(logs.len());
+fn shadow(logs: &[&[u64]]) -> ShadowCluster {
+    let mut shadow = ShadowCluster::new(logs.len());
     let all: Vec<u32> = (0..logs.len() as u32).collect();
-    let founders = books.groups.enter(FOUNDING, Group::of(&voters(&all)));
+    let founders = shadow.groups.enter(FOUNDING, Group::of(&voters(&all)));
     assert_eq!(founders, FOUNDERS);
-    for (page, terms) in books.pages.iter_mut().zip(logs) {
-        page.running = true;
-        page.log = log(terms);
-        page.durable = log(terms);
-        page.state.term = Term(terms.last().copied().unwrap_or(0));
-        page.state.last_index = LogIndex(terms.len() as u64);
-        page.durable_hard.term = page.state.term;
+    for (replica, terms) in shadow.members.iter_mut().zip(logs) {
+        replica.running = true;
+        replica.log = log(terms);
+        replica.durable = log(terms);
+        replica.state.term = Term(terms.last().copied().unwrap_or(0));
+        replica.state.last_index = LogIndex(terms.len() as u64);
+        replica.durable_hard.term = replica.state.term;
     }
-    books
+    shadow
 }
 
 /// A step of one member.
@@ -101,16 +101,16 @@ struct Made {
 
 impl Made {
     /// A step in which nothing happened to a member.
-    fn idle(books: &Books, member: usize) -> Made {
-        let state = books.pages[member].state;
+    fn idle(shadow: &ShadowCluster, member: usize) -> Made {
+        let state = shadow.members[member].state;
         // The member goes by the group that its log says, as long as that is the founders' group.
-        let all: Vec<u32> = (0..books.pages.len() as u32).collect();
+        let all: Vec<u32> = (0..shadow.members.len() as u32).collect();
         Made {
             member,
             before: state,
             after: state,
-            group_before: books.pages[member].group(),
-            group: books.pages[member].group(),
+            group_before: shadow.members[member].group(),
+            group: shadow.members[member].group(),
             configuration: voters(&all),
             snapshot: Snapshot::default(),
             progress: Vec::new(),
@@ -127,15 +127,15 @@ impl Made {
     }
 
     /// A step that ends with the member in a role of a term.
-    fn into_role(books: &Books, member: usize, role: Role, term: u64) -> Made {
-        let mut made = Made::idle(books, member);
+    fn into_role(shadow: &ShadowCluster, member: usize, role: Role, term: u64) -> Made {
+        let mut made = Made::idle(shadow, member);
         (made.after.role, made.after.term) = (role, Term(term));
         made
     }
 
     /// A step that ends with the log committed up to `commit`.
-    fn committing(books: &Books, member: usize, commit: u64) -> Made {
-        let mut made = Made::idle(books, member);
+    fn committing(shadow: &ShadowCluster, member: usize, commit: u64) -> Made {
+        let mut made = Made::idle(shadow, member);
         made.after.commit = LogIndex(commit);
         made
     }

@@ -5,11 +5,11 @@ use quorate_raft::{ReadId, Role, Term};
 use super::super::group::{Group, Members};
 use super::super::keeps_quorum;
 use super::super::reads_confirmed::{self, ReadsConfirmed};
-use super::{Made, assert_reports, books, voters};
+use super::{Made, assert_reports, shadow, voters};
 use crate::nodes::Confirmation::{Heartbeat, HeartbeatReply, ReadIndex, ReadIndexReply};
 
 fn leader() -> Made {
-    let mut made = Made::into_role(&books(&[&[2], &[2], &[2]]), 0, Role::Leader, 2);
+    let mut made = Made::into_role(&shadow(&[&[2], &[2], &[2]]), 0, Role::Leader, 2);
     made.before = made.after;
     made
 }

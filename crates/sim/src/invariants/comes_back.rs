@@ -12,31 +12,32 @@ use quorate_mvcc::{SegmentUse, Store};
 use quorate_raft::{LogIndex, NodeId as RaftId, ProtocolView, Term};
 use quorate_vfs::{MemDisk, ReadDisk};
 
-use super::books::StoreState;
 use super::finds_rot::{self, Alone};
 use super::repairs_alone::{self, Original};
+use super::shadow::StoreState;
 use super::stores_agree::StoresAgree;
-use super::{Violation, ensure};
-use crate::engine::{FileKind, NodeId, View};
-use crate::nodes::{ClusterNode, ClusterWorld, directory, settings, to_time};
-use crate::schedule::Schedule;
+use super::{Checked, Context, Violation, ensure};
+use crate::engine::{FileKind, NodeId};
+use crate::nodes::{MemberNode, directory, settings, to_time};
 
 pub(super) const NAME: &str = "ComesBack";
+pub(super) const STATEMENT: &str = "a member that is at rest would be after a restart what it \
+    is now, and keeps no file that it would remove then";
 
-/// Starts `node` once more, beside the member that runs. `chance`, if there is one, decides which part of the
-/// copy's disk rots then.
-pub(super) fn check(
-    schedule: &Schedule,
-    node: NodeId,
-    view: &View<'_, impl ClusterWorld>,
-    stores_agree: &StoresAgree,
-    chance: Option<u64>,
-) -> Result<(), Violation> {
-    let (Some(ClusterNode::Member(running)), Some(sound)) = (view.node(node), view.disk(node))
-    else {
-        return Ok(());
-    };
-    let running = &running.member;
+/// Starts a copy of each member whose disk is sound. One of the copies also has to find rot.
+pub(super) fn check_all(run: &Context<'_>, stores_agree: &StoresAgree) -> Checked {
+    let sound = run.shadow.members_where(|replica| replica.damage.is_none());
+    let searching = run.step.index % sound.nodes().count().max(1) as u64;
+    (0..).zip(sound.nodes()).try_for_each(|(place, member)| {
+        let chance = (place == searching).then_some(run.step.index);
+        check(run, NodeId(member as u32), stores_agree, chance)
+    })
+}
+
+/// `chance`, if there is one, decides which part of the copy's disk rots.
+fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, chance: Option<u64>) -> Checked {
+    let Some(MemberNode { member: running, .. }) = run.cluster.member(node) else { return Ok(()) };
+    let (schedule, sound) = (run.schedule, run.cluster.disk(node));
     // The run waits for the disks of the cluster's members only. A member that was removed may have heard of a
     // new term just now.
     if running.is_writing() {
@@ -46,7 +47,7 @@ pub(super) fn check(
     let before = files(&disk);
     let config = settings::config(schedule, node, false, 1 << 32);
     let config = Config { scrub_bytes: finds_rot::AT_ONCE, ..config };
-    let now = to_time(view.local_time(node));
+    let now = to_time(run.cluster.local_time(node));
     let started = Member::start(config.clone(), &mut disk, now);
     let (mut again, _) = started.map_err(|error| Violation {
         invariant: NAME,
@@ -60,7 +61,7 @@ pub(super) fn check(
     compare(node, &before, &after, running.view().configuration.voters == [running.view().id])?;
     check_space(node, running.store(), again.store())?;
     let store = StoreState::of(again.store());
-    ensure(stores_agree.allows(again.applied(), &store, again.cluster_state()), NAME, || {
+    ensure(stores.allows(again.applied(), &store, again.cluster_state()), NAME, || {
         format!("{node} holds another state at {} after a restart", again.applied())
     })?;
     let Some(chance) = chance else { return Ok(()) };
@@ -79,7 +80,7 @@ pub(super) fn check(
 /// The store knows that versions are dead once no read can see them any more, so that their space comes
 /// free. A start drops whatever the last compaction before its snapshot has left behind. Merged segments
 /// have deletions that a start takes for dead and a merge for alive: they are needed for a while.
-fn check_space(node: NodeId, now: &Store, then: &Store) -> Result<(), Violation> {
+fn check_space(node: NodeId, now: &Store, then: &Store) -> Checked {
     let then = then.segments();
     for segment in now.segments().iter().filter(|segment| !segment.is_merged) {
         // A start may not know yet that the last entries are committed, and so lack the data that they
@@ -119,12 +120,7 @@ impl Known {
 }
 
 /// Compares the state `now` of a member with its state `then`, after a restart.
-pub(super) fn compare(
-    node: NodeId,
-    now: &Known,
-    then: &Known,
-    is_alone: bool,
-) -> Result<(), Violation> {
+pub(super) fn compare(node: NodeId, now: &Known, then: &Known, is_alone: bool) -> Checked {
     ensure(is_alone || now.ballot == then.ballot, NAME, || {
         let [now, then] = [now.ballot, then.ballot];
         format!("{node} has the term and vote {now:?}, and {then:?} after a restart")

@@ -21,7 +21,7 @@ const MAX_FAILURES: u32 = 8;
 
 /// The steps that are left to do.
 #[derive(Debug, Default)]
-pub(crate) struct Relief {
+pub(crate) struct AlarmRecovery {
     steps: VecDeque<Step>,
     failures: u32,
     /// The client is known to be root, as probers are, and so may delete keys beyond the usual ones.
@@ -40,9 +40,9 @@ enum Step {
     Disarm(Alarm),
 }
 
-impl Relief {
-    pub(crate) fn new(is_root: bool) -> Relief {
-        Relief { is_root, ..Relief::default() }
+impl AlarmRecovery {
+    pub(crate) fn new(is_root: bool) -> AlarmRecovery {
+        AlarmRecovery { is_root, ..AlarmRecovery::default() }
     }
 
     /// Begins the steps against an active alarm of this kind.
@@ -137,11 +137,11 @@ mod tests {
 
     #[test]
     fn root_makes_room_by_deleting_every_key_that_a_client_can_write() {
-        let (mut relief, mut ranges) = (Relief::new(true), Vec::new());
-        relief.begin(AlarmKind::NoSpace);
-        while let Some(Request::DeleteRange(delete)) = relief.request(&Knowledge::default()) {
+        let (mut recovery, mut ranges) = (AlarmRecovery::new(true), Vec::new());
+        recovery.begin(AlarmKind::NoSpace);
+        while let Some(Request::DeleteRange(delete)) = recovery.request(&Knowledge::default()) {
             ranges.push((delete.key, delete.range_end));
-            relief.steps.pop_front();
+            recovery.steps.pop_front();
         }
         for key in (0..100).flat_map(|key| [Key(key), Key(Key::ODD + key)]).map(Key::bytes) {
             let holds =
@@ -152,12 +152,12 @@ mod tests {
 
     #[test]
     fn the_corruption_alarm_is_ended_before_the_space_alarm() {
-        let mut relief = Relief::default();
+        let mut recovery = AlarmRecovery::default();
         let knowledge = Knowledge::default();
-        relief.begin(AlarmKind::NoSpace);
-        assert!(matches!(relief.request(&knowledge), Some(Request::DeleteRange(_))));
-        assert_eq!(relief.note(Some(&Err(Error::Corrupt))), Nanos::ZERO);
-        let next = relief.request(&knowledge);
+        recovery.begin(AlarmKind::NoSpace);
+        assert!(matches!(recovery.request(&knowledge), Some(Request::DeleteRange(_))));
+        assert_eq!(recovery.note(Some(&Err(Error::Corrupt))), Nanos::ZERO);
+        let next = recovery.request(&knowledge);
         assert!(
             matches!(next, Some(Request::Alarm(AlarmRequest::List(Some(AlarmKind::Corrupt))))),
             "{next:?}"

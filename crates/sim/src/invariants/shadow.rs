@@ -1,11 +1,9 @@
-//! The world's own books: what each member's log holds, in memory and on its disk, and which group
-//! is in force there.
+//! The simulator's own copy of each member's log, in memory and on disk, and of the group in force.
 //!
-//! The books keep a log as the term of each entry and a hash over the log up to it, so that two prefixes
-//! are equal if two numbers are. They keep the log whole: when a member forgets the beginning of its log,
-//! nothing changes here, and a snapshot stands for the committed entries that it replaces. The books do
-//! not take the member's word for what is on its disk: a batch counts once the disk has carried it out
-//! and holds nothing unsynced.
+//! A log is kept as the term of each entry and a hash over the log up to it, so that two prefixes
+//! are equal if two numbers are. It is kept whole: a snapshot stands for the committed entries that
+//! it replaces. The member's word does not count for what is on its disk: a batch is durable once
+//! the disk has carried it out and holds nothing unsynced.
 
 use std::cell::OnceCell;
 use std::hash::{Hash as _, Hasher as _};
@@ -21,9 +19,10 @@ use quorate_vfs::MemDisk;
 
 use super::damage::Damage;
 use super::group::{Group, Members};
-use super::{Violation, configuration_from_log, snapshot_consistent};
+use super::{Checked, Violation, configuration_from_log, snapshot_consistent};
 use crate::consensus::{self, Ballot, Entry, GroupId, Slot, common_prefix, slot_at};
 use crate::engine::{DigestHasher, NodeId, Step};
+use crate::exceptions::Exceptions;
 use crate::nodes::{Activity, MemberNode, doubtful, to_node};
 
 /// The entry with which a group begins. Each founder writes it by itself before it does anything
@@ -41,9 +40,9 @@ pub(crate) struct InForce {
 #[derive(Debug)]
 pub(crate) struct Groups(Vec<InForce>);
 
-/// One member's page.
+/// The simulator's own copy of a member's log, in memory and on disk.
 #[derive(Clone, Debug)]
-pub(crate) struct Page {
+pub(crate) struct ShadowMember {
     pub(crate) node: NodeId,
     pub(crate) running: bool,
     /// Its log in memory; empty while it is down.
@@ -148,10 +147,10 @@ pub(crate) struct Change<'a> {
     pub(crate) booted: bool,
 }
 
-/// The books of all members.
+/// The copies of all members' logs, and what is committed.
 #[derive(Debug)]
-pub(crate) struct Books {
-    pub(crate) pages: Vec<Page>,
+pub(crate) struct ShadowCluster {
+    pub(crate) members: Vec<ShadowMember>,
     pub(crate) groups: Groups,
     /// The log that was ever committed, by any member.
     pub(crate) committed: Vec<Slot>,
@@ -161,7 +160,10 @@ pub(crate) struct Books {
     pub(crate) acknowledged: LogIndex,
     /// For each member, the last entry that it may have had and forgotten, since its machine was
     /// replaced.
-    forgotten: Vec<LogIndex>,
+    pub(super) forgotten: Vec<LogIndex>,
+    /// Elections won so far.
+    pub(crate) elections: u64,
+    pub(crate) exceptions: Exceptions,
 }
 
 impl State {
@@ -245,18 +247,18 @@ impl Change<'_> {
     }
 
     /// The part of this change that every Raft has.
-    pub(crate) fn of_consensus<'a>(&'a self, books: &'a Books) -> consensus::Change<'a> {
-        let page = &books.pages[self.member];
+    pub(crate) fn of_consensus<'a>(&'a self, shadow: &'a ShadowCluster) -> consensus::Change<'a> {
+        let replica = &shadow.members[self.member];
         consensus::Change {
-            node: page.node,
+            node: replica.node,
             before: self.before.of_consensus(),
             after: self.after.of_consensus(),
             last_before: self.before.last_index,
-            log: &page.log,
+            log: &replica.log,
             first_changed: self.first_changed,
             booted: self.booted,
             granted: &self.activity.granted,
-            durable: Some(ballot(page.durable_hard)),
+            durable: Some(ballot(replica.durable_hard)),
         }
     }
 
@@ -309,9 +311,9 @@ impl Groups {
     }
 }
 
-impl Page {
-    fn blank(node: NodeId) -> Page {
-        Page {
+impl ShadowMember {
+    fn blank(node: NodeId) -> ShadowMember {
+        ShadowMember {
             node,
             running: false,
             log: Vec::new(),
@@ -340,7 +342,7 @@ impl Page {
     }
 
     /// The term and index that the member would still give for its last entry after a crash.
-    fn last_after_crash(&self) -> (Term, LogIndex) {
+    pub(super) fn last_after_crash(&self) -> (Term, LogIndex) {
         self.last().min(last_of(&self.durable))
     }
 
@@ -393,107 +395,58 @@ impl Page {
 }
 
 /// Term and index of a log's last entry.
-fn last_of(log: &[Slot]) -> (Term, LogIndex) {
+pub(super) fn last_of(log: &[Slot]) -> (Term, LogIndex) {
     (log.last().map_or(Term(0), |slot| slot.term), LogIndex(log.len() as u64))
 }
 
-impl Books {
-    pub(crate) fn new(members: usize) -> Books {
-        assert!(members <= Members::LIMIT, "the books hold {} members at most", Members::LIMIT);
-        Books {
-            pages: (0..members).map(|index| Page::blank(NodeId(index as u32))).collect(),
+impl ShadowCluster {
+    pub(crate) fn new(members: usize) -> ShadowCluster {
+        assert!(members <= Members::LIMIT, "the shadow holds {} members at most", Members::LIMIT);
+        ShadowCluster {
+            members: (0..members).map(|index| ShadowMember::blank(NodeId(index as u32))).collect(),
             groups: Groups::new(),
             committed: Vec::new(),
             committed_by: GroupId::default(),
             acknowledged: LogIndex::ZERO,
             forgotten: vec![LogIndex::ZERO; members],
+            elections: 0,
+            exceptions: Exceptions::default(),
         }
     }
 
     /// The group in force at a member.
     pub(crate) fn group(&self, member: usize) -> Group {
-        self.groups.get(self.pages[member].group()).group
+        self.groups.get(self.members[member].group()).group
     }
 
     /// The members whose disks hold the entry, or held it before damage that they are in doubt about.
     pub(crate) fn durable_copies(&self, index: LogIndex, slot: Slot) -> Members {
-        self.members(|page| page.vouches_for(index, Some(slot)))
+        self.members_where(|replica| replica.vouches_for(index, Some(slot)))
     }
 
     /// The members for which something holds.
-    pub(crate) fn members(&self, which: impl Fn(&Page) -> bool) -> Members {
-        let pages = self.pages.iter().enumerate();
-        pages.filter_map(|(member, page)| which(page).then_some(member)).collect()
+    pub(crate) fn members_where(&self, which: impl Fn(&ShadowMember) -> bool) -> Members {
+        let members = self.members.iter().enumerate();
+        members.filter_map(|(member, replica)| which(replica).then_some(member)).collect()
     }
 
     /// Every log that there is: the members' logs in memory and on disk, and the committed log.
-    fn logs(&self) -> impl Iterator<Item = &[Slot]> {
-        let members = self.pages.iter().flat_map(|page| [page.current_log(), &page.durable]);
+    pub(super) fn logs(&self) -> impl Iterator<Item = &[Slot]> {
+        let members =
+            self.members.iter().flat_map(|replica| [replica.current_log(), &replica.durable]);
         members.chain([&self.committed[..]])
     }
 
     /// The members that would vote for a candidate, as far as logs decide.
-    pub(crate) fn willing_voters(&self, candidate: &Page) -> Members {
-        self.members(|voter| !voter.abstains() && voter.last() <= candidate.last())
-    }
-
-    /// Whether a member's machine may be replaced by one with an empty disk. No leader may count on what
-    /// the member has. No member that still goes by a group with this one may be able to win an election
-    /// with the vote of a member that has forgotten everything. To remove the member is not enough, since
-    /// the members that have not heard of its removal could elect one of themselves.
-    ///
-    /// Nor may the members that have forgotten everything and those that are far behind be a quorum of
-    /// any group that there was. A leader sends the log from its beginning to one of them that returns.
-    /// That member then goes by each of these groups in turn, and the others could elect it. Any member
-    /// may crash at any time, and then know only what is on its disk.
-    pub(crate) fn may_replace(&self, member: usize) -> bool {
-        if self.logs().any(|log| self.elects_anew(member, log)) {
-            return false;
-        }
-        let others = self.pages.iter().enumerate().filter(|(other, _)| *other != member);
-        others.map(|(_, page)| page).all(|page| {
-            let leads = page.running && page.state.role == Role::Leader;
-            let counts = leads && self.possible_groups(page).any(|group| group.contains(member));
-            let commit = page.state.commit;
-            let elected = [page.current_log(), &page.durable]
-                .into_iter()
-                .any(|log| self.could_be_elected_by(member, log, commit));
-            !counts && !elected
-        })
-    }
-
-    /// Whether a member that has forgotten everything could be elected while a leader sends it this log
-    /// anew. Its voters would be other members that have forgotten everything, and those that are far
-    /// behind. Only the last entry under each group matters: with a shorter log the member wins fewer
-    /// votes.
-    fn elects_anew(&self, member: usize, log: &[Slot]) -> bool {
-        let is_last =
-            |end: &usize| log.get(*end).is_none_or(|next| next.group != log[end - 1].group);
-        (1..=log.len()).filter(is_last).any(|end| {
-            let last = last_of(&log[..end]);
-            let InForce { since, group } = self.groups.get(log[end - 1].group);
-            let since = since.max(FOUNDING);
-            let forgetful: Members =
-                (0..self.pages.len()).filter(|other| self.forgotten[*other] >= since).collect();
-            let forgetful = forgetful.with(member);
-            let votes = self.members(|voter| voter.last_after_crash() <= last).or(forgetful);
-            group.has_quorum(votes) && !group.electorate().and(forgetful).is_empty()
-        })
-    }
-
-    /// Whether a member with this log could win an election with the vote of `member`, which grants its
-    /// vote whatever it held before.
-    fn could_be_elected_by(&self, member: usize, log: &[Slot], commit: LogIndex) -> bool {
-        let last = last_of(log);
-        let votes = self.members(|voter| voter.last_after_crash() <= last).with(member);
-        self.groups_after(log, commit)
-            .any(|group| group.electorate().contains(member) && group.has_quorum(votes))
+    pub(crate) fn willing_voters(&self, candidate: &ShadowMember) -> Members {
+        self.members_where(|voter| !voter.abstains() && voter.last() <= candidate.last())
     }
 
     /// The group in force at a member, and those before it that a truncation could bring back.
-    pub(crate) fn possible_groups(&self, page: &Page) -> impl Iterator<Item = Group> {
-        let commit = if page.running { page.state.commit } else { page.durable_hard.commit };
-        self.groups_after(page.current_log(), commit)
+    pub(crate) fn possible_groups(&self, replica: &ShadowMember) -> impl Iterator<Item = Group> {
+        let commit =
+            if replica.running { replica.state.commit } else { replica.durable_hard.commit };
+        self.groups_after(replica.current_log(), commit)
     }
 
     /// The groups that a log has come to, and may come back to, if it is committed up to `commit`.
@@ -509,29 +462,29 @@ impl Books {
     /// The group whose disks have to hold the entry at `index` before the member may take it for
     /// committed, and the members whose disks do hold it.
     pub(crate) fn vouched_for(&self, change: &Change<'_>, index: LogIndex) -> (Group, Members) {
-        let page = &self.pages[change.member];
+        let replica = &self.members[change.member];
         // For every entry known to be committed, a quorum of the group that decided then was found to
         // hold it.
         let known = index.0 as usize <= self.committed.len();
         let group = if known { self.committed_by } else { change.decided_by(&self.groups) };
-        let copies = slot_at(&page.log, index)
+        let copies = slot_at(&replica.log, index)
             .map_or(Members::default(), |slot| self.durable_copies(index, slot));
         (self.groups.get(group).group, copies)
     }
 
     pub(crate) fn crash(&mut self, member: usize) {
-        let page = &mut self.pages[member];
-        page.running = false;
-        page.log.clear();
-        page.unsubmitted = None;
+        let replica = &mut self.members[member];
+        replica.running = false;
+        replica.log.clear();
+        replica.unsubmitted = None;
     }
 
     /// The member's machine is gone, and another one with an empty disk takes its place.
     pub(crate) fn replace(&mut self, member: usize) {
         let longest = self.logs().map(<[Slot]>::len).max();
         self.forgotten[member] = LogIndex(longest.unwrap_or(0) as u64);
-        let node = self.pages[member].node;
-        self.pages[member] = Page { was_replaced: true, ..Page::blank(node) };
+        let node = self.members[member].node;
+        self.members[member] = ShadowMember { was_replaced: true, ..ShadowMember::blank(node) };
     }
 
     /// Reads what a member that has just started found on its disk.
@@ -543,8 +496,11 @@ impl Books {
     ) -> Result<Recovered, Violation> {
         let view = started.view();
         let base = view.log.base();
-        let prefix =
-            snapshot_consistent::replaced_entries(&self.committed, self.pages[member].node, &view)?;
+        let prefix = snapshot_consistent::replaced_entries(
+            &self.committed,
+            self.members[member].node,
+            &view,
+        )?;
         let mut log = Vec::with_capacity(view.log.last_index().0 as usize);
         log.extend_from_slice(prefix);
         extend(&mut log, &mut self.groups, member, started, view.log.last_index())?;
@@ -557,35 +513,35 @@ impl Books {
     /// The number of entries on the disk that a crash could not touch: all but those that the batch under
     /// way was about to replace.
     pub(crate) fn untouched(&self, member: usize) -> usize {
-        let page = &self.pages[member];
-        let replaced = page.flight.as_ref().and_then(|flight| flight.entries.as_ref());
-        replaced.map_or(page.durable.len(), |(first, _)| page.durable.len().min(*first))
+        let replica = &self.members[member];
+        let replaced = replica.flight.as_ref().and_then(|flight| flight.entries.as_ref());
+        replaced.map_or(replica.durable.len(), |(first, _)| replica.durable.len().min(*first))
     }
 
     pub(crate) fn boot(&mut self, member: usize, recovered: Recovered, clean: bool) {
         let untouched = self.untouched(member);
-        let page = &mut self.pages[member];
+        let replica = &mut self.members[member];
         let Recovered { log, hard, base, abstains, doubtful } = recovered;
-        page.damage = page.damage.map(Damage::after_start);
-        page.doubtful = page.doubtful.max(doubtful);
-        let common = common_prefix(&page.durable, &log);
+        replica.damage = replica.damage.map(Damage::after_start);
+        replica.doubtful = replica.doubtful.max(doubtful);
+        let common = common_prefix(&replica.durable, &log);
         if abstains && common < untouched {
-            page.lost.push(page.durable[..untouched].to_vec());
+            replica.lost.push(replica.durable[..untouched].to_vec());
         }
-        page.unsubmitted = None;
+        replica.unsubmitted = None;
         if clean {
-            page.durable.clone_from(&log);
-            page.durable_hard = hard;
+            replica.durable.clone_from(&log);
+            replica.durable_hard = hard;
         } else {
             // Some of the entries that the member read are in the page cache alone: only those that were
             // known to be on the disk before are on it.
-            page.durable.truncate(common);
+            replica.durable.truncate(common);
             // The other entries reach the disk together with the next batch.
-            page.unsubmitted = (common < log.len()).then_some(common);
+            replica.unsubmitted = (common < log.len()).then_some(common);
         }
-        page.running = true;
-        page.flight = None;
-        page.state = State {
+        replica.running = true;
+        replica.flight = None;
+        replica.state = State {
             term: hard.term,
             vote: hard.vote,
             base,
@@ -593,30 +549,30 @@ impl Books {
             abstains,
             ..State::BLANK
         };
-        page.log = log;
+        replica.log = log;
     }
 
     /// The disk has carried a batch out.
     pub(crate) fn completed(&mut self, member: usize, token: u64, clean: bool) {
-        let page = &mut self.pages[member];
-        let flight = page.flight.take().expect("what completes was submitted");
+        let replica = &mut self.members[member];
+        let flight = replica.flight.take().expect("what completes was submitted");
         assert_eq!(flight.token, token, "one batch is under way at a time");
         if !clean {
             // The write that makes the disk clean puts these entries on it, too: they count with a later
             // batch.
             if let Some((first, _)) = flight.entries {
-                page.changed_after(first);
+                replica.changed_after(first);
             }
             return;
         }
         if let Some((first, entries)) = flight.entries {
-            page.durable.truncate(first);
-            page.durable.extend(entries);
+            replica.durable.truncate(first);
+            replica.durable.extend(entries);
         }
-        page.durable_hard = flight.hard;
+        replica.durable_hard = flight.hard;
     }
 
-    /// Brings a member's page up to date, and says what changed.
+    /// Brings a member's shadow up to date, and says what changed.
     pub(crate) fn update<'a>(
         &mut self,
         step: &Step,
@@ -625,21 +581,21 @@ impl Books {
         let member = step.node.index();
         let view = node.member.view();
         let booted = crate::nodes::is_boot(step);
-        let (before, group_before) = (self.pages[member].state, self.pages[member].group());
+        let (before, group_before) = (self.members[member].state, self.members[member].group());
         let after = State::of(&node.member);
         let first_changed =
             if booted { node.activity.changed_from } else { self.follow(member, node, &view)? };
-        let page = &mut self.pages[member];
-        page.state = after;
+        let replica = &mut self.members[member];
+        replica.state = after;
         if let Some(batch) = node.activity.submitted {
-            page.submitted(batch.0);
+            replica.submitted(batch.0);
         }
         Ok(Change {
             member,
             before,
             after,
             group_before,
-            group: page.group(),
+            group: replica.group(),
             configuration: view.configuration,
             snapshot: view.snapshot,
             progress: view.progress,
@@ -659,22 +615,24 @@ impl Books {
         node: &MemberNode,
         view: &ProtocolView<'_>,
     ) -> Result<Option<LogIndex>, Violation> {
-        let Books { pages, groups, committed, .. } = self;
-        let page = &mut pages[member];
+        let ShadowCluster { members, groups, committed, .. } = self;
+        let replica = &mut members[member];
         let mut first_changed = node.activity.changed_from;
-        if view.log.base() > page.state.base && !snapshot_consistent::has_base(&page.log, view) {
-            let prefix = snapshot_consistent::replaced_entries(committed, page.node, view)?;
-            let kept = common_prefix(&page.log, prefix);
-            page.log.truncate(kept);
-            page.log.extend_from_slice(&prefix[kept..]);
-            page.changed_after(kept);
-            extend(&mut page.log, groups, member, &node.member, view.log.last_index())?;
+        if view.log.base() > replica.state.base
+            && !snapshot_consistent::has_base(&replica.log, view)
+        {
+            let prefix = snapshot_consistent::replaced_entries(committed, replica.node, view)?;
+            let kept = common_prefix(&replica.log, prefix);
+            replica.log.truncate(kept);
+            replica.log.extend_from_slice(&prefix[kept..]);
+            replica.changed_after(kept);
+            extend(&mut replica.log, groups, member, &node.member, view.log.last_index())?;
             first_changed = Some(LogIndex(kept as u64 + 1));
         } else if let Some(first) = first_changed {
             let kept = first.previous().0 as usize;
-            page.log.truncate(kept);
-            extend(&mut page.log, groups, member, &node.member, view.log.last_index())?;
-            page.changed_after(kept);
+            replica.log.truncate(kept);
+            extend(&mut replica.log, groups, member, &node.member, view.log.last_index())?;
+            replica.changed_after(kept);
         }
         Ok(first_changed)
     }
@@ -682,11 +640,12 @@ impl Books {
     /// Records the entries that the step has committed and acknowledged, once no invariant has refused
     /// the step.
     pub(crate) fn record_committed(&mut self, change: &Change<'_>) {
-        let page = &self.pages[change.member];
+        let replica = &self.members[change.member];
+        self.elections += u64::from(change.became(Role::Leader));
         let known = self.committed.len();
         let commit = change.after.commit.0 as usize;
         if commit > known {
-            self.committed.extend_from_slice(&page.log[known..commit]);
+            self.committed.extend_from_slice(&replica.log[known..commit]);
             self.committed_by = change.decided_by(&self.groups);
         }
         for answer in &change.activity.answers {
@@ -702,7 +661,7 @@ fn extend(
     member: usize,
     source: &Member,
     last: LogIndex,
-) -> Result<(), Violation> {
+) -> Checked {
     for index in (log.len() as u64 + 1..=last.0).map(LogIndex) {
         let entry = source.entry(index).expect("the log has all entries to its end");
         let mut group = log.last().map_or(GroupId::default(), |slot| slot.group);

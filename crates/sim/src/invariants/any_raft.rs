@@ -1,0 +1,41 @@
+//! Shows quorate's members to the invariants that hold for [any Raft](crate::consensus).
+
+use super::shadow::{Change, InForce, ShadowCluster};
+use super::{Checked, Context, Event, Invariant, ensure};
+use crate::consensus::{Judge, log_matching, monotonic_term_and_vote};
+
+impl Invariant for Judge {
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+        if change.is_quiet() {
+            return Ok(());
+        }
+        self.check(&change.of_consensus(shadow), &shadow.committed)
+    }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        match event {
+            Event::Replaced => {
+                self.forget(run.step.node);
+                check_replacement(run.shadow, run.member())
+            }
+            Event::End => {
+                let logs =
+                    run.shadow.members.iter().map(|replica| (replica.node, &replica.log[..]));
+                log_matching::check_fully(&Vec::from_iter(logs))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// A member whose disk was replaced has forgotten its votes, so it may not belong to the group.
+pub(super) fn check_replacement(shadow: &ShadowCluster, member: usize) -> Checked {
+    let group = shadow.committed.last().map_or(Default::default(), |slot| slot.group);
+    let InForce { since, group } = shadow.groups.get(group);
+    ensure(!group.contains(member), monotonic_term_and_vote::NAME, || {
+        format!(
+            "n{member} gets an empty disk, with which it forgets its votes, though it belongs to \
+             the group {group} of entry {since}"
+        )
+    })
+}

@@ -1,0 +1,100 @@
+//! What an invariant implements, and what it may look at.
+
+use quorate_vfs::MemDisk;
+
+use super::shadow::{Change, ShadowCluster};
+use crate::consensus::Violation;
+use crate::engine::Step;
+use crate::nodes::{ClusterNode, ClusterView, MemberNode};
+use crate::phase::Phase;
+use crate::schedule::Schedule;
+
+pub(crate) type Checked = Result<(), Violation>;
+
+/// An invariant implements the methods that it needs. One that needs only `check`, and remembers
+/// nothing, is a plain function.
+pub(super) trait Invariant {
+    /// Judges a member's step by what it changed.
+    fn check(&mut self, _: &Change<'_>, _: &ShadowCluster) -> Checked {
+        Ok(())
+    }
+
+    /// Judges the same step with a look at the member itself, once every `check` has passed.
+    fn inspect(&mut self, _: &MemberStep<'_>, _: &Context<'_>) -> Checked {
+        Ok(())
+    }
+
+    fn on(&mut self, _: Event<'_>, _: &Context<'_>) -> Checked {
+        Ok(())
+    }
+}
+
+/// A running member after one of its steps.
+#[derive(Clone, Copy)]
+pub(super) struct MemberStep<'a> {
+    pub(super) change: &'a Change<'a>,
+    pub(super) node: &'a MemberNode,
+    pub(super) disk: &'a MemDisk,
+}
+
+/// What else happens in a run. All but the last two concern the node of [`Context::step`].
+#[derive(Clone, Copy)]
+pub(crate) enum Event<'a> {
+    /// The shadow is still as before the start. `check` and `inspect` follow.
+    Started(&'a MemberNode),
+    /// The member refuses to start, for this reason.
+    Refused(&'a str),
+    /// The member has crashed, lost power or halted.
+    Stopped,
+    /// A machine with an empty disk has taken the member's place.
+    Replaced,
+    Damaged,
+    /// A step of any node that is no member.
+    ClientStep(&'a ClusterNode),
+    /// The cluster has come to rest in a quiet phase.
+    AtRest,
+    /// The cluster has recovered. This is the time for full scans.
+    End,
+}
+
+/// The run after its latest step.
+pub(crate) struct Context<'a> {
+    pub(crate) step: &'a Step,
+    #[allow(dead_code)]
+    pub(crate) phase: Phase,
+    pub(crate) schedule: &'a Schedule,
+    pub(crate) shadow: &'a ShadowCluster,
+    pub(crate) cluster: &'a dyn ClusterView,
+    pub(crate) history: &'a [quorate_history::Event],
+}
+
+impl Context<'_> {
+    /// The index of the node that took the step.
+    pub(super) fn member(&self) -> usize {
+        self.step.node.index()
+    }
+}
+
+impl<F: Fn(&Change<'_>, &ShadowCluster) -> Checked> Invariant for F {
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+        self(change, shadow)
+    }
+}
+
+/// The list of invariants is made of pairs, so that a method which does nothing costs nothing.
+impl<A: Invariant, B: Invariant> Invariant for (A, B) {
+    #[inline(always)]
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+        self.0.check(change, shadow).and_then(|()| self.1.check(change, shadow))
+    }
+
+    #[inline(always)]
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        self.0.inspect(step, run).and_then(|()| self.1.inspect(step, run))
+    }
+
+    #[inline(always)]
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        self.0.on(event, run).and_then(|()| self.1.on(event, run))
+    }
+}

@@ -26,6 +26,7 @@ pub mod scenario;
 pub mod schedule;
 mod sent_requests;
 pub mod shrink;
+mod time_bounds;
 
 /// Quorate's members and their clients in a simulated world, run by a schedule.
 pub mod cluster {

@@ -2,38 +2,37 @@
 //! (etcd's strict reconfiguration).
 //!
 //! The cluster would stand still until a missing member returns. In a run they all do, so that no client sees
-//! more than a pause. Time is counted in the leader's heartbeats, as in [`steps_down`](super::steps_down).
+//! more than a pause.
 
 use super::group::{Group, Members};
 use super::reads_confirmed::ReadsConfirmed;
 use super::shadow::Change;
-use super::steps_down::StepsDown;
 use super::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
+use crate::nodes::to_node;
 
 pub(super) const NAME: &str = "KeepsQuorum";
 pub(super) const STATEMENT: &str = "a leader removes no live voter without which it has no quorum";
 
-/// Also runs the two invariants that know whom a leader has heard.
-pub(super) struct KeepsQuorum(StepsDown, ReadsConfirmed);
+/// Also runs the invariant that knows who has just answered a leader.
+pub(super) struct KeepsQuorum(ReadsConfirmed);
 
 impl KeepsQuorum {
     pub(super) fn new(members: usize) -> KeepsQuorum {
-        KeepsQuorum(StepsDown::new(members), ReadsConfirmed::new(members))
+        KeepsQuorum(ReadsConfirmed::new(members))
     }
 }
 
 impl Invariant for KeepsQuorum {
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
-        let (KeepsQuorum(steps_down, reads), change) = (self, step.change);
+        let (KeepsQuorum(reads), change) = (self, step.change);
         if !is_leader(change.before.role) && !is_leader(change.after.role) {
             return Ok(());
         }
-        let (leader, patience) = (change.member, step.node.patience());
         let groups = [change.group_before, change.group].map(|id| run.shadow.groups.get(id).group);
         if change.group != change.group_before {
-            check(change, groups, reads.live(leader), steps_down.heard(leader, patience))?;
+            let heard = step.node.monitor.heard().map(|peer| to_node(peer).index()).collect();
+            check(change, groups, reads.live(change.member), heard)?;
         }
-        steps_down.check(run.step.cause, change, groups[1], patience)?;
         reads.check(change, groups)
     }
 }

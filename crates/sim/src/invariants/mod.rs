@@ -44,9 +44,9 @@ mod shadow;
 mod snapshot_consistent;
 mod specification;
 mod starts_again;
-mod steps_down;
 mod stops_for_its_disk;
 pub(crate) mod stores_agree;
+mod time_bounds;
 mod watch_prefix;
 mod within_limits;
 
@@ -120,9 +120,10 @@ invariants! { |schedule, members|
     watch_prefix => watch_prefix::WatchPrefix::new(schedule);
     as_documented => as_documented::AsDocumented::new(members, schedule.cluster.token_ttl().as_nanos());
     place_kept => place_kept::PlaceKept;
-    keeps_quorum, steps_down, reads_confirmed => keeps_quorum::KeepsQuorum::new(members);
+    keeps_quorum, reads_confirmed => keeps_quorum::KeepsQuorum::new(members);
     specification => specification::Specification::default();
     bounded_steps => bounded_steps::BoundedSteps::new(schedule);
+    time_bounds => time_bounds::TimeBounds;
     lost_disk => lost_disk::LostDisk::new(NoiseSeed(schedule.noise_seed.0));
 }
 

@@ -26,6 +26,7 @@ use super::streams::Streams;
 use super::{settings, trace_message};
 use crate::engine::{Input, Io, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
 use crate::schedule::{MessageKind, Schedule, StepsPlan};
+use crate::time_bounds::{Monitor, Settings};
 
 /// How often a member looks after its store.
 const UPKEEP: Nanos = Nanos::from_millis(200);
@@ -46,6 +47,7 @@ pub(crate) struct MemberNode {
     /// The request that this step began with.
     opened: Option<RequestToken>,
     milestones: Milestones,
+    pub(crate) monitor: Monitor,
     election_timeout: Nanos,
     heartbeat: Nanos,
     housekeeping: Nanos,
@@ -57,10 +59,6 @@ pub(crate) struct MemberNode {
     is_alarmed: bool,
     /// The last entry that the member had applied before this step.
     applied_before: LogIndex,
-    /// The time after which the member answers each request, if only to say that the time is over.
-    request_timeout: Nanos,
-    /// The oldest request if its time was over when the member looked after its store last.
-    overdue: Option<RequestToken>,
     /// What is wrong with an answer that the member gave, or owes, if something is.
     pub(crate) wrong_answer: Option<String>,
 }
@@ -86,8 +84,6 @@ struct Session {
     asked_at: LogIndex,
     /// The member's clock when the request arrived.
     asked_when: u64,
-    /// Whether the answer may take as long as the store is large.
-    reads_all: bool,
     /// Whether the member answers only clients with permission. It does, except for renewals of leases and
     /// questions about them.
     is_judged: bool,
@@ -270,6 +266,13 @@ impl MemberNode {
         let first_request_id = drawn >> 32 << 32;
         let config = settings::config(schedule, node, founds, first_request_id);
         let now = to_time(io.now());
+        let settings = Settings {
+            config: config.clone(),
+            heartbeat: plan.heartbeat.as_nanos(),
+            housekeeping: plan.read_retry.as_nanos() / 2,
+            upkeep: UPKEEP.as_nanos(),
+            work_pause: COMPACTION.as_nanos(),
+        };
         let (mut member, report) = Member::start(config, io.disk(), now)
             .map_err(|error| (no_start(&error), error.to_string()))?;
         member.set_step_limit(schedule.steps().map_or(u32::MAX, |steps| steps.limit).into());
@@ -296,6 +299,7 @@ impl MemberNode {
         }
         let mut booted = MemberNode {
             milestones: Milestones::of(&member),
+            monitor: Monitor::new(settings, now),
             member,
             activity: Activity {
                 unreadable: report.damaged_snapshots.into_iter().map(|found| found.file).collect(),
@@ -314,18 +318,10 @@ impl MemberNode {
             is_short_of_space: false,
             is_alarmed: false,
             applied_before: LogIndex::ZERO,
-            request_timeout: plan.request_timeout,
-            overdue: None,
             wrong_answer: None,
         };
         booted.carry_out(io);
         Ok(booted)
-    }
-
-    /// How many heartbeats a leader may send without a quorum. At the end of each election timeout the leader
-    /// looks which members it has heard since the last one, so two of these timeouts may pass.
-    pub(crate) fn patience(&self) -> u64 {
-        2 * self.election_timeout.as_nanos() / self.heartbeat.as_nanos() + 2
     }
 
     /// Whether the member has refused writes since it is full, and the other members do not know that. Etcd's
@@ -351,9 +347,6 @@ impl MemberNode {
         self.activity.advance_clock(now);
         self.applied_before = self.member.applied();
         self.opened = None;
-        if matches!(input, Input::Timer(timer) if from_timer_id(timer) == Timer::Upkeep) {
-            self.look_for_overdue();
-        }
         let input = match input {
             Input::Message { message: Message::Peer(message), .. } => {
                 if let PeerMessage::Raft { message, .. } = &message {
@@ -409,6 +402,7 @@ impl MemberNode {
         }
         // Invariants read the store between steps, which its meter counts too.
         let before = self.member.work_done();
+        self.monitor.note_input(now, &input, &self.member);
         self.member.handle(now, input, io.contents());
         self.activity.work += self.member.work_done() - before;
         let Some(steps) = self.steps else { return };
@@ -470,7 +464,6 @@ impl MemberNode {
             asked,
             asked_at: self.member.applied(),
             asked_when: self.activity.now,
-            reads_all: matches!(request, Request::Hash | Request::HashKv(_)),
             is_judged: !matches!(
                 request,
                 Request::Lease(LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. })
@@ -480,19 +473,6 @@ impl MemberNode {
         };
         self.sessions.insert(token, session);
         token
-    }
-
-    /// Looks for a request whose time was over at the last look as well. After a pause a member looks after its
-    /// store and after its requests in any order.
-    fn look_for_overdue(&mut self) {
-        let deadline = self.activity.now.saturating_sub(self.request_timeout.as_nanos());
-        let oldest = self.sessions.iter().find(|(_, session)| !session.reads_all);
-        let overdue = oldest.filter(|(_, session)| session.asked_when < deadline);
-        let overdue = overdue.map(|(token, _)| *token);
-        if overdue.is_some() && overdue == self.overdue {
-            self.wrong_answer = Some("a member has not answered a request in its time".to_owned());
-        }
-        self.overdue = overdue;
     }
 
     /// Compares a refusal with the store. If the member has applied more than one entry in this step, another one
@@ -511,6 +491,7 @@ impl MemberNode {
     fn carry_out(&mut self, io: &mut Io<'_, Message>) {
         let is_moment_awaited = io.is_moment_awaited();
         while let Some(output) = self.member.poll() {
+            self.monitor.note_output(&output);
             if is_moment_awaited {
                 moments::of_output(&output, &self.member, io);
             }
@@ -570,6 +551,7 @@ impl MemberNode {
                         Timer::Compaction => self.pause(),
                         Timer::Watches => WATCHES,
                     };
+                    self.monitor.note_timer(timer, after.as_nanos());
                     io.set_timer(to_timer_id(timer), after);
                 }
                 Output::Disk { batch, operations } => {
@@ -582,6 +564,7 @@ impl MemberNode {
                 }
             }
         }
+        self.monitor.check(&self.member);
         self.note_scans();
         self.activity.changed_from = self.member.take_changed_from();
         if let Some(first) = self.activity.changed_from.filter(|_| is_moment_awaited) {
@@ -741,13 +724,10 @@ pub(crate) fn to_time(now: LocalTime) -> Time {
     Time(now.as_nanos())
 }
 
-/// The timer for a leader's next heartbeats.
-pub(crate) const HEARTBEAT_TIMER: TimerId = TimerId(1);
-
 fn to_timer_id(timer: Timer) -> TimerId {
     TimerId(match timer {
         Timer::Election => 0,
-        Timer::Heartbeat => HEARTBEAT_TIMER.0,
+        Timer::Heartbeat => 1,
         Timer::Housekeeping => 2,
         Timer::Jitter => 3,
         Timer::Upkeep => 4,

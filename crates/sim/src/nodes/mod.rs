@@ -50,8 +50,7 @@ pub(crate) use locker::{LockerNode, Loss};
 #[cfg(test)]
 pub(crate) use member::Answer;
 pub(crate) use member::{
-    Activity, HEARTBEAT_TIMER, MemberNode, Parcel, Reply, RequestKind, from_timer_id, to_node,
-    to_raft_id, to_time,
+    Activity, MemberNode, Parcel, Reply, RequestKind, from_timer_id, to_node, to_raft_id, to_time,
 };
 pub use message::Message;
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};

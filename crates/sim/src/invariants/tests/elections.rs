@@ -1,13 +1,9 @@
 //! Terms, votes and candidates.
 
 use quorate_raft::{LogIndex, Role, Term};
-use quorate_spec::trace;
 
-use super::super::steps_down::{self, StepsDown};
 use super::super::{candidate_term_not_in_log, message_term, more_up_to_date};
 use super::*;
-use crate::engine::Cause;
-use crate::nodes::HEARTBEAT_TIMER;
 
 #[test]
 fn more_up_to_date_reports_a_vote_for_a_candidate_that_lacks_a_committed_entry() {
@@ -93,39 +89,4 @@ fn candidate_term_not_in_log_accounts_for_members_with_another_group() {
     shadow.members[2].log.truncate(1);
     let open = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
     assert_reports(open, candidate_term_not_in_log::NAME, "in which [n1 n2] may still elect n1");
-}
-
-#[test]
-fn steps_down_reports_a_leader_that_goes_on_without_a_quorum() {
-    let shadow = shadow(&[&[1], &[1], &[1]]);
-    let group = Group::of(&voters(&[0, 1, 2]));
-    let leads = || {
-        let mut made = Made::into_role(&shadow, 0, Role::Leader, 1);
-        made.before = made.after;
-        made
-    };
-    let mut answered = leads();
-    let body = trace::Body::Accepted { matched: 1 };
-    answered.activity.received =
-        Some(trace::Event::Receive { from: 1, message: trace::Message { term: 1, body } });
-    let message = Cause::Message { from: NodeId(1), number: 0 };
-    let heartbeat = Cause::Timer(HEARTBEAT_TIMER);
-    let mut invariant = StepsDown::new(3);
-    for _ in 0..5 {
-        assert_eq!(invariant.check(message, &answered.change(), group, 3), Ok(()));
-        assert_eq!(invariant.check(heartbeat, &leads().change(), group, 3), Ok(()));
-    }
-    for _ in 0..2 {
-        assert_eq!(invariant.check(heartbeat, &leads().change(), group, 3), Ok(()), "it may wait");
-    }
-    let goes_on = invariant.check(heartbeat, &leads().change(), group, 3);
-    assert_reports(
-        goes_on,
-        steps_down::NAME,
-        "n0 still leads 3 heartbeats after it heard a quorum",
-    );
-    // n0 has crashed meanwhile, and was elected again.
-    let wins = Made::into_role(&shadow, 0, Role::Leader, 2);
-    assert_eq!(invariant.check(message, &wins.change(), group, 3), Ok(()));
-    assert_eq!(invariant.check(heartbeat, &leads().change(), group, 3), Ok(()), "it begins anew");
 }

@@ -8,7 +8,7 @@ use crate::engine::Cause;
 use crate::nodes::Parcel;
 use crate::schedule::LimitsPlan;
 
-const NOTHING_HEARD: Cause = Cause::Timer(crate::nodes::HEARTBEAT_TIMER);
+const NOTHING_HEARD: Cause = Cause::Timer(crate::engine::TimerId(1));
 
 fn limits() -> LimitsPlan {
     LimitsPlan {

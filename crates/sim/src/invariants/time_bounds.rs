@@ -1,0 +1,15 @@
+//! TimeBounds: reports what a member's [monitor](crate::time_bounds) has found.
+
+use super::{Checked, Context, Invariant, MemberStep, Violation};
+
+pub(super) const NAME: &str = "TimeBounds";
+pub(super) const STATEMENT: &str = "a member acts neither earlier nor later than its settings say";
+
+pub(super) struct TimeBounds;
+
+impl Invariant for TimeBounds {
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let Some(violation) = step.node.monitor.violation() else { return Ok(()) };
+        Err(Violation { invariant: NAME, message: format!("{} {violation}", run.step.node) })
+    }
+}

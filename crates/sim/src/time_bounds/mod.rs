@@ -1,0 +1,155 @@
+//! Checks that a member acts neither too early nor too late, also while faults run.
+//!
+//! A monitor sees one member's inputs and outputs for one life. It notes since when the conditions of
+//! each of the [`promises`] have held, and the [`clock`] compares that with the promise's bounds. All
+//! promises are local: they count from what has reached the member, so that lost messages, partitions
+//! and split votes need no allowance, and no bound depends on chance.
+
+mod clock;
+mod elections;
+mod expiry;
+mod messages;
+mod promises;
+mod replication;
+mod requests;
+#[cfg(test)]
+mod tests;
+mod watches;
+
+use quorate_member::{Input, Member, Output, PeerMessage, Time, Timer};
+use quorate_raft::NodeId;
+
+use self::clock::{Clock, Instant};
+use self::promises::Promise;
+pub(crate) use self::promises::Settings;
+
+/// The monitor of one member.
+#[derive(Debug)]
+pub(crate) struct Monitor {
+    clock: Clock,
+    messages: messages::Messages,
+    elections: elections::Elections,
+    replication: replication::Replication,
+    requests: requests::Requests,
+    expiry: expiry::Expiry,
+    watches: watches::Watches,
+    /// The timer with which the step began.
+    timer: Option<Timer>,
+    last_upkeep: Instant,
+    /// When damage, a long write or an incoming snapshot last blocked the store.
+    blocked_at: Instant,
+    is_blocked: bool,
+    /// How often another member's store has replaced this one.
+    fetched: u64,
+    has_halted: bool,
+}
+
+impl Monitor {
+    pub(crate) fn new(settings: Settings, now: Time) -> Monitor {
+        Monitor {
+            clock: Clock::new(settings, now),
+            messages: messages::Messages::default(),
+            elections: elections::Elections::default(),
+            replication: replication::Replication::default(),
+            requests: requests::Requests::default(),
+            expiry: expiry::Expiry::default(),
+            watches: watches::Watches::default(),
+            timer: None,
+            last_upkeep: Instant::default(),
+            blocked_at: Instant::default(),
+            is_blocked: false,
+            fetched: 0,
+            has_halted: false,
+        }
+    }
+
+    /// The first promise that the member broke, as a sentence without its subject.
+    pub(crate) fn violation(&self) -> Option<&str> {
+        self.clock.violation.as_deref()
+    }
+
+    /// The followers that a leader may still take for alive.
+    pub(crate) fn heard(&self) -> impl Iterator<Item = NodeId> {
+        self.elections.heard(&self.clock)
+    }
+
+    /// Notes an input before the member handles it.
+    pub(crate) fn note_input(&mut self, reading: Time, input: &Input, member: &Member) {
+        self.timer = if let Input::Timer(timer) = input { Some(*timer) } else { None };
+        self.clock.advance(reading, self.timer);
+        let now = self.clock.now;
+        if let Input::Peer(PeerMessage::Raft { message, .. }) = input {
+            self.elections.note_message(message, member, &self.clock, &mut self.messages);
+            self.replication.note_message(message, member, &self.clock, &mut self.messages);
+        }
+        self.replication.note_input(input, now);
+        self.requests.note_input(input, member, now);
+        self.expiry.note_input(input, now);
+        self.watches.note_input(input, now);
+    }
+
+    pub(crate) fn note_output(&mut self, output: &Output) {
+        match output {
+            Output::Send(message) => {
+                self.messages.note_sent(message);
+                self.replication.note_sent(message, self.clock.now);
+                self.requests.note_sent(message, self.clock.now);
+            }
+            Output::Reply { token, result } => {
+                self.requests.note_reply(*token, result.as_ref().err(), &mut self.clock);
+            }
+            Output::Watch { stream, result } => {
+                self.watches.note_response(*stream, result.as_ref().ok(), &mut self.clock);
+            }
+            Output::Halt(_) => self.has_halted = true,
+            Output::SetTimer(_) | Output::Disk { .. } => {}
+        }
+    }
+
+    /// Notes that the driver has set a timer for this many nanoseconds.
+    pub(crate) fn note_timer(&mut self, timer: Timer, after: u64) {
+        self.clock.set_timer(timer, after);
+    }
+
+    /// Checks the promises at the end of a step.
+    pub(crate) fn check(&mut self, member: &Member) {
+        let Monitor { clock, messages, .. } = self;
+        let (timer, is_damaged) = (self.timer.take(), member.damage().next().is_some());
+        let is_blocked =
+            is_damaged || member.store().is_in_long_write() || member.is_receiving_snapshot();
+        if std::mem::replace(&mut self.is_blocked, is_blocked) || is_blocked {
+            self.blocked_at = clock.now;
+        }
+        clock.check_not_late(Promise::Upkeep, self.last_upkeep);
+        self.elections.check(member, timer, clock, messages);
+        self.replication.check(member, timer, self.blocked_at, clock, messages);
+        self.expiry.note_step(member, clock.now);
+        messages.check(member, clock);
+        if let Some(timer @ (Timer::Heartbeat | Timer::Housekeeping | Timer::Upkeep)) = timer {
+            self.check_periodically(member, timer);
+        }
+        // A single member that has lost a record ignores all inputs while it writes that down.
+        let may_halt =
+            is_damaged && member.is_writing() && member.view().configuration.members().len() <= 1;
+        if self.has_halted || may_halt {
+            self.clock.violation = None;
+        }
+    }
+
+    /// Checks the promises that would cost too much at every step.
+    fn check_periodically(&mut self, member: &Member, timer: Timer) {
+        let (clock, fetched) = (&mut self.clock, member.health().fetched);
+        if std::mem::replace(&mut self.fetched, fetched) != fetched {
+            self.blocked_at = clock.now;
+            self.expiry.restart();
+        }
+        self.replication.check_followers(member, clock);
+        self.requests.check(member, timer, self.blocked_at, &self.elections, clock);
+        self.expiry.check(member, clock);
+        if timer == Timer::Upkeep {
+            self.last_upkeep = clock.now;
+            self.replication.check_snapshots(member, self.is_blocked, clock);
+            self.watches.check(member, self.blocked_at, clock);
+        }
+    }
+}

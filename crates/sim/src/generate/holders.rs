@@ -15,15 +15,15 @@ use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, PlannedOperat
 const UNNOTICED_JUMP: SignedNanos = SignedNanos::from_millis(1_100);
 /// A holder attaches at most this many keys to a lease one after the other, and renews it at most this
 /// often.
-const MOST_KEYS: u64 = 4;
-const MOST_RENEWALS: u64 = 5;
+const MAX_KEYS: u64 = 4;
+const MAX_RENEWALS: u64 = 5;
 /// The number of keys that a holder attaches right before it revokes a lease. A key that another client
 /// writes is no longer attached, so mostly none of the earlier keys is left.
 const LAST_KEYS: u64 = 3;
 /// The longest time that a holder waits before it attaches a key.
-const PAUSE: Nanos = Nanos::from_millis(60);
+const MAX_ATTACH_DELAY: Nanos = Nanos::from_millis(60);
 /// The number of leases that a holder lets run out together.
-const TOGETHER: u64 = 8;
+const LEASES_PER_BATCH: u64 = 8;
 
 /// How many clients hold leases in this run.
 pub(super) fn count(spec: &Spec, draw: Draw) -> u32 {
@@ -64,11 +64,11 @@ pub(super) fn draw(
             keys,
             who: Who { churn, nodes },
             stream: draw.stream("holder", u64::from(client), 0),
-            thought: Nanos::ZERO,
+            elapsed: Nanos::ZERO,
             operations: Vec::new(),
         };
         let mut habits = draw.stream("last-moment", u64::from(client), 0);
-        while plan.thought <= until && plan.operations.len() < spec.workload.operations as usize {
+        while plan.elapsed <= until && plan.operations.len() < spec.workload.operations as usize {
             if habits.chance(spec_of_holders.last_moment.0) {
                 plan.add_leases_until_the_last_moment(spec_of_holders, round_trip);
             } else {
@@ -89,7 +89,7 @@ struct Plan<'a> {
     keys: u32,
     who: Who<'a>,
     stream: Stream,
-    thought: Nanos,
+    elapsed: Nanos,
     operations: Vec<PlannedOperation>,
 }
 
@@ -103,19 +103,19 @@ impl Plan<'_> {
             Nanos::from_millis(100),
             Action::Lease(LeaseAction::Grant(lease, seconds)),
         );
-        for _ in 0..self.stream.below(MOST_KEYS + 1) {
-            self.attach_key(lease, PAUSE);
+        for _ in 0..self.stream.below(MAX_KEYS + 1) {
+            self.attach_key(lease, MAX_ATTACH_DELAY);
         }
         if self.stream.below(2) == 0 {
             self.add_operation(Nanos::ZERO, Action::Lease(LeaseAction::Keys(lease)));
         }
-        for _ in 0..self.stream.below(MOST_RENEWALS + 1) {
+        for _ in 0..self.stream.below(MAX_RENEWALS + 1) {
             // The holder waits for a third of the lease's time, as clients do, up to a little more than
             // all of it.
             let wait = self.stream.between(part(ttl, 5), ttl);
             self.add_operation(wait, Action::Lease(LeaseAction::KeepAlive(lease)));
             match self.stream.below(4) {
-                0 => self.attach_key(lease, PAUSE),
+                0 => self.attach_key(lease, MAX_ATTACH_DELAY),
                 1 => self.add_operation(
                     Nanos::from_millis(50),
                     Action::Lease(LeaseAction::TimeToLive(lease)),
@@ -146,10 +146,10 @@ impl Plan<'_> {
         let seconds = spec.ttl.draw(&mut self.stream);
         let grant = |lease| Action::Lease(LeaseAction::Grant(lease, seconds));
         let first = value(self.client, self.operations.len());
-        let leases = (first..).take(TOGETHER as usize).map(Lease);
+        let leases = (first..).take(LEASES_PER_BATCH as usize).map(Lease);
         leases.clone().for_each(|lease| self.add_operation(Nanos::ZERO, grant(lease)));
         // The grants have taken some of the first lease's time.
-        let taken = self.stream.between(Nanos::ZERO, round_trip * TOGETHER * 2);
+        let taken = self.stream.between(Nanos::ZERO, round_trip * LEASES_PER_BATCH * 2);
         let mut think = Nanos::from_secs(u64::from(seconds)).saturating_sub(taken);
         for lease in leases {
             let think = std::mem::replace(&mut think, Nanos::ZERO);
@@ -180,8 +180,8 @@ impl Plan<'_> {
     fn add_after(&mut self, think: Nanos, action: Action) {
         // Operations are written in whole microseconds.
         let think = Nanos::from_micros(think.as_nanos() / 1_000);
-        self.thought += think;
-        let member: NodeId = self.who.any_member(self.thought, &mut self.stream);
+        self.elapsed += think;
+        let member: NodeId = self.who.any_member(self.elapsed, &mut self.stream);
         self.operations.push(PlannedOperation { think, member, action });
     }
 }

@@ -11,10 +11,10 @@ const NAMES: u64 = 2;
 /// The number of turns that each locker has before it begins again.
 const TURNS: u32 = 5;
 /// The share of lockers that do not wait for answers that take longer than usual.
-const HASTY: u32 = 300_000;
-const MOST_WRITES: u64 = 3;
-const LONGEST_PACE: Nanos = Nanos::from_millis(60);
-const LONGEST_PATIENCE: Nanos = Nanos::from_millis(900);
+const HASTY_SHARE: u32 = 300_000;
+const MAX_WRITES: u64 = 3;
+const MAX_PACE: Nanos = Nanos::from_millis(60);
+const MAX_PATIENCE: Nanos = Nanos::from_millis(900);
 
 /// Draws the lockers. There are none where a lease may end early.
 pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<LockerPlan> {
@@ -43,10 +43,10 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<LockerPl
 
 /// The time that a hasty locker waits for an answer: mostly long enough for one that comes at once.
 fn haste(schedule: &Schedule, stream: &mut Stream) -> Option<Nanos> {
-    let is_hasty = stream.chance(HASTY);
-    let there_and_back = super::round_trip(schedule);
-    let most = schedule.cluster.client_timeout.min(there_and_back * 16);
-    let haste = stream.between(there_and_back.min(most), most);
+    let is_hasty = stream.chance(HASTY_SHARE);
+    let round_trip = super::round_trip(schedule);
+    let most = schedule.cluster.client_timeout.min(round_trip * 16);
+    let haste = stream.between(round_trip.min(most), most);
     is_hasty.then_some(haste)
 }
 
@@ -65,13 +65,12 @@ fn turn(stream: &mut Stream) -> Turn {
         1 | 2 => Wants::Lead,
         _ => Wants::Lock,
     };
-    let (is_patient, patience) =
-        (stream.below(4) > 0, stream.between(Nanos::ZERO, LONGEST_PATIENCE));
+    let (is_patient, patience) = (stream.below(4) > 0, stream.between(Nanos::ZERO, MAX_PATIENCE));
     Turn {
         wants,
         patience: if is_patient && wants != Wants::Observe { Nanos::ZERO } else { patience },
-        writes: stream.below(MOST_WRITES + 1) as u32,
-        pace: stream.between(Nanos::ZERO, LONGEST_PACE),
+        writes: stream.below(MAX_WRITES + 1) as u32,
+        pace: stream.between(Nanos::ZERO, MAX_PACE),
         ends: match stream.below(7) {
             0 => Ending::Die,
             1 => Ending::Sleep,

@@ -6,7 +6,7 @@ use crate::scenario::Spec;
 use crate::schedule::{Key, PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
 
 /// A watch begins at most this many revisions back or ahead.
-const FARTHEST: u64 = 30;
+const MAX_START_OFFSET: u64 = 30;
 
 pub(super) fn draw(spec: &Spec, draw: Draw, nodes: u32) -> Vec<WatcherPlan> {
     let present = is_present(spec, &mut draw.stream("watchers", 0, 0));
@@ -51,7 +51,7 @@ fn watch(keys: u32, stream: &mut Stream) -> PlannedWatch {
         1 => WatchedKeys::Range(other, first),
         _ => WatchedKeys::All,
     };
-    let (kind, far) = (stream.below(6), stream.below(FARTHEST + 1) as u32);
+    let (kind, far) = (stream.below(6), stream.below(MAX_START_OFFSET + 1) as u32);
     let passing = stream.chance(150_000);
     let start = match kind {
         0 | 1 => WatchStart::Now,

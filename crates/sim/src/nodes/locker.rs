@@ -1,4 +1,4 @@
-//! A client in the world that wants to hold a name, over and over, whatever happens.
+//! A client that acquires a lock or wins an election, again and again.
 //!
 //! The recipe ([`quorate_member::recipes`]) says which requests a locker has to send and which watches it has
 //! to wait for; this module carries them out. Once the locker holds the name, it writes a value that only the
@@ -26,11 +26,11 @@ use quorate_mvcc::{
 use serde_json::{Value as Json, json};
 
 use super::asking::Asking;
-use super::message::Message;
-use super::streams::{Frame, Line};
+use super::message::{Io, Message};
+use super::streams::{ClientStream, Frame};
 use super::translate::{lease, revision, to_watch, to_watch_response};
 use super::{ClientContext, PAUSE, world_time};
-use crate::engine::{Input, Io, Nanos, NodeId, TimerId};
+use crate::engine::{Input, Nanos, NodeId, TimerId};
 use crate::schedule::{Ending, LockerPlan, Schedule, Turn, Wants};
 
 const ADVANCE: TimerId = TimerId(0);
@@ -38,22 +38,22 @@ const TIMEOUT: TimerId = TimerId(1);
 const RENEW: TimerId = TimerId(2);
 const RENEWAL_TIMEOUT: TimerId = TimerId(3);
 const CHECK_CONNECTION: TimerId = TimerId(4);
-const PATIENCE: TimerId = TimerId(5);
+const GIVE_UP: TimerId = TimerId(5);
 
 /// How long a locker waits before it asks again.
 const BACKOFF: Nanos = Nanos::from_millis(30);
 /// The lowest of the lockers' client numbers in the history, behind the numbers of all other clients.
 const FIRST_CLIENT: u64 = 20_000;
 /// How many clients each locker is in the history.
-const CLIENTS: u64 = 4;
+const CLIENTS_PER_LOCKER: u64 = 4;
 /// The lowest number of a locker's lease, behind those of all other clients' leases.
 const FIRST_LEASE: i64 = 1 << 32;
 /// More leases than one locker has in a run.
-const MOST_LEASES: i64 = 100_000;
+const MAX_LEASES: i64 = 100_000;
 /// The one watch of each of its streams.
 const WATCH: WatchId = WatchId(1);
 /// The room for a watch's responses, in bytes. A locker reads each response at once.
-const ROOM: u64 = 1 << 20;
+const WINDOW_BYTES: u64 = 1 << 20;
 
 /// A locker.
 #[derive(Debug)]
@@ -66,7 +66,7 @@ pub(crate) struct LockerNode {
     connections: u32,
     /// How often it went to another member.
     moves: u32,
-    doing: Doing,
+    state: State,
     /// The lock that it wants or gives back, as the history has it.
     operation: Option<OperationId>,
     asking: Asking,
@@ -103,14 +103,14 @@ pub(crate) struct Loss {
 }
 
 #[derive(Debug)]
-enum Doing {
+enum State {
     /// The locker does nothing until its next turn.
-    Resting,
+    Idle,
     /// The locker needs a lease.
-    Opening,
-    Wanting(Acquisition),
+    Granting,
+    Acquiring(Acquisition),
     Holding(Hold),
-    Leaving(Departure),
+    Releasing(Departure),
     Observing(Observation),
 }
 
@@ -127,21 +127,17 @@ struct Hold {
 /// A watch that is open until something happens.
 #[derive(Debug)]
 struct Waiting {
-    line: Line,
+    stream: ClientStream,
     operation: OperationId,
     request: WatchRequest,
 }
 
 fn client(locker: usize, number: u64) -> ClientId {
-    ClientId(FIRST_CLIENT + locker as u64 * CLIENTS + number)
+    ClientId(FIRST_CLIENT + locker as u64 * CLIENTS_PER_LOCKER + number)
 }
 
 impl LockerNode {
-    pub(crate) fn boot(
-        schedule: &Arc<Schedule>,
-        index: usize,
-        io: &mut Io<'_, Message>,
-    ) -> LockerNode {
+    pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> LockerNode {
         io.set_timer(ADVANCE, schedule.lockers[index].begin_at);
         LockerNode {
             schedule: Arc::clone(schedule),
@@ -150,7 +146,7 @@ impl LockerNode {
             leases: 0,
             connections: 0,
             moves: 0,
-            doing: Doing::Resting,
+            state: State::Idle,
             operation: None,
             asking: Asking::new(client(index, 1), TIMEOUT, 0, schedule),
             renewing: Asking::new(client(index, 2), RENEWAL_TIMEOUT, 1, schedule),
@@ -191,7 +187,7 @@ impl LockerNode {
     }
 
     fn lease(&self) -> LeaseId {
-        let number = FIRST_LEASE + self.index as i64 * MOST_LEASES + self.leases;
+        let number = FIRST_LEASE + self.index as i64 * MAX_LEASES + self.leases;
         LeaseId::from_wire(number).expect("it is not 0")
     }
 
@@ -202,35 +198,26 @@ impl LockerNode {
     /// Says why the locker is not at rest, if it is not. While no locker begins a turn, the turns under way
     /// have to come to their end.
     pub(crate) fn is_busy(&self) -> Option<String> {
-        let name = self.plan().name;
-        match self.doing {
-            Doing::Resting => None,
-            Doing::Wanting(_) => Some(format!(
-                "locker {} still waits for lock{name}, which nobody holds",
-                self.index
-            )),
-            _ => Some(format!("locker {} has not given lock{name} back", self.index)),
-        }
+        let what = match self.state {
+            State::Idle => return None,
+            State::Acquiring(_) => "still waits for",
+            _ => "has not released",
+        };
+        Some(format!("locker {} {what} lock{}", self.index, self.plan().name))
     }
 
-    /// Says what the locker lacks, if anything. Once the faults are over, every locker has to come to hold
-    /// the name that it wants, and to give it back.
+    /// Says what the locker lacks, if anything. Once the faults are over, every locker has to acquire
+    /// its lock, to write under it, and to release it.
     pub(crate) fn lacks(&self) -> Option<String> {
-        let name = self.plan().name;
-        match self.doing {
-            _ if !self.held_since_heal => {
-                Some(format!("locker {} has not come to hold lock{name}", self.index))
-            }
-            Doing::Resting => None,
-            _ => Some(format!("locker {} has not given lock{name} back", self.index)),
-        }
+        let never = || format!("locker {} has not acquired lock{}", self.index, self.plan().name);
+        self.is_busy().or_else(|| (!self.held_since_heal).then(never))
     }
 
     pub(crate) fn handle(
         &mut self,
         input: Input<Message>,
         run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         self.loss = None;
         match input {
@@ -258,8 +245,8 @@ impl LockerNode {
             }
             Input::Message { message: Message::Stream { connection, number, frame }, .. } => {
                 let Some(waiting) = &mut self.waiting else { return };
-                for frame in waiting.line.receive(connection, number, frame) {
-                    if self.is_over(&frame, run, io) {
+                for frame in waiting.stream.receive(connection, number, frame) {
+                    if self.ends_wait(&frame, run, io) {
                         return self.end_wait(run, io);
                     }
                 }
@@ -269,30 +256,30 @@ impl LockerNode {
     }
 
     /// Takes the next step of the turn.
-    fn advance(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
-        match &self.doing {
-            Doing::Resting => self.begin_turn(run, io),
-            Doing::Opening if self.has_session && self.turn().wants == Wants::Lead => {
+    fn advance(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        match &self.state {
+            State::Idle => self.begin_turn(run, io),
+            State::Granting if self.has_session && self.turn().wants == Wants::Lead => {
                 io.mark("session-used-again");
                 self.has_session = false;
                 self.compete(run, io);
                 self.advance(run, io);
             }
-            Doing::Opening => {
+            State::Granting => {
                 // An earlier request of unknown outcome may have granted a lease, which runs out by itself.
                 self.has_session = false;
                 self.leases += 1;
                 let (id, ttl) = (Some(self.lease()), Ttl(u64::from(self.plan().ttl)));
                 self.ask(Request::Lease(LeaseRequest::Grant { id, ttl }), run, io);
             }
-            Doing::Wanting(acquisition) => match acquisition.next() {
+            State::Acquiring(acquisition) => match acquisition.next() {
                 Step::Ask(request) => self.ask(request, run, io),
                 Step::Wait(watch) => {
                     io.mark("lock-waited-for");
                     self.waited_for = Some(watch.key.clone());
                     self.wait(watch, run, io);
                 }
-                Step::Done(Ok(place)) => self.begin_holding(place, run, io),
+                Step::Done(Ok(place)) => self.hold(place, run, io),
                 Step::Done(Err(error)) => {
                     io.mark("lock-lost-in-the-row");
                     let operation = self.operation.take().expect("it wants a lock");
@@ -300,13 +287,13 @@ impl LockerNode {
                     self.rest(BACKOFF, io);
                 }
             },
-            Doing::Holding(hold) => match self.next_request(hold, run.phase.is_healed()) {
+            State::Holding(hold) => match self.next_request(hold, run.phase.is_healed()) {
                 Some(request) => self.ask(request, run, io),
                 None => self.end_turn(run, io),
             },
-            Doing::Leaving(departure) => match departure.next() {
+            State::Releasing(departure) => match departure.next() {
                 Step::Ask(request) => self.ask(request, run, io),
-                Step::Wait(_) => unreachable!("who leaves waits for nobody"),
+                Step::Wait(_) => unreachable!("a release needs no watch"),
                 Step::Done(result) => {
                     let operation = self.operation.take().expect("it gives a lock back");
                     let now = world_time(io.now());
@@ -321,7 +308,7 @@ impl LockerNode {
                     self.rest(self.turn().pace, io);
                 }
             },
-            Doing::Observing(observation) => match observation.next() {
+            State::Observing(observation) => match observation.next() {
                 Step::Ask(request) => self.ask(request, run, io),
                 Step::Wait(watch) => self.wait(watch, run, io),
                 Step::Done(_) => self.rest(BACKOFF, io),
@@ -329,7 +316,7 @@ impl LockerNode {
         }
     }
 
-    fn begin_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn begin_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         if self.held_since_heal {
             return;
         }
@@ -339,20 +326,20 @@ impl LockerNode {
         self.turns += 1;
         (self.waited_for, self.asked_again_from) = (None, None);
         let is_bounded = self.turn().patience > Nanos::ZERO;
-        self.doing = match self.turn().wants {
+        self.state = match self.turn().wants {
             // In all other cases an observer competes for the name itself, so that there is a leader to
             // observe.
             Wants::Observe if is_bounded && !run.phase.is_healed() => {
-                io.set_timer(PATIENCE, self.turn().patience);
+                io.set_timer(GIVE_UP, self.turn().patience);
                 self.observed = None;
-                Doing::Observing(Observation::of(self.name()))
+                State::Observing(Observation::of(self.name()))
             }
-            _ => Doing::Opening,
+            _ => State::Granting,
         };
         self.advance(run, io);
     }
 
-    fn ask(&mut self, request: Request, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn ask(&mut self, request: Request, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let hasty = self.plan().haste.filter(|_| !run.phase.is_healed());
         self.asking.wait_for(hasty.unwrap_or(self.schedule.cluster.client_timeout));
         self.asking.ask(self.member(run), request, run.recorder, io);
@@ -366,7 +353,7 @@ impl LockerNode {
         &mut self,
         result: Result<Response, Error>,
         run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         if let Ok(response) = &result {
             self.header.revision = Some(revision(response.body.revision()));
@@ -380,25 +367,25 @@ impl LockerNode {
             answered_at.map(|revision| Loss { key: key.clone(), lease, asked_at, revision })
         };
         let mut pause = if failed { BACKOFF } else { Nanos::ZERO };
-        match &mut self.doing {
-            Doing::Resting => {}
-            Doing::Opening if failed => {}
-            Doing::Opening => self.compete(run, io),
-            Doing::Wanting(acquisition) => {
+        match &mut self.state {
+            State::Idle => {}
+            State::Granting if failed => {}
+            State::Granting => self.compete(run, io),
+            State::Acquiring(acquisition) => {
                 acquisition.answered(result);
                 if let Step::Done(Err(_)) = acquisition.next() {
                     self.loss = loss(acquisition.key());
                 }
             }
-            Doing::Holding(hold) => {
+            State::Holding(hold) => {
                 if hold.answered(result) {
                     io.mark("lock-found-lost");
                     self.loss = loss(&hold.place.key);
                 }
                 pause += self.turn().pace;
             }
-            Doing::Leaving(departure) => departure.answered(result),
-            Doing::Observing(observation) => {
+            State::Releasing(departure) => departure.answered(result),
+            State::Observing(observation) => {
                 let word = last_proclamation(&result);
                 let news = observation.answered(result);
                 if news.is_some() {
@@ -419,10 +406,10 @@ impl LockerNode {
     }
 
     /// Begins to compete for the name, now that the locker has a lease.
-    fn compete(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
-        io.set_timer(RENEW, self.renewal());
+    fn compete(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        io.set_timer(RENEW, self.renewal_interval());
         if self.turn().patience > Nanos::ZERO {
-            io.set_timer(PATIENCE, self.turn().patience);
+            io.set_timer(GIVE_UP, self.turn().patience);
         }
         let (name, id) = (self.name(), self.lease());
         let (wanted, with) = (Data::from(&name[..]), lease(Some(id)).unwrap_or_default());
@@ -432,7 +419,7 @@ impl LockerNode {
             self.asked_at = now;
         }
         self.operation = Some(run.recorder.invoke(now, client(self.index, 0), asked));
-        self.doing = Doing::Wanting(match self.turn().wants {
+        self.state = State::Acquiring(match self.turn().wants {
             Wants::Lead => Acquisition::campaign(name, id, self.value_of_write(0)),
             Wants::Lock | Wants::Observe => Acquisition::lock(name, id),
         });
@@ -444,12 +431,7 @@ impl LockerNode {
         Bytes::from(format!("{}.{}{again}.{number}", self.index, self.turns))
     }
 
-    fn begin_holding(
-        &mut self,
-        place: Place,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
-    ) {
+    fn hold(&mut self, place: Place, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         io.mark("lock-held");
         if self.asked_again_from.is_some_and(|before| before != place.revision) {
             let (key, asked_at) = (place.key.clone(), self.asked_at);
@@ -458,14 +440,14 @@ impl LockerNode {
         if self.waited_for.take().is_some_and(|key| run.left_behind.contains(&key)) {
             io.mark("lock-taken-over");
         }
-        io.cancel_timer(PATIENCE);
+        io.cancel_timer(GIVE_UP);
         self.held_since_heal |= run.phase.is_healed();
         let operation = self.operation.take().expect("it wants a lock");
         let response = EtcdResponse::Lock(LockResponse { key: Some(Data::from(&place.key[..])) });
         let answer = EtcdResult { response, ..self.header.clone() };
         run.recorder.ok(world_time(io.now()), operation, answer);
-        let writes = self.turn().writes;
-        self.doing = Doing::Holding(Hold { place, writes, is_unsure: false, has_slept: false });
+        let writes = if self.held_since_heal { 1 } else { self.turn().writes };
+        self.state = State::Holding(Hold { place, writes, is_unsure: false, has_slept: false });
         io.set_timer(ADVANCE, self.turn().pace);
     }
 
@@ -478,7 +460,7 @@ impl LockerNode {
         if hold.is_unsure {
             return Some(Request::Range(RangeRequest { key, ..RangeRequest::default() }));
         }
-        if hold.writes == 0 || healed {
+        if hold.writes == 0 || healed && !self.held_since_heal {
             return None;
         }
         let word = self.value_of_write(hold.writes);
@@ -494,10 +476,10 @@ impl LockerNode {
         }))
     }
 
-    fn end_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn end_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let ends = if run.phase.is_healed() { Ending::Release } else { self.turn().ends };
         let sleeps = self.ttl() + Nanos::from_nanos(self.ttl().as_nanos() / 2);
-        let Doing::Holding(hold) = &mut self.doing else { unreachable!("it holds the name") };
+        let State::Holding(hold) = &mut self.state else { unreachable!("it holds the name") };
         match ends {
             Ending::Sleep if !hold.has_slept => {
                 (hold.has_slept, hold.writes) = (true, 1);
@@ -521,60 +503,60 @@ impl LockerNode {
                     Wants::Lead => Departure::resign(&place),
                     Wants::Lock | Wants::Observe => Departure::unlock(place.key.clone()),
                 };
-                self.begin_leaving(place.key, departure, run, io);
+                self.release(place.key, departure, run, io);
             }
         }
     }
 
-    fn begin_leaving(
+    fn release(
         &mut self,
         key: Bytes,
         departure: Departure,
         run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         let asked = EtcdOp::Unlock { key: Data::from(&key[..]) };
         self.operation =
             Some(run.recorder.invoke(world_time(io.now()), client(self.index, 0), asked));
-        self.doing = Doing::Leaving(departure);
+        self.state = State::Releasing(departure);
         self.advance(run, io);
     }
 
     /// Ends a wait or an observation that has lasted for long enough.
-    fn give_up_waiting(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
-        let key = match &self.doing {
-            Doing::Wanting(acquisition) if !run.phase.is_healed() => {
+    fn give_up_waiting(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let key = match &self.state {
+            State::Acquiring(acquisition) if !run.phase.is_healed() => {
                 Some(acquisition.key().clone())
             }
-            Doing::Observing(_) => None,
+            State::Observing(_) => None,
             _ => return,
         };
         if self.waiting.is_none() {
             // The locker first waits for the answer to its open request.
-            return io.set_timer(PATIENCE, BACKOFF);
+            return io.set_timer(GIVE_UP, BACKOFF);
         }
         self.stop_waiting("it lost patience", run, io);
         let Some(key) = key else { return self.rest(BACKOFF, io) };
         io.mark("lock-given-up-in-the-row");
         let operation = self.operation.take().expect("it wants a lock");
         run.recorder.info(world_time(io.now()), operation, "it lost patience");
-        self.begin_leaving(key.clone(), Departure::unlock(key), run, io);
+        self.release(key.clone(), Departure::unlock(key), run, io);
     }
 
-    fn rest(&mut self, pause: Nanos, io: &mut Io<'_, Message>) {
-        self.doing = Doing::Resting;
-        io.cancel_timer(PATIENCE);
+    fn rest(&mut self, pause: Nanos, io: &mut Io<'_>) {
+        self.state = State::Idle;
+        io.cancel_timer(GIVE_UP);
         io.cancel_timer(RENEW);
         io.set_timer(ADVANCE, pause);
     }
 
     /// The time between two renewals: a third of the lease's time, as with real clients.
-    fn renewal(&self) -> Nanos {
+    fn renewal_interval(&self) -> Nanos {
         Nanos::from_nanos(self.ttl().as_nanos() / 3)
     }
 
-    fn renew(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
-        io.set_timer(RENEW, self.renewal());
+    fn renew(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        io.set_timer(RENEW, self.renewal_interval());
         if !self.renewing.is_open() {
             let request = Request::Lease(LeaseRequest::KeepAlive(self.lease()));
             self.renewing.ask(self.member(run), request, run.recorder, io);
@@ -586,46 +568,41 @@ impl LockerNode {
         [&self.asking, &self.renewing].into_iter().find_map(|client| client.wrong_answer.as_deref())
     }
 
-    fn stop_renewing(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn stop_renewing(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         io.cancel_timer(RENEW);
         self.renewing.give_up(run.recorder, io);
     }
 
-    fn wait(&mut self, watch: WatchRequest, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn wait(&mut self, watch: WatchRequest, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let request = WatchRequest { id: Some(WATCH), ..watch };
         self.connections += 1;
-        let mut line = Line::open(self.member(run), self.connections);
-        line.send(Frame::Ask(StreamRequest::Room(ROOM)), io);
+        let mut stream = ClientStream::open(self.member(run), self.connections);
+        stream.send(Frame::Ask(StreamRequest::Room(WINDOW_BYTES)), io);
         if let Some(token) = self.asking.token() {
-            line.send(Frame::Ask(StreamRequest::Identify(token.to_owned())), io);
+            stream.send(Frame::Ask(StreamRequest::Identify(token.to_owned())), io);
         }
-        line.send(Frame::Ask(StreamRequest::Create(request.clone())), io);
+        stream.send(Frame::Ask(StreamRequest::Create(request.clone())), io);
         let now = world_time(io.now());
         let operation = run.recorder.invoke(now, client(self.index, 3), to_watch(&request));
-        self.waiting = Some(Waiting { line, operation, request });
+        self.waiting = Some(Waiting { stream, operation, request });
         io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
     }
 
     /// Looks whether the member is still there.
-    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let Some(waiting) = &mut self.waiting else { return };
-        let has_left = !run.members.contains(&waiting.line.member());
-        if waiting.line.is_silent() || has_left {
+        let has_left = !run.members.contains(&waiting.stream.member());
+        if waiting.stream.is_silent() || has_left {
             io.mark("lock-watch-broken");
             self.moves += 1;
             return self.end_wait(run, io);
         }
-        waiting.line.send(Frame::Ping, io);
+        waiting.stream.send(Frame::Ping, io);
         io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
     }
 
     /// Records the response to the watch, and says whether the wait is over.
-    fn is_over(
-        &mut self,
-        frame: &Frame,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
-    ) -> bool {
+    fn ends_wait(&mut self, frame: &Frame, run: &mut ClientContext<'_>, io: &mut Io<'_>) -> bool {
         let Frame::Tell(result) = frame else { return false };
         let Ok(StreamResponse { response, .. }) = result.as_ref() else { return true };
         if let WatchNews::Canceled(CancelReason::InvalidToken | CancelReason::NoToken) =
@@ -640,31 +617,26 @@ impl LockerNode {
     }
 
     /// Ends the wait, for whatever reason, and looks again.
-    fn end_wait(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn end_wait(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         self.stop_waiting("the wait is over", run, io);
-        match &mut self.doing {
-            Doing::Wanting(acquisition) => acquisition.woken(),
-            Doing::Observing(observation) => observation.woken(),
+        match &mut self.state {
+            State::Acquiring(acquisition) => acquisition.woken(),
+            State::Observing(observation) => observation.woken(),
             _ => unreachable!("nobody else waits"),
         }
         self.advance(run, io);
     }
 
-    fn stop_waiting(
-        &mut self,
-        why: &'static str,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
-    ) {
+    fn stop_waiting(&mut self, why: &'static str, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         if let Some(mut waiting) = self.waiting.take() {
             io.cancel_timer(CHECK_CONNECTION);
-            waiting.line.send(Frame::Ask(StreamRequest::Cancel(WATCH)), io);
+            waiting.stream.send(Frame::Ask(StreamRequest::Cancel(WATCH)), io);
             run.recorder.info(world_time(io.now()), waiting.operation, why);
         }
     }
 
     pub(crate) fn describe(&self) -> Json {
-        json!({ "locker": self.index, "turn": self.turns, "doing": format!("{:?}", self.doing) })
+        json!({ "locker": self.index, "turn": self.turns, "doing": format!("{:?}", self.state) })
     }
 }
 

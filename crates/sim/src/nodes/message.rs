@@ -10,6 +10,9 @@ use super::streams::{Connection, Frame};
 use crate::engine::DigestHasher;
 use crate::schedule::MessageKind;
 
+/// A node's access to the world.
+pub(super) type Io<'a> = crate::engine::Io<'a, Message>;
+
 /// A message between two nodes.
 #[derive(Clone, Debug)]
 pub enum Message {

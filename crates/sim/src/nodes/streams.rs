@@ -11,8 +11,8 @@ use quorate_member::{Error, StreamRequest, StreamResponse};
 use quorate_mvcc::{StreamId, WatchNews};
 use serde_json::{Value, json};
 
-use super::message::Message;
-use crate::engine::{Io, NodeId};
+use super::message::{Io, Message};
+use crate::engine::NodeId;
 
 /// A connection's name: the watcher's number for it, which only grows, and the member's life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -85,17 +85,13 @@ impl Frame {
 }
 
 /// Puts frames into the order in which they were sent.
-#[derive(Debug)]
-pub(super) struct InOrder {
+#[derive(Debug, Default)]
+struct ReorderBuffer {
     next: u32,
     early: BTreeMap<u32, Frame>,
 }
 
-impl InOrder {
-    pub(super) fn new() -> InOrder {
-        InOrder { next: 0, early: BTreeMap::new() }
-    }
-
+impl ReorderBuffer {
     /// Takes a frame that arrived. Returns the frames whose turn has come.
     pub(super) fn receive(&mut self, number: u32, frame: Frame) -> Vec<Frame> {
         if number >= self.next {
@@ -112,16 +108,16 @@ impl InOrder {
 
 /// How many pings may wait for their answer. A connection that has lost a frame on the way to the member may
 /// still bring news, but the member never hears anything on it again.
-const MOST_UNANSWERED: u32 = 4;
+const MAX_UNANSWERED_PINGS: u32 = 4;
 
 /// A connection, as the client sees it.
 #[derive(Debug)]
-pub(super) struct Line {
+pub(super) struct ClientStream {
     member: NodeId,
     number: u32,
     /// The member's life, once the member has said anything.
     life: Option<u32>,
-    inbox: InOrder,
+    inbox: ReorderBuffer,
     sent: u32,
     /// Whether a frame came since the last call of `is_silent`.
     heard: bool,
@@ -129,18 +125,18 @@ pub(super) struct Line {
     unanswered: u32,
 }
 
-impl Line {
+impl ClientStream {
     /// `number`: higher than the numbers of all earlier connections of this client.
-    pub(super) fn open(member: NodeId, number: u32) -> Line {
-        let inbox = InOrder::new();
-        Line { member, number, life: None, inbox, sent: 0, heard: true, unanswered: 0 }
+    pub(super) fn open(member: NodeId, number: u32) -> ClientStream {
+        let inbox = ReorderBuffer::default();
+        ClientStream { member, number, life: None, inbox, sent: 0, heard: true, unanswered: 0 }
     }
 
     pub(super) fn member(&self) -> NodeId {
         self.member
     }
 
-    pub(super) fn send(&mut self, frame: Frame, io: &mut Io<'_, Message>) {
+    pub(super) fn send(&mut self, frame: Frame, io: &mut Io<'_>) {
         let connection = Connection { number: self.number, life: 0 };
         let number = self.sent;
         self.sent += 1;
@@ -170,23 +166,22 @@ impl Line {
 
     /// Whether no frame came since the last call, or the member seems to hear nothing.
     pub(super) fn is_silent(&mut self) -> bool {
-        !std::mem::take(&mut self.heard) || self.unanswered > MOST_UNANSWERED
+        !std::mem::take(&mut self.heard) || self.unanswered > MAX_UNANSWERED_PINGS
     }
 }
 
 /// The connections of one member: the latest one of each watcher.
 #[derive(Debug, Default)]
 pub(super) struct Streams {
-    open: BTreeMap<NodeId, Open>,
-    watchers: BTreeMap<StreamId, NodeId>,
+    open: BTreeMap<NodeId, ServerStream>,
     next: u64,
 }
 
 #[derive(Debug)]
-struct Open {
+struct ServerStream {
     connection: Connection,
     stream: StreamId,
-    inbox: InOrder,
+    inbox: ReorderBuffer,
     sent: u32,
     /// Whether the member has ended the stream. It then hears nothing more of it.
     has_ended: bool,
@@ -201,7 +196,7 @@ impl Streams {
         connection: u32,
         number: u32,
         frame: Frame,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) -> Vec<(StreamId, StreamRequest)> {
         let mut asked = Vec::new();
         let latest = self.open.get(&from).map(|open| open.connection.number);
@@ -210,16 +205,14 @@ impl Streams {
         }
         if latest != Some(connection) {
             if let Some(left) = self.open.remove(&from) {
-                self.watchers.remove(&left.stream);
                 asked.push((left.stream, StreamRequest::Close));
             }
             let stream = StreamId(self.next);
             self.next += 1;
             let connection = Connection { number: connection, life: io.incarnation() };
-            let inbox = InOrder::new();
-            let open = Open { connection, stream, inbox, sent: 0, has_ended: false };
+            let inbox = ReorderBuffer::default();
+            let open = ServerStream { connection, stream, inbox, sent: 0, has_ended: false };
             self.open.insert(from, open);
-            self.watchers.insert(stream, from);
         }
         let open = self.open.get_mut(&from).expect("it is open");
         if open.has_ended {
@@ -231,7 +224,7 @@ impl Streams {
             match frame {
                 Frame::Ask(request) => asked.push((stream, request)),
                 Frame::Ping => open.send(from, Frame::Pong, io),
-                Frame::Tell(_) | Frame::Pong => unreachable!("members speak so, not watchers"),
+                Frame::Tell(_) | Frame::Pong => unreachable!("only members send these"),
             }
         }
         asked
@@ -242,17 +235,17 @@ impl Streams {
         &mut self,
         stream: StreamId,
         result: Result<StreamResponse, Error>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
-        let Some(watcher) = self.watchers.get(&stream).copied() else { return };
-        let open = self.open.get_mut(&watcher).expect("its watcher is connected");
+        let mut open = self.open.iter_mut();
+        let Some((&watcher, open)) = open.find(|(_, it)| it.stream == stream) else { return };
         open.has_ended |= result.is_err();
         open.send(watcher, Frame::Tell(Box::new(result)), io);
     }
 }
 
-impl Open {
-    fn send(&mut self, to: NodeId, frame: Frame, io: &mut Io<'_, Message>) {
+impl ServerStream {
+    fn send(&mut self, to: NodeId, frame: Frame, io: &mut Io<'_>) {
         let (connection, number) = (self.connection, self.sent);
         self.sent += 1;
         io.send(to, Message::Stream { connection, number, frame });

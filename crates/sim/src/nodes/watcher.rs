@@ -14,11 +14,11 @@ use quorate_mvcc::{CancelReason, Revision, WatchId, WatchNews, WatchRequest};
 use serde_json::{Value as Json, json};
 
 use super::asking::Asking;
-use super::message::Message;
-use super::streams::{Connection, Frame, Line};
+use super::message::{Io, Message};
+use super::streams::{ClientStream, Connection, Frame};
 use super::translate::{key_range, revision, to_watch, to_watch_response};
 use super::{ClientContext, world_time};
-use crate::engine::{Input, Io, LocalTime, Nanos, TimerId};
+use crate::engine::{Input, Nanos, TimerId};
 use crate::schedule::{PlannedWatch, Schedule, WatchStart, WatcherPlan};
 
 const CONNECT: TimerId = TimerId(0);
@@ -32,9 +32,9 @@ const BACKOFF: Nanos = Nanos::from_millis(20);
 /// The lowest client number of a watch in the history, behind the numbers of the ordinary clients.
 const FIRST_CLIENT: u64 = 10_000;
 /// More watches than one watcher has.
-const MOST_WATCHES: u64 = 100;
+const MAX_WATCHES: u64 = 100;
 /// The number of the watcher's client that logs in.
-const LOGS_IN: u64 = MOST_WATCHES - 1;
+const LOGIN_CLIENT: u64 = MAX_WATCHES - 1;
 
 /// A watcher.
 #[derive(Debug)]
@@ -54,8 +54,8 @@ pub(crate) struct WatcherNode {
 /// A connection, as the watcher sees it.
 #[derive(Debug)]
 struct Session {
-    line: Line,
-    beats: u32,
+    stream: ClientStream,
+    pings: u32,
     /// How many bytes have arrived and were not read.
     unread: u64,
     /// The watches that the member was asked for and has not confirmed, in order.
@@ -98,7 +98,7 @@ fn relies_on_asking(plan: &WatcherPlan, index: usize) -> bool {
 
 /// One of a watcher's clients in the history. Each of its watches is a client of its own.
 fn client(watcher: usize, number: u64) -> ClientId {
-    ClientId(FIRST_CLIENT + watcher as u64 * MOST_WATCHES + number)
+    ClientId(FIRST_CLIENT + watcher as u64 * MAX_WATCHES + number)
 }
 
 impl Watching {
@@ -121,11 +121,7 @@ impl Watching {
 }
 
 impl WatcherNode {
-    pub(crate) fn boot(
-        schedule: &Arc<Schedule>,
-        index: usize,
-        io: &mut Io<'_, Message>,
-    ) -> WatcherNode {
+    pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> WatcherNode {
         let plan = &schedule.watchers[index];
         let asks = relies_on_asking(plan, index);
         io.set_timer(CONNECT, plan.begin_at);
@@ -136,7 +132,8 @@ impl WatcherNode {
             session: None,
             connections: 0,
             watches: plan.watches.iter().map(|watch| Watching::new(watch, !asks)).collect(),
-            asking: Asking::new(client(index, LOGS_IN), TIMEOUT, 0, schedule).by(plan.user.clone()),
+            asking: Asking::new(client(index, LOGIN_CLIENT), TIMEOUT, 0, schedule)
+                .by(plan.user.clone()),
         }
     }
 
@@ -152,17 +149,17 @@ impl WatcherNode {
 
     /// Says which news up to a revision the watcher lacks, if any. `quiet`: nothing has happened since.
     pub(crate) fn lacks(&self, through: Revision, quiet: bool) -> Option<String> {
-        if self.plan().user.is_some() {
-            // A watcher whose user may not read the keys waits for ever.
-            return None;
-        }
+        // A user may lack a permission, so only the watches that a member has confirmed count.
+        let is_confirmed = |at| self.session.iter().any(|it| it.names.values().any(|of| *of == at));
         // A watch that wants no changes hears only how far it is. A member does not tell that on a stream
         // whose client reads more slowly than changes happen. The news of the stream's other watches then
         // shows that the stream works.
         let is_up_to_date = |watch: &Watching| !watch.passing && !watch.is_behind(through);
         let may_wait = !quiet && self.watches.iter().any(is_up_to_date);
-        let lacks = self.watches.iter().position(|watch| {
-            watch.is_behind(through) && !(may_wait && (self.asks || watch.wants_no_changes()))
+        let lacks = self.watches.iter().enumerate().position(|(at, watch)| {
+            (self.plan().user.is_none() || is_confirmed(at))
+                && watch.is_behind(through)
+                && !(may_wait && (self.asks || watch.wants_no_changes()))
         });
         lacks.map(|at| {
             let next = self.watches[at].next.map_or("nothing".to_owned(), |next| {
@@ -176,7 +173,7 @@ impl WatcherNode {
         &mut self,
         input: Input<Message>,
         run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         match input {
             Input::Timer(CONNECT) => self.connect(run, io),
@@ -201,14 +198,14 @@ impl WatcherNode {
         }
     }
 
-    fn connect(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn connect(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let (first, room, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
         let next = run.members[(first + self.connections) as usize % run.members.len()];
-        let member = self.asking.login.next_member(next, self.is_healed(io));
+        let member = self.asking.login.next_member(next, run.phase.is_healed());
         self.connections += 1;
         self.session = Some(Session {
-            line: Line::open(member, self.connections),
-            beats: 0,
+            stream: ClientStream::open(member, self.connections),
+            pings: 0,
             unread: 0,
             asked: VecDeque::new(),
             names: BTreeMap::new(),
@@ -227,7 +224,7 @@ impl WatcherNode {
     }
 
     /// Asks for a watch from the revision that it needs next.
-    fn open(&mut self, at: usize, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn open(&mut self, at: usize, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let names = self.index.is_multiple_of(2);
         let watch = &mut self.watches[at];
         watch.request.id = names.then_some(WatchId(at as i64 + 1));
@@ -252,25 +249,21 @@ impl WatcherNode {
         self.send(Frame::Ask(create), io);
     }
 
-    fn is_healed(&self, io: &Io<'_, Message>) -> bool {
-        io.now().since(LocalTime::EPOCH) >= self.schedule.phases.heal_at
-    }
-
-    fn send(&mut self, frame: Frame, io: &mut Io<'_, Message>) {
-        self.session.as_mut().expect("it is connected").line.send(frame, io);
+    fn send(&mut self, frame: Frame, io: &mut Io<'_>) {
+        self.session.as_mut().expect("it is connected").stream.send(frame, io);
     }
 
     /// Looks whether the member is still there.
-    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let Some(session) = &mut self.session else { return };
-        if session.line.is_silent() {
-            return self.reconnect_elsewhere("the watcher heard nothing any more", run, io);
+        if session.stream.is_silent() {
+            return self.reconnect("the watcher heard nothing any more", run, io);
         }
-        if !run.members.contains(&session.line.member()) {
-            return self.reconnect_elsewhere("the member has left the cluster", run, io);
+        if !run.members.contains(&session.stream.member()) {
+            return self.reconnect("the member has left the cluster", run, io);
         }
-        session.beats += 1;
-        let asks_now = self.asks || (session.beats.is_multiple_of(2) && !run.phase.is_quiet());
+        session.pings += 1;
+        let asks_now = self.asks || (session.pings.is_multiple_of(2) && !run.phase.is_quiet());
         self.send(Frame::Ping, io);
         if asks_now {
             self.send(Frame::Ask(StreamRequest::Progress), io);
@@ -278,25 +271,24 @@ impl WatcherNode {
         io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
     }
 
-    fn read(&mut self, io: &mut Io<'_, Message>) {
+    fn read(&mut self, io: &mut Io<'_>) {
         let Some(session) = &mut self.session else { return };
         let read = std::mem::take(&mut session.unread);
         self.send(Frame::Ask(StreamRequest::Room(read)), io);
     }
 
     /// Ends its watches, and goes on elsewhere when that is confirmed.
-    fn leave(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
-        let is_healed = self.is_healed(io);
+    fn leave(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let Some(session) = &mut self.session else { return };
         if !session.asked.is_empty() {
-            return self.reconnect_elsewhere("a watch was not confirmed in time", run, io);
+            return self.reconnect("a watch was not confirmed in time", run, io);
         }
         // Once the faults are over the watcher stays, and its member has to tell it everything.
-        if is_healed {
+        if run.phase.is_healed() {
             return;
         }
         if session.names.is_empty() {
-            return self.reconnect_elsewhere("it left", run, io);
+            return self.reconnect("it left", run, io);
         }
         session.is_leaving = true;
         for watch in session.names.keys().copied().collect::<Vec<_>>() {
@@ -304,12 +296,7 @@ impl WatcherNode {
         }
     }
 
-    fn reconnect_elsewhere(
-        &mut self,
-        why: &'static str,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
-    ) {
+    fn reconnect(&mut self, why: &'static str, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         for watch in &mut self.watches {
             if let Some(operation) = watch.operation.take() {
                 run.recorder.info(world_time(io.now()), operation, why);
@@ -327,48 +314,43 @@ impl WatcherNode {
         number: u32,
         frame: Frame,
         run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         let Some(session) = &mut self.session else { return };
-        for frame in session.line.receive(connection, number, frame) {
+        for frame in session.stream.receive(connection, number, frame) {
             if self.session.is_none() {
                 return;
             }
             match frame {
                 Frame::Tell(result) => match *result {
-                    Ok(response) => self.take_response(&response, run, io),
-                    Err(error) => self.end_refused_stream(error, run, io),
+                    Ok(response) => self.handle_response(&response, run, io),
+                    Err(error) => self.handle_error(error, run, io),
                 },
                 Frame::Pong => {}
-                Frame::Ask(_) | Frame::Ping => unreachable!("watchers speak so, not members"),
+                Frame::Ask(_) | Frame::Ping => unreachable!("only watchers send these"),
             }
         }
     }
 
-    fn end_refused_stream(
-        &mut self,
-        error: Error,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
-    ) {
-        let member = self.session.as_ref().expect("it is connected").line.member();
-        self.reconnect_elsewhere("the member ended the stream", run, io);
+    fn handle_error(&mut self, error: Error, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let member = self.session.as_ref().expect("it is connected").stream.member();
+        self.reconnect("the member ended the stream", run, io);
         if self.asking.log_in(member, error, run.recorder, io) {
             io.cancel_timer(CONNECT);
         }
     }
 
-    fn take_response(
+    fn handle_response(
         &mut self,
         told: &StreamResponse,
         run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         let response = &told.response;
         if let WatchNews::Canceled(CancelReason::InvalidToken | CancelReason::NoToken) =
             response.news
         {
-            return self.end_refused_stream(Error::Auth(AuthError::InvalidToken), run, io);
+            return self.handle_error(Error::Auth(AuthError::InvalidToken), run, io);
         }
         let session = self.session.as_mut().expect("it is connected");
         let plan = &self.schedule.watchers[self.index];
@@ -425,7 +407,7 @@ impl WatcherNode {
         at: usize,
         reason: CancelReason,
         run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         assert_eq!(reason, CancelReason::NotPermitted, "a planned watch is a possible one");
         io.mark("watch-not-permitted");
@@ -439,7 +421,7 @@ impl WatcherNode {
         reason: CancelReason,
         told: &StreamResponse,
         run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         let session = self.session.as_mut().expect("it is connected");
         session.names.remove(&told.response.watch);
@@ -471,7 +453,7 @@ impl WatcherNode {
             other => panic!("a planned watch is a possible one, but: {other:?}"),
         }
         if is_leaving && self.watches.iter().all(|watch| watch.operation.is_none()) {
-            self.reconnect_elsewhere("it left", run, io);
+            self.reconnect("it left", run, io);
         }
     }
 
@@ -479,7 +461,7 @@ impl WatcherNode {
         let next = self.watches.iter().map(|watch| watch.next.map(|next| next.0));
         json!({
             "watcher": self.index,
-            "member": self.session.as_ref().map(|session| session.line.member().0),
+            "member": self.session.as_ref().map(|session| session.stream.member().0),
             "next": next.collect::<Vec<_>>(),
         })
     }

@@ -168,7 +168,9 @@ fn replay(canary: &Canary, report: &Report, quorate: Quorate<'_>) -> Result<Opti
     let lines = json_lines(&answer).map_err(wrong)?;
     let last =
         lines.last().ok_or_else(|| wrong(format!("answers nothing: {}", answer.stderr.trim())))?;
-    Ok(if answer.code != Some(canary.exit_code) {
+    // An invariant such as TimeBounds may report a stall before the liveness check does.
+    let exit_code = if report.violation == "Liveness" { canary.exit_code } else { 1 };
+    Ok(if answer.code != Some(exit_code) {
         Some(format!("exit code {:?}", answer.code))
     } else if last["violation"] != report.violation {
         Some(format!("the replay reports {}", last["violation"]))

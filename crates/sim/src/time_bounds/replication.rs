@@ -100,10 +100,12 @@ impl Replication {
         messages: &mut Messages,
     ) {
         let (view, applied) = (member.view(), member.applied());
-        self.backlog.take_if(|(index, _)| *index != applied);
-        if applied < view.commit.min(view.durable_index) {
-            let (_, since) = *self.backlog.get_or_insert((applied, clock.now));
+        if let Some((_, since)) = self.backlog {
             clock.check_not_late(Promise::Apply, since.max(blocked_at));
+        }
+        let waiting = self.backlog.take().filter(|(index, _)| *index == applied);
+        if applied < view.commit.min(view.durable_index) {
+            self.backlog = waiting.or(Some((applied, clock.now)));
         }
         let (before, last) = (std::mem::replace(&mut self.commit, view.commit), view.durable_index);
         let has_all =

@@ -35,6 +35,7 @@ struct Cluster {
     nodes: BTreeMap<u64, Node>,
     defect: Defect,
     now: u64,
+    requests: u64,
     /// The network loses the messages whose debug text has these words.
     loses: &'static str,
     violations: BTreeSet<String>,
@@ -69,7 +70,8 @@ impl Cluster {
             (id, Node { member, monitor, disk, inputs: Vec::new() })
         };
         let (nodes, violations) = ([1, 2, 3].map(start).into(), BTreeSet::new());
-        let mut cluster = Cluster { nodes, defect, now: 0, loses: "nothing", violations };
+        let mut cluster =
+            Cluster { nodes, defect, now: 0, requests: 0, loses: "nothing", violations };
         (1..=3).for_each(|id| cluster.finish_step(id));
         cluster
     }
@@ -144,8 +146,9 @@ impl Cluster {
     }
 
     fn ask(&mut self, id: u64, request: Request) {
-        self.step(id, Input::Request { token: RequestToken(self.now), credential: None, request });
-        self.run(1);
+        self.requests += 1;
+        let token = RequestToken(self.requests);
+        self.step(id, Input::Request { token, credential: None, request });
     }
 }
 
@@ -154,8 +157,10 @@ fn violations(defect: Defect) -> BTreeSet<String> {
     let mut cluster = Cluster::start(defect);
     let put = || Request::Put(PutRequest { key: "a".into(), ..PutRequest::default() });
     cluster.run(500);
-    cluster.loses = "NodeId(3)";
+    cluster.loses = "ReadIndex";
     cluster.ask(3, Request::Range(RangeRequest { key: "a".into(), ..RangeRequest::default() }));
+    cluster.run(100);
+    cluster.loses = "NodeId(3)";
     cluster.ask(1, Request::Lease(LeaseRequest::Grant { id: LeaseId::from_wire(7), ttl: Ttl(1) }));
     (0..20).for_each(|_| cluster.ask(1, put()));
     cluster.run(30);
@@ -205,8 +210,8 @@ fn time_bounds_report_elections_that_are_early_or_late() {
     }
     assert_reports(Defect::Ignores("RequestVoteReply"), &["act on a quorum"]);
     assert_reports(Defect::Omits("RequestVote {"), &["RequestVote to n1"]);
-    let selfish = |config: &mut Config| config.raft.priority = config.id.0 as u32;
-    assert_reports(Defect::Setting(selfish), &["GrantedPreVote to n0"]);
+    let selfish = |config: &mut Config| config.raft.priority = u32::from(config.id.0 == 3);
+    assert_reports(Defect::Setting(selfish), &["GrantedPreVote to n1"]);
 }
 
 #[test]

@@ -16,8 +16,43 @@ macro_rules! exceptions {
 
 // Each reason begins with the check that makes the exception.
 exceptions! {
-    /// StartsAgain: only the log knows a member's vote, so the member may refuse a damaged log.
+    /// Fault model: damage does not strike, since the other members could not repair it.
+    DamageLeftOut,
+    /// StartsAgain: only the log knows a member's vote, so the start that meets damage there may refuse.
     RefusesDamagedLog,
+    /// StartsAgain: a damaged member whose log names no other has nobody to ask for what it lost.
+    RefusesAsSoleMember,
+    /// StopsForItsDisk: a member may stop for damage, so that its next start passes the file over.
+    StopsForDamage,
+    /// AcknowledgedIsDurable: damage has taken entries. The member has to abstain instead.
+    EntriesLostToDamage,
+    /// MonotonicMatch: a follower has reported such a loss, so its match index goes back.
+    MatchLostToDamage,
+    /// PromotedInStep: the leader cannot know what the learner lost to damage or to a later leader.
+    LearnerLostEntries,
+    /// RotRepaired: the run ended before the member could repair it, or the member was removed.
+    RotNotYetRepaired,
+    /// RepairsAlone: neither a checksum nor the log can restore the bytes (`docs/recovery.md`).
+    BeyondRepairAlone,
+    /// BoundedSteps: the step has work that the store does not divide (`docs/limits.md`).
+    IndivisibleWork,
+    /// PlaceKept: a client may have deleted a range with the lock's key.
+    LockKeyDeleted,
+    /// CorruptionNoticed: the altered write was refused or is compacted, so that no hash differs.
+    AlterationVanished,
+    /// Liveness: faults may hold up dozens of changes, so the cluster has half its bound after each.
+    OperatorBacklog,
+    /// Liveness: the operator skips a change that makes no sense any more, and records why.
+    OperatorSkipped,
+    /// Liveness: a watcher with a small window gets more time while it advances every second.
+    SlowWatcher,
+    /// Liveness: under constant writes a follower may be behind at every poll. It gets a second to
+    /// apply what its leader had applied at the deadline.
+    FollowerBehind,
+    /// Liveness: all else is at rest, and a member with rot has not finished a whole scrub yet.
+    SlowScrub,
+    /// Liveness: a member that refuses its disk waits for a person. StartsAgain judges the refusal.
+    RefusingMemberStaysDown,
     /// Liveness: a member that was to stay down is started, since a quorum or the operator needs it.
     AbsentMemberNeeded,
 }

@@ -1,17 +1,14 @@
 //! One run: a schedule lived through, and judged.
 //!
-//! A run begins with the safety phase, in which faults strike. Then everything is healed, and in the
-//! [liveness phase](liveness) the cluster has to become whole again within a bound. Invariants check every
-//! step; the checker judges the history at the end.
+//! A run goes through its [phases](crate::phase), and each phase after the faults has a [`deadline`].
+//! Invariants check every step; the checker judges the history at the end.
 
-mod altered;
-mod backlog;
+mod corruption;
+mod deadline;
 mod liveness;
 mod quiet;
 mod rewind;
-mod space;
 mod system;
-mod told;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +27,6 @@ use crate::nodes::ClientCounts;
 use crate::panics;
 use crate::schedule::Schedule;
 
-use self::rewind::Rewound;
 pub use self::rewind::rewind;
 use self::system::Cluster;
 
@@ -95,25 +91,25 @@ impl Outcome {
 /// If the schedule does not describe a world: a fault of a member that there is not, a rate above
 /// one, and the like. The text says which.
 pub fn run(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Outcome, String> {
-    let mut world = build(schedule)?;
+    let mut world = build(schedule, u64::MAX)?;
     if options.trace {
         world.record_trace();
     }
-    let live = |world: &mut _| {
-        Ok(run_to_the_end(world, schedule)?.map(|it| liveness_failure(schedule, &it)))
-    };
-    // Full scans are too dear for every step.
-    let scan = |world: &mut _| Cluster::check(world, invariants::Event::End).map(|()| None);
-    let alter = |world: &mut _| {
-        let failure = |message| {
-            Failure::new(FailureKind::Invariant, altered::NAME, altered::STATEMENT, message)
-        };
-        Ok(altered::check_alteration(world, schedule)?.map(failure))
-    };
-    let failure = Failure::of_phase(&mut world, from_violation, live)
-        .or_else(|| Failure::of_phase(&mut world, from_violation, scan))
-        .or_else(|| Failure::of_phase(&mut world, from_violation, alter));
+    let failure = run_phases(&mut world, schedule);
     Ok(into_outcome(world, failure, schedule))
+}
+
+fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<Failure> {
+    Failure::of_phase(world, from_violation, |world| {
+        run_with_faults(world, schedule, WorldTime::ZERO + schedule.phases.heal_at)?;
+        if let Some(missing) = liveness::run(world, schedule)? {
+            return Ok(Some(liveness_failure(schedule, &missing)));
+        }
+        Cluster::check(world, invariants::Event::End)?;
+        let invariant = invariants::corruption_noticed::NAME;
+        let unnoticed = corruption::run(world, schedule)?;
+        Ok(unnoticed.map(|message| from_violation(Violation { invariant, message })))
+    })
 }
 
 /// Runs a schedule up to a time before its heal. All goes as in a whole [`run`], but only the checks of each
@@ -125,30 +121,17 @@ pub(crate) fn run_prefix(
     schedule: &Arc<Schedule>,
     until: WorldTime,
 ) -> Result<campaign::Outcome, String> {
-    let mut world = build(schedule)?;
+    let mut world = build(schedule, u64::MAX)?;
     let prefix = |world: &mut _| run_with_faults(world, schedule, until).map(|()| None);
     let failure = Failure::of_phase(&mut world, from_violation, prefix);
     Ok(campaign::Outcome::of_world(&mut world, failure))
-}
-
-/// Runs a schedule until `rewound` has seen its step, or to the end.
-fn run_until_rewound(schedule: &Arc<Schedule>, rewound: Rewound) -> Result<Rewound, String> {
-    let mut world = build(schedule)?;
-    world.system_mut().rewound = Some(rewound);
-    // The caller already knows how the run ends.
-    let _ = panics::catch(|| {
-        if let Ok(None) = run_to_the_end(&mut world, schedule) {
-            let _ = altered::check_alteration(&mut world, schedule);
-        }
-    });
-    Ok(world.system_mut().rewound.take().expect("it was put there"))
 }
 
 fn from_violation(Violation { invariant, message }: Violation) -> Failure {
     Failure::new(FailureKind::Invariant, invariant, invariants::statement(invariant), message)
 }
 
-fn build(schedule: &Arc<Schedule>) -> Result<World<Cluster>, String> {
+fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, String> {
     schedule.check()?;
     let members = schedule.cluster.member_nodes() as usize;
     let asked = schedule.clients.iter().flat_map(|client| &client.operations);
@@ -169,21 +152,15 @@ fn build(schedule: &Arc<Schedule>) -> Result<World<Cluster>, String> {
         nodes,
         network: schedule.network.clone(),
         disk: schedule.disk.clone(),
-        event_budget: schedule.phases.event_budget,
+        event_budget: schedule.phases.event_budget.min(max_steps),
     };
     World::with_faults(&config, Cluster::new(Arc::clone(schedule)), &schedule.faults, false)
 }
 
 /// Why a run ended before its time.
 pub(super) type Stopped = Stop<Violation>;
-
-fn run_to_the_end(
-    world: &mut World<Cluster>,
-    schedule: &Schedule,
-) -> Result<Option<String>, Stopped> {
-    run_with_faults(world, schedule, WorldTime::ZERO + schedule.phases.heal_at)?;
-    liveness::run(world, schedule)
-}
+/// What is still missing when the time of a phase is over, if anything is.
+type Waited = Result<Option<String>, Stopped>;
 
 /// Runs the world up to a time, with the faults that begin until then.
 fn run_with_faults(
@@ -196,8 +173,7 @@ fn run_with_faults(
     faults.sort_by_key(|fault| fault.at);
     for fault in faults {
         world.run_until(fault.at)?;
-        let described = serde_json::to_value(fault).expect("a fault is data");
-        world.system_mut().record_fault(fault.at, described);
+        world.system_mut().record_fault(fault.at, serde_json::json!(fault));
     }
     world.run_until(until)
 }

@@ -33,7 +33,15 @@ fn in_words(report: &Report, paint: Paint) -> String {
     scenarios(&mut text, report, &total, paint);
     let faults = "Faults that took effect, and their effects";
     section(&mut text, &paint.bold(faults), &counts(&total.faults));
-    section(&mut text, &paint.bold("Marks reached"), &counts(&total.reached));
+    let (mut marks, mut exceptions) = (Vec::new(), Vec::new());
+    for (mark, count) in counts(&total.reached) {
+        match mark.strip_prefix("exception:") {
+            Some(name) => exceptions.push((name.to_owned(), count)),
+            None => marks.push((mark, count)),
+        }
+    }
+    section(&mut text, &paint.bold("Marks reached"), &marks);
+    section(&mut text, &paint.bold("Exceptions that checks made"), &exceptions);
     // A single run is not expected to reach every mark.
     let several = report.scenarios.iter().filter(|scenario| scenario.runs.seeds > 1);
     let unreached = several.flat_map(|scenario| {

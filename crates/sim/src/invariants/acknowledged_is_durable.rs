@@ -5,6 +5,7 @@ use quorate_raft::LogIndex;
 
 use super::shadow::{Change, FOUNDING, Recovered, ShadowCluster};
 use super::{Checked, ensure};
+use crate::exceptions::Exception;
 
 pub(super) const NAME: &str = "AcknowledgedIsDurable";
 pub(super) const STATEMENT: &str = "entries that an answer to a client reflects are on the \
@@ -42,7 +43,9 @@ pub(super) fn check_recovery(
     check_doubt(shadow, member, recovered.abstains)?;
     let kept =
         recovered.log.len() >= untouched && recovered.log[..untouched] == durable[..untouched];
-    if !kept && damaged && recovered.abstains {
+    if !kept
+        && shadow.exceptions.allow(Exception::EntriesLostToDamage, damaged && recovered.abstains)
+    {
         let LogIndex(doubtful) = recovered.doubtful;
         return ensure(doubtful >= untouched as u64, NAME, || {
             format!(

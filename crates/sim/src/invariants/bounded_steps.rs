@@ -11,6 +11,7 @@ use quorate_raft::LogIndex;
 
 use super::{Checked, Context, Invariant, MemberStep, ensure};
 use crate::engine::NodeId;
+use crate::exceptions::Exception;
 use crate::nodes::{MemberNode, settings};
 use crate::schedule::Schedule;
 
@@ -47,9 +48,7 @@ impl Invariant for BoundedSteps {
         }
         // Watchers that are behind get a turn, in which they read whole revisions.
         let catches_up = activity.timer == Some(Timer::Watches) || !activity.watched.is_empty();
-        if catches_up || activity.asked_for_deleted {
-            return Ok(());
-        }
+
         // Only the last entry of a step exceeds its budget: it was applied, or damage holds it up.
         let last = || {
             Some(
@@ -57,7 +56,11 @@ impl Invariant for BoundedSteps {
                     + operations_at(member, member.applied().next())?,
             )
         };
-        self.judge(run.member(), activity.work, activity.timer, last)
+        self.judge(run.member(), activity.work, activity.timer, || {
+            let operations = last().filter(|_| !catches_up && !activity.asked_for_deleted);
+            run.shadow.exceptions.allow(Exception::IndivisibleWork, operations != Some(0));
+            operations
+        })
     }
 }
 

@@ -71,10 +71,9 @@ fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, chance: Option<u
     if schedule.cluster.member_nodes() > 1 {
         return Ok(());
     }
-    repairs_alone::check(
-        Original { node, member: running, disk: sound, config: &config, now },
-        chance,
-    )
+    let (config, exceptions) = (&config, &run.shadow.exceptions);
+    let original = Original { node, member: running, disk: sound, config, now, exceptions };
+    repairs_alone::check(original, chance)
 }
 
 /// The store knows that versions are dead once no read can see them any more, so that their space comes

@@ -11,10 +11,10 @@ use crate::nodes::{MemberNode, doubtful};
 /// The steps that are still needed before a member has made up for damage to its disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Damage {
-    /// Some of the damage is in the log: then a vote may be lost, or who the other members are.
+    /// The log has damage that no start has met yet, so a vote may be lost.
     pub(crate) in_log: bool,
-    /// Some of it is in the log's last batch, which may be all that names the other members.
-    pub(crate) at_end: bool,
+    /// The member may know of no other: it has none, or the entries that name them may be lost.
+    pub(crate) may_be_alone: bool,
     /// The member has to start again, since it reads log and snapshots only then.
     pub(crate) needs_start: bool,
     /// The scrubber has to pass over the whole store, since a start does not read the store's values.
@@ -29,18 +29,20 @@ impl Damage {
     /// The member has started, and its scrubber begins to count anew.
     pub(super) fn after_start(self) -> Damage {
         let needs_scrub = self.needs_scrub || self.is_known;
-        Damage { needs_start: false, needs_scrub, scrubbed_after: None, ..self }
+        Damage { in_log: false, needs_start: false, needs_scrub, scrubbed_after: None, ..self }
     }
 }
 
 impl ShadowCluster {
     /// A fault destroys durable data in a member's files.
     pub(crate) fn damage(&mut self, member: usize, files: FileKind) {
+        let (log, hard) = (&self.members[member].durable, self.members[member].durable_hard);
+        let is_alone = self.groups_after(log, hard.commit).any(|group| group.is_only(member));
         self.members[member].was_damaged = true;
         self.members[member].had_damaged_snapshots |= files == FileKind::Snapshot;
         let damage = self.members[member].damage.get_or_insert_default();
         damage.in_log |= files == FileKind::Log;
-        damage.at_end |= files == FileKind::LogEnd;
+        damage.may_be_alone |= is_alone || matches!(files, FileKind::Log | FileKind::LogEnd);
         match files {
             FileKind::Log | FileKind::LogEnd | FileKind::LogSeal | FileKind::Snapshot => {
                 damage.needs_start = true;

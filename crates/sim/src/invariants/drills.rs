@@ -102,7 +102,8 @@ impl Drill<'_> {
     fn run(&mut self) -> Checked {
         for _ in 0..STARTS {
             self.lose_power();
-            if self.stream.chance(ROTS) && self.shadow.may_damage(self.member) {
+            // Nobody has to repair a copy, so it also rots where the fault model spares the disk.
+            if self.stream.chance(ROTS) && !self.shadow.members[self.member].durable.is_empty() {
                 self.rot();
             }
             if self.stream.chance(INTERRUPTED) {
@@ -163,6 +164,8 @@ impl Drill<'_> {
         ensure(commit.0 <= right as u64, state_machine_safety::NAME, || {
             format!("n{member} takes {commit} entries for committed, of which {right} are")
         })?;
+        let damage = &mut self.shadow.members[member].damage;
+        *damage = damage.map(super::damage::Damage::after_start);
         starts_again::check_repairs(member, &self.disk)
     }
 }

@@ -1,52 +1,84 @@
 //! The fault model: which faults may strike, and when.
+//!
+//! Faults of the network, of clocks and of processes, losses of power and failed disk operations
+//! strike whenever the schedule says. Three kinds are limited here, since no protocol survives them
+//! in every state: damage to durable data, the replacement of a disk, and members that stay down.
+//! Damage beyond these limits strikes copies of disks instead (`drills`, `repairs_alone`,
+//! `lost_disk`). [`exposed`](crate::nodes::exposed) finds the bytes of a file that may rot.
 
-use quorate_raft::{LogIndex, Role};
+use quorate_raft::{Configuration, LogIndex, Role};
 
 use super::group::{Group, Members};
 use super::shadow::{FOUNDING, InForce, ShadowCluster, last_of};
 use crate::consensus::Slot;
-use crate::engine::NodeId;
+use crate::engine::{Fault, NodeId};
+use crate::exceptions::Exception;
+use crate::schedule::{Phases, PlannedChange};
 
 impl ShadowCluster {
-    /// Whether the other members can make up for damage to a member's disk: none of them is damaged, and
-    /// they are a majority of every group that any member goes by, or may come to go by.
-    pub(crate) fn may_damage(&self, member: usize) -> bool {
-        let mut others = self.members.iter().enumerate().filter(|(other, _)| *other != member);
-        // Before anything is committed, the other members may have nothing to repair the disk from.
-        if self.committed.is_empty() || others.any(|(_, replica)| replica.damage.is_some()) {
-            return false;
-        }
-        let intact: Members = (0..self.members.len()).filter(|other| *other != member).collect();
-        let decide = |group: Group| group.is_empty() || group.has_quorum(intact);
-        self.members.iter().all(|replica| {
-            self.groups_after(&replica.durable, replica.durable_hard.commit).all(decide)
-                && self.possible_groups(replica).all(decide)
-        })
+    /// Whether a fault may damage a member's disk, while the operator has `asked` for a group.
+    pub(crate) fn may_damage_now(&self, node: NodeId, asked: Option<&Configuration>) -> bool {
+        let is_repairable = self.may_damage(node.index())
+            && asked.is_none_or(|next| self.has_sound_quorum(next, Some(node)));
+        !self.exceptions.allow(Exception::DamageLeftOut, !is_repairable)
+    }
+
+    /// Whether the other members can repair a member's disk: they have committed something, none of
+    /// them is damaged, and they are a quorum.
+    pub(super) fn may_damage(&self, member: usize) -> bool {
+        let others = self.members_where(|replica| replica.node.index() != member);
+        !self.committed.is_empty()
+            && others.nodes().all(|other| self.members[other].damage.is_none())
+            && self.is_quorum_everywhere(others, Members::default())
     }
 
     /// Whether the members with sound disks are a quorum of a group, without the member `but`.
-    pub(crate) fn has_sound_quorum(&self, group: Group, but: Option<NodeId>) -> bool {
-        group.has_quorum(
-            self.members_where(|replica| replica.damage.is_none() && Some(replica.node) != but),
-        )
+    pub(crate) fn has_sound_quorum(&self, group: &Configuration, but: Option<NodeId>) -> bool {
+        let sound = self.members_where(|it| it.damage.is_none() && Some(it.node) != but);
+        Group::of(group).has_quorum(sound)
     }
 
-    /// Whether the members that are left when some stay away are a quorum of every group that any member
-    /// goes by, or may come to go by. Each group counts as it is, and without the members that are
-    /// leaving. Where a disk is damaged or in doubt, every member may be needed.
-    pub(crate) fn can_do_without(&self, absent: &[NodeId], leaving: &[NodeId]) -> bool {
+    pub(crate) fn may_strike_at_rest(&self, fault: &Fault, absent: &[NodeId]) -> bool {
+        let nodes = fault.nodes();
+        let is_fatal = fault.destroys() && !self.can_do_without(&[absent, &nodes].concat(), &[]);
+        !nodes.iter().any(|node| absent.contains(node))
+            && !self.exceptions.allow(Exception::DamageLeftOut, is_fatal)
+    }
+
+    /// The members that stay down at first when the faults are over: those of the schedule's that
+    /// neither a quorum nor one of the operator's `planned` changes needs.
+    pub(crate) fn absent(&self, phases: &Phases, planned: &[PlannedChange]) -> Vec<NodeId> {
+        let leaving = Vec::from_iter(planned.iter().flat_map(|it| it.action.leaving()));
+        let down = self.members.iter().filter(|replica| phases.stay_down && !replica.running);
+        let down = Vec::from_iter(down.map(|replica| replica.node));
+        let others = phases.absent.iter().filter(|node| !down.contains(node));
+        let mut absent = Vec::new();
+        for node in down.iter().chain(others).take(phases.absent.len()) {
+            absent.push(*node);
+            let is_needed = planned.iter().any(|it| it.action.members().contains(node));
+            if is_needed || !self.can_do_without(&absent, &leaving) {
+                absent.pop();
+            }
+        }
+        absent
+    }
+
+    /// Whether the others are a quorum. While a disk is damaged, every member may be needed.
+    pub(super) fn can_do_without(&self, absent: &[NodeId], leaving: &[NodeId]) -> bool {
         let leaving = self.members_where(|replica| leaving.contains(&replica.node));
         let left = self.members_where(|replica| !absent.contains(&replica.node));
-        let decide = |group: Group| {
-            let after = group.after_leaving(leaving);
-            let decides = |group: Group| group.is_empty() || group.has_quorum(left);
-            decides(group) && decides(after)
-        };
+        self.members.iter().all(|replica| replica.damage.is_none() && !replica.abstains())
+            && self.is_quorum_everywhere(left, leaving)
+    }
+
+    /// Whether `some` are a quorum of every group that any member goes by, or may come to go by,
+    /// with and without the members that are `leaving`.
+    fn is_quorum_everywhere(&self, some: Members, leaving: Members) -> bool {
+        let decides = |group: Group| group.is_empty() || group.has_quorum(some);
         self.members.iter().all(|replica| {
-            replica.damage.is_none()
-                && !replica.abstains()
-                && self.groups_after(&replica.durable, replica.durable_hard.commit).all(decide)
-                && self.possible_groups(replica).all(decide)
+            let on_disk = self.groups_after(&replica.durable, replica.durable_hard.commit);
+            let mut groups = on_disk.chain(self.possible_groups(replica));
+            groups.all(|group| decides(group) && decides(group.after_leaving(leaving)))
         })
     }
 

@@ -178,6 +178,10 @@ impl Group {
         self.electorate().or(self.learners).contains(node)
     }
 
+    pub(crate) fn is_only(self, node: usize) -> bool {
+        self.electorate().or(self.learners) == Members::default().with(node)
+    }
+
     /// All members whose vote counts.
     pub(crate) fn electorate(self) -> Members {
         self.voters.or(self.outgoing)

@@ -7,6 +7,7 @@ use quorate_raft::{LogIndex, Role, Term};
 use super::shadow::{Change, ShadowCluster, ShadowMember};
 use super::{Checked, Context, Event, Invariant, ensure};
 use crate::consensus::slot_at;
+use crate::exceptions::Exception;
 use crate::nodes::to_node;
 
 pub(super) const NAME: &str = "MonotonicMatch";
@@ -41,9 +42,9 @@ impl Invariant for MonotonicMatch {
             }
             let earlier = if seen.0 == term { seen.1 } else { LogIndex::ZERO };
             *seen = (term, matched);
-            // A follower whose disk has lost entries says so, and its match index may go back.
             let forgot = earlier <= shadow.members[peer].doubtful;
-            ensure(matched >= earlier || forgot, NAME, || {
+            let excused = || shadow.exceptions.allow(Exception::MatchLostToDamage, forgot);
+            ensure(matched >= earlier || excused(), NAME, || {
                 format!(
                     "n{}, leading term {term}, has n{peer} at match {matched} after {earlier}",
                     change.member
@@ -65,9 +66,7 @@ impl Invariant for MonotonicMatch {
 
     fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
         if let Event::Replaced = event {
-            for seen in &mut self.matched {
-                seen[run.member()] = (Term(0), LogIndex::ZERO);
-            }
+            self.forget(run.member());
         }
         Ok(())
     }
@@ -76,6 +75,10 @@ impl Invariant for MonotonicMatch {
 impl MonotonicMatch {
     pub(super) fn new(members: usize) -> MonotonicMatch {
         MonotonicMatch { matched: vec![vec![(Term(0), LogIndex::ZERO); members]; members] }
+    }
+
+    pub(super) fn forget(&mut self, member: usize) {
+        self.matched.iter_mut().for_each(|seen| seen[member] = (Term(0), LogIndex::ZERO));
     }
 
     /// A member that no longer belongs to the group begins anew when it returns, perhaps with another

@@ -12,6 +12,7 @@ use quorate_mvcc::{LeaseId, Revision};
 
 use super::{Checked, Context, Event, Invariant, ensure};
 use crate::engine::NodeId;
+use crate::exceptions::{Exception, Exceptions};
 use crate::nodes::{ClusterNode, Loss};
 
 pub(super) const NAME: &str = "PlaceKept";
@@ -27,7 +28,7 @@ impl Invariant for PlaceKept {
         let members = run.cluster.members().map(|(node, member, _)| {
             (node, member.store().revision(), member.store().leases().get(loss.lease).is_some())
         });
-        compare(loss, members, run.history)
+        compare(loss, members, run.history, &run.shadow.exceptions)
     }
 }
 
@@ -36,11 +37,12 @@ fn compare(
     loss: &Loss,
     members: impl IntoIterator<Item = (NodeId, Revision, bool)>,
     history: &[history::Event],
+    exceptions: &Exceptions,
 ) -> Checked {
     let mut members = members.into_iter();
     let keeper = members.find(|(_, revision, has_lease)| *has_lease && *revision >= loss.revision);
     let Some((node, ..)) = keeper else { return Ok(()) };
-    ensure(may_be_deleted(loss, history), NAME, || {
+    ensure(exceptions.allow(Exception::LockKeyDeleted, may_be_deleted(loss, history)), NAME, || {
         let (lease, lost_at) = (LeaseId::to_wire(Some(loss.lease)), loss.revision);
         format!(
             "a client has lost its place by revision {lost_at} without giving it up, and {node} still has its lease {lease}"
@@ -85,7 +87,12 @@ mod tests {
     fn at(revision: i64, has_lease: bool, history: &[history::Event]) -> Checked {
         let lease = LeaseId::from_wire(7).expect("it is not 0");
         let loss = Loss { key: "lock/7".into(), lease, asked_at: Time(0), revision: Revision(5) };
-        compare(&loss, [(NodeId(1), Revision(revision), has_lease)], history)
+        compare(
+            &loss,
+            [(NodeId(1), Revision(revision), has_lease)],
+            history,
+            &Exceptions::default(),
+        )
     }
 
     #[test]

@@ -4,6 +4,7 @@
 use super::group::Members;
 use super::shadow::{Change, ShadowCluster};
 use super::{Checked, ensure, is_leader};
+use crate::exceptions::Exception;
 
 pub(super) const NAME: &str = "PromotedInStep";
 pub(super) const STATEMENT: &str =
@@ -22,15 +23,12 @@ pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let (before, after) = (shadow.groups.get(change.group_before), shadow.groups.get(change.group));
     let promoted: Members = before.group.learners.and(after.group.voters);
     let last = change.before.last_index.0;
-    for (member, replica) in shadow.members.iter().enumerate() {
-        // This leader could not know what the learner has heard from a later leader, or has lost.
-        let is_out_of_sight =
-            replica.durable_hard.term > change.after.term || replica.doubtful.0 > 0;
-        if !promoted.contains(member) || is_out_of_sight {
-            continue;
-        }
-        let held = replica.durable.len() as u64;
-        ensure(held * 10 >= last * LEAST_TENTHS, NAME, || {
+    for member in promoted.nodes() {
+        let learner = &shadow.members[member];
+        let held = learner.durable.len() as u64;
+        let has_lost = learner.durable_hard.term > change.after.term || learner.doubtful.0 > 0;
+        let excused = || shadow.exceptions.allow(Exception::LearnerLostEntries, has_lost);
+        ensure(held * 10 >= last * LEAST_TENTHS || excused(), NAME, || {
             format!(
                 "n{} gives n{member} a vote, which has {held} of its {last} entries",
                 change.member

@@ -18,6 +18,7 @@ use super::drills::near_the_end;
 use super::finds_rot::{self, Alone};
 use super::{Checked, ensure};
 use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
+use crate::exceptions::{Exception, Exceptions};
 use crate::nodes::{directory, exposed};
 
 pub(super) const NAME: &str = "RepairsAlone";
@@ -51,6 +52,7 @@ pub(super) struct Original<'a> {
     pub(super) disk: &'a MemDisk,
     pub(super) config: &'a Config,
     pub(super) now: Time,
+    pub(super) exceptions: &'a Exceptions,
 }
 
 pub(super) fn check(original: Original<'_>, chance: u64) -> Checked {
@@ -58,6 +60,7 @@ pub(super) fn check(original: Original<'_>, chance: u64) -> Checked {
     // Other invariants judge whether a member can read its store.
     let Ok(expected) = store.hash_kv(None) else { return Ok(()) };
     let mut stream = Stream::new(NoiseSeed(chance), "repairs-alone", 0, 0);
+    let allow = |applies| original.exceptions.allow(Exception::BeyondRepairAlone, applies);
     for _ in 0..COPIES {
         let mut disk = original.disk.clone();
         disk.power_loss(|_| true);
@@ -66,7 +69,7 @@ pub(super) fn check(original: Original<'_>, chance: u64) -> Checked {
         let Some(rot) = &copy.rot else { continue };
         let wrong = match outcome {
             Ok(found) => differs(found, &expected),
-            Err(error) if copy.is_beyond_repair(rot, &error, store) => None,
+            Err(error) if allow(copy.is_beyond_repair(rot, &error, store)) => None,
             Err(error) => Some(format!("does not start: {error}")),
         };
         ensure(wrong.is_none(), NAME, || {
@@ -240,6 +243,7 @@ mod tests {
             disk: &disk,
             config: &config,
             now: Time(0),
+            exceptions: &Exceptions::default(),
         };
         for chance in 0..20 {
             assert_eq!(check(original, chance), Ok(()), "{chance}");

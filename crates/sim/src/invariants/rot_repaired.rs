@@ -10,6 +10,7 @@ use quorate_vfs::{DiskPath, MemDisk};
 use super::shadow::ShadowCluster;
 use super::{Checked, Context, Event, Invariant, MemberStep, ensure};
 use crate::engine::FileKind;
+use crate::exceptions::Exception;
 use crate::nodes::{directory, harmful_rot, rot_to_repair};
 
 pub(super) const NAME: &str = "RotRepaired";
@@ -26,11 +27,9 @@ pub(super) fn check(
     // removed gets none.
     let group = shadow.committed.last().map(|slot| shadow.groups.get(slot.group).group);
     let is_removed = group.is_some_and(|group| !group.contains(member));
-    if shadow.members[member].damage.is_some() || is_removed {
-        Ok(())
-    } else {
-        refuse(member, left)
-    }
+    let is_early = shadow.members[member].damage.is_some() || is_removed;
+    let is_late = || !shadow.exceptions.allow(Exception::RotNotYetRepaired, is_early);
+    refuse(member, left.filter(|_| is_late()))
 }
 
 /// Checks the log when a member takes its disk for sound again. Repairs of the store may still be on

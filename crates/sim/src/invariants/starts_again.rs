@@ -1,14 +1,13 @@
 //! StartsAgain: a member starts from whatever crashes, losses of power and failed operations leave on its
 //! disk. It also starts from whatever damage leaves there, except in its log: only the log knows its
-//! vote. The member gets all other destroyed data from other members, since the faults damage nothing
-//! where there are none. It uses the files that are sound: it sets no file aside because a read went
+//! vote. The member gets all other destroyed data from other members, unless it knows
+//! of none. It uses the files that are sound: it sets no file aside because a read went
 //! wrong. A start finishes its repairs: it leaves a log in which the next one finds nothing to repair.
 
 use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::Wal;
 
-use super::group::Group;
 use super::shadow::ShadowCluster;
 use super::{Checked, Context, Event, Invariant, MemberStep, Violation, ensure};
 use crate::consensus::slot_at;
@@ -55,23 +54,16 @@ pub(super) fn check(
     if shadow.exceptions.allow(Exception::RefusesDamagedLog, damage.in_log) {
         return Ok(());
     }
-    ensure(damage.at_end && was_alone(shadow, member), NAME, || {
+    let mut groups = shadow.groups_after(&shadow.members[member].durable, LogIndex::ZERO);
+    ensure(damage.may_be_alone && groups.any(|group| group.is_only(member)), NAME, || {
         format!("n{member} does not start, though nothing has damaged its log: {reason}")
     })?;
-    ensure(!names_another_member(shadow, member, disk), NAME, || {
+    let is_alone = !names_another_member(shadow, member, disk);
+    ensure(shadow.exceptions.allow(Exception::RefusesAsSoleMember, is_alone), NAME, || {
         format!(
             "n{member} does not start, though its log names a member that can repair it: {reason}"
         )
     })
-}
-
-/// Whether the member was once all of its group. It takes itself for alone again if it loses the records that
-/// name the others.
-fn was_alone(shadow: &ShadowCluster, member: usize) -> bool {
-    let is_alone = |group: Group| {
-        (0..shadow.members.len()).all(|other| group.contains(other) == (other == member))
-    };
-    shadow.groups_after(&shadow.members[member].durable, LogIndex::ZERO).any(is_alone)
 }
 
 /// Whether an intact record of the log names another member that has stayed since: a snapshot's record names

@@ -6,6 +6,7 @@ use quorate_vfs::DiskError;
 
 use super::shadow::{Change, ShadowCluster};
 use super::{Checked, ensure};
+use crate::exceptions::Exception;
 
 pub(super) const NAME: &str = "StopsForItsDisk";
 pub(super) const STATEMENT: &str = "a member stops only because its disk failed or is damaged, \
@@ -23,7 +24,9 @@ pub(super) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
         }
         // A member that has not heard of its removal yet may tell a replaced machine that it has run.
         HaltReason::AlreadyStarted(_) => shadow.members[member].was_replaced,
-        _ => shadow.members[member].damage.is_some(),
+        _ => shadow
+            .exceptions
+            .allow(Exception::StopsForDamage, shadow.members[member].damage.is_some()),
     };
     ensure(is_disks, NAME, || {
         format!("n{member} stops, though its disk neither failed nor is damaged: {reason}")

@@ -77,7 +77,7 @@ fn digest(store: &StoreState, cluster: u64) -> u64 {
 }
 
 /// Compares the full contents of the stores.
-pub(crate) fn compare<'a>(stores: impl IntoIterator<Item = (NodeId, Reader<'a>)>) -> Checked {
+pub(super) fn compare<'a>(stores: impl IntoIterator<Item = (NodeId, Reader<'a>)>) -> Checked {
     let mut seen = Vec::new();
     for (node, store) in stores {
         // Other invariants judge whether a member repairs a store that it cannot read.

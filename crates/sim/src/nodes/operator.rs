@@ -24,6 +24,7 @@ use super::message::Message;
 use super::settings::peer_url;
 use super::{to_node, to_raft_id, world_time};
 use crate::engine::{Input, Io, LocalTime, Nanos, NodeId, TimerId};
+use crate::exceptions::Exception;
 use crate::schedule::{MemberChange, OperatorAction, PlannedChange, ROOT, Schedule};
 
 const NEXT: TimerId = TimerId(0);
@@ -434,6 +435,7 @@ impl OperatorNode {
 
     fn skip(&mut self, why: &str, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
         io.mark("operator-skipped");
+        io.mark(Exception::OperatorSkipped.mark());
         if let Some(planned) = self.present() {
             record(run, io, planned, "skipped", Some(why));
         }

@@ -1,4 +1,4 @@
-//! The liveness phase: the faults are over, and the cluster has to recover within a bound.
+//! The check Liveness: the faults are over, and the cluster has to recover within a bound.
 //!
 //! In some runs a few members stay down at first. The others, who are a quorum, have to elect a leader,
 //! commit, serve every kind of request and finish changes of the membership without them. Then the absent
@@ -9,69 +9,67 @@ use quorate_mvcc::Revision;
 use quorate_raft::{LogIndex, NodeId as RaftId, Role};
 use serde_json::json;
 
-use super::backlog::Backlog;
+use super::deadline::{Deadline, Progress};
 use super::system::Cluster;
-use super::told::Told;
-use super::{Stopped, quiet};
-use crate::engine::{Nanos, NodeId, World, WorldTime};
+use super::{Waited, quiet};
+use crate::engine::{Nanos, NodeId, World};
 use crate::exceptions::Exception;
 use crate::nodes::settings::attributes;
-use crate::nodes::{ClusterNode, OperatorNode, to_node};
+use crate::nodes::{ClusterNode, to_node};
 use crate::phase::Phase;
 use crate::schedule::Schedule;
 
-/// How often the run looks whether the cluster has recovered.
-const LOOK_EVERY: Nanos = Nanos::from_millis(50);
-/// How long the phase lasts at least, so that the schedule's clients go on in it.
-const LIVE_AT_LEAST: Nanos = Nanos::from_millis(1_500);
+/// How long [`Phase::Recovery`] lasts at least, so that the schedule's clients go on in it.
+const MIN_RECOVERY: Nanos = Nanos::from_millis(1_500);
+/// How long it goes on at least when absent members have returned.
+const MIN_AFTER_RETURN: Nanos = Nanos::from_millis(300);
 /// How long a member may take to apply what its leader has applied, while clients go on writing.
-const BEHIND_AT_MOST: Nanos = Nanos::from_secs(1);
-/// How long the run leaves members alone at least when they return to the others.
-const RETURN_AT_LEAST: Nanos = Nanos::from_millis(300);
+const MAX_FOLLOWER_LAG: Nanos = Nanos::from_secs(1);
+/// The time within which a watcher that lacks something is told more.
+const MAX_WATCHER_STALL: Nanos = Nanos::from_secs(1);
 
-/// Heals the cluster, and waits until all is well. Says what is still missing when the time is over, if
-/// anything is.
-pub(super) fn run(
-    world: &mut World<Cluster>,
-    schedule: &Schedule,
-) -> Result<Option<String>, Stopped> {
-    let absent = absent(world, schedule);
-    for node in &absent {
-        world.keep_down(*node)?;
+/// Heals the cluster, and waits until it has recovered.
+pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
+    let planned = world.system().planned_changes(&world.view());
+    let absent = world.system().shadow().absent(&schedule.phases, planned);
+    if absent.len() < schedule.phases.absent.len() {
+        world.mark("absent-needed");
+        world.mark(Exception::AbsentMemberNeeded.mark());
     }
-    world.system_mut().absent.clone_from(&absent);
+    absent.iter().try_for_each(|node| world.keep_down(*node))?;
     heal(world, &absent);
-
-    let within = schedule.phases.live_within;
     if schedule.phases.quiet
-        && let Some(missing) = quiet::come_to_rest(world, schedule, &absent)?
+        && let Some(missing) = quiet::come_to_rest(world, schedule)?
     {
         return Ok(Some(format!("and without a write, {missing}")));
     }
     world.system_mut().enter(Phase::Recovery);
-    let begin = world.now();
-    world.run_until(begin + LIVE_AT_LEAST)?;
+    let mut deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
+    world.run_until(world.now() + MIN_RECOVERY)?;
     let counts = &mut world.system_mut().counts;
     counts.newest_after_heal = counts.newest;
-    if absent.is_empty() {
-        return wait_until_recovered(world, &absent, begin + within);
+    if !absent.is_empty() {
+        if let Some(missing) = wait_until_recovered(world, deadline)? {
+            let names: Vec<String> = absent.iter().map(ToString::to_string).collect();
+            return Ok(Some(format!("and without {}, {missing}", names.join(" and "))));
+        }
+        world.mark("live-without-some");
+        heal(world, &[]);
+        deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
+        world.run_until(world.now() + MIN_AFTER_RETURN)?;
     }
-    if let Some(missing) = wait_until_recovered(world, &absent, begin + within)? {
-        let names: Vec<String> = absent.iter().map(ToString::to_string).collect();
-        return Ok(Some(format!("and without {}, {missing}", names.join(" and "))));
+    let missing = wait_until_recovered(world, deadline)?;
+    if !world.system().refusals.is_empty() {
+        world.mark(Exception::RefusingMemberStaysDown.mark());
     }
-    world.mark("live-without-some");
-    world.system_mut().absent.clear();
-    heal(world, &[]);
-    let returned = world.now();
-    world.run_until(returned + RETURN_AT_LEAST)?;
-    wait_until_recovered(world, &[], returned + within)
+    Ok(missing)
 }
 
 /// Heals all nodes but the absent.
 fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
     let everybody = (0..world.nodes() as u32).map(NodeId);
     let present: Vec<NodeId> = everybody.filter(|node| !absent.contains(node)).collect();
+    world.system_mut().absent = absent.to_vec();
     world.heal(&present);
     let mut event = json!({ "kind": "heal" });
     if !absent.is_empty() {
@@ -81,103 +79,42 @@ fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
     world.system_mut().record_fault(now, event);
 }
 
-/// The members that stay down at first: those of the schedule's that the cluster can spare. A quorum of every
-/// group that may still come to be in force is left, and its disks are sound. The operator needs none of the
-/// absent members for the changes that are left to do. A member that the operator still removes may be needed
-/// until then, and not afterwards.
-fn absent(world: &mut World<Cluster>, schedule: &Schedule) -> Vec<NodeId> {
-    let view = world.view();
-    let system = world.system();
-    let planned = system.operator_in(&view).map_or(&[][..], OperatorNode::planned);
-    let is_needed =
-        |node: NodeId| planned.iter().any(|planned| planned.action.members().contains(&node));
-    let leaving: Vec<NodeId> =
-        planned.iter().flat_map(|planned| planned.action.leaving()).collect();
-    let mut candidates = schedule.phases.absent.clone();
-    let stay_down = schedule.phases.stay_down;
-    // Schedules without `stay_down` are older, and never relied on a member that leaves.
-    let can_do_without = |absent: &[NodeId]| match stay_down {
-        true => system.shadow().can_do_without(absent, &leaving),
-        false => system.shadow().can_do_without(&[absent, &leaving].concat(), &[]),
-    };
-    if stay_down && !candidates.is_empty() {
-        let down = (0..schedule.cluster.member_nodes()).map(NodeId);
-        let down: Vec<NodeId> = down.filter(|node| view.node(*node).is_none()).collect();
-        candidates.retain(|node| !down.contains(node));
-        candidates.splice(0..0, down);
-        candidates.truncate(schedule.phases.absent.len());
-    }
-    let mut absent = Vec::new();
-    for node in candidates {
-        absent.push(node);
-        if is_needed(node) || !can_do_without(&absent) {
-            absent.pop();
+/// Members have to serve their probers, lockers to hold their names, and watchers to get their events.
+fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Waited {
+    let newest = Revision(world.system().counts.newest_after_heal);
+    let (mut watchers, mut applied) = (Progress::default(), None);
+    deadline.wait(world, |world, deadline| {
+        let unserved = missing_at_members(world, Some(LogIndex::ZERO));
+        if let Some(missing) = unserved.or_else(|| missing_at_lockers(world)) {
+            return Some(missing);
         }
-    }
-    if absent.len() < schedule.phases.absent.len() {
-        world.mark("absent-needed");
-        world.mark(Exception::AbsentMemberNeeded.mark());
-    }
-    absent
+        if let Some(missing) = missing_at_watchers(world) {
+            wait_for_watchers(world, newest, &mut watchers, deadline);
+            return Some(missing);
+        }
+        if applied.is_none() && world.now() >= deadline.end() {
+            applied = leader(world).map(Member::applied);
+            deadline.extend(Exception::FollowerBehind, world.now() + MAX_FOLLOWER_LAG);
+        }
+        missing_at_members(world, applied)
+    })
 }
 
-/// Runs the world until nothing is missing, or the time is over. Then it says what is still missing.
-fn wait_until_recovered(
-    world: &mut World<Cluster>,
-    absent: &[NodeId],
-    deadline: WorldTime,
-) -> Result<Option<String>, Stopped> {
-    let missing =
-        wait_while_missing(world, deadline, |world| missing_in_cluster(world, absent, None))?;
-    if missing.is_none() {
-        return Ok(None);
-    }
-    let unserved = missing_at_members(world, absent, Some(LogIndex::ZERO));
-    if let Some(missing) = unserved.or_else(|| missing_at_lockers(world)) {
-        return Ok(Some(missing));
-    }
-    let mut told = Told::new(world, Revision(world.system().counts.newest_after_heal));
-    while let Some(missing) = missing_at_watchers(world) {
-        if !told.is_news(world) {
-            return Ok(Some(missing));
-        }
-        world.run_until(world.now() + LOOK_EVERY)?;
-    }
-    let applied = leader(world).map(Member::applied);
-    // Where clients write as fast as slow disks let them, a follower may be a few entries behind at every
-    // look. It still has to reach what its leader had applied a moment before.
-    let deadline = world.now() + BEHIND_AT_MOST;
-    wait_while_missing(world, deadline, |world| missing_in_cluster(world, absent, applied))
-}
-
-/// Runs the world until nothing is missing, or the time is over. Then it says what is still missing.
-fn wait_while_missing(
-    world: &mut World<Cluster>,
-    mut deadline: WorldTime,
-    missing: impl Fn(&World<Cluster>) -> Option<String>,
-) -> Result<Option<String>, Stopped> {
-    let mut backlog = Backlog::new(world, Nanos::ZERO);
-    loop {
-        deadline = backlog.put_off(deadline, world);
-        let missing = missing(world);
-        if missing.is_none() || world.now() >= deadline {
-            return Ok(missing);
-        }
-        let look_at = (world.now() + LOOK_EVERY).min(deadline);
-        world.run_until(look_at)?;
-    }
-}
-
-/// Says what the cluster lacks to have recovered, if anything. Its members have to have recovered, every
-/// watcher has to have its news, and every locker has to have held its name and given it back.
-fn missing_in_cluster(
+/// Extends a deadline that has passed, for as long as watchers come closer to a revision.
+pub(super) fn wait_for_watchers(
     world: &World<Cluster>,
-    absent: &[NodeId],
-    applied: Option<LogIndex>,
-) -> Option<String> {
-    missing_at_members(world, absent, applied)
-        .or_else(|| missing_at_lockers(world))
-        .or_else(|| missing_at_watchers(world))
+    through: Revision,
+    progress: &mut Progress<i64>,
+    deadline: &mut Deadline,
+) {
+    let positions = world.view().running().filter_map(|(_, node)| match node {
+        ClusterNode::Watcher(watcher) => Some(watcher.position(through)),
+        _ => None,
+    });
+    if deadline.has_passed(world.now()) && !world.system().schedule.watchers.is_empty() {
+        let advanced = progress.advanced_at(positions.sum(), world.now());
+        deadline.extend(Exception::SlowWatcher, advanced + MAX_WATCHER_STALL);
+    }
 }
 
 fn missing_at_lockers(world: &World<Cluster>) -> Option<String> {
@@ -195,13 +132,14 @@ fn missing_at_watchers(world: &World<Cluster>) -> Option<String> {
     })
 }
 
+/// The running members, also those outside the group.
+pub(super) fn running(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &Member)> {
+    world.view().running().filter_map(|(id, node)| Some((id, &node.as_member()?.member)))
+}
+
 /// The member that leads. Of several leaders only the one of the last term may still commit.
 pub(super) fn leader(world: &World<Cluster>) -> Option<&Member> {
-    let members = world.view().running().filter_map(|(_, node)| match node {
-        ClusterNode::Member(member) => Some(&member.member),
-        _ => None,
-    });
-    let leaders = members.filter(|member| member.view().role == Role::Leader);
+    let leaders = running(world).map(|it| it.1).filter(|it| it.view().role == Role::Leader);
     leaders.max_by_key(|member| member.view().term)
 }
 
@@ -210,12 +148,11 @@ pub(super) fn leader(world: &World<Cluster>) -> Option<&Member> {
 /// applied as much as its leader, or all up to `applied`.
 pub(super) fn missing_at_members(
     world: &World<Cluster>,
-    absent: &[NodeId],
     applied: Option<LogIndex>,
 ) -> Option<String> {
     let view = world.view();
     let system = world.system();
-    if let Some(present) = system.operator_in(&view).and_then(OperatorNode::present) {
+    if let Some(present) = system.planned_changes(&view).first() {
         return Some(format!("the operator is still at '{present}'"));
     }
     let Some(leader) = leader(world) else { return Some("there is no leader".to_owned()) };
@@ -227,9 +164,7 @@ pub(super) fn missing_at_members(
         return Some(format!("the joint configuration {} is not left", state.configuration));
     }
     state.configuration.members().into_iter().map(to_node).find_map(|node| {
-        // A member that refuses its disk waits for a person. The refusal itself was judged when the member did not
-        // start.
-        if absent.contains(&node) || system.refusals.contains_key(&node) {
+        if system.absent.contains(&node) || system.refusals.contains_key(&node) {
             return None;
         }
         match view.node(node) {
@@ -255,16 +190,9 @@ fn missing_at_member(
     if !member.is_caught_up() {
         return Some(format!("{node} has not caught up since its start"));
     }
-    let is_as_far = match applied {
-        Some(applied) => member.applied() >= applied,
-        None => member.applied() == leader.applied(),
-    };
-    if !is_as_far {
-        return Some(format!(
-            "{node} has applied {}, its leader {}",
-            member.applied(),
-            leader.applied()
-        ));
+    let (own, leaders) = (member.applied(), leader.applied());
+    if applied.map_or(own != leaders, |applied| own < applied) {
+        return Some(format!("{node} has applied {own}, its leader {leaders}"));
     }
     if !is_listed(leader, member.view().id, &attributes(&system.schedule, node)) {
         return Some(format!("the list of members lacks what {node} publishes about itself"));

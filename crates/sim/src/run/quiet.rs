@@ -1,103 +1,72 @@
-//! The quiet ending: the faults are over, nobody writes, and the cluster has to come to rest.
+//! The quiet phases: the faults are over, nobody writes, and the cluster has to come to rest.
 //!
 //! Where clients write until the end, the next write heals anything that waits for another entry, and no
 //! check sees that it would have waited for ever. So in some runs there is no further write at first. Every
 //! member still has to answer reads and to come as far as its leader. Watchers have to hear that they know
 //! everything, waiting lockers have to come to hold their names, and leases have to end in time. Members have
-//! to repair rotten files and to free the [space](super::space) that they no longer need. Then the log has to
+//! to repair rotten files and to free the [space](frees_space) that they no longer need. Then the log has to
 //! stay as it is.
 //!
 //! In some runs that is not yet the end: members die once more, or their disks rot. The cluster then has to
 //! come to rest again, without a write that would bring missing entries along.
 
+use std::collections::BTreeMap;
+
 use quorate_member::Member;
 use quorate_mvcc::{LeaseId, Revision};
-use quorate_raft::LogIndex;
 
-use super::backlog::Backlog;
-use super::liveness::{leader, missing_at_members};
+use super::Waited;
+use super::deadline::{Deadline, Progress};
+use super::liveness::{leader, missing_at_members, running, wait_for_watchers};
 use super::system::Cluster;
-use super::told::Told;
-use super::{Stopped, space};
-use crate::engine::{Nanos, NodeId, ScheduledFault, World, WorldTime};
-use crate::invariants::Event;
+use crate::engine::{Nanos, NodeId, ScheduledFault, World};
+use crate::exceptions::Exception;
+use crate::invariants::{Event, frees_space};
 use crate::nodes::{ClusterNode, MemberNode, rot_to_repair, to_raft_id};
 use crate::phase::Phase;
 use crate::schedule::{Action, LeaseAction, Schedule};
 
-/// How often the run looks whether the cluster has come to rest.
-const LOOK_EVERY: Nanos = Nanos::from_millis(50);
 /// The time in which a member has looked for rot in one of its store's files, twice.
-const SCRUBBED_WITHIN: Nanos = Nanos::from_secs(1);
+const SCRUB_TIME_PER_FILE: Nanos = Nanos::from_secs(1);
 /// How many times as long the run waits for a round of that search that is still under way. Each snapshot ends
 /// a block of a file's keys, and a step of the search may read a single block.
-const SLOWEST_SCRUB: u64 = 4;
+const MAX_SCRUB_FACTOR: u64 = 4;
 /// How much less time than the other members know, in seconds, a lease may have left. Leaders tell them more
 /// often than once a second, in whole seconds.
-const TIME_LEFT_KNOWN_TO: u64 = 3;
+const MAX_CHECKPOINT_LAG: u64 = 3;
 /// How long the log has to stay as it is before the cluster counts as at rest.
-const REST: Nanos = Nanos::from_millis(500);
+const REST_PERIOD: Nanos = Nanos::from_millis(500);
 
-/// Waits until the cluster is at rest, and lets the schedule's last faults strike. Says what still keeps the
-/// cluster from rest when the time is over, if anything does.
-pub(super) fn come_to_rest(
-    world: &mut World<Cluster>,
-    schedule: &Schedule,
-    absent: &[NodeId],
-) -> Result<Option<String>, Stopped> {
-    world.system_mut().enter(Phase::Quiet);
-    let mut missing = wait_until_at_rest(world, schedule, absent)?;
-    if missing.is_none() {
-        world.mark("came-to-rest");
-        let struck = inject_faults(world, schedule, absent)?;
-        if !struck.is_empty() {
-            world.system_mut().enter(Phase::QuietAgain);
-            missing = wait_until_at_rest(world, schedule, absent)?
-                .map(|missing| format!("after {} at rest, {missing}", struck.join(" and ")));
-            world.mark("came-to-rest-again");
-        }
+/// Waits until the cluster is at rest, lets the schedule's last faults strike, and waits again.
+pub(super) fn come_to_rest(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
+    if let Some(missing) = wait_until_at_rest(world, schedule, Phase::Quiet)? {
+        return Ok(Some(missing));
     }
-    Ok(missing)
-}
-
-/// Injects the schedule's faults for a cluster at rest, all at once. Returns those that took effect.
-fn inject_faults(
-    world: &mut World<Cluster>,
-    schedule: &Schedule,
-    absent: &[NodeId],
-) -> Result<Vec<String>, Stopped> {
+    world.mark("came-to-rest");
     let (mut struck, mut down, mut lasts) = (Vec::new(), Vec::new(), Nanos::ZERO);
     for fault in &schedule.phases.at_rest {
-        let nodes = fault.nodes();
-        let without = [absent, &nodes].concat();
-        // The other members have to make up for the data that a fault destroys.
-        let is_spared = nodes.iter().any(|node| absent.contains(node))
-            || fault.destroys() && !world.system().shadow().can_do_without(&without, &[]);
-        if is_spared || !world.strike(fault)? {
-            continue;
+        let system = world.system();
+        if system.shadow().may_strike_at_rest(fault, &system.absent) && world.strike(fault)? {
+            let planned = ScheduledFault { at: world.now(), on: None, fault: fault.clone() };
+            world.system_mut().record_fault(planned.at, serde_json::json!(planned));
+            struck.push(fault.to_string());
+            down.extend(fault.nodes());
+            lasts = lasts.max(fault.duration().unwrap_or(Nanos::ZERO));
         }
-        let now = world.now();
-        let planned = ScheduledFault { at: now, on: None, fault: fault.clone() };
-        let described = serde_json::to_value(planned).expect("a fault is data");
-        world.system_mut().record_fault(now, described);
-        struck.push(fault.to_string());
-        down.extend(nodes);
-        lasts = lasts.max(fault.duration().unwrap_or(Nanos::ZERO));
     }
     world.run_until(world.now() + lasts)?;
     world.let_go(&down);
-    Ok(struck)
+    if struck.is_empty() {
+        return Ok(None);
+    }
+    let missing = wait_until_at_rest(world, schedule, Phase::QuietAgain)?;
+    world.mark("came-to-rest-again");
+    Ok(missing.map(|missing| format!("after {} at rest, {missing}", struck.join(" and "))))
 }
 
-/// Waits until the cluster is at rest, and checks it then. Says what still keeps it from rest when the time
-/// is over.
-fn wait_until_at_rest(
-    world: &mut World<Cluster>,
-    schedule: &Schedule,
-    absent: &[NodeId],
-) -> Result<Option<String>, Stopped> {
-    let within = schedule.phases.live_within;
-    let newest = Revision(world.system().counts.newest);
+fn wait_until_at_rest(world: &mut World<Cluster>, schedule: &Schedule, phase: Phase) -> Waited {
+    world.system_mut().enter(phase);
+    let (within, newest) = (schedule.phases.live_within, Revision(world.system().counts.newest));
     // A locker gets the lock of a dead holder when the holder's lease has ended, and leaves a lease itself.
     // And no lease ends before a client has seen to an alarm.
     let alarms = schedule.phases.alarms_seen_every.unwrap_or(Nanos::ZERO) * 2;
@@ -105,54 +74,50 @@ fn wait_until_at_rest(
     // A leader looks every such time, and may have looked just before.
     let history = schedule.cluster.retention.unwrap_or(Nanos::ZERO) * 3;
     let scrub = scrub_time(world, schedule);
-    let mut deadline = world.now() + within + leases + alarms + history + scrub;
-    let scrubs = Scrubs::begin(world, deadline + scrub * SLOWEST_SCRUB);
-    let mut still = Still { last: LogIndex::ZERO, since: world.now() };
-    // As nobody writes, all news come to an end.
-    let mut told = Told::new(world, Revision(i64::MAX));
-    let mut backlog = Backlog::new(world, leases + alarms + history);
-    loop {
-        deadline = backlog.put_off(deadline, world);
-        let work = pending_work(world, absent, newest, within);
-        // A slow search for rot does not excuse requests, watches or leases that hang.
-        if work.is_none() && scrubs.may_still_find_rot(world) {
-            deadline = deadline.max(world.now() + within);
+    let deadline = Deadline::new(world, within, leases + alarms + history + scrub);
+    let scrubs_until = deadline.end() + scrub * MAX_SCRUB_FACTOR;
+    let rounds = BTreeMap::from_iter(running(world).map(|(node, it)| (node, it.health().scrubs)));
+    let (mut log, mut watchers) = (Progress::default(), Progress::default());
+    let missing = deadline.wait(world, |world, deadline| {
+        let (now, work) = (world.now(), pending_work(world, newest, within));
+        // The round that was under way at first may have passed the rot already.
+        let is_searching = |(node, member): (NodeId, &Member)| {
+            member.health().scrubs < rounds.get(&node).unwrap_or(&0) + 2
+                && unrepaired_rot(world, node, member).is_some()
+        };
+        if work.is_none() && now < scrubs_until && members(world).any(is_searching) {
+            deadline.extend(Exception::SlowScrub, now + within);
         }
+        wait_for_watchers(world, Revision(i64::MAX), &mut watchers, deadline);
         let missing = work
             .or_else(|| members(world).find_map(|(node, state)| unrepaired_rot(world, node, state)))
             .or_else(|| old_history(world, schedule))
-            .or_else(|| still.is_broken(world))
-            .or_else(|| space_kept_in_vain(world, schedule));
-        let Some(missing) = missing else { break };
-        if world.now() >= deadline {
-            if !told.is_news(world) {
-                return Ok(Some(missing));
-            }
-            deadline = world.now() + LOOK_EVERY;
-        }
-        // Under an alarm no lease ends. A client has to end the alarm, as the people who run a cluster do.
-        let has_alarm =
-            |leader: &Member| leader.cluster_state().alarms().list(None).next().is_some();
-        let is_alarmed = leader(world).is_some_and(has_alarm);
-        world.system_mut().alarm_is_active |= is_alarmed;
-        count_removed_members_as_done(world);
-        let look_at = (world.now() + LOOK_EVERY).min(deadline);
-        world.run_until(look_at)?;
+            .or_else(|| {
+                let last = leader(world)?.view().log.last_index();
+                let grows = now < log.advanced_at(last, now) + REST_PERIOD;
+                grows.then(|| format!("the log still grows: its last entry is {last}"))
+            })
+            .or_else(|| space_kept_in_vain(world, schedule))?;
+        instruct_probers(world);
+        Some(missing)
+    })?;
+    if missing.is_none() {
+        Cluster::check(world, Event::AtRest)?;
     }
-    Cluster::check(world, Event::AtRest)?;
-    Ok(None)
+    Ok(missing)
 }
 
-/// Counts the probers of members that have left as done. Such a member hears nothing any more, not even that
-/// an alarm has ended. Its prober would ask the others about that for ever.
-fn count_removed_members_as_done(world: &mut World<Cluster>) {
-    let operator = world.system().operator_in(&world.view());
-    let is_done = operator.is_none_or(|operator| operator.present().is_none());
-    let members = leader(world).map(|leader| leader.view().configuration.members());
-    let Some(members) = members.filter(|_| is_done) else { return };
-    let probers = &mut world.system_mut().counts.probers_done;
-    for (node, is_done) in (0..).map(NodeId).zip(probers) {
-        *is_done |= !members.contains(&to_raft_id(node));
+/// No lease ends under an alarm, so a prober has to end it. And the prober of a removed member is
+/// done: that member never hears that an alarm has ended.
+fn instruct_probers(world: &mut World<Cluster>) {
+    let Some(leader) = leader(world) else { return };
+    let has_alarm = leader.cluster_state().alarms().list(None).next().is_some();
+    let members = leader.view().configuration.members();
+    let is_final = world.system().planned_changes(&world.view()).is_empty();
+    let system = world.system_mut();
+    system.alarm_is_active |= has_alarm;
+    for (node, is_done) in (0..).map(NodeId).zip(&mut system.counts.probers_done) {
+        *is_done |= is_final && !members.contains(&to_raft_id(node));
     }
 }
 
@@ -177,37 +142,25 @@ fn longest_lease(schedule: &Schedule, within: Nanos) -> Nanos {
 
 /// How long members may take to look through all files of their stores.
 fn scrub_time(world: &World<Cluster>, schedule: &Schedule) -> Nanos {
-    let segments = world.view().running().filter_map(|(_, state)| match state {
-        ClusterNode::Member(member) => Some(member.member.store().segments().len() as u64),
-        _ => None,
-    });
+    let segments = running(world).map(|(_, member)| member.store().segments().len() as u64);
     let is_looked_for = schedule.damages_disks();
-    SCRUBBED_WITHIN * segments.max().filter(|_| is_looked_for).unwrap_or(0)
+    SCRUB_TIME_PER_FILE * segments.max().filter(|_| is_looked_for).unwrap_or(0)
 }
 
 /// Whether a node belongs to the cluster, as the leader has it.
 fn belongs(world: &World<Cluster>, node: NodeId) -> bool {
-    let members = leader(world).map(|leader| leader.view().configuration.members());
-    members.is_some_and(|members| members.contains(&to_raft_id(node)))
+    leader(world).is_some_and(|leader| leader.view().configuration.contains(to_raft_id(node)))
 }
 
 /// The running members that belong to the cluster.
 fn members(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &Member)> {
-    world.view().running().filter_map(|(node, state)| match state {
-        ClusterNode::Member(state) if belongs(world, node) => Some((node, &state.member)),
-        _ => None,
-    })
+    running(world).filter(|(node, _)| belongs(world, *node))
 }
 
 /// Names work that the cluster has not finished, if there is any.
-fn pending_work(
-    world: &World<Cluster>,
-    absent: &[NodeId],
-    newest: Revision,
-    within: Nanos,
-) -> Option<String> {
+fn pending_work(world: &World<Cluster>, newest: Revision, within: Nanos) -> Option<String> {
     let leader = leader(world);
-    let busy = missing_at_members(world, absent, None).or_else(|| {
+    let busy = missing_at_members(world, None).or_else(|| {
         let view = leader?.view();
         let (last, commit) = (view.log.last_index(), view.commit);
         (last > commit)
@@ -238,7 +191,7 @@ fn pending_work(
 fn unknown_time_left(leader: &Member) -> Option<String> {
     leader.store().leases().after(None).find_map(|(id, lease)| {
         let (left, known) = (leader.lease_time_left(id)?.0, lease.remaining.unwrap_or(lease.ttl).0);
-        (known > left + TIME_LEFT_KNOWN_TO).then(|| {
+        (known > left + MAX_CHECKPOINT_LAG).then(|| {
             let id = LeaseId::to_wire(Some(id));
             format!(
                 "lease {id} has {left} s left, and {known} s by what the leader told the others"
@@ -283,7 +236,7 @@ fn pending_work_of(node: NodeId, state: &MemberNode) -> Option<String> {
 fn space_kept_in_vain(world: &World<Cluster>, schedule: &Schedule) -> Option<String> {
     let wal_segment_bytes = schedule.cluster.wal_segment_bytes;
     members(world).find_map(|(node, member)| {
-        let kept = space::kept_in_vain(member, world.view().disk(node)?, wal_segment_bytes)?;
+        let kept = frees_space::kept_in_vain(member, world.view().disk(node)?, wal_segment_bytes)?;
         Some(format!("{node} keeps {kept}"))
     })
 }
@@ -295,46 +248,4 @@ fn unrepaired_rot(world: &World<Cluster>, node: NodeId, member: &Member) -> Opti
     let known = member.damage().next().map(ToString::to_string);
     let known = known.unwrap_or_else(|| format!("none in {} rounds", member.health().scrubs));
     Some(format!("byte {byte} of {file} has rotted at {node}, which knows of this damage: {known}"))
-}
-
-/// The rounds of the search for rot that each member had completed when the wait began.
-struct Scrubs {
-    rounds: Vec<(NodeId, u64)>,
-    until: WorldTime,
-}
-
-impl Scrubs {
-    fn begin(world: &World<Cluster>, until: WorldTime) -> Scrubs {
-        let rounds = members(world).map(|(node, member)| (node, member.health().scrubs));
-        Scrubs { rounds: rounds.collect(), until }
-    }
-
-    /// Whether a member has rot, and has not been through a whole round since the wait began.
-    fn may_still_find_rot(&self, world: &World<Cluster>) -> bool {
-        let is_searching = |(node, before): &(NodeId, u64)| match world.view().node(*node) {
-            Some(ClusterNode::Member(state)) => {
-                state.member.health().scrubs < before + 2
-                    && unrepaired_rot(world, *node, &state.member).is_some()
-            }
-            _ => false,
-        };
-        world.now() < self.until && self.rounds.iter().any(is_searching)
-    }
-}
-
-/// The last entry of the leader's log, and the time since which it has been the last.
-struct Still {
-    last: LogIndex,
-    since: WorldTime,
-}
-
-impl Still {
-    fn is_broken(&mut self, world: &World<Cluster>) -> Option<String> {
-        let last = leader(world)?.view().log.last_index();
-        if last != self.last {
-            *self = Still { last, since: world.now() };
-        }
-        let is_at_rest = world.now().since(self.since) >= REST;
-        (!is_at_rest).then(|| format!("the log still grows: its last entry is {last}"))
-    }
 }

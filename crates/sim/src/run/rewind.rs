@@ -14,7 +14,7 @@ use crate::nodes::{ClusterNode, MemberNode, directory, to_node};
 use crate::schedule::Schedule;
 
 /// How many items of each list are shown: the last entries of a log, the first keys of a store.
-const MOST: usize = 40;
+const MAX_ITEMS: usize = 40;
 
 /// A request for the state of the members after a step, and the answer.
 #[derive(Debug)]
@@ -24,8 +24,8 @@ pub(super) struct Rewound {
 }
 
 impl Rewound {
-    /// Records the members' state, if the step has come. Says whether that is done.
-    pub(super) fn look(&mut self, step: &Step, view: &View<'_, Cluster>) -> bool {
+    /// Records the members' state, if the step has come.
+    pub(super) fn look(&mut self, step: &Step, view: &View<'_, Cluster>) {
         if self.found.is_none() && step.index >= self.step {
             let nodes =
                 (0..).map(NodeId).map_while(|node| describe(node, view)).collect::<Vec<_>>();
@@ -36,7 +36,6 @@ impl Rewound {
                 "members": nodes,
             }));
         }
-        self.found.is_some()
     }
 }
 
@@ -47,9 +46,11 @@ impl Rewound {
 /// # Errors
 /// If the schedule does not describe a world.
 pub fn rewind(schedule: &Arc<Schedule>, step: u64) -> Result<Option<Value>, String> {
-    let rewound = Rewound { step, found: None };
-    let rewound = super::run_until_rewound(schedule, rewound)?;
-    Ok(rewound.found)
+    let mut world = super::build(schedule, step.saturating_add(1))?;
+    world.system_mut().rewound = Some(Rewound { step, found: None });
+    // The caller knows how the whole run ends.
+    super::run_phases(&mut world, schedule);
+    Ok(world.into_system().rewound.and_then(|rewound| rewound.found))
 }
 
 /// Describes a member; `None` behind the last one.
@@ -59,10 +60,7 @@ fn describe(node: NodeId, view: &View<'_, Cluster>) -> Option<Value> {
     let files = kinds.into_iter().flat_map(|kind| disk.list(&directory(kind)).unwrap_or_default());
     let file = |file: DiskPath| json!({ "file": file.as_str(), "bytes": disk.len(&file).unwrap_or(0), "unsynced": disk.dirty_bytes(&file) });
     let files: Vec<Value> = files.map(file).collect();
-    let member = match view.node(node) {
-        Some(ClusterNode::Member(member)) => Some(alive(member, disk)),
-        _ => None,
-    };
+    let member = view.node(node).and_then(ClusterNode::as_member).map(|it| alive(it, disk));
     Some(json!({ "name": node.to_string(), "running": member, "files": files }))
 }
 
@@ -70,8 +68,8 @@ fn alive(node: &MemberNode, disk: &quorate_vfs::MemDisk) -> Value {
     let member = &node.member;
     let view = member.view();
     let last = view.log.last_index().0;
-    let entries =
-        (last.saturating_sub(MOST as u64 - 1).max(view.log.base().0 + 1)..=last).map(|index| {
+    let entries = (last.saturating_sub(MAX_ITEMS as u64 - 1).max(view.log.base().0 + 1)..=last)
+        .map(|index| {
             let term = view.log.term(LogIndex(index)).map_or(0, |term| term.0);
             let bytes = member.entry(LogIndex(index)).map_or(0, |entry| entry.payload.len());
             json!({ "index": index, "term": term, "bytes": bytes })
@@ -87,7 +85,7 @@ fn alive(node: &MemberNode, disk: &quorate_vfs::MemDisk) -> Value {
         json!({ "member": to_node(progress.id).to_string(), "matched": progress.matched.0, "how": how })
     };
     let store = member.store();
-    let all = RangeRequest { limit: MOST as u64, ..every_key() };
+    let all = RangeRequest { limit: MAX_ITEMS as u64, ..every_key() };
     let found = store.reader(disk).range(&all);
     let keys = found.map_or_else(
         |failure| json!(format!("{failure:?}")),
@@ -95,7 +93,7 @@ fn alive(node: &MemberNode, disk: &quorate_vfs::MemDisk) -> Value {
             let keys = found.kvs.iter().map(|kv| {
                 json!({
                     "key": String::from_utf8_lossy(&kv.key),
-                    "value": String::from_utf8_lossy(&kv.value[..kv.value.len().min(MOST)]),
+                    "value": String::from_utf8_lossy(&kv.value[..kv.value.len().min(MAX_ITEMS)]),
                     "revision": kv.mod_revision.0,
                     "version": kv.version,
                 })
@@ -103,7 +101,7 @@ fn alive(node: &MemberNode, disk: &quorate_vfs::MemDisk) -> Value {
             Value::Array(keys.collect())
         },
     );
-    let leases = store.leases().after(None).take(MOST).map(|(id, lease)| {
+    let leases = store.leases().after(None).take(MAX_ITEMS).map(|(id, lease)| {
         let keys = store.leases().keys(id).count();
         json!({ "lease": LeaseId::to_wire(Some(id)), "seconds": lease.ttl.0, "keys": keys })
     });

@@ -12,14 +12,13 @@ use quorate_vfs::DiskPath;
 use serde_json::{Map, Value};
 
 use super::Stopped;
-use super::altered::Altered;
+use super::corruption;
 use super::rewind::Rewound;
 use crate::consensus::Violation;
 use crate::engine::{
     Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, Stop, System, TimerId, View, World,
     WorldTime,
 };
-use crate::invariants::group::Group;
 use crate::invariants::{Event, Invariants, Observed, ShadowCluster};
 use crate::nodes::wording::{self, MemberState};
 use crate::nodes::{
@@ -28,7 +27,7 @@ use crate::nodes::{
     to_raft_id,
 };
 use crate::phase::Phase;
-use crate::schedule::Schedule;
+use crate::schedule::{PlannedChange, Schedule};
 
 /// Under this number the history lists what members do unasked.
 const MEMBERS_THEMSELVES: u64 = 1_000_000;
@@ -62,9 +61,9 @@ pub(crate) struct Cluster {
     left_behind: BTreeSet<Bytes>,
     /// The request for the members' state after a step, if the run is repeated for that.
     pub(super) rewound: Option<Rewound>,
-    /// The member whose store is altered, in the last examination.
-    pub(super) altered: Option<Altered>,
-    /// The history that was recorded before that examination.
+    /// The member whose entries are altered, in [`Phase::Corruption`].
+    pub(super) altered: Option<NodeId>,
+    /// The history that was recorded before that phase.
     history: Option<History>,
 }
 
@@ -121,6 +120,11 @@ impl Cluster {
             ClusterNode::Operator(operator) => Some(operator),
             _ => None,
         }
+    }
+
+    /// The changes that the operator still has to make.
+    pub(super) fn planned_changes<'a>(&self, view: &View<'a, Cluster>) -> &'a [PlannedChange] {
+        self.operator_in(view).map_or(&[], OperatorNode::planned)
     }
 
     /// The first watcher's node, behind all others.
@@ -270,8 +274,8 @@ impl System for Cluster {
         mut input: Input<Message>,
         io: &mut Io<'_, Message>,
     ) {
-        if let Some(altered) = self.altered {
-            altered.alter(io.node(), &mut input);
+        if self.altered == Some(io.node()) {
+            corruption::alter(&mut input);
         }
         match node {
             ClusterNode::Member(member) => {
@@ -293,13 +297,12 @@ impl System for Cluster {
             ClusterNode::Locker(locker) => locker.handle(input, &mut self.client_context(), io),
             ClusterNode::Operator(operator) => {
                 let (before, shadow) = (operator.open(), &self.invariants.shadow);
-                // Members that refuse their disks wait for a person.
                 let stays_down =
                     |node| self.refusals.contains_key(&node) || self.absent.contains(&node);
                 let mut context = OperatorContext {
                     committed: &self.committed.1,
                     may_replace: &|node| shadow.may_replace(node.index()),
-                    may_change_to: &|next| shadow.has_sound_quorum(Group::of(next), None),
+                    may_change_to: &|next| shadow.has_sound_quorum(next, None),
                     stays_down: &stays_down,
                     recorder: &mut self.recorder,
                 };
@@ -312,9 +315,8 @@ impl System for Cluster {
     }
 
     fn observe(&mut self, step: &Step, view: &View<'_, Cluster>) -> Result<(), Violation> {
-        if self.rewound.as_mut().is_some_and(|rewound| rewound.look(step, view)) {
-            // The caller does not need the rest of the run.
-            return Err(Violation { invariant: "Rewound", message: String::new() });
+        if let Some(rewound) = &mut self.rewound {
+            rewound.look(step, view);
         }
         if step.cause == Cause::Replaced {
             self.replaced[step.node.index()] = true;
@@ -346,10 +348,7 @@ impl System for Cluster {
         view: &View<'_, Cluster>,
     ) -> Option<Vec<Exposed>> {
         let asked = self.operator_in(view).and_then(OperatorNode::expected);
-        let does_without = |next| self.shadow().has_sound_quorum(Group::of(next), Some(node));
-        let allowed = self.is_member(node)
-            && self.shadow().may_damage(node.index())
-            && asked.is_none_or(does_without);
+        let allowed = self.is_member(node) && self.shadow().may_damage_now(node, asked);
         let disk = view.disk(node).filter(|_| allowed)?;
         Some(exposed(disk, files))
     }

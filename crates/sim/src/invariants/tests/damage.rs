@@ -174,6 +174,9 @@ fn only_a_member_whose_log_is_damaged_may_refuse_to_start() {
     }
     shadow.damage(0, FileKind::Log);
     assert_eq!(check(&shadow), Ok(()));
+    shadow.boot(0, recovered(log(&[1])), true);
+    assert_may_not(&shadow);
+    shadow.damage(0, FileKind::Log);
     shadow.replace(0);
     assert_may_not(&shadow);
 }
@@ -227,7 +230,7 @@ fn a_disk_may_be_damaged_only_if_the_other_members_can_repair_it() {
     three.crash(0);
     three.boot(0, recovered(log(&[1, 1])), true);
     let damage = three.members[0].damage.expect("it has not caught up");
-    assert!(damage.in_log && !damage.needs_start && !damage.needs_scrub);
+    assert!(!damage.in_log && !damage.needs_start && !damage.needs_scrub);
     assert!(!three.may_damage(1), "it has only just started");
     three.members[0].damage = None;
     assert!(three.may_damage(1));

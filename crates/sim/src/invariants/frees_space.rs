@@ -1,4 +1,4 @@
-//! The space that a member takes on its disk when the cluster is at rest.
+//! Part of Liveness: a member at rest has freed the space that it no longer needs.
 //!
 //! A store that never gives space back answers every request, so no other check sees it. The sizes here come
 //! from the files themselves and from what the store's history still holds, not from the member's own account
@@ -14,18 +14,18 @@ use crate::engine::FileKind;
 use crate::nodes::{directory, is_set_aside, store_segment_bytes};
 
 /// What a change takes in a store's files beside its key, which is there twice, and its value.
-const MOST_BESIDE: usize = 64;
+const MAX_RECORD_OVERHEAD: usize = 64;
 /// A member keeps two snapshots, for the case that the newer one is damaged.
-const SNAPSHOTS: usize = 2;
+const MAX_SNAPSHOTS: usize = 2;
 /// The store's files may take so many times the space of its live data (`docs/limits.md`).
-const STORE: u64 = 3;
+const MAX_AMPLIFICATION: u64 = 3;
 /// Two files of the store may have been begun just now.
 const NEW_FILES: u64 = 2;
 /// How much of the history is read in one step.
-const PART: usize = 1 << 20;
+const READ_BYTES: usize = 1 << 20;
 
 /// Says which space a member does not give back, if there is any.
-pub(super) fn kept_in_vain(
+pub(crate) fn kept_in_vain(
     member: &Member,
     disk: &MemDisk,
     wal_segment_bytes: u64,
@@ -42,7 +42,7 @@ fn files(disk: &MemDisk, kind: FileKind) -> Vec<DiskPath> {
 /// Looks for snapshots before the last two, and for segments of the log that only those need.
 fn snapshots_and_log(disk: &MemDisk) -> Option<String> {
     let files = files(disk, FileKind::Snapshot).len();
-    if files > SNAPSHOTS {
+    if files > MAX_SNAPSHOTS {
         return Some(format!("{files} files of snapshots, of which it needs two"));
     }
     let dir = directory(FileKind::Snapshot);
@@ -65,17 +65,18 @@ fn store(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<String> 
         return None;
     }
     let live = live_bytes(member, disk)?;
-    (held > STORE * live + NEW_FILES * segment_bytes)
+    (held > MAX_AMPLIFICATION * live + NEW_FILES * segment_bytes)
         .then(|| format!("{held} bytes of its store, of which {live} are alive"))
 }
 
 /// The size of all changes that can still be seen, at most. `None` if the disk does not give them.
 fn live_bytes(member: &Member, disk: &MemDisk) -> Option<u64> {
-    let size = |change: &Change| 2 * change.kv.key.len() + change.kv.value.len() + MOST_BESIDE;
+    let size =
+        |change: &Change| 2 * change.kv.key.len() + change.kv.value.len() + MAX_RECORD_OVERHEAD;
     let mut history = HistoryReader::begin(member.store());
     let mut live = 0;
     loop {
-        let part = history.next(member.store(), disk, PART).ok()?;
+        let part = history.next(member.store(), disk, READ_BYTES).ok()?;
         live += part.changes.iter().map(size).sum::<usize>() as u64;
         if part.is_last {
             return Some(live);

@@ -18,6 +18,7 @@ pub mod consensus;
 mod exceptions;
 mod generate;
 mod invariants;
+mod model;
 mod nodes;
 mod phase;
 pub mod repro;

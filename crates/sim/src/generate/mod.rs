@@ -95,6 +95,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     schedule.clients.extend(holders);
     schedule.lockers = lockers::draw(spec, draw, &schedule);
     authority::draw(spec, draw, nodes, &mut schedule);
+    workload::add_any_requests(spec, draw, &mut schedule.clients);
     odd_values::draw(draw, &mut schedule);
     schedule.phases.altered = altered(spec, draw, &schedule);
     add_last_death(nemesis, &mut schedule);

@@ -1,10 +1,9 @@
 //! The operations of the clients.
 
-use quorate_mvcc::DEFAULT_MAX_TXN_OPERATIONS;
-
 use super::Draw;
 use super::membership::Churn;
 use crate::engine::{Nanos, NodeId, Stream, scale};
+use crate::model::validation::MAX_OPERATIONS;
 use crate::nodes::MAX_REQUEST_BYTES;
 use crate::scenario::{ActionKind, Spec};
 use crate::schedule::{Action, ClientPlan, Keeps, Key, PlannedOperation, Value};
@@ -25,6 +24,9 @@ const FARTHEST_BACK: u64 = 24;
 const KEEP: (u64, u64) = (5, 60);
 /// One operation in this many asks any node, member or not.
 const STRAY_IN: u64 = 12;
+/// The shares of plain reads that become requests of any kind: one is drawn for each run. Those requests
+/// fill the log, which must stay idle in other runs.
+const ANY_REQUEST_SHARES: [u32; 3] = [0, 150_000, 400_000];
 
 pub(super) fn draw(
     spec: &Spec,
@@ -36,6 +38,27 @@ pub(super) fn draw(
     let keys = spec.workload.keys.draw(&mut draw.stream("keys", 0, 0));
     let who = Who { churn, nodes };
     (0..clients).map(|client| plan(spec, draw, who, client, keys)).collect()
+}
+
+/// Turns some reads into requests of any kind from any user, in scenarios whose clients send `anything`.
+pub(super) fn add_any_requests(spec: &Spec, draw: Draw, clients: &mut [ClientPlan]) {
+    if spec.workload.weights.anything == 0 {
+        return;
+    }
+    let has_users = clients.iter().any(|client| client.user.is_some());
+    let shares = &ANY_REQUEST_SHARES[usize::from(has_users)..];
+    let share = *draw.stream("any-request-share", 0, 0).pick(shares);
+    for (client, plan) in (0..).zip(clients) {
+        let mut stream = draw.stream("any-requests", u64::from(client), 0);
+        for (position, planned) in plan.operations.iter_mut().enumerate() {
+            if let Action::Get(key) | Action::GetSerializable(key) = planned.action
+                && stream.chance(share)
+            {
+                let value = Value::short(value(client, position));
+                planned.action = Action::Anything(key, Key::ANY, value, stream.next_u64() as u32);
+            }
+        }
+    }
 }
 
 /// The nodes that clients can ask.
@@ -166,9 +189,7 @@ fn action(weights: &[(ActionKind, u64)], keys: u32, value: Value, stream: &mut S
             Action::Put(key, Value { zeros: MAX_REQUEST_BYTES as u32, ..value })
         }
         // The write itself is one operation more.
-        ActionKind::TxnTooLong => {
-            Action::WriteReadingOften(key, value, DEFAULT_MAX_TXN_OPERATIONS as u32)
-        }
+        ActionKind::TxnTooLong => Action::WriteReadingOften(key, value, MAX_OPERATIONS as u32),
         // No transaction may write one key twice.
         ActionKind::WriteTwice => Action::WriteBoth(key, key, value),
         ActionKind::ReadBoth => Action::ReadBoth(key, other),

@@ -8,7 +8,6 @@
 mod acknowledged_is_durable;
 mod any_raft;
 mod as_documented;
-mod attached_keys;
 mod bounded_steps;
 mod candidate_term_not_in_log;
 mod comes_back;
@@ -38,7 +37,6 @@ mod promoted_in_step;
 mod quorum_log;
 mod read_safety;
 mod reads_confirmed;
-mod refusals;
 mod repairs_alone;
 mod revision_monotonic;
 mod rot_repaired;
@@ -91,7 +89,6 @@ macro_rules! invariants {
 
 // The first violation names the failure, so the general `specification` follows the special ones.
 invariants! { |schedule, members|
-    refusals => refusals::Refusals;
     stops_for_its_disk => stops_for_its_disk::check;
     message_term => message_term::check;
     election_safety, leader_append_only, log_matching, leader_completeness, state_machine_safety,
@@ -109,7 +106,6 @@ invariants! { |schedule, members|
     no_disjoint_quorums => no_disjoint_quorums::NoDisjointQuorums;
     rot_repaired => rot_repaired::RotRepaired::new(members);
     starts_again => starts_again::StartsAgain;
-    attached_keys => attached_keys::AttachedKeys::new(members);
     stores_agree, comes_back, finds_rot, repairs_alone, corruption_noticed
         => stores_agree::StoresAgree::default();
     read_safety => read_safety::check;
@@ -120,8 +116,7 @@ invariants! { |schedule, members|
     no_early_expiry => no_early_expiry::NoEarlyExpiry::default();
     keeps_history => keeps_history::KeepsHistory::new(schedule.history_kept());
     lease_exclusion => lease_exclusion::LeaseExclusion::default();
-    watch_prefix => watch_prefix::WatchPrefix::new(schedule);
-    as_documented => as_documented::AsDocumented::new(members, schedule.cluster.token_ttl().as_nanos());
+    as_documented, watch_prefix => as_documented::AsDocumented::new(schedule);
     place_kept => place_kept::PlaceKept;
     keeps_quorum, reads_confirmed => keeps_quorum::KeepsQuorum::new(members);
     specification => specification::Specification::default();

@@ -1,21 +1,19 @@
 //! Invariant 26: Each watcher was told exactly the changes that it asked for, in order, up to the
 //! revision at which its member says that the watch is.
 //!
-//! The first store that reaches a revision says what the revision changed: the check compares what could
-//! be read before it with what can be read at it. Watches have no part in that.
+//! The reference model says what each revision changed.
 
 use std::collections::{BTreeMap, VecDeque};
 
-use bytes::Bytes;
 use quorate_member::StreamRequest;
 use quorate_mvcc::{
-    CancelReason, Event, EventKind, KeyValue, RangeRequest, Reader, Revision, StreamId, WatchId,
-    WatchNews, WatchRequest, WatchResponse,
+    CancelReason, Event, EventKind, Revision, StreamId, WatchId, WatchNews, WatchRequest,
+    WatchResponse,
 };
 
-use super::{Checked, Context, Invariant, MemberStep, ensure, every_key};
+use super::{Checked, MemberStep, ensure};
+use crate::model::contains;
 use crate::nodes::MemberNode;
-use crate::schedule::Schedule;
 
 pub(super) const NAME: &str = "WatchPrefix";
 pub(super) const STATEMENT: &str =
@@ -26,10 +24,6 @@ type Name = (usize, StreamId, WatchId);
 /// The changes that all watchers were told.
 #[derive(Debug, Default)]
 pub(crate) struct WatchPrefix {
-    /// No client watches in this run.
-    is_idle: bool,
-    /// The changes of each revision, from `FIRST` on; `None` where no store could say any more.
-    truth: Vec<Option<Vec<Event>>>,
     /// The watches that each stream has asked for and that were not confirmed yet.
     asked: BTreeMap<(usize, StreamId), VecDeque<WatchRequest>>,
     watches: BTreeMap<Name, Watched>,
@@ -44,23 +38,11 @@ struct Watched {
     part: Vec<Event>,
 }
 
-/// The first revision that changes anything.
-const FIRST: i64 = 2;
-
-impl Invariant for WatchPrefix {
-    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
-        let (member, MemberStep { change, node, disk }) = (run.member(), *step);
-        if self.is_idle {
-            return Ok(());
-        }
-        let store = node.member.store();
-        let before = self.truth.len();
-        while FIRST + (self.truth.len() as i64) <= store.revision().0 {
-            let revision = Revision(FIRST + self.truth.len() as i64);
-            let is_readable = revision.0 > store.compact_revision().0;
-            let changes = is_readable.then(|| changes(&store.reader(disk), revision)).flatten();
-            self.truth.push(changes);
-        }
+impl WatchPrefix {
+    /// `truth` has all changes of keys so far, in order.
+    pub(super) fn check(&mut self, step: &MemberStep<'_>, truth: &[Event]) -> Checked {
+        let MemberStep { change, node, .. } = *step;
+        let member = change.member;
         if change.booted {
             self.asked.retain(|(of, _), _| *of != member);
             self.watches.retain(|(of, ..), _| *of != member);
@@ -79,17 +61,11 @@ impl Invariant for WatchPrefix {
             }
         }
         for (stream, response) in &activity.watch_responses {
-            self.check_response(member, *stream, response, store.compact_revision())?;
+            self.check_response(member, *stream, response, truth, change.store.compacted)?;
         }
-        let is_news = !activity.watch_responses.is_empty() || self.truth.len() > before;
-        if is_news { self.check_positions(member, node) } else { Ok(()) }
-    }
-}
-
-impl WatchPrefix {
-    pub(super) fn new(schedule: &Schedule) -> WatchPrefix {
-        let is_idle = schedule.watchers.is_empty() && schedule.lockers.is_empty();
-        WatchPrefix { is_idle, ..WatchPrefix::default() }
+        let is_news =
+            !activity.watch_responses.is_empty() || change.after.applied != change.before.applied;
+        if is_news { self.check_positions(member, node, truth) } else { Ok(()) }
     }
 
     fn check_response(
@@ -97,6 +73,7 @@ impl WatchPrefix {
         member: usize,
         stream: StreamId,
         response: &WatchResponse,
+        truth: &[Event],
         compacted: Revision,
     ) -> Checked {
         if response.news == WatchNews::Created {
@@ -116,7 +93,7 @@ impl WatchPrefix {
         let names = (member, stream, names.0)..=(member, stream, names.1);
         for ((_, _, watch), watched) in self.watches.range_mut(names.clone()) {
             let who = || format!("n{member} told watch {} of stream {}", watch.0, stream.0);
-            watched.take_response(response, &self.truth, compacted, &who)?;
+            watched.take_response(response, truth, compacted, &who)?;
         }
         if matches!(response.news, WatchNews::Canceled(_)) {
             if response.watch == WatchId::ALL {
@@ -129,14 +106,14 @@ impl WatchPrefix {
     }
 
     /// No watch is farther than its watcher was told.
-    fn check_positions(&mut self, member: usize, node: &MemberNode) -> Checked {
+    fn check_positions(&mut self, member: usize, node: &MemberNode, truth: &[Event]) -> Checked {
         let all =
             (member, StreamId(0), WatchId(i64::MIN))..(member + 1, StreamId(0), WatchId(i64::MIN));
         for ((_, stream, watch), watched) in self.watches.range_mut(all) {
             let position = node.member.watches().position(*stream, *watch);
             let Some(position) = position else { continue };
             let through = Revision(position.0 - 1);
-            let missing = watched.expected(&self.truth, through).is_some_and(|e| !e.is_empty());
+            let missing = watched.expected(truth, through).next().is_some();
             ensure(!missing, NAME, || {
                 format!(
                     "n{member} takes watch {} of stream {} to be at revision {position}, but all that \
@@ -153,29 +130,25 @@ impl WatchPrefix {
 impl Watched {
     fn wants(&self, event: &Event) -> bool {
         let WatchRequest { key, range_end, no_put, no_delete, .. } = &self.request;
-        let is_within = match range_end.as_ref() {
-            [] => event.kv.key == *key,
-            [0] => event.kv.key >= *key,
-            end => event.kv.key >= *key && event.kv.key.as_ref() < end,
-        };
-        is_within && !(if event.kind == EventKind::Put { *no_put } else { *no_delete })
+        contains((key, range_end), &event.kv.key)
+            && !(if event.kind == EventKind::Put { *no_put } else { *no_delete })
     }
 
-    /// The changes that the watcher has to be told up to a revision; `None` if no store could say them.
-    fn expected(&self, truth: &[Option<Vec<Event>>], through: Revision) -> Option<Vec<Event>> {
-        let (first, last) = (self.next.0.max(FIRST), through.0);
-        let mut expected = Vec::new();
-        for revision in first..=last {
-            let changes = truth.get((revision - FIRST) as usize)?.as_ref()?;
-            expected.extend(changes.iter().filter(|event| self.wants(event)).cloned());
-        }
-        Some(expected)
+    /// The changes that the watcher has to be told up to a revision.
+    fn expected<'a>(
+        &self,
+        truth: &'a [Event],
+        through: Revision,
+    ) -> impl Iterator<Item = &'a Event> {
+        let untold = &truth[truth.partition_point(|event| event.kv.mod_revision < self.next)..];
+        let due = untold.iter().take_while(move |event| event.kv.mod_revision <= through);
+        due.filter(|event| self.wants(event))
     }
 
     fn take_response(
         &mut self,
         response: &WatchResponse,
-        truth: &[Option<Vec<Event>>],
+        truth: &[Event],
         compacted: Revision,
         who: &dyn Fn() -> String,
     ) -> Checked {
@@ -186,7 +159,7 @@ impl Watched {
                 if *is_fragment {
                     return Ok(());
                 }
-                let mut told = std::mem::take(&mut self.part);
+                let told = std::mem::take(&mut self.part);
                 let revisions: Vec<_> = told.iter().map(|event| event.kv.mod_revision.0).collect();
                 let last = Revision(revisions.last().copied().unwrap_or_default());
                 ensure(revisions.is_sorted() && last >= self.next, NAME, || {
@@ -196,21 +169,17 @@ impl Watched {
                         self.next
                     )
                 })?;
-                if let Some(mut expected) = self.expected(truth, last) {
-                    for events in [&mut told, &mut expected] {
-                        events.sort_by_key(|event| (event.kv.mod_revision, event.kv.key.clone()));
+                let mut expected: Vec<_> = self.expected(truth, last).cloned().collect();
+                let keeps = self.request.prev_kv;
+                for (told, expected) in told.iter().zip(&mut expected) {
+                    let may_lack = told.kv.mod_revision <= compacted && told.prev_kv.is_none();
+                    if !keeps || may_lack {
+                        expected.prev_kv = None;
                     }
-                    let keeps = self.request.prev_kv;
-                    for (told, expected) in told.iter().zip(&mut expected) {
-                        let may_lack = told.kv.mod_revision <= compacted && told.prev_kv.is_none();
-                        if !keeps || may_lack {
-                            expected.prev_kv = None;
-                        }
-                    }
-                    ensure(told == expected, NAME, || {
-                        format!("{} of {}, not of {}", who(), list(&told), list(&expected))
-                    })?;
                 }
+                ensure(told == expected, NAME, || {
+                    format!("{} of {}, not of {}", who(), list(&told), list(&expected))
+                })?;
                 self.next = last.next();
             }
             WatchNews::Progress => {
@@ -220,7 +189,7 @@ impl Watched {
                     let start = early.unwrap_or_default();
                     format!("{} that it is at revision {through}, and asked from {start} on", who())
                 })?;
-                let left = self.expected(truth, through).unwrap_or_default();
+                let left: Vec<_> = self.expected(truth, through).cloned().collect();
                 ensure(left.is_empty(), NAME, || {
                     let left = list(&left);
                     format!(
@@ -256,43 +225,11 @@ fn list(events: &[Event]) -> String {
     format!("[{}]", names.collect::<Vec<_>>().join(", "))
 }
 
-/// The changes of a revision: the difference between what could be read before it and what can be read at
-/// it.
-fn changes(reader: &Reader<'_>, revision: Revision) -> Option<Vec<Event>> {
-    let before = Revision(revision.0 - 1);
-    let everything = |at: Revision| RangeRequest { revision: Some(at), ..every_key() };
-    let read = |request: &RangeRequest| reader.range(request).ok();
-    let written = RangeRequest { min_mod_revision: Some(revision), ..everything(revision) };
-    let written = read(&written)?;
-    let created = written.kvs.iter().filter(|kv| kv.version == 1).count() as u64;
-    let earlier = read(&RangeRequest { count_only: true, ..everything(before) })?.count;
-    let previous = |key: &Bytes| -> Option<Option<KeyValue>> {
-        let request =
-            RangeRequest { key: key.clone(), range_end: Bytes::new(), ..everything(before) };
-        Some(read(&request)?.kvs.pop())
-    };
-    let mut changes = Vec::new();
-    for kv in written.kvs {
-        let prev_kv = if kv.version == 1 { None } else { previous(&kv.key)? };
-        changes.push(Event { kind: EventKind::Put, kv, prev_kv });
-    }
-    // No transaction writes a key twice, so that this one deleted the keys that are missing now.
-    if earlier + created > written.count {
-        let now = read(&RangeRequest { keys_only: true, ..everything(revision) })?.kvs;
-        for kv in read(&everything(before))?.kvs {
-            if now.binary_search_by(|other| other.key.cmp(&kv.key)).is_err() {
-                let name =
-                    KeyValue { key: kv.key.clone(), mod_revision: revision, ..KeyValue::default() };
-                changes.push(Event { kind: EventKind::Delete, kv: name, prev_kv: Some(kv) });
-            }
-        }
-    }
-    Some(changes)
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
+
+    use quorate_mvcc::KeyValue;
 
     use super::*;
 
@@ -309,14 +246,14 @@ mod tests {
     }
 
     /// Revisions 2 to 5: a, then a and b at once, then c, then a.
-    fn truth() -> Vec<Option<Vec<Event>>> {
+    fn truth() -> Vec<Event> {
         let revisions = [
             vec![put(2, "a", 0)],
             vec![put(3, "a", 2), put(3, "b", 0)],
             vec![put(4, "c", 0)],
             vec![put(5, "a", 3)],
         ];
-        revisions.into_iter().map(Some).collect()
+        revisions.concat()
     }
 
     fn events(events: &[Event]) -> WatchNews {
@@ -326,7 +263,7 @@ mod tests {
 
     /// The verdict when a watch of a and b, from revision 2 on, hears all this at revision 5.
     fn judge(news: impl IntoIterator<Item = WatchNews>) -> Result<(), String> {
-        let mut watches = WatchPrefix { truth: truth(), ..WatchPrefix::default() };
+        let mut watches = WatchPrefix::default();
         let request = WatchRequest {
             key: "a".into(),
             range_end: "c".into(),
@@ -337,7 +274,7 @@ mod tests {
         watches.asked.entry((0, STREAM)).or_default().push_back(request);
         for news in [WatchNews::Created].into_iter().chain(news) {
             let response = WatchResponse { watch: WatchId(1), revision: Revision(5), news };
-            let heard = watches.check_response(0, STREAM, &response, Revision(2));
+            let heard = watches.check_response(0, STREAM, &response, &truth(), Revision(2));
             heard.map_err(|violation| violation.message)?;
         }
         Ok(())

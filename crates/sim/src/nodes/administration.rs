@@ -11,9 +11,9 @@ use super::settings::peer_url;
 use super::to_node;
 
 /// A member that there never is.
-const NOBODY: RaftId = RaftId(2_000_000);
+pub(super) const NOBODY: RaftId = RaftId(2_000_000);
 /// Texts that are no address of a member.
-const NO_ADDRESSES: [&str; 5] =
+pub(super) const BAD_URLS: [&str; 5] =
     ["", "n1:2380", "http://n1", "http://n1:2380/members", "ftp://n1:2380"];
 
 /// The request that a number stands for, with `present` in force.
@@ -53,7 +53,7 @@ fn update(number: usize, present: &Configuration) -> MembersRequest {
     let own = peer_url(to_node(id));
     // They are so few that two members often get the same one.
     let [another, third] = [number, number + 1].map(|at| format!("http://10.0.0.{}:2380", at % 3));
-    let no_address = NO_ADDRESSES[number % NO_ADDRESSES.len()].to_owned();
+    let no_address = BAD_URLS[number % BAD_URLS.len()].to_owned();
     let peer_urls = match number / 15 % 8 {
         0 => vec![own],
         1 => vec![another],

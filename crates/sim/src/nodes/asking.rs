@@ -10,7 +10,6 @@ use quorate_member::{AlarmRequest, Error, Request, Response};
 use super::login::{Login, Step, is_login, to_login};
 use super::message::Message;
 use super::operator::FALSE_ALARM;
-use super::refusals;
 use super::translate::{to_operation, to_result};
 use super::world_time;
 use crate::engine::{Io, LocalTime, Nanos, NodeId, TimerId};
@@ -31,8 +30,6 @@ pub(super) struct Asking {
     /// The number of the next request.
     next: u32,
     open: Option<Open>,
-    /// What is wrong with an answer, if something is.
-    pub(super) wrong_answer: Option<String>,
 }
 
 #[derive(Debug)]
@@ -57,8 +54,7 @@ impl Asking {
         assert!(number < MOST, "others have such numbers for their requests");
         let login = Login::of(Some(ROOT.to_owned()));
         let (patience, schedule) = (schedule.cluster.client_timeout, Arc::clone(schedule));
-        let (open, wrong_answer) = (None, None);
-        Asking { client, timeout, patience, schedule, login, next: number, open, wrong_answer }
+        Asking { client, timeout, patience, schedule, login, next: number, open: None }
     }
 
     /// Sets how long the client waits for answers from now on.
@@ -173,9 +169,6 @@ impl Asking {
             }
             result => result,
         };
-        let refusal = result.as_ref().err().copied();
-        self.wrong_answer =
-            refusals::check(&open.asked, refusal, 0, &self.schedule.cluster.limits).err();
         match &result {
             Ok(response) => recorder.ok(now, open.operation, to_result(&open.asked, response)),
             Err(error) if error.is_definite() => {

@@ -11,16 +11,16 @@ use bytes::Bytes;
 use quorate_auth::Request as AuthRequest;
 use quorate_history::{ClientId, OperationId};
 use quorate_member::{AlarmKind, Error, Request, Response, ResponseBody};
-use quorate_mvcc::{KeyValue, ResponseOp, Revision};
+use quorate_mvcc::{KeyValue, LeaseId, ResponseOp, Revision};
 use serde_json::{Value as Json, json};
 
 use super::alarm_recovery::AlarmRecovery;
 use super::login::Login;
 use super::message::Message;
-use super::refusals;
-use super::translate::{to_operation, to_request, to_result};
+use super::translate::{AnyRequest, to_operation, to_request, to_result};
 use super::{ClientContext, PAUSE, world_time};
 use crate::engine::{Input, Io, LocalTime, Nanos, NodeId, TimerId};
+use crate::model::Route;
 use crate::phase::Phase;
 use crate::schedule::{
     Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
@@ -84,6 +84,8 @@ pub struct ClientCounts {
 pub(crate) struct Knowledge {
     /// The highest revision that it was told; 0 before the first answer.
     pub(crate) revision: i64,
+    /// The last lease that it saw on a key of the workload.
+    pub(super) lease: Option<LeaseId>,
     mod_revisions: BTreeMap<Bytes, i64>,
     values: BTreeMap<Bytes, Bytes>,
     /// How often it has changed each user's password since it added them.
@@ -111,8 +113,6 @@ pub(crate) struct ClientNode {
     is_recovering: bool,
     /// The phase for which a prober asks.
     phase: Phase,
-    /// What is wrong with an answer, if something is.
-    pub(super) wrong_answer: Option<String>,
 }
 
 #[derive(Debug)]
@@ -195,6 +195,7 @@ impl Knowledge {
             self.mod_revisions.remove(key);
         }
         for kv in kvs {
+            self.lease = kv.lease.filter(|_| kv.key.starts_with(b"k")).or(self.lease);
             self.mod_revisions.insert(kv.key.clone(), kv.mod_revision.0);
             self.values.insert(kv.key.clone(), kv.value.clone());
         }
@@ -232,7 +233,6 @@ impl ClientNode {
             recovery: AlarmRecovery::new(index >= schedule.clients.len()),
             is_recovering: false,
             phase: Phase::Recovery,
-            wrong_answer: None,
         };
         if let Some(first) = client.planned() {
             io.set_timer(NEXT, first.think);
@@ -315,6 +315,9 @@ impl ClientNode {
         if self.log_in(member, run, io) {
             return;
         }
+        if !ends_alarm && self.send_unrecorded(io) {
+            return self.proceed(Attempt::Answered, run, io);
+        }
         self.is_recovering = ends_alarm;
         self.reads_first = is_prober && self.wary > 0 && !run.phase.is_quiet();
         let Some(planned) = self.planned() else { return };
@@ -334,6 +337,21 @@ impl ClientNode {
         let operation = run.recorder.invoke(world_time(io.now()), self.id, to_operation(&request));
         run.counts.invoked += 1;
         self.send(operation, member, request, io);
+    }
+
+    /// Sends the planned request if it is one that only the model judges, and does not wait for its answer.
+    fn send_unrecorded(&mut self, io: &mut Io<'_, Message>) -> bool {
+        let Some(planned) = self.planned().filter(|_| self.wary == 0) else { return false };
+        let Action::Anything(key, Key::ANY, value, number) = planned.action else { return false };
+        let mut any = AnyRequest::new(key, value.bytes(), number, &self.knowledge);
+        if any.is_recorded {
+            return false;
+        }
+        let (request, credential) = any.draw(self.login.token.as_deref());
+        let (id, request) = (self.requests, Box::new(request));
+        io.send(planned.member, Message::Request { id, credential, request });
+        self.requests += 1;
+        true
     }
 
     /// Asks a member, and waits for its answer.
@@ -376,14 +394,6 @@ impl ClientNode {
             return self.continue_login(&open, result, run, io);
         }
         let now = world_time(io.now());
-        let refusal = result.as_ref().err().copied();
-        self.wrong_answer = refusals::check(
-            &open.request,
-            refusal,
-            self.knowledge.revision,
-            &self.schedule.cluster.limits,
-        )
-        .err();
         let pause = self.is_recovering.then(|| self.recovery.note(Some(&result)));
         let attempt = match result {
             Ok(response) => {
@@ -468,7 +478,7 @@ impl ClientNode {
         // Only a write to the store makes the client read first. As long as an alarm refuses everything,
         // reads would tell it nothing.
         let is_of_store = !matches!(open.request, Request::Auth(_) | Request::Alarm(_));
-        if is_of_store && !open.request.is_read_only() {
+        if is_of_store && Route::of(&open.request) == Route::Log {
             // The count includes the present attempt.
             self.wary = READS_AFTER_UNKNOWN + 1;
         }

@@ -563,11 +563,6 @@ impl LockerNode {
         }
     }
 
-    /// What is wrong with an answer to one of its two clients, if something is.
-    pub(super) fn wrong_answer(&self) -> Option<&str> {
-        [&self.asking, &self.renewing].into_iter().find_map(|client| client.wrong_answer.as_deref())
-    }
-
     fn stop_renewing(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         io.cancel_timer(RENEW);
         self.renewing.give_up(run.recorder, io);

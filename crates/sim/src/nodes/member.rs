@@ -4,6 +4,7 @@
 //! world know in each step.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use quorate_member::{
     Alarm, AlarmKind, BatchId, Error, HaltReason, Input as MemberInput, LeaseRequest,
@@ -18,13 +19,13 @@ use quorate_wal::WalError;
 use serde_json::{Value, json};
 
 use super::confirmation::Confirmation;
-use super::grounds::Grounds;
 use super::message::Message;
 use super::milestones::Milestones;
 use super::moments;
 use super::streams::Streams;
 use super::{settings, trace_message};
 use crate::engine::{Input, Io, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
+use crate::model::{Kind, Route};
 use crate::schedule::{MessageKind, Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
 
@@ -57,10 +58,6 @@ pub(crate) struct MemberNode {
     is_short_of_space: bool,
     /// Whether any member's alarm NOSPACE was active after the last step.
     is_alarmed: bool,
-    /// The last entry that the member had applied before this step.
-    applied_before: LogIndex,
-    /// What is wrong with an answer that the member gave, or owes, if something is.
-    pub(crate) wrong_answer: Option<String>,
 }
 
 fn has_alarm(member: &Member) -> bool {
@@ -72,22 +69,7 @@ fn has_alarm(member: &Member) -> bool {
 struct Session {
     client: NodeId,
     id: u32,
-    /// The kind of the request; `None` if it does not concern the store.
-    kind: Option<RequestKind>,
-    /// The last index that any client had been told of when the request arrived.
-    acknowledged: LogIndex,
-    /// The credential by which the client said who it is.
-    credential: Option<String>,
-    /// The request, unless it is about keys.
-    asked: Option<Request>,
-    /// The last index that the member had applied when the request arrived.
-    asked_at: LogIndex,
-    /// The member's clock when the request arrived.
-    asked_when: u64,
-    /// Whether the member answers only clients with permission. It does, except for renewals of leases and
-    /// questions about them.
-    is_judged: bool,
-    grounds: Grounds,
+    call: Arc<Call>,
     /// The revision and the applied entry at which the member began to read in steps.
     scan: Option<(Revision, LogIndex)>,
 }
@@ -113,8 +95,8 @@ pub(crate) struct Activity {
     pub(crate) work: u64,
     /// The timer with which the step began.
     pub(crate) timer: Option<Timer>,
-    /// The token that came with a request.
-    pub(crate) credential: Option<String>,
+    /// The request with which the step began.
+    pub(crate) call: Option<Arc<Call>>,
     /// The arrival of a message of consensus, if the step began with one.
     pub(crate) received: Option<trace::Event>,
     /// The messages of consensus that the member sent, and their receivers.
@@ -135,7 +117,7 @@ pub(crate) struct Activity {
     pub(crate) answers: Vec<Answer>,
     /// The revisions of the reads that it has begun, and will answer in a later step.
     pub(crate) scans_begun: Vec<Revision>,
-    /// Its answers to clients that showed a credential, or asked about something else than keys.
+    /// All its answers to clients.
     pub(crate) replies: Vec<Reply>,
     /// The request about a lease with which the step began.
     pub(crate) asked_of_lease: Option<(RequestToken, LeaseRequest)>,
@@ -187,20 +169,31 @@ pub(crate) struct Answer {
     pub(crate) ends_scan: bool,
 }
 
+/// A client's request, and the member's condition when it arrived.
+#[derive(Debug)]
+pub(crate) struct Call {
+    pub(crate) request: Request,
+    pub(crate) route: Route,
+    /// `None` for the steps of a login, which do not depend on one.
+    pub(crate) credential: Option<String>,
+    /// The last index that any client had been told of.
+    pub(crate) acknowledged: LogIndex,
+    pub(crate) applied: LogIndex,
+    /// The member's clock, in nanoseconds.
+    pub(crate) time: u64,
+    /// The length of the member's queues.
+    pub(crate) waiting: usize,
+    /// Whether its store took more than the quota.
+    pub(crate) is_full: bool,
+    /// Whether a server would tell the sender its status, and send it a backup: see [`Member::authorize`].
+    pub(crate) authorized: [Option<Result<(), Error>>; 2],
+}
+
 /// An answer, and the request that it is for.
 #[derive(Debug)]
 pub(crate) struct Reply {
-    /// The credential by which the client said who it is.
-    pub(crate) credential: Option<String>,
-    /// The request, if clients' histories do not judge its answer.
-    pub(crate) asked: Option<Request>,
-    /// The last index that the member had applied when the request arrived.
-    pub(crate) asked_at: LogIndex,
-    /// The member's clock when the request arrived, in nanoseconds.
-    pub(crate) asked_when: u64,
-    /// Whether the member gives such an answer only to clients with permission.
-    pub(crate) is_judged: bool,
-    pub(crate) result: Result<ResponseBody, Error>,
+    pub(crate) call: Arc<Call>,
+    pub(crate) result: Result<Response, Error>,
 }
 
 impl Activity {
@@ -212,7 +205,7 @@ impl Activity {
     fn clear(&mut self) {
         self.work = 0;
         self.timer = None;
-        self.credential = None;
+        self.call = None;
         self.received = None;
         self.sent.clear();
         self.parcels.clear();
@@ -317,8 +310,6 @@ impl MemberNode {
             steps: schedule.steps(),
             is_short_of_space: false,
             is_alarmed: false,
-            applied_before: LogIndex::ZERO,
-            wrong_answer: None,
         };
         booted.carry_out(io);
         Ok(booted)
@@ -345,7 +336,6 @@ impl MemberNode {
         self.activity.clear();
         let now = to_time(io.now());
         self.activity.advance_clock(now);
-        self.applied_before = self.member.applied();
         self.opened = None;
         let input = match input {
             Input::Message { message: Message::Peer(message), .. } => {
@@ -425,15 +415,6 @@ impl MemberNode {
         credential: Option<String>,
         acknowledged: LogIndex,
     ) -> RequestToken {
-        let kind = match (request.is_read_only(), request.is_serializable()) {
-            (false, _) => RequestKind::Write,
-            (true, false) => RequestKind::LinearizableRead,
-            (true, true) => RequestKind::SerializableRead,
-        };
-        // A refusal to transfer leadership tells the client nothing of the store. A hash of everything names the
-        // revision at which the member began it, which is in the past when the answer comes.
-        let kind = Some(kind)
-            .filter(|_| !matches!(request, Request::TransferLeadership(_) | Request::Hash));
         let token = RequestToken(self.next_token);
         self.next_token += 1;
         self.opened = Some(token);
@@ -445,47 +426,23 @@ impl MemberNode {
         }
         self.activity.asked_for_deleted =
             matches!(request, Request::DeleteRange(delete) if delete.prev_kv);
-        let is_of_others = matches!(
-            request,
-            Request::Auth(_)
-                | Request::Alarm(_)
-                | Request::Members(_)
-                | Request::ChangeMembers(_)
-                | Request::Lease(LeaseRequest::TimeToLive { keys: true, .. })
-        );
-        let asked = is_of_others.then(|| request.clone());
-        self.activity.credential.clone_from(&credential);
-        let session = Session {
-            client,
-            id,
-            kind,
-            acknowledged,
+        let credential = credential.filter(|_| !super::login::is_login(request));
+        // Only a credential that a server vouches for can be looked up without renewing it.
+        let vouched = credential.as_deref().filter(|it| it.starts_with('\0'));
+        let call = Arc::new(Call {
+            authorized: [false, true].map(|root| self.member.authorize(Some(vouched?), root)),
+            request: request.clone(),
+            route: Route::of(request),
             credential,
-            asked,
-            asked_at: self.member.applied(),
-            asked_when: self.activity.now,
-            is_judged: !matches!(
-                request,
-                Request::Lease(LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. })
-            ),
-            grounds: Grounds::of(request),
-            scan: None,
-        };
-        self.sessions.insert(token, session);
+            acknowledged,
+            applied: self.member.applied(),
+            time: self.activity.now,
+            waiting: self.member.waiting(),
+            is_full: self.quota.is_some_and(|quota| self.member.store().taken_bytes() > quota),
+        });
+        self.activity.call = Some(Arc::clone(&call));
+        self.sessions.insert(token, Session { client, id, call, scan: None });
         token
-    }
-
-    /// Compares a refusal with the store. If the member has applied more than one entry in this step, another one
-    /// may have changed the store since.
-    fn judge_refusal(&mut self, refusal: Error, session: &Session, io: &mut Io<'_, Message>) {
-        if self.member.applied().0 > self.applied_before.0 + 1 {
-            return;
-        }
-        if session.grounds.contradict(refusal, self.member.store(), io.contents()) {
-            self.wrong_answer = Some(format!(
-                "a member refused a request with {refusal:?}, which its store contradicts"
-            ));
-        }
     }
 
     fn carry_out(&mut self, io: &mut Io<'_, Message>) {
@@ -510,27 +467,13 @@ impl MemberNode {
                     // While another member's alarm is active, this one refuses writes that it has room for.
                     let is_own = !self.is_alarmed && !has_alarm(&self.member);
                     self.is_short_of_space |= is_own && matches!(result, Err(Error::NoSpace));
-                    if let Err(refusal) = result {
-                        self.judge_refusal(refusal, &session, io);
-                    }
                     if let Ok(response) = &result {
                         self.note_renewal(token, response, io);
                         let at_once = self.opened == Some(token);
                         self.note_answer(&session, response, at_once, io);
                     }
-                    let Session { client, id, credential, asked, .. } = session;
-                    if credential.is_some() || asked.is_some() {
-                        let result = result.as_ref().map(|response| response.body.clone());
-                        let result = result.map_err(|error| *error);
-                        self.activity.replies.push(Reply {
-                            credential,
-                            asked,
-                            asked_at: session.asked_at,
-                            asked_when: session.asked_when,
-                            is_judged: session.is_judged,
-                            result,
-                        });
-                    }
+                    let Session { client, id, call, .. } = session;
+                    self.activity.replies.push(Reply { call, result: result.clone() });
                     io.send(client, Message::Reply { id, result: Box::new(result) });
                 }
                 Output::Watch { stream, result } => {
@@ -637,7 +580,15 @@ impl MemberNode {
         at_once: bool,
         io: &mut Io<'_, Message>,
     ) {
-        let Some(kind) = session.kind else { return };
+        // A transfer tells the client nothing of the store, and a hash names the revision at which it began.
+        if matches!(Kind::of(&session.call.request), Kind::MoveLeader | Kind::Hash) {
+            return;
+        }
+        let kind = match session.call.route {
+            Route::Log | Route::Consensus => RequestKind::Write,
+            Route::Linearizable | Route::Lessor => RequestKind::LinearizableRead,
+            Route::Serializable => RequestKind::SerializableRead,
+        };
         io.mark(match kind {
             RequestKind::Write => "write-acknowledged",
             RequestKind::LinearizableRead => "linearizable-read",
@@ -668,7 +619,7 @@ impl MemberNode {
             term: response.term,
             revision: response.body.revision().0,
             applied: scan.map_or(self.member.applied(), |(_, applied)| applied),
-            acknowledged: session.acknowledged,
+            acknowledged: session.call.acknowledged,
             ends_scan: scan.is_some(),
         });
     }

@@ -12,7 +12,6 @@ mod authority;
 mod client;
 mod confirmation;
 mod disks;
-mod grounds;
 mod locker;
 mod login;
 mod member;
@@ -20,7 +19,6 @@ mod message;
 mod milestones;
 mod moments;
 mod operator;
-pub(crate) mod refusals;
 pub(crate) mod settings;
 mod streams;
 mod trace_message;
@@ -50,7 +48,8 @@ pub(crate) use locker::{LockerNode, Loss};
 #[cfg(test)]
 pub(crate) use member::Answer;
 pub(crate) use member::{
-    Activity, MemberNode, Parcel, Reply, RequestKind, from_timer_id, to_node, to_raft_id, to_time,
+    Activity, Call, MemberNode, Parcel, Reply, RequestKind, from_timer_id, to_node, to_raft_id,
+    to_time,
 };
 pub use message::Message;
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
@@ -84,17 +83,6 @@ impl ClusterNode {
             ClusterNode::Operator(operator) => operator.describe(),
             ClusterNode::Watcher(watcher) => watcher.describe(),
             ClusterNode::Locker(locker) => locker.describe(),
-        }
-    }
-
-    /// What is wrong with an answer that this node got or gave, if something is.
-    pub(crate) fn wrong_answer(&self) -> Option<&str> {
-        match self {
-            ClusterNode::Client(client) => client.wrong_answer.as_deref(),
-            ClusterNode::Watcher(watcher) => watcher.asking.wrong_answer.as_deref(),
-            ClusterNode::Locker(locker) => locker.wrong_answer(),
-            ClusterNode::Member(member) => member.wrong_answer.as_deref(),
-            ClusterNode::Operator(_) => None,
         }
     }
 }

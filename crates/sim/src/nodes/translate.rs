@@ -1,5 +1,6 @@
 //! Translates between a client's planned actions, the requests to a member, and the history.
 
+mod any_request;
 mod anything;
 mod leases;
 mod options;
@@ -11,7 +12,10 @@ use quorate_member::{Alarm, AlarmKind, AlarmRequest, Request, Response, Response
 use quorate_mvcc as mvcc;
 use quorate_mvcc::{LeaseId, Revision};
 
+use crate::model::{Part, Route, any_part};
 use crate::schedule::{Action, Key, WatchedKeys};
+
+pub(super) use any_request::AnyRequest;
 
 use super::authority;
 use super::client::Knowledge;
@@ -92,6 +96,9 @@ pub(crate) fn to_request(action: &Action, knowledge: &Knowledge) -> Request {
             success: vec![mvcc::RequestOp::Put(put(*one, value.bytes()))],
             failure: vec![mvcc::RequestOp::Range(get(*one)), mvcc::RequestOp::Range(get(*other))],
         }),
+        Action::Anything(key, Key::ANY, value, number) => {
+            AnyRequest::new(*key, value.bytes(), *number, knowledge).draw(None).0
+        }
         Action::Anything(one, other, value, number) => {
             anything::request(*one, *other, &value.bytes(), *number, knowledge)
         }
@@ -167,6 +174,29 @@ fn compare(key: Key, target: mvcc::CompareTarget) -> mvcc::Compare {
         range_end: Bytes::new(),
         result: mvcc::CompareResult::Equal,
         target,
+    }
+}
+
+/// Whether a request has something that a history cannot express.
+pub(super) fn is_beyond_histories(request: &Request) -> bool {
+    match request {
+        Request::Compact(compact) => compact.revision.0 < 0,
+        Request::Auth(quorate_auth::Request::RoleGrantPermission { permission, .. }) => {
+            permission.is_none()
+        }
+        Request::Auth(_) => Route::of(request) != Route::Log,
+        _ => any_part(request, |part| match part {
+            Part::Compare(it) => {
+                matches!(it.result, mvcc::CompareResult::Undefined(_))
+                    || matches!(it.target, mvcc::CompareTarget::Undefined(_))
+            }
+            Part::Range(it) => [it.revision, it.min_mod_revision, it.max_mod_revision]
+                .into_iter()
+                .chain([it.min_create_revision, it.max_create_revision])
+                .flatten()
+                .any(|revision| revision.0 < 0),
+            Part::Put(_) | Part::Delete(_) => false,
+        }),
     }
 }
 

@@ -13,7 +13,7 @@ use quorate_mvcc::{LeaseId, WatchNews, WatchRequest};
 use quorate_page::Wording;
 use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId as RaftId, Role, Term};
 
-use super::translate::{to_operation, to_result, to_watch, to_watch_response};
+use super::translate::{is_beyond_histories, to_operation, to_result, to_watch, to_watch_response};
 use super::{Frame, MemberNode, Message, to_node};
 use crate::chronicle::{entries, with_names};
 use crate::engine::Io;
@@ -111,7 +111,7 @@ fn of_request(request: &Request) -> String {
     match request {
         Request::Auth(AuthRequest::Password { name }) => format!("check the password of {name}"),
         Request::Auth(AuthRequest::Authenticate { name, .. }) => format!("log in as {name}"),
-        Request::Auth(auth) if auth.is_read_only() => format!("{auth:?}"),
+        _ if is_beyond_histories(request) => format!("{request:?}"),
         Request::Lease(LeaseRequest::List) => "list the leases".to_owned(),
         Request::Lease(LeaseRequest::Checkpoint(checkpoint)) => {
             let all = checkpoint.leases().iter().map(|it| {

@@ -80,7 +80,7 @@ pub enum Action {
     /// Write the first key if a comparison holds, else read both. The number chooses the comparison.
     WriteIf(Key, Key, Value, u32),
     /// Any request of the KV API, mostly a transaction: the two keys, the value and the number
-    /// determine it.
+    /// determine it. With [`Key::ANY`] as the second key, it is a request of any kind from any user.
     Anything(Key, Key, Value, u32),
     /// Read a key at a revision after the last one that the client knows of, or compact there. The number
     /// chooses the revision, and whether the read is alone or in a transaction that also writes the key.
@@ -121,6 +121,7 @@ impl Action {
             | Action::ReadAhead(key, ..)
             | Action::WriteReadingOften(key, ..)
             | Action::PutKeeping(_, key, _)
+            | Action::Anything(key, Key::ANY, ..)
             | Action::CompareAndSwap(key, _) => Action::Get(*key),
             Action::WriteBoth(one, other, _)
             | Action::WriteIf(one, other, ..)
@@ -156,6 +157,7 @@ impl Action {
             | Action::ReadAhead(key, ..)
             | Action::PutKeeping(_, key, _)
             | Action::WriteReadingOften(key, ..)
+            | Action::Anything(key, Key::ANY, ..)
             | Action::Lease(LeaseAction::Put(key, ..)) => (vec![key], false),
             Action::DeleteRange(from, to) => (vec![from, to], true),
             Action::WriteBoth(one, other, _)
@@ -183,6 +185,8 @@ pub struct OperationError {
 impl Key {
     /// The first of the keys with odd bytes.
     pub const ODD: u32 = 2_000_000;
+    /// No key of the store: see [`Action::Anything`].
+    pub const ANY: Key = Key(u32::MAX);
 
     /// The key's bytes.
     #[must_use]
@@ -269,6 +273,9 @@ impl fmt::Display for Action {
             Action::WriteIf(one, other, value, number) => {
                 write!(f, "write-if {one} {other} {value} {number}")
             }
+            Action::Anything(key, Key::ANY, value, number) => {
+                write!(f, "any-request {key} {value} {number}")
+            }
             Action::Anything(one, other, value, number) => {
                 write!(f, "anything {one} {other} {value} {number}")
             }
@@ -353,6 +360,9 @@ fn action(name: &str, arguments: &[&str]) -> Option<Action> {
         }
         ("write-if", [one, other, v, number]) => {
             Action::WriteIf(key(one)?, key(other)?, value(v)?, plain(number)?)
+        }
+        ("any-request", [k, v, number]) => {
+            Action::Anything(key(k)?, Key::ANY, value(v)?, plain(number)?)
         }
         ("anything", [one, other, v, number]) => {
             Action::Anything(key(one)?, key(other)?, value(v)?, plain(number)?)
@@ -439,6 +449,7 @@ mod tests {
             Action::WriteIf(k, other, v, 99),
             Action::WriteReadingOften(k, v, 128),
             Action::ReadBoth(k, other),
+            Action::Anything(k, Key::ANY, v, 5),
             Action::Compact(10),
             Action::Lease(LeaseAction::Grant(Lease(7), 3)),
             Action::Lease(LeaseAction::Put(k, v, Lease(7))),

@@ -1,156 +1,371 @@
-//! Whether a client that changes users, roles, alarms or members is told the result of its request.
+//! Judges each answer of a member. A write has the outcome of its entry. A read has the model's answer in
+//! a state that the member had while the request was open. Any other refusal needs a cause.
 
-use quorate_auth::{Error as AuthError, Request as AuthRequest, Response as AuthResponse};
-use quorate_member::{AlarmKind, AlarmRequest, Error, MembersRequest, Request, ResponseBody};
-use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
-use quorate_proto::etcdserverpb::{AlarmType, InternalRaftRequest};
-use quorate_raft::LogIndex;
+use quorate_auth::Error as AuthError;
+use quorate_member::{Error, LeaseResponse, Member, MembersRequest, Request, ResponseBody};
+use quorate_mvcc::{Error as StoreError, KvHash};
+use quorate_raft::{Change as MemberChange, Configuration, LogIndex, NodeId, Transition};
 
-use super::alarms::Alarm;
-use super::auth::Refusal;
+use super::comparison::expect;
+use super::entries::{Logged, becomes};
+use super::{AsDocumented, Verdict};
+use crate::invariants::Change;
+use crate::model::validation::{encoded_bytes, validate};
+use crate::model::{Kind, Outcome, Route, needs_space};
+use crate::nodes::{Call, Reply};
 
-/// A request in the log, and the result that it has to have.
-#[derive(Debug)]
-pub(super) struct Expected {
-    pub(super) index: LogIndex,
-    /// The id of the member whose client asked.
-    pub(super) requester: u64,
-    pub(super) request: InternalRaftRequest,
-    pub(super) result: Result<Success, Refusal>,
+/// No run has this many bytes under way, so that a higher limit refuses nothing.
+const MAX_BACKLOG_BYTES: u64 = 64 << 20;
+/// A report cuts a request or an answer off after this many characters.
+const MAX_SHOWN: usize = 1_500;
+
+type Answer<'a> = Result<&'a ResponseBody, Error>;
+
+/// The member that answers, after its step.
+pub(super) struct Answering<'a> {
+    pub(super) member: usize,
+    pub(super) applied: LogIndex,
+    pub(super) now: u64,
+    pub(super) leader: Option<NodeId>,
+    pub(super) configuration: &'a Configuration,
+    /// Whether the request arrived in the same step.
+    pub(super) at_once: bool,
 }
 
-/// The content of an answer to a request that succeeded.
-#[derive(Debug)]
-pub(super) enum Success {
-    Done,
-    Token(String),
-    Alarms(Vec<Alarm>),
+impl<'a> Answering<'a> {
+    pub(super) fn of(change: &Change<'a>, member: &Member, reply: &Reply) -> Answering<'a> {
+        let arrived = change.activity.call.as_ref();
+        Answering {
+            member: change.member,
+            applied: change.after.applied,
+            now: change.activity.now,
+            leader: member.view().leader,
+            configuration: change.configuration,
+            at_once: arrived.is_some_and(|call| std::sync::Arc::ptr_eq(call, &reply.call)),
+        }
+    }
+
+    fn id(&self) -> NodeId {
+        NodeId(self.member as u64 + 1)
+    }
 }
 
-impl Expected {
-    /// Whether a client's request is the one of this entry.
-    pub(super) fn is_asked_by(&self, asked: &Request) -> bool {
-        let entry = &self.request;
-        match asked {
-            Request::Auth(asked) => is_same_auth(asked, entry),
-            Request::Alarm(asked) => entry.alarm.as_ref().is_some_and(|entry| {
-                let (action, alarm) = match asked {
-                    AlarmRequest::List(kind) => (AlarmAction::Get, (0, number(*kind))),
-                    AlarmRequest::Activate(alarm) => {
-                        (AlarmAction::Activate, alarm_on_the_wire(*alarm))
-                    }
-                    AlarmRequest::Disarm(alarm) => {
-                        (AlarmAction::Deactivate, alarm_on_the_wire(*alarm))
-                    }
-                };
-                (entry.action(), (entry.member_id, entry.alarm)) == (action, alarm)
-            }),
-            Request::Members(MembersRequest::Update { id, peer_urls }) => {
-                let set = entry.cluster_member_attr_set.as_ref();
-                set.is_some_and(|set| set.member_id == id.0 && set.peer_urls == *peer_urls)
+/// The entries from `last` down to `first`: the newest state is the likeliest one.
+fn window(first: LogIndex, last: LogIndex) -> impl Iterator<Item = LogIndex> + Clone {
+    (first.0..=last.0).rev().map(LogIndex)
+}
+
+impl AsDocumented {
+    pub(super) fn check_reply(&mut self, reply: &Reply, by: &Answering<'_>) -> Verdict {
+        let call = &*reply.call;
+        let answer = reply.result.as_ref().map(|it| &it.body).map_err(|error| *error);
+        match &reply.result {
+            Ok(response) if response.member != by.id() => {
+                return Err(format!("answers in the name of member {}", response.member));
             }
+            // Clients and their histories rely on this.
+            Err(error) if error.is_definite() == is_timeout(*error) => {
+                return Err(format!("is wrong about whether '{error}' may have had an effect"));
+            }
+            _ => {}
+        }
+        if !self.is_right(call, answer, by) {
+            return Err(self.describe(call, answer, by));
+        }
+        let Some(token) = &call.credential else { return Ok(()) };
+        let tokens = &mut self.members[by.member].tokens;
+        if tokens.note_answer(token, (call.time, by.now), answer.is_ok())
+            && window(call.applied, by.applied).all(|at| self.model.state(at).auth.enabled)
+        {
+            return Err(format!("accepts the token {token}, which has expired"));
+        }
+        Ok(())
+    }
+
+    /// A status needs the same rights as a list of members, and a backup the same as a hash.
+    pub(super) fn check_authorization(&self, call: &Call) -> Verdict {
+        if call.authorized == [None; 2] {
+            return Ok(());
+        }
+        let user = self.model.identify(call.applied, call.credential.as_deref());
+        let admit = |like| self.model.admit(call.applied, user.clone()?.as_ref(), &like);
+        let expected = [Request::Members(MembersRequest::List), Request::Hash].map(admit).map(Some);
+        expect(format_args!("for {user:?} the authorization"), call.authorized, expected)
+    }
+
+    fn is_right(&mut self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> bool {
+        let is_right = if let Err(refusal) = self.check_arrival(call, by) {
+            answer == Err(refusal)
+        } else if call.route == Route::Log && self.take_entry(call, answer, by) {
+            return true;
+        } else {
+            answer.is_err_and(|refusal| self.has_cause(refusal, call, by))
+                || match call.route {
+                    Route::Log => false,
+                    Route::Consensus => self.is_decided(call, answer, by),
+                    Route::Linearizable | Route::Serializable | Route::Lessor => {
+                        self.is_read(call, answer, by)
+                    }
+                }
+        };
+        // A write that was refused before the log has no entry, and never gets one.
+        let record = &mut self.members[by.member];
+        let is_dropped = call.route == Route::Log && !answer.is_err_and(is_timeout);
+        is_right && (!is_dropped || record.take_proposed(&record.as_proposed(&call.request)))
+    }
+
+    /// The refusals that are certain when a request arrives.
+    fn check_arrival(&self, call: &Call, by: &Answering<'_>) -> Result<(), Error> {
+        validate(&call.request)?;
+        if call.waiting >= self.members[by.member].config.max_waiting_requests {
+            return Err(Error::TooManyRequests);
+        }
+        // A token is looked at first, and that may take until there is space again.
+        if call.is_full && call.credential.is_none() && needs_space(&call.request) {
+            return Err(Error::NoSpace);
+        }
+        Ok(())
+    }
+
+    /// Whether the answer is that of a new entry with the client's request and user.
+    fn take_entry(&mut self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> bool {
+        let record = &self.members[by.member];
+        let proposed = record.as_proposed(&call.request);
+        let has_sender = |entry: &Logged| {
+            let mut states = window(call.applied.max(self.token_entry(call)), entry.index).skip(1);
+            let identify = |at| self.model.identify(at, call.credential.as_deref());
+            Kind::of(&entry.request) == Kind::Authenticate
+                || states.any(|at| identify(at).is_ok_and(|user| user == entry.sender))
+        };
+        let found = record.logged.iter().position(|entry| {
+            (call.acknowledged.next()..=by.applied).contains(&entry.index)
+                && becomes(&proposed, &entry.request)
+                && agrees(answer, &entry.outcome)
+                && has_sender(entry)
+        });
+        found.map(|position| self.members[by.member].logged.remove(position)).is_some()
+    }
+
+    /// The entry that made the client's token.
+    fn token_entry(&self, call: &Call) -> LogIndex {
+        let token = call.credential.as_ref().and_then(|token| self.model.tokens.get(token));
+        token.map_or(LogIndex::ZERO, |(made, _)| *made)
+    }
+
+    fn admit(&self, call: &Call, at: LogIndex) -> Result<(), Error> {
+        let user = self.model.identify(at, call.credential.as_deref())?;
+        self.model.admit(at, user.as_ref(), &call.request)
+    }
+
+    fn is_read(&mut self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> bool {
+        let kind = Kind::of(&call.request);
+        let is_gone = answer == Err(Error::Store(StoreError::LeaseNotFound));
+        // While authentication is off, a follower judges a renewal by its own state before it asks the leader.
+        let is_judged_early = kind == Kind::LeaseKeepAlive
+            && matches!(answer, Err(Error::Corrupt | Error::Auth(_)))
+            && window(call.applied, by.applied).any(|at| !self.model.state(at).auth.enabled);
+        let may_be_stale = call.route == Route::Serializable || is_judged_early;
+        let first = if may_be_stale { call.applied } else { call.applied.max(call.acknowledged) };
+        let mut states = window(first, by.applied);
+        let is_answer = |at| agrees(answer, &self.model.answer(at, &call.request));
+        // A hash begins anew after a compaction, and a follower relays what the leader saw before.
+        let is_admitted = (is_gone || matches!(kind, Kind::Hash | Kind::HashKv))
+            && states.clone().any(|at| self.admit(call, at).is_ok());
+        let is_right = states.any(|at| match self.admit(call, at) {
+            Ok(()) => is_answer(at),
+            Err(refusal) => is_refusal(answer, refusal) || is_admitted && is_answer(at),
+        });
+        match answer {
+            Ok(ResponseBody::HashKv(hash)) => is_right && self.note_hash(hash, by),
+            _ => is_right,
+        }
+    }
+
+    /// The hash function is not specified, but equal histories have equal hashes, and a longer one has another.
+    fn note_hash(&mut self, told: &KvHash, by: &Answering<'_>) -> bool {
+        let history = (told.compact_revision, told.hash_revision);
+        self.hashes.entry(history).or_insert(told.hash);
+        let mut comparable = self.hashes.iter().filter(|(other, _)| other.0 == history.0);
+        told.revision <= self.model.state(by.applied).revision
+            && comparable.all(|(other, hash)| (*other == history) == (*hash == told.hash))
+    }
+
+    /// Judges a change of the membership or of the leader.
+    fn is_decided(&self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> bool {
+        let mut states = window(call.applied.max(self.token_entry(call)), by.applied);
+        let mut admissions = states.clone().map(|at| self.admit(call, at));
+        if admissions.clone().any(|it| it.is_err_and(|refusal| is_refusal(answer, refusal))) {
+            return true;
+        }
+        // Another member's state is not known here: it may be ahead, or a deposed leader's.
+        let leaders_states = match by.at_once {
+            true => window(call.applied, by.applied),
+            false => window(LogIndex::ZERO, self.model.last_index()),
+        };
+        let mut verdicts = leaders_states.map(|at| self.model.answer(at, &call.request).map(drop));
+        let is_right = match (&call.request, answer) {
+            (Request::TransferLeadership(to), Ok(_)) => {
+                by.leader == Some(*to)
+                    && agrees(answer, &self.model.answer(by.applied, &call.request))
+            }
+            (Request::TransferLeadership(to), Err(refusal)) => {
+                let Configuration { voters, outgoing, .. } = by.configuration;
+                refusal == Error::BadTransferee
+                    && !(by.at_once && voters.iter().chain(outgoing).any(|id| id == to))
+            }
+            (request, Ok(body)) => {
+                states.any(|at| at > call.applied && self.is_changed_at(at, request, body))
+            }
+            // The invariants of consensus judge these, which depend on the leader's log and contacts.
+            (_, Err(Error::Change(_))) => true,
+            (_, Err(Error::Unhealthy | Error::LearnerNotReady)) => verdicts.any(|it| it.is_ok()),
+            (_, Err(refusal)) => verdicts.any(|it| it == Err(refusal)),
+        };
+        is_right && admissions.any(|it| it.is_ok())
+    }
+
+    /// Whether an entry makes the change that was asked for, and etcd allows it in the group before.
+    fn is_changed_at(&self, at: LogIndex, request: &Request, body: &ResponseBody) -> bool {
+        let group_at = |at| &self.model.state(at).members.configuration;
+        let (state, group, before) = (self.model.state(at), group_at(at), LogIndex(at.0 - 1));
+        let learns = |id| group.learners.contains(id) || group.learners_next.contains(id);
+        let is_made = match request {
+            Request::Members(MembersRequest::Add { id, peer_urls, is_learner }) => {
+                let added = state.members.known.get(id);
+                added.is_some_and(|it| {
+                    it.is_learner == *is_learner && it.attributes.peer_urls == *peer_urls
+                })
+            }
+            Request::Members(MembersRequest::Remove(id)) => !state.members.known.contains_key(id),
+            Request::Members(MembersRequest::Promote(id)) => group.voters.contains(id),
+            Request::ChangeMembers(asked) if asked.changes.is_empty() => group.outgoing.is_empty(),
+            Request::ChangeMembers(asked) => {
+                let stays_joint = !group.outgoing.is_empty() && !group.auto_leave;
+                stays_joint == (asked.transition == Transition::JointExplicit)
+                    && asked.changes.iter().all(|change| match change {
+                        MemberChange::AddVoter(id) => group.voters.contains(id),
+                        MemberChange::AddLearner(id) => learns(id),
+                        MemberChange::Remove(id) => !group.voters.contains(id) && !learns(id),
+                    })
+            }
+            _ => false,
+        };
+        let mut earlier =
+            window(LogIndex::ZERO, before).take_while(|at| group_at(*at) == group_at(before));
+        is_made
+            && *body == state.member_list()
+            && earlier.any(|at| self.model.answer(at, request).is_ok())
+    }
+
+    /// Whether the member's own condition explains a refusal.
+    fn has_cause(&self, refusal: Error, call: &Call, by: &Answering<'_>) -> bool {
+        let (config, kind) = (&self.members[by.member].config, Kind::of(&call.request));
+        let needs_leader = !matches!(call.route, Route::Linearizable | Route::Serializable);
+        let is_late = by.now - call.time >= config.request_timeout_ns;
+        match refusal {
+            Error::TimedOut => is_late,
+            Error::TransferTimedOut => is_late && kind == Kind::MoveLeader,
+            // A leader that hands over keeps writes for its successor, and refuses the rest.
+            Error::NoLeader | Error::NotLeader => {
+                let may_hand_over = |leader| leader == by.id() && call.route != Route::Log;
+                needs_leader && (!by.at_once || by.leader.is_none_or(may_hand_over))
+            }
+            Error::TooManyRequests => {
+                let mut limits = self.members.iter().map(|it| {
+                    it.config.max_unwritten_bytes.min(it.config.raft.max_uncommitted_bytes)
+                });
+                matches!(kind, Kind::Hash | Kind::HashKv)
+                    || needs_leader && limits.any(|limit| limit < MAX_BACKLOG_BYTES)
+            }
+            Error::TooLarge => {
+                call.route == Route::Log && encoded_bytes(&call.request) > config.max_request_bytes
+            }
+            Error::NoSpace => {
+                let has_waited =
+                    call.credential.is_some() && !(by.at_once && by.applied == call.applied);
+                needs_space(&call.request)
+                    && (call.is_full || has_waited && config.quota_bytes.is_some())
+            }
+            Error::Auth(AuthError::InvalidToken) => self.may_refuse_token(call, by),
             _ => false,
         }
     }
 
-    /// Whether an answer gives the expected result.
-    pub(super) fn is_answered_by(&self, answer: &Result<ResponseBody, Error>) -> bool {
-        match (&self.result, answer) {
-            (Err(refusal), Err(error)) => error.to_string() == *refusal,
-            (Ok(Success::Token(token)), Ok(ResponseBody::Auth { response, .. })) => {
-                *response == AuthResponse::Token(token.clone())
+    /// A token may be void, expired or forgotten. A member waits for one that it does not know yet, unless the
+    /// request is a read that came while authentication was off.
+    fn may_refuse_token(&self, call: &Call, by: &Answering<'_>) -> bool {
+        let Some(token) = &call.credential else { return false };
+        let is_on = |at| self.model.state(at).auth.enabled;
+        let waits = is_on(call.applied) || matches!(call.route, Route::Log | Route::Consensus);
+        let first = if waits { call.applied.max(self.token_entry(call)) } else { call.applied };
+        let may_be_forgotten = self.model.tokens.contains_key(token)
+            && !self.members[by.member].tokens.has_to_honour(token, by.now);
+        window(first, by.applied).any(|at| {
+            is_on(at) && (may_be_forgotten || self.model.identify(at, Some(token)).is_err())
+        })
+    }
+
+    fn describe(&self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> String {
+        let record = &self.members[by.member];
+        let proposed = record.as_proposed(&call.request);
+        let entry = record.logged.iter().find(|entry| becomes(&proposed, &entry.request));
+        let expected = match (self.check_arrival(call, by), entry) {
+            (Err(refusal), _) => format!("{refusal:?}"),
+            (_, Some(Logged { index, sender, outcome, .. })) => {
+                format!("for entry {index} from {sender:?} {outcome:?}")
             }
-            (Ok(Success::Alarms(expected)), Ok(ResponseBody::Alarm { alarms, .. })) => {
-                alarms.iter().copied().map(alarm_on_the_wire).eq(expected.iter().copied())
+            _ if call.route == Route::Log => "no such entry, and no cause for a refusal".to_owned(),
+            _ => {
+                let admitted = self.admit(call, by.applied);
+                format!(
+                    "{:?}",
+                    admitted.and_then(|()| self.model.answer(by.applied, &call.request))
+                )
             }
-            (Ok(Success::Done), Ok(ResponseBody::Auth { response, .. })) => {
-                *response == AuthResponse::Done
-            }
-            (Ok(Success::Done), Ok(ResponseBody::Members { .. })) => true,
-            _ => false,
-        }
+        };
+        let (answer, request) = (format!("{answer:?}"), format!("{:?}", call.request));
+        format!(
+            "gives a wrong answer to {:?} at entry {}: {answer:.MAX_SHOWN$}; the model has \
+             {expected:.MAX_SHOWN$}; the request was {request:.MAX_SHOWN$} with the token {:?}",
+            Kind::of(&call.request),
+            by.applied,
+            call.credential
+        )
     }
 }
 
-/// Whether the answer to a request gives the result of its entry, and the model knows that result.
-pub(super) fn is_expected(asked: &Request) -> bool {
-    match asked {
-        Request::Auth(auth) => !auth.is_read_only(),
-        Request::Alarm(_) | Request::Members(MembersRequest::Update { .. }) => true,
-        _ => false,
-    }
+fn is_timeout(error: Error) -> bool {
+    matches!(error, Error::TimedOut | Error::TransferTimedOut)
 }
 
-/// Whether an answer gives the result of an entry. All other refusals are of requests that have no entry.
-pub(super) fn is_of_entry(answer: &Result<ResponseBody, Error>) -> bool {
-    match answer {
-        Ok(_) | Err(Error::MemberNotFound | Error::PeerUrlsExist) => true,
-        Err(Error::Auth(error)) => *error != AuthError::InvalidToken,
-        Err(_) => false,
-    }
+/// An invalid token does not count: `may_refuse_token` has a stricter rule for it.
+fn is_refusal(answer: Answer<'_>, refusal: Error) -> bool {
+    answer == Err(refusal) && refusal != Error::Auth(AuthError::InvalidToken)
 }
 
-/// An alarm in the form in which a member tells it.
-pub(super) fn alarm_on_the_wire(alarm: quorate_member::Alarm) -> Alarm {
-    (alarm.member.0, number(Some(alarm.kind)))
-}
-
-fn number(kind: Option<AlarmKind>) -> i32 {
-    let kind = match kind {
-        None => AlarmType::None,
-        Some(AlarmKind::NoSpace) => AlarmType::Nospace,
-        Some(AlarmKind::Corrupt) => AlarmType::Corrupt,
+/// Whether an answer equals the model's, but for the fields that the log does not determine.
+fn agrees(answer: Answer<'_>, expected: &Outcome) -> bool {
+    use ResponseBody::{Hash, HashKv, Lease, Members};
+    let (Ok(told), Ok(expected)) = (answer, expected) else {
+        return answer.err() == expected.as_ref().err().copied();
     };
-    kind as i32
-}
-
-fn is_same_auth(asked: &AuthRequest, entry: &InternalRaftRequest) -> bool {
-    match asked {
-        AuthRequest::Enable => entry.auth_enable.is_some(),
-        AuthRequest::Disable => entry.auth_disable.is_some(),
-        AuthRequest::Authenticate { name, nonce, .. } => {
-            let entry = entry.authenticate.as_ref();
-            entry.is_some_and(|entry| entry.name == *name && entry.simple_token == *nonce)
+    match (told, expected) {
+        (Hash { revision, .. }, _) => *expected == Hash { revision: *revision, hash: 0 },
+        // The header's revision is from the end of the work.
+        (HashKv(told), HashKv(begun)) => {
+            told.revision >= begun.revision
+                && *begun == KvHash { revision: begun.revision, hash: 0, ..*told }
         }
-        AuthRequest::UserAdd { name, .. } => {
-            entry.auth_user_add.as_ref().is_some_and(|entry| entry.name == *name)
+        // The configuration in force may not be committed yet.
+        (Members { revision, members, .. }, Members { revision: at, members: known, .. }) => {
+            (revision, members) == (at, known)
         }
-        AuthRequest::UserDelete { name } => {
-            entry.auth_user_delete.as_ref().is_some_and(|entry| entry.name == *name)
+        (&Lease(LeaseResponse::TimeToLive { revision, id, granted, remaining, ref keys }), _) => {
+            let keys = keys.clone();
+            let whole =
+                LeaseResponse::TimeToLive { revision, id, granted, remaining: granted, keys };
+            remaining <= granted && *expected == Lease(whole)
         }
-        AuthRequest::UserChangePassword { name, .. } => {
-            entry.auth_user_change_password.as_ref().is_some_and(|entry| entry.name == *name)
-        }
-        AuthRequest::UserGrantRole { name, role } => {
-            let entry = entry.auth_user_grant_role.as_ref();
-            entry.is_some_and(|entry| entry.user == *name && entry.role == *role)
-        }
-        AuthRequest::UserRevokeRole { name, role } => {
-            let entry = entry.auth_user_revoke_role.as_ref();
-            entry.is_some_and(|entry| entry.name == *name && entry.role == *role)
-        }
-        AuthRequest::RoleAdd { name } => {
-            entry.auth_role_add.as_ref().is_some_and(|entry| entry.name == *name)
-        }
-        AuthRequest::RoleDelete { name } => {
-            entry.auth_role_delete.as_ref().is_some_and(|entry| entry.role == *name)
-        }
-        AuthRequest::RoleGrantPermission { name, permission } => {
-            let permission = permission.as_ref().map(quorate_auth::Permission::to_wire);
-            let entry = entry.auth_role_grant_permission.as_ref();
-            entry.is_some_and(|entry| entry.name == *name && entry.perm == permission)
-        }
-        AuthRequest::RoleRevokePermission { name, key, range_end } => {
-            let entry = entry.auth_role_revoke_permission.as_ref();
-            entry.is_some_and(|entry| {
-                entry.role == *name && entry.key == *key && entry.range_end == *range_end
-            })
-        }
-        AuthRequest::Status
-        | AuthRequest::Password { .. }
-        | AuthRequest::UserGet { .. }
-        | AuthRequest::UserList
-        | AuthRequest::RoleGet { .. }
-        | AuthRequest::RoleList => false,
+        _ => told == expected,
     }
 }

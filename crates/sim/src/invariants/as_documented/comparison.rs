@@ -1,119 +1,151 @@
-//! Compares the state of a member with that of the model, and puts the first difference into words.
+//! Compares a member's state with the model's, so that a mistake shows before a client happens to ask.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::{Debug, Display};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_auth::{AuthRevision, AuthStore, Identity};
-use quorate_member::{ClusterState, KnownMember};
+use quorate_auth::PermissionKind::{Read, Write};
+use quorate_auth::{AuthStore, Identity, Request as AuthRequest};
+use quorate_member::{Error, Member, Request, ResponseBody};
+use quorate_mvcc::{Failure, RangeRequest};
 use quorate_raft::LogIndex;
+use quorate_vfs::MemDisk;
 
-use super::State;
-use super::answers::alarm_on_the_wire;
-use super::auth::{Auth, Role};
-use super::members::{Known, Members};
-use super::permissions::Need;
-use super::tokens::Tokens;
+use super::{AsDocumented, Verdict};
+use crate::invariants::{Change, every_key};
 
-impl State {
-    pub(super) fn difference(&self, cluster: &ClusterState) -> Option<String> {
-        let alarms: BTreeSet<_> = cluster.alarms().list(None).map(alarm_on_the_wire).collect();
-        let version = cluster.version().map(|version| (version.major, version.minor));
-        let members: Vec<KnownMember> = cluster.members().cloned().collect();
-        difference_between("the alarms are", &alarms, &self.alarms.0)
-            .or_else(|| difference_between("the cluster speaks", &version, &self.members.version))
-            .or_else(|| {
-                difference_between("the members are", &listed(&members), &self.members.known)
-            })
-            .or_else(|| self.auth.difference(cluster.auth()))
+/// What was compared already.
+#[derive(Debug, Default)]
+pub(super) struct Compared {
+    /// The last entry. `StoresAgree` compares the members that apply it later with the first one.
+    index: LogIndex,
+    /// A member's users and roles at that entry.
+    auth: AuthStore,
+    /// The keys at which permissions begin or end, or ever have.
+    borders: BTreeSet<Bytes>,
+}
+
+pub(super) fn expect<T: PartialEq + Debug>(what: impl Display, found: T, expected: T) -> Verdict {
+    if found == expected {
+        Ok(())
+    } else {
+        Err(format!("has {what} {found:?} instead of {expected:?}"))
     }
 }
 
-impl Members {
-    /// Whether a member names all members of the model, with the same attributes.
-    pub(super) fn is_same_as(&self, members: &[KnownMember]) -> bool {
-        members.len() == self.known.len() && listed(members) == self.known
-    }
+/// Names the first item that differs.
+fn expect_all<T: PartialEq + Debug>(
+    what: &str,
+    found: impl IntoIterator<Item = T>,
+    expected: impl IntoIterator<Item = T>,
+) -> Verdict {
+    let mut expected = expected.into_iter();
+    found.into_iter().try_for_each(|item| expect(what, Some(item), expected.next()))?;
+    expect(what, None, expected.next())
 }
 
-impl Auth {
-    pub(super) fn difference(&self, store: &AuthStore) -> Option<String> {
-        let image = store.encode();
-        type Users<'a> = BTreeMap<&'a String, (&'a Option<String>, BTreeSet<&'a String>)>;
-        let told = image.users.iter();
-        let told = told.map(|user| (&user.name, (&user.password, user.roles.iter().collect())));
-        let users = self.users.iter();
-        let users = users.map(|(name, user)| (name, (&user.password, user.roles.iter().collect())));
-        let (told, users): (Users<'_>, Users<'_>) = (told.collect(), users.collect());
-        let roles = image.roles.into_iter().map(|role| {
-            let permissions = role.permissions.into_iter();
-            let by_keys = permissions.map(|one| ((one.key, one.range_end), one.perm_type));
-            (role.name, by_keys.collect::<Role>())
-        });
-        let roles: BTreeMap<_, _> = roles.collect();
-        difference_between("authentication is on:", &image.enabled, &self.enabled)
-            .or_else(|| difference_between("the auth revision is", &image.revision, &self.revision))
-            .or_else(|| difference_between("the users are", &told, &users))
-            .or_else(|| difference_between("the roles are", &roles, &self.roles))
+impl AsDocumented {
+    /// Compares all that takes no read of the store.
+    pub(super) fn compare_state(&mut self, change: &Change<'_>, member: &Member) -> Verdict {
+        let (at, store, cluster) = (change.after.applied, member.store(), change.cluster);
+        let (state, compared) = (self.model.state(at), self.model.state(self.compared.index));
+        expect("the revision", store.revision(), state.revision)?;
+        expect("the compacted revision", store.compact_revision(), state.compacted)?;
+        expect("a key count of", store.key_count(), state.key_count)?;
+        if at <= self.compared.index && !change.booted && !change.restored() {
+            return Ok(());
+        }
+        if state.leases_changed > self.compared.index {
+            self.compare_leases(member)?;
+        }
+        expect_all("the alarm", cluster.alarms().list(None), state.alarms.iter().copied())?;
+        expect_all("the member", cluster.members(), state.members.known.values())?;
+        expect("the cluster version", cluster.version(), state.members.version)?;
+        if !Arc::ptr_eq(&state.auth, &compared.auth) || *cluster.auth() != self.compared.auth {
+            self.compare_auth(at, cluster.auth())?;
+            if at > self.compared.index {
+                self.compared.auth = cluster.auth().clone();
+            }
+        }
+        self.compared.index = self.compared.index.max(at);
+        Ok(())
     }
 
-    /// The first difference between what each user may do at the member and what the user's roles allow.
-    /// It compares three ranges for each key at which a permission begins or ends, or ever has: the key
-    /// itself, all keys up to the next such key, and all keys from there on.
-    pub(super) fn difference_in_access(
-        &self,
-        store: &AuthStore,
-        borders: &BTreeSet<Bytes>,
-    ) -> Option<String> {
-        let nexts = borders.iter().skip(1).map(|next| &next[..]).chain([&[0][..]]);
-        let ranges = borders.iter().zip(nexts).flat_map(|(key, next)| {
-            let ends: [&[u8]; 3] = [&[], next, &[0]];
-            ends.map(|end| (key, end))
-        });
-        let ranges: Vec<_> = ranges.collect();
-        self.users.keys().filter(|_| self.enabled).find_map(|user| {
-            let revision = AuthRevision(self.revision);
-            let access = store.access(Some(&Identity { user: user.clone(), revision })).ok();
-            ranges.iter().find_map(|(key, end)| {
-                let read = access.is_some_and(|access| access.read(key, end).is_ok());
-                let write = access.is_some_and(|access| access.write(key, end).is_ok());
-                let may = [Need::Read, Need::Write].map(|need| self.permits(user, need, key, end));
-                ([read, write] != may).then(|| {
-                    let what = format!("{user} may read and write {key:?} to {end:?}");
-                    format!("{what}: {:?}, instead of {may:?}", [read, write])
-                })
-            })
+    fn compare_leases(&self, member: &Member) -> Verdict {
+        let (at, leases) = (member.applied(), member.store().leases());
+        expect_all("the lease", leases.after(None), self.model.leases(at))?;
+        // A long write detaches keys before reads see them go.
+        let mut all = leases.after(None).filter(|_| !member.store().is_in_long_write());
+        all.try_for_each(|(id, _)| {
+            let found = leases.keys(id).map(|key| (id, key));
+            expect_all(
+                "the attached key",
+                found,
+                self.model.attached(id, at).map(|kv| (id, &kv.key[..])),
+            )
         })
     }
-}
 
-impl Tokens {
-    /// The first token that is good at the member and not in the model, or the reverse.
-    pub(super) fn difference(&self, store: &AuthStore, applied: LogIndex) -> Option<String> {
-        self.made_until(applied).find_map(|(name, token)| {
-            let honours = store.honours(&token.user, AuthRevision(token.given));
-            (honours == token.is_void_at(applied))
-                .then(|| format!("the token {name} is good: {honours}, instead of {}", !honours))
-        })
+    /// Compares all leases and keys. `keys_only` needs the index alone; otherwise values are read, also those
+    /// of the oldest revision.
+    pub(super) fn compare_keys(&self, member: &Member, disk: &MemDisk, keys_only: bool) -> Verdict {
+        let state = self.model.state(member.applied());
+        let oldest = Some(state.compacted).filter(|oldest| oldest.0 > 0 && !keys_only);
+        for revision in oldest.into_iter().chain([state.revision]) {
+            let all = RangeRequest { revision: Some(revision), keys_only, ..every_key() };
+            let found = member.store().reader(disk).range(&all);
+            match (found, self.model.answer(member.applied(), &Request::Range(all))) {
+                (Ok(found), Ok(ResponseBody::Range(all))) => {
+                    expect_all("the key", found.kvs, all.kvs)?
+                }
+                // Other invariants judge whether a member repairs its store.
+                (Err(Failure::Damaged(_)), _) => {}
+                (found, _) => return Err(format!("reads {found:?} at revision {revision}")),
+            }
+        }
+        self.compare_leases(member)
     }
-}
 
-/// The members that a member names, in the form of the model.
-fn listed(members: &[KnownMember]) -> BTreeMap<u64, Known> {
-    let known = members.iter().cloned().map(|KnownMember { id, is_learner, attributes }| {
-        let version = attributes.version.map_or_else(String::new, |version| version.to_string());
-        let (name, peer_urls) = (attributes.name, attributes.peer_urls);
-        let client_urls = attributes.client_urls;
-        (id.0, Known { is_learner, name, peer_urls, client_urls, version })
-    });
-    known.collect()
-}
-
-/// Names the found and the expected value, if they are not the same.
-pub(super) fn difference_between<T: PartialEq + Debug>(
-    what: impl Display,
-    found: &T,
-    expected: &T,
-) -> Option<String> {
-    (found != expected).then(|| format!("{what} {found:?}, instead of {expected:?}"))
+    /// Compares users and roles as root sees them, the tokens that count, and what each user may do.
+    pub(super) fn compare_auth(&mut self, at: LogIndex, store: &AuthStore) -> Verdict {
+        let (model, borders) = (&self.model, &mut self.compared.borders);
+        let (auth, revision) = (&model.state(at).auth, model.state(at).revision);
+        let identity = |user: &str| Identity { user: user.to_owned(), revision: auth.revision() };
+        let users = || auth.users.keys().cloned();
+        let questions = [AuthRequest::Status, AuthRequest::UserList, AuthRequest::RoleList]
+            .into_iter()
+            .chain(users().map(|name| AuthRequest::UserGet { name }))
+            .chain(users().filter(|_| auth.enabled).map(|name| AuthRequest::Password { name }))
+            .chain(auth.roles.keys().cloned().map(|name| AuthRequest::RoleGet { name }));
+        for question in questions {
+            let found = store.read(Some(&identity("root")), &question).map_err(Error::Auth);
+            let found = found.map(|response| ResponseBody::Auth { revision, response });
+            let question = Request::Auth(question);
+            expect(format_args!("for {question:?}"), found, model.answer(at, &question))?;
+        }
+        for (token, (_, login)) in model.tokens.iter().filter(|(_, (made, _))| *made <= at) {
+            let found = store.honours(&login.user, login.revision);
+            expect(format_args!("for the token {token} the validity"), found, auth.honours(login))?;
+        }
+        let ends = auth.roles.values().flatten().flat_map(|it| [&it.key, &it.range_end]);
+        borders.extend(ends.filter(|end| !matches!(end[..], [] | [0])).cloned());
+        for user in auth.users.keys().filter(|_| auth.enabled) {
+            let access = store.access(Some(&identity(user)));
+            let nexts = borders.iter().skip(1).map(|next| &next[..]).chain([&[0][..]]);
+            for (key, next) in borders.iter().zip(nexts) {
+                for end in [&[], next, &[0]] {
+                    let found =
+                        access.map(|it| [it.read(key, end).is_ok(), it.write(key, end).is_ok()]);
+                    let may = [Read, Write].map(|need| auth.permits(user, need, (key, end)));
+                    expect(
+                        format_args!("for {user} from {key:?} to {end:?} the rights"),
+                        found,
+                        Ok(may),
+                    )?;
+                }
+            }
+        }
+        Ok(())
+    }
 }

@@ -1,20 +1,138 @@
-//! The tests run the model and the real store of users and roles side by side on random requests. They
-//! also check the model alone where the store has no part.
+//! The check accepts right answers and entries, and reports wrong ones.
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use quorate_auth::{AuthRevision, AuthStore, Identity, Permission, PermissionKind, Request};
-use quorate_proto::authpb;
-use quorate_proto::etcdserverpb::{self as pb, AlarmType};
+use quorate_auth::{
+    AuthRevision, AuthStore, Error as AuthError, Identity, Permission, PermissionKind,
+    Request as AuthRequest,
+};
+use quorate_member::{Error, Response, ResponseBody};
+use quorate_mvcc::{Error as StoreError, PutRequest, PutResponse, RangeRequest};
+use quorate_proto::etcdserverpb::RequestHeader;
+use quorate_raft::{Configuration, LogIndex, NodeId as RaftId, Term};
 
 use super::*;
+use crate::model::{Outcome, Route};
+use crate::nodes::{Call, Reply};
+use crate::scenario::Scenario;
+use crate::schedule::LimitsPlan;
+
+fn check() -> AsDocumented {
+    let smoke = Scenario::find("smoke").expect("it is shipped");
+    let mut schedule = crate::generate(&smoke, crate::Seed(1));
+    schedule.cluster.limits = LimitsPlan::default();
+    AsDocumented::new(&schedule)
+}
+
+fn put() -> Request {
+    Request::Put(PutRequest { key: "a".into(), ..PutRequest::default() })
+}
+
+impl AsDocumented {
+    /// A request arrives at n0, which has applied nothing, while all entries are acknowledged.
+    fn call(&mut self, request: Request) -> Arc<Call> {
+        let call = Call {
+            route: Route::of(&request),
+            request,
+            credential: None,
+            acknowledged: self.model.last_index(),
+            applied: LogIndex::ZERO,
+            time: 0,
+            waiting: 0,
+            is_full: false,
+            authorized: [None; 2],
+        };
+        self.members[0].note_call(&call);
+        Arc::new(call)
+    }
+
+    fn commit(&mut self, request: Request) -> Verdict {
+        self.follow_request(
+            RequestHeader { requester_member_id: 1, ..Default::default() },
+            request,
+            9,
+        )
+    }
+
+    fn accepts(&mut self, call: &Arc<Call>, outcome: Outcome) -> bool {
+        let result = outcome.map(|body| Response { member: RaftId(1), term: Term(1), body });
+        let by = Answering {
+            member: 0,
+            applied: self.model.last_index(),
+            now: 1,
+            leader: None,
+            configuration: &Configuration::default(),
+            at_once: false,
+        };
+        self.check_reply(&Reply { call: Arc::clone(call), result }, &by).is_ok()
+    }
+}
+
+#[test]
+fn a_write_has_one_entry_and_is_answered_with_its_outcome() {
+    let written = |at| Ok(ResponseBody::Put(PutResponse { revision: Revision(at), prev_kv: None }));
+    let mut check = check();
+    assert!(check.commit(put()).is_err(), "no client has sent it");
+    let call = check.call(put());
+    assert!(!check.accepts(&call, written(2)), "it has no entry yet");
+    assert_eq!(check.commit(put()), Ok(()));
+    assert!(check.commit(put()).is_err(), "it was sent once");
+    assert!(!check.accepts(&call, Err(Error::NoLeader)), "it has taken effect");
+    assert!(!check.accepts(&call, written(3)));
+    assert!(check.accepts(&call, written(2)));
+}
+
+#[test]
+fn a_refusal_needs_a_cause_and_is_final() {
+    let mut check = check();
+    let call = check.call(put());
+    for wrong in [
+        StoreError::DuplicateKey.into(),
+        StoreError::LeaseNotFound.into(),
+        AuthError::PermissionDenied.into(),
+        AuthError::InvalidToken.into(),
+        Error::Corrupt,
+        Error::NoSpace,
+        Error::TimedOut,
+        Error::TooLarge,
+        Error::TooManyRequests,
+        Error::NotLearner,
+    ] {
+        assert!(!check.accepts(&call, Err(wrong)), "{wrong:?}");
+    }
+    assert!(check.accepts(&call, Err(Error::NoLeader)));
+    assert!(check.commit(put()).is_err());
+}
+
+#[test]
+fn only_a_serializable_read_may_miss_an_acknowledged_write() {
+    let mut check = check();
+    check.call(put());
+    assert_eq!(check.commit(put()), Ok(()));
+    for serializable in [false, true] {
+        let get = RangeRequest { key: "a".into(), serializable, ..RangeRequest::default() };
+        let call = check.call(Request::Range(get));
+        let [old, new] = [0, 1].map(|at| check.model.answer(LogIndex(at), &call.request));
+        assert!(check.accepts(&call, new));
+        assert_eq!(check.accepts(&call, old), serializable);
+    }
+}
+
+#[test]
+fn users_that_changed_without_an_entry_are_reported() {
+    let mut store = AuthStore::new();
+    assert_eq!(check().compare_auth(LogIndex::ZERO, &store), Ok(()));
+    store.apply(None, &AuthRequest::RoleAdd { name: "r".into() }, 1).expect("it is new");
+    assert!(check().compare_auth(LogIndex::ZERO, &store).is_err());
+}
 
 /// The names are few, so that requests meet each other, and odd.
 const NAMES: [&str; 5] = ["root", "ann", "ann ", "", "\0"];
-const TOKEN_TTL: u64 = 300_000_000_000;
 const KEYS: [&[u8]; 6] = [b"a", b"a\0", b"b", b"c", b"", b"\0"];
 
-fn requests() -> impl Strategy<Value = Request> {
+fn requests() -> impl Strategy<Value = AuthRequest> {
     let name = || prop::sample::select(&NAMES[..]).prop_map(str::to_owned);
     let key = || prop::sample::select(&KEYS[..]).prop_map(Bytes::from_static);
     let kinds = [PermissionKind::Read, PermissionKind::Write, PermissionKind::ReadWrite];
@@ -24,201 +142,46 @@ fn requests() -> impl Strategy<Value = Request> {
         permission.prop_map(|(kind, key, range_end)| Permission { kind, key, range_end });
     let password = || prop::option::weighted(0.8, name());
     prop_oneof![
-        2 => Just(Request::Enable),
-        1 => Just(Request::Disable),
-        4 => (name(), password()).prop_map(|(name, password)| Request::UserAdd { name, password }),
-        1 => name().prop_map(|name| Request::UserDelete { name }),
+        2 => Just(AuthRequest::Enable),
+        1 => Just(AuthRequest::Disable),
+        4 => (name(), password()).prop_map(|(name, password)| AuthRequest::UserAdd { name, password }),
+        1 => name().prop_map(|name| AuthRequest::UserDelete { name }),
         1 => (name(), name())
-            .prop_map(|(name, password)| Request::UserChangePassword { name, password }),
-        6 => (name(), name()).prop_map(|(name, role)| Request::UserGrantRole { name, role }),
-        1 => (name(), name()).prop_map(|(name, role)| Request::UserRevokeRole { name, role }),
-        4 => name().prop_map(|name| Request::RoleAdd { name }),
-        1 => name().prop_map(|name| Request::RoleDelete { name }),
+            .prop_map(|(name, password)| AuthRequest::UserChangePassword { name, password }),
+        6 => (name(), name()).prop_map(|(name, role)| AuthRequest::UserGrantRole { name, role }),
+        1 => (name(), name()).prop_map(|(name, role)| AuthRequest::UserRevokeRole { name, role }),
+        4 => name().prop_map(|name| AuthRequest::RoleAdd { name }),
+        1 => name().prop_map(|name| AuthRequest::RoleDelete { name }),
         6 => (name(), prop::option::weighted(0.9, permission))
-            .prop_map(|(name, permission)| Request::RoleGrantPermission { name, permission }),
+            .prop_map(|(name, permission)| AuthRequest::RoleGrantPermission { name, permission }),
         2 => (name(), key(), key()).prop_map(|(name, key, range_end)| {
-            Request::RoleRevokePermission { name, key, range_end }
+            AuthRequest::RoleRevokePermission { name, key, range_end }
         }),
         3 => name().prop_map(|name| {
-            Request::Authenticate { name, checked: AuthRevision(0), nonce: "nonce".into() }
+            AuthRequest::Authenticate { name, checked: AuthRevision(0), nonce: "nonce".into() }
         }),
     ]
-}
-
-/// A request in the form in which an entry holds it.
-fn entry(request: &Request) -> InternalRaftRequest {
-    let mut entry = InternalRaftRequest::default();
-    match request.clone() {
-        Request::Enable => entry.auth_enable = Some(pb::AuthEnableRequest {}),
-        Request::Disable => entry.auth_disable = Some(pb::AuthDisableRequest {}),
-        Request::UserAdd { name, password } => {
-            let options = authpb::UserAddOptions { no_password: password.is_none() };
-            entry.auth_user_add = Some(pb::AuthUserAddRequest {
-                name,
-                options: Some(options),
-                hashed_password: password.unwrap_or_default(),
-                ..Default::default()
-            });
-        }
-        Request::UserDelete { name } => {
-            entry.auth_user_delete = Some(pb::AuthUserDeleteRequest { name });
-        }
-        Request::UserChangePassword { name, password: hashed_password } => {
-            let (name, password) = (name, String::new());
-            entry.auth_user_change_password =
-                Some(pb::AuthUserChangePasswordRequest { name, password, hashed_password });
-        }
-        Request::UserGrantRole { name: user, role } => {
-            entry.auth_user_grant_role = Some(pb::AuthUserGrantRoleRequest { user, role });
-        }
-        Request::UserRevokeRole { name, role } => {
-            entry.auth_user_revoke_role = Some(pb::AuthUserRevokeRoleRequest { name, role });
-        }
-        Request::RoleAdd { name } => entry.auth_role_add = Some(pb::AuthRoleAddRequest { name }),
-        Request::RoleDelete { name: role } => {
-            entry.auth_role_delete = Some(pb::AuthRoleDeleteRequest { role });
-        }
-        Request::RoleGrantPermission { name, permission } => {
-            let perm = permission.as_ref().map(Permission::to_wire);
-            entry.auth_role_grant_permission =
-                Some(pb::AuthRoleGrantPermissionRequest { name, perm });
-        }
-        Request::RoleRevokePermission { name: role, key, range_end } => {
-            entry.auth_role_revoke_permission =
-                Some(pb::AuthRoleRevokePermissionRequest { role, key, range_end });
-        }
-        Request::Authenticate { name, nonce: simple_token, .. } => {
-            let password = String::new();
-            entry.authenticate =
-                Some(pb::InternalAuthenticateRequest { name, password, simple_token });
-        }
-        other => unreachable!("{other:?} is in no entry"),
-    }
-    entry
-}
-
-/// The first difference between the store and the model.
-fn difference(model: &AsDocumented, store: &AuthStore, index: LogIndex) -> Option<String> {
-    let auth = &model.versions.last().expect("there is the first one").state.auth;
-    (auth.difference(store))
-        .or_else(|| auth.difference_in_answers(store))
-        .or_else(|| auth.difference_in_access(store, &model.borders))
-        .or_else(|| model.tokens.difference(store, index))
-}
-
-#[test]
-fn as_documented_reports_a_store_that_changed_without_a_request() {
-    let text = |text: &str| text.to_owned();
-    let permission = |key: &'static str| Permission {
-        kind: PermissionKind::Read,
-        key: key.into(),
-        range_end: Bytes::new(),
-    };
-    let permit = |key| {
-        let permission = Some(permission(key));
-        Request::RoleGrantPermission { name: text("r"), permission }
-    };
-    let set_up = [
-        Request::UserAdd { name: text("root"), password: Some(text("hash")) },
-        Request::UserGrantRole { name: text("root"), role: text("root") },
-        Request::RoleAdd { name: text("r") },
-        permit("a"),
-        Request::Enable,
-    ];
-    let (mut model, mut store) = (AsDocumented::new(1, TOKEN_TTL), AuthStore::new());
-    let root = Identity { user: text("root"), revision: AuthRevision(u64::MAX) };
-    let sender = Sender { user: text("root"), revision: u64::MAX };
-    for (request, index) in set_up.iter().zip(1..) {
-        model.apply(LogIndex(index), Some(&sender), entry(request));
-        store.apply(Some(&root), request, index).expect("it is permitted");
-    }
-    for (request, counts) in [
-        (Request::Enable, false),
-        (Request::UserGrantRole { name: text("root"), role: text("root") }, false),
-        (Request::UserGrantRole { name: text("root"), role: text("r") }, true),
-        (permit("a"), true),
-        (permit("b"), true),
-        (Request::Disable, true),
-    ] {
-        let mut other = store.clone();
-        other.apply(Some(&root), &request, 9).expect("it is permitted");
-        assert_eq!(difference(&model, &other, LogIndex(9)).is_some(), counts, "{request:?}");
-    }
-
-    // The answer to one request alone gives away a store that says that clients need not log in.
-    store.apply(Some(&root), &Request::Disable, 9).expect("it is permitted");
-    let auth = &model.versions.last().expect("there is the first one").state.auth;
-    let caught = auth.difference_in_answers(&store).expect("the answers differ");
-    assert!(caught.contains("asks Status"), "{caught}");
 }
 
 proptest! {
     /// The sender is any user, or none, and logged in now or a few revisions ago.
     #[test]
-    fn the_real_store_agrees_with_the_model(
+    fn the_real_store_of_users_agrees_with_the_model(
         steps in prop::collection::vec((0..8usize, 0..3u64, requests()), 1..60)
     ) {
-        let (mut model, mut store) = (AsDocumented::new(1, TOKEN_TTL), AuthStore::new());
-        for (position, (who, ago, mut request)) in steps.into_iter().enumerate() {
-            let index = LogIndex(position as u64 + 1);
+        let (mut check, mut store) = (check(), AuthStore::new());
+        for (index, (who, ago, mut request)) in (1..).zip(steps) {
             // The sender is the administrator most of the time, or little would happen.
             let name = *NAMES.get(who).unwrap_or(&"root");
             let revision = AuthRevision(store.revision().0.saturating_sub(ago).max(1));
             let by = (!name.is_empty()).then(|| Identity { user: name.into(), revision });
-            let mut sender = by.as_ref().map(|by| (by.user.clone(), by.revision));
-            if let Request::Authenticate { name, checked, .. } = &mut request {
+            if let AuthRequest::Authenticate { checked, .. } = &mut request {
                 *checked = revision;
-                sender = Some((name.clone(), revision));
             }
-            let sender =
-                sender.map(|(user, revision)| Sender { user, revision: revision.0 });
-            model.apply(index, sender.as_ref(), entry(&request));
-            let answer = store.apply(by.as_ref(), &request, index.0);
-            let revision = quorate_mvcc::Revision(1);
-            let answer = answer.map(|response| ResponseBody::Auth { revision, response });
-            let answer = answer.map_err(quorate_member::Error::from);
-            let expected = model.expected.last().expect("it was told");
-            prop_assert!(expected.is_asked_by(&quorate_member::Request::Auth(request.clone())), "{request:?}");
-            prop_assert!(expected.is_answered_by(&answer), "{request:?}: {answer:?}, {expected:?}");
-            let difference = difference(&model, &store, index);
-            prop_assert_eq!(difference, None, "after {:?}", request);
+            let told = store.apply(by.as_ref(), &request, index).map_err(Error::Auth);
+            let told = told.map(|response| ResponseBody::Auth { revision: Revision(1), response });
+            prop_assert_eq!(told, check.model.apply(by.as_ref(), &Request::Auth(request)));
+            prop_assert_eq!(check.compare_auth(LogIndex(index), &store), Ok(()));
         }
     }
-}
-
-#[test]
-fn adjacent_ranges_permit_a_range_that_spans_them() {
-    let range = |key: &'static str, end: &'static str| (Bytes::from(key), Bytes::from(end));
-    let ranges = [range("c", "e"), range("a", "c"), range("x", ""), range("y", "\0")];
-    let covered =
-        |key: &str, end: &str| permissions::covers(ranges.iter(), key.as_bytes(), end.as_bytes());
-    for (key, end) in [("a", "e"), ("b", ""), ("x", ""), ("x", "x\0"), ("y", "\0"), ("z", "zz")] {
-        assert!(covered(key, end), "{key:?} to {end:?}");
-    }
-    for (key, end) in [("a", "e\0"), ("e", ""), ("x", "y"), ("x", "\0"), ("", "a"), ("a", "\0")] {
-        assert!(!covered(key, end), "{key:?} to {end:?}");
-    }
-}
-
-#[test]
-fn each_members_alarm_is_ended_separately_and_refuses_the_requests_of_its_kind() {
-    let request = |action: AlarmAction, member_id, alarm: AlarmType| pb::AlarmRequest {
-        action: action as i32,
-        member_id,
-        alarm: alarm as i32,
-    };
-    let mut state = AsDocumented::new(1, TOKEN_TTL).versions.remove(0).state;
-    for (member, kind) in [(1, AlarmType::Nospace), (2, AlarmType::Nospace)] {
-        state.alarms.apply(&request(AlarmAction::Activate, member, kind));
-    }
-    state.alarms.apply(&request(AlarmAction::Deactivate, 1, AlarmType::Nospace));
-    let put = InternalRaftRequest { put: Some(pb::PutRequest::default()), ..Default::default() };
-    let delete = pb::DeleteRangeRequest::default();
-    let delete = InternalRaftRequest { delete_range: Some(delete), ..Default::default() };
-    assert_eq!(state.growth(None, &put).most, 0, "the other member is still full");
-    assert_eq!(state.growth(None, &delete).most, 1);
-    state.alarms.apply(&request(AlarmAction::Deactivate, 2, AlarmType::Nospace));
-    assert_eq!(state.growth(None, &put).least, 1);
-    state.alarms.apply(&request(AlarmAction::Activate, 2, AlarmType::Corrupt));
-    assert_eq!(state.growth(None, &delete).most, 0);
 }

@@ -363,3 +363,29 @@ fn values_beyond_the_limits_of_a_schedule_are_refused() {
         assert!(error.contains(says), "{error}");
     }
 }
+
+#[test]
+fn a_lease_that_a_small_clock_jump_shortens_is_counted_and_not_reported() {
+    use quorate_sim::schedule::{Lease, LeaseAction};
+    let mut schedule = quiet();
+    let planned = |millis, action| PlannedOperation {
+        think: Nanos::from_millis(millis),
+        member: NodeId(0),
+        action: Action::Lease(action),
+    };
+    let mut operations = vec![planned(1_000, LeaseAction::Grant(Lease(1), 2))];
+    operations.extend((0..30).map(|_| planned(100, LeaseAction::TimeToLive(Lease(1)))));
+    schedule.clients.push(ClientPlan { user: None, operations });
+    let mark = "exception:LeaseShortenedByClock";
+    assert!(!lived(schedule.clone()).marks.contains_key(mark));
+    let by = quorate_sim::engine::SignedNanos::from_millis(100);
+    for (millis, node) in
+        (1_200..2_000).step_by(100).flat_map(|it| (0..3).map(move |node| (it, node)))
+    {
+        schedule.faults.push(at(millis, Fault::ClockJump { node: NodeId(node), by }));
+    }
+    // No election may give the lease its time again.
+    schedule.cluster.election_timeout = Nanos::from_millis(400);
+    let outcome = lived(schedule);
+    assert_eq!((outcome.failure, outcome.marks.get(mark)), (None, Some(&1)));
+}

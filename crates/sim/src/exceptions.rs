@@ -38,6 +38,9 @@ exceptions! {
     IndivisibleWork,
     /// PlaceKept: a client may have deleted a range with the lock's key.
     LockKeyDeleted,
+    /// The history: a clock jumped forward by too little to be noticed, so the checker judges all but
+    /// the length of leases. NoEarlyExpiry allows them to be shorter by just those jumps.
+    LeaseShortenedByClock,
     /// CorruptionNoticed: the altered write was refused or is compacted, so that no hash differs.
     AlterationVanished,
     /// Liveness: faults may hold up dozens of changes, so the cluster has half its bound after each.

@@ -22,7 +22,8 @@ use crate::engine::{
     Counters, Nanos, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Stop, TraceHash, World,
     WorldConfig, WorldTime, campaign, trace,
 };
-use crate::invariants;
+use crate::exceptions::Exception;
+use crate::invariants::{self, fault_model};
 use crate::nodes::ClientCounts;
 use crate::panics;
 use crate::schedule::Schedule;
@@ -212,7 +213,7 @@ fn into_outcome(
     };
     outcome.empty = missed_floor(schedule, &outcome);
     if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Liveness) {
-        let judged = panics::catch(|| Some(Failure::of_history(&outcome.history)?.0));
+        let judged = panics::catch(|| judge_history(&mut outcome, schedule));
         let judged = judged.unwrap_or_else(|panic| Some(Failure::of_panic(panic)));
         let judged = judged.map(|it| it.at(WorldTime::ZERO + outcome.lived, outcome.events));
         // A wrong answer weighs more than a late one, and a late one more than an undecided history.
@@ -222,6 +223,27 @@ fn into_outcome(
         }
     }
     outcome
+}
+
+fn judge_history(outcome: &mut Outcome, schedule: &Schedule) -> Option<Failure> {
+    let failure = Failure::of_history(&outcome.history)?.0;
+    let jumps = fault_model::unnoticed_jumps(schedule).as_nanos();
+    if jumps == 0 {
+        return Some(failure);
+    }
+    // The events keep their order, and the jumps may lie between any two of them.
+    let (mut events, mut shift) = (outcome.history.events().to_vec(), 0);
+    for same_time in events.chunk_by_mut(|one, next| one.time == next.time) {
+        shift += jumps;
+        same_time.iter_mut().for_each(|event| event.time.0 += shift);
+    }
+    let stretched = History::new(outcome.history.header().clone(), events);
+    if let Some((other, _)) = Failure::of_history(&stretched.expect("only its times differ")) {
+        // Only the first message has the true times.
+        return Some(if other.violation == failure.violation { failure } else { other });
+    }
+    outcome.marks.insert(Exception::LeaseShortenedByClock.mark(), 1);
+    None
 }
 
 fn missed_floor(schedule: &Schedule, outcome: &Outcome) -> Option<&'static str> {

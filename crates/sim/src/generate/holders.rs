@@ -6,13 +6,10 @@
 use super::Draw;
 use super::membership::Churn;
 use super::workload::{Who, value};
-use crate::engine::{Fault, Nanos, NodeId, ScheduledFault, SignedNanos, Stream};
+use crate::engine::{Nanos, NodeId, Stream};
 use crate::scenario::{HoldersSpec, Spec};
 use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, PlannedOperation, Schedule};
 
-/// A clock that is set forward by less than this makes its leader end leases early: the leader cannot
-/// tell the jump from time that has passed.
-const UNNOTICED_JUMP: SignedNanos = SignedNanos::from_millis(1_100);
 /// A holder attaches at most this many keys to a lease one after the other, and renews it at most this
 /// often.
 const MAX_KEYS: u64 = 4;
@@ -33,17 +30,7 @@ pub(super) fn count(spec: &Spec, draw: Draw) -> u32 {
     holders.map_or(0, |holders| holders.clients.draw(&mut stream))
 }
 
-/// Whether no clock of the schedule can make a leader end leases early.
-pub(super) fn leases_last(schedule: &Schedule) -> bool {
-    let deceives = |scheduled: &ScheduledFault| match scheduled.fault {
-        Fault::ClockJump { by, .. } => by > SignedNanos::default() && by < UNNOTICED_JUMP,
-        _ => false,
-    };
-    schedule.drift_bound().is_some() && !schedule.faults.iter().any(deceives)
-}
-
-/// The plans of the holders. They do nothing where a clock keeps to no bound, or is set forward by
-/// little.
+/// The plans of the holders. They do nothing where a clock keeps to no bound.
 pub(super) fn draw(
     spec: &Spec,
     draw: Draw,
@@ -51,7 +38,8 @@ pub(super) fn draw(
     holders: std::ops::Range<u32>,
     schedule: &Schedule,
 ) -> Vec<ClientPlan> {
-    let Some(spec_of_holders) = spec.holders.as_ref().filter(|_| leases_last(schedule)) else {
+    let Some(spec_of_holders) = spec.holders.as_ref().filter(|_| schedule.drift_bound().is_some())
+    else {
         return vec![ClientPlan::default(); holders.len()];
     };
     let nodes = schedule.cluster.member_nodes();

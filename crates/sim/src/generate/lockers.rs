@@ -1,6 +1,5 @@
 //! The lockers of a schedule: the names that they want to hold, and their turns.
 
-use super::holders::leases_last;
 use super::{Draw, is_present};
 use crate::engine::{Nanos, NodeId, Stream};
 use crate::scenario::Spec;
@@ -19,7 +18,7 @@ const MAX_PATIENCE: Nanos = Nanos::from_millis(900);
 /// Draws the lockers. There are none where a lease may end early.
 pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<LockerPlan> {
     let present = is_present(spec, &mut draw.stream("lockers", 0, 0));
-    let lockers = spec.lockers.as_ref().filter(|_| present && leases_last(schedule));
+    let lockers = spec.lockers.as_ref().filter(|_| present && schedule.drift_bound().is_some());
     let Some(lockers) = lockers else { return Vec::new() };
     let nodes = schedule.cluster.member_nodes();
     let count = lockers.count.draw(&mut draw.stream("lockers-count", 0, 0));

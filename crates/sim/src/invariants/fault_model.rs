@@ -11,9 +11,21 @@ use quorate_raft::{Configuration, LogIndex, Role};
 use super::group::{Group, Members};
 use super::shadow::{FOUNDING, InForce, ShadowCluster, last_of};
 use crate::consensus::Slot;
-use crate::engine::{Fault, NodeId};
+use crate::engine::{Fault, Nanos, NodeId};
 use crate::exceptions::Exception;
-use crate::schedule::{Phases, PlannedChange};
+use crate::schedule::{Phases, PlannedChange, Schedule};
+
+/// A leader cannot tell a shorter jump of its clock from time that has passed.
+const MIN_NOTICED_JUMP_NS: i64 = 1_100_000_000;
+
+/// By how much leases may end early: the sum of the forward jumps that no leader can notice.
+pub(crate) fn unnoticed_jumps(schedule: &Schedule) -> Nanos {
+    let jumps = schedule.faults.iter().filter_map(|scheduled| match scheduled.fault {
+        Fault::ClockJump { by, .. } => Some(by.as_nanos()),
+        _ => None,
+    });
+    Nanos::from_nanos(jumps.filter(|by| (0..MIN_NOTICED_JUMP_NS).contains(by)).sum::<i64>() as u64)
+}
 
 impl ShadowCluster {
     /// Whether a fault may damage a member's disk, while the operator has `asked` for a group.

@@ -16,7 +16,7 @@ mod configuration_from_log;
 pub(crate) mod corruption_noticed;
 mod damage;
 mod drills;
-mod fault_model;
+pub(crate) mod fault_model;
 mod finds_rot;
 pub(crate) mod frees_space;
 mod fresh_ids;
@@ -113,7 +113,7 @@ invariants! { |schedule, members|
     acknowledged_is_durable => acknowledged_is_durable::check;
     revision_monotonic => revision_monotonic::RevisionMonotonic::new(members);
     within_limits => within_limits::WithinLimits::new(members, schedule.cluster.limits.clone());
-    no_early_expiry => no_early_expiry::NoEarlyExpiry::default();
+    no_early_expiry => no_early_expiry::NoEarlyExpiry::new(fault_model::unnoticed_jumps(schedule));
     keeps_history => keeps_history::KeepsHistory::new(schedule.history_kept());
     lease_exclusion => lease_exclusion::LeaseExclusion::default();
     as_documented, watch_prefix => as_documented::AsDocumented::new(schedule);

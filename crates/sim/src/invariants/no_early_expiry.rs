@@ -27,6 +27,8 @@ const REVOKE: u8 = 9 << 3 | 2;
 
 #[derive(Debug, Default)]
 pub(crate) struct NoEarlyExpiry {
+    /// By how much the clock faults of this run may shorten a lease.
+    pub(super) allowance: Nanos,
     /// The last entry that the check has seen: it sees each when the first member applies it.
     seen: LogIndex,
     leases: BTreeMap<LeaseId, Life>,
@@ -56,6 +58,10 @@ impl Invariant for NoEarlyExpiry {
 }
 
 impl NoEarlyExpiry {
+    pub(super) fn new(allowance: Nanos) -> NoEarlyExpiry {
+        NoEarlyExpiry { allowance, ..NoEarlyExpiry::default() }
+    }
+
     /// `payload` returns the payload of an entry in the member's log, and `None` where a snapshot stands
     /// for the entry. `lease` returns a lease that the member's store has.
     pub(super) fn check<'a>(
@@ -116,7 +122,7 @@ impl NoEarlyExpiry {
                 self.leases.remove(&id);
             } else {
                 life.expired = Some(now);
-                judge(id, life)?;
+                judge(id, life, self.allowance)?;
             }
         }
         if let Some(Lease { grant, ttl, .. }) = present
@@ -131,13 +137,13 @@ impl NoEarlyExpiry {
     fn renew(&mut self, id: LeaseId, asked: WorldTime, ttl: Ttl) -> Result<(), Violation> {
         let Some(life) = self.leases.get_mut(&id) else { return Ok(()) };
         life.lives_until = life.lives_until.max(asked + time(ttl));
-        judge(id, life)
+        judge(id, life, self.allowance)
     }
 }
 
-fn judge(id: LeaseId, life: &Life) -> Result<(), Violation> {
+fn judge(id: LeaseId, life: &Life, allowance: Nanos) -> Result<(), Violation> {
     let Life { lives_until, expired, .. } = *life;
-    ensure(expired.is_none_or(|expired| expired >= lives_until), NAME, || {
+    ensure(expired.is_none_or(|expired| expired + allowance >= lives_until), NAME, || {
         format!(
             "lease {} expired at {}, but was to live until {lives_until} at least",
             LeaseId::to_wire(Some(id)),

@@ -131,3 +131,14 @@ fn a_revocation_excuses_one_entry_and_none_that_names_a_grant() {
     let expiry = lost.applies(300, &InternalRaftRequest { lease_revoke, ..Default::default() });
     assert_reports(expiry, no_early_expiry::NAME, "lease 7 expired at");
 }
+
+#[test]
+fn a_lease_may_end_early_by_the_unnoticed_jumps_and_no_more() {
+    let ends = |at_ms| {
+        let mut seen = Seen::granted();
+        seen.invariant.allowance = crate::engine::Nanos::from_millis(300);
+        seen.ends(at_ms)
+    };
+    assert_eq!(ends(1_700), Ok(()));
+    assert_reports(ends(1_699), no_early_expiry::NAME, "expired at");
+}

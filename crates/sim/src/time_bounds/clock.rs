@@ -41,7 +41,7 @@ impl Clock {
 
     pub(super) fn advance(&mut self, reading: Time, fired: Option<Timer>) {
         let gap = reading.0.saturating_sub(std::mem::replace(&mut self.reading, reading).0);
-        let due = self.deadlines.into_iter().fold(NOT_SET, u64::min);
+        let due = self.deadlines.iter().fold(NOT_SET, |first, due| first.min(*due));
         // No part of a longer gap counts for leases.
         if gap <= SECOND {
             self.now.running += gap.min(due.saturating_sub(self.now.elapsed));

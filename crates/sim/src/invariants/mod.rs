@@ -3,7 +3,7 @@
 //! They see everything: each member's protocol state, what it sent in a step, and what is really on
 //! its disk (`shadow`). They look only at what a step changed; full scans come at the end of a run.
 //! Those that hold for any Raft are in [`consensus`](crate::consensus). The number in a file's
-//! header is that of `docs/specification.md`. `drills` adds starts that the run does not have.
+//! header is that of `docs/internals/specification.md`. `drills` adds starts that the run does not have.
 
 mod acknowledged_is_durable;
 mod any_raft;

@@ -110,7 +110,7 @@ fn every_action_kind_of_fault_and_shape_of_partition_is_drawn() {
             }
         }
     }
-    // Clients have twenty-five kinds of actions, and an administrator has twelve.
+    // Clients have twenty-six kinds of actions, and an administrator has twelve.
     assert_eq!(actions.len(), 38, "{actions:?}");
     assert_eq!(kinds.len(), 10, "{kinds:?}");
     let disks = Scenario::find("disk-faults").expect("it is shipped");

@@ -7,26 +7,30 @@ use super::Draw;
 use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, Schedule, WatcherPlan};
 
 /// How many runs have odd keys, and odd ids of leases.
-const ODD_KEYS: u32 = 400_000;
-const ODD_LEASES: u32 = 500_000;
+const ODD_KEYS_SHARE: u32 = 400_000;
+const ODD_LEASES_SHARE: u32 = 500_000;
 /// The share of runs in which clients use the leases of others, and the share of their writes that do.
-const SHARED: u32 = 300_000;
-const BORROWS: u32 = 100_000;
+const SHARED_LEASES_SHARE: u32 = 300_000;
+const BORROWING_WRITES_SHARE: u32 = 100_000;
 
 /// The share of runs with leases that outlive them, the share of such leases, and how many seconds they live.
-const LONG_LEASES: u32 = 300_000;
-const IS_LONG: u32 = 250_000;
-const LONG: [u32; 4] = [20, 60, 300, 600];
+const LONG_LEASE_RUNS_SHARE: u32 = 300_000;
+const LONG_LEASE_SHARE: u32 = 250_000;
+const LONG_TTLS: [u32; 4] = [20, 60, 300, 600];
+/// The share of questions about a lease that repeat its grant instead.
+const REGRANT_SHARE: u32 = 250_000;
 
-/// Changes the keys and leases that clients and watchers name, and leaves their operations as they are.
+/// Changes the keys and leases that clients and watchers name.
 pub(super) fn draw(draw: Draw, schedule: &mut Schedule) {
     let mut stream = draw.stream("odd-values", 0, 0);
-    let (has_odd_keys, which) = (stream.chance(ODD_KEYS), stream.next_u64());
-    let (has_odd_leases, shares) = (stream.chance(ODD_LEASES), stream.chance(SHARED));
+    let (has_odd_keys, which) = (stream.chance(ODD_KEYS_SHARE), stream.next_u64());
+    let (has_odd_leases, shares) =
+        (stream.chance(ODD_LEASES_SHARE), stream.chance(SHARED_LEASES_SHARE));
     if shares {
         share_leases(draw, &mut schedule.clients);
     }
     lengthen_leases(draw, &mut schedule.clients);
+    repeat_grants(draw, &mut schedule.clients);
     if has_odd_leases {
         let actions = actions(&mut schedule.clients);
         let leases = actions.filter_map(|action| match action {
@@ -57,14 +61,32 @@ fn actions(clients: &mut [ClientPlan]) -> impl Iterator<Item = &mut Action> {
 
 fn lengthen_leases(draw: Draw, clients: &mut [ClientPlan]) {
     let mut stream = draw.stream("long-leases", 0, 0);
-    if !stream.chance(LONG_LEASES) {
+    if !stream.chance(LONG_LEASE_RUNS_SHARE) {
         return;
     }
     for action in actions(clients) {
         if let Action::Lease(LeaseAction::Grant(_, seconds)) = action
-            && stream.chance(IS_LONG)
+            && stream.chance(LONG_LEASE_SHARE)
         {
-            *seconds = *stream.pick(&LONG);
+            *seconds = *stream.pick(&LONG_TTLS);
+        }
+    }
+}
+
+/// A second grant of an id is refused while the lease lives, and begins another lease once it has ended.
+fn repeat_grants(draw: Draw, clients: &mut [ClientPlan]) {
+    let (mut stream, mut last) = (draw.stream("regrants", 0, 0), None);
+    for action in actions(clients) {
+        match (&*action, last) {
+            (&Action::Lease(LeaseAction::Grant(lease, seconds)), _) => {
+                last = Some((lease, seconds))
+            }
+            (&Action::Lease(LeaseAction::TimeToLive(asked)), Some((lease, seconds)))
+                if asked == lease && stream.chance(REGRANT_SHARE) =>
+            {
+                *action = Action::Lease(LeaseAction::Grant(lease, seconds));
+            }
+            _ => {}
         }
     }
 }
@@ -84,7 +106,7 @@ fn share_leases(draw: Draw, clients: &mut [ClientPlan]) {
         let mut stream = draw.stream("shared-leases", number, 0);
         let writes = client.operations.len().max(1);
         for (place, planned) in client.operations.iter_mut().enumerate() {
-            let borrows = stream.chance(BORROWS);
+            let borrows = stream.chance(BORROWING_WRITES_SHARE);
             // Leases are granted one after the other, so a lease from about this time may still be
             // there.
             let about = granted.len() * place / writes;

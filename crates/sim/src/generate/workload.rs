@@ -10,7 +10,7 @@ use crate::schedule::{Action, ClientPlan, Keeps, Key, PlannedOperation, Value};
 
 /// The numbers of one client's values lie between this many times its own number and its successor's.
 /// So a value tells which client wrote it, and no value is written twice.
-const VALUES_A_CLIENT: u32 = 10_000;
+const VALUES_PER_CLIENT: u32 = 10_000;
 /// One value in this many ends in zeros, and the number of its zeros: enough to fill whole sectors of a
 /// disk.
 const PADDED_IN: u64 = 24;
@@ -18,7 +18,7 @@ const ZEROS: (u64, u64) = (600, 3_000);
 /// A client that mostly reads does so this many times as often as others.
 const READERS_WEIGHT: u64 = 6;
 /// A read of the past goes back at most this many revisions.
-const FARTHEST_BACK: u64 = 24;
+const MAX_REVISIONS_BACK: u64 = 24;
 /// A compaction keeps at least the first number of the last revisions, and at most the second number
 /// more.
 const KEEP: (u64, u64) = (5, 60);
@@ -132,7 +132,7 @@ fn plan(spec: &Spec, draw: Draw, who: Who<'_>, client: u32, keys: u32) -> Client
 
 /// The number of the value that a client writes with one of its operations.
 pub(super) fn value(client: u32, operation: usize) -> u32 {
-    client * VALUES_A_CLIENT + operation as u32
+    client * VALUES_PER_CLIENT + operation as u32
 }
 
 /// The number of zeros that a value ends in; mostly none.
@@ -199,7 +199,7 @@ fn action(weights: &[(ActionKind, u64)], keys: u32, value: Value, stream: &mut S
 
 /// The number of revisions that a read of the past goes back.
 fn revisions_back(number: u64) -> u32 {
-    1 + (number % FARTHEST_BACK) as u32
+    1 + (number % MAX_REVISIONS_BACK) as u32
 }
 
 /// A page's size; in half of the cases none.

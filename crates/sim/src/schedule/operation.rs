@@ -29,9 +29,9 @@ pub struct Value {
 }
 
 /// More zeros would only cost memory.
-const MOST_ZEROS: u32 = 1 << 20;
+const MAX_ZEROS: u32 = 1 << 20;
 /// More reads would only cost memory.
-const MOST_READS: u32 = 1_000;
+const MAX_READS: u32 = 1_000;
 
 /// An operation of a client, its time, and the member that the client asks first.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -331,7 +331,7 @@ fn action(name: &str, arguments: &[&str]) -> Option<Action> {
         let Some((word, zeros)) = word.split_once('+') else {
             return number(Some(word)).map(Value::short);
         };
-        let zeros = number(Some(zeros)).filter(|zeros| (1..=MOST_ZEROS).contains(zeros))?;
+        let zeros = number(Some(zeros)).filter(|zeros| (1..=MAX_ZEROS).contains(zeros))?;
         Some(Value { number: number(Some(word))?, zeros })
     };
     let plain = |word: &str| number(Some(word));
@@ -368,7 +368,7 @@ fn action(name: &str, arguments: &[&str]) -> Option<Action> {
             Action::Anything(key(one)?, key(other)?, value(v)?, plain(number)?)
         }
         ("write-reading-often", [k, v, reads]) => {
-            let reads = plain(reads).filter(|reads| *reads <= MOST_READS)?;
+            let reads = plain(reads).filter(|reads| *reads <= MAX_READS)?;
             Action::WriteReadingOften(key(k)?, value(v)?, reads)
         }
         ("read-both", [one, other]) => Action::ReadBoth(key(one)?, key(other)?),

@@ -16,9 +16,9 @@ use crate::nodes::client::Knowledge;
 use crate::schedule::{Keeps, Key};
 
 /// How deep transactions lie within each other at most.
-const DEEPEST: u32 = 2;
-const MOST_COMPARISONS: u32 = 3;
-const MOST_OPERATIONS: u32 = 3;
+const MAX_DEPTH: u32 = 2;
+const MAX_COMPARISONS: u32 = 3;
+const MAX_OPERATIONS: u32 = 3;
 
 /// The keys and the value of a request, and the random numbers that decide the rest.
 struct Draws<'a> {
@@ -96,14 +96,14 @@ impl Draws<'_> {
     }
 
     fn txn(&mut self, depth: u32) -> mvcc::TxnRequest {
-        let compare = (0..self.below(MOST_COMPARISONS + 1)).map(|_| {
+        let compare = (0..self.below(MAX_COMPARISONS + 1)).map(|_| {
             let (one, other) = (self.key(), self.key());
             let number = self.random.next() as u32;
             options::compare(one, other, number, self.knowledge)
         });
         let compare = compare.collect();
         let [success, failure] = [(), ()].map(|()| {
-            let count = self.below(MOST_OPERATIONS + 1);
+            let count = self.below(MAX_OPERATIONS + 1);
             (0..count).map(|_| self.operation(depth)).collect()
         });
         mvcc::TxnRequest { compare, success, failure }
@@ -113,7 +113,7 @@ impl Draws<'_> {
         match self.below(8) {
             0 | 1 => RequestOp::Range(self.range()),
             2 => RequestOp::DeleteRange(self.delete()),
-            3 if depth < DEEPEST => RequestOp::Txn(self.txn(depth + 1)),
+            3 if depth < MAX_DEPTH => RequestOp::Txn(self.txn(depth + 1)),
             _ => RequestOp::Put(self.put()),
         }
     }
@@ -145,7 +145,7 @@ mod tests {
         assert!(has(&|request| matches!(request, Request::Put(put) if put.ignore_lease)));
         assert!(has(&|request| matches!(request, Request::DeleteRange(delete)
             if !delete.range_end.is_empty() && delete.range_end < delete.key)));
-        let deepest = DEEPEST as usize + 1;
+        let deepest = MAX_DEPTH as usize + 1;
         assert!(has(&|request| matches!(request, Request::Txn(txn) if depth(txn) == deepest)));
     }
 }

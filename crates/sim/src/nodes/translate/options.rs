@@ -10,7 +10,7 @@ use crate::nodes::client::Knowledge;
 use crate::schedule::{Keeps, Key, Value};
 
 /// How many revisions back a bound lies at most.
-const FARTHEST_BACK: u32 = 24;
+const MAX_REVISIONS_BACK: u32 = 24;
 /// Comparisons use the first value of one of this many clients, which lies between the values of the others.
 const CLIENTS: u32 = 6;
 
@@ -27,7 +27,7 @@ impl Choices {
 
     /// A revision not long before the last one that the client knows of.
     fn revision(&mut self, knowledge: &Knowledge) -> Revision {
-        knowledge.revision_before(self.next(FARTHEST_BACK))
+        knowledge.revision_before(self.next(MAX_REVISIONS_BACK))
     }
 }
 

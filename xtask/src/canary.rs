@@ -1,16 +1,19 @@
 //! A canary: a mistake as a unified diff, under a header that names the violations that have to report it.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use diffy::patch_set::{FileOperation, ParseOptions, PatchKind, PatchSet};
 use diffy::{Hunk, Line};
 
 use crate::Error;
-use crate::tree::Files;
+use crate::tree::{self, Files};
 
 /// One file of `canaries/`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Canary {
+    /// Its path below `canaries/`.
+    pub(crate) file: String,
     /// The file's name without `.patch`.
     pub(crate) name: String,
     /// The part of the system in which it is planted.
@@ -30,24 +33,42 @@ pub(crate) struct Canary {
     diff: String,
 }
 
-/// All canaries of `folder`, by name.
-pub(crate) fn load(folder: &Path) -> Result<Vec<Canary>, Error> {
-    let mut canaries = Vec::new();
-    for entry in std::fs::read_dir(folder).map_err(Error::io("list", folder))? {
-        let path = entry.map_err(Error::io("list", folder))?.path();
-        if path.extension().is_some_and(|extension| extension == "patch") {
+/// The canaries and the independent mistakes, by name: the patches in `canaries/` and its folders.
+pub(crate) fn load_all(root: &Path) -> Result<Vec<Canary>, Error> {
+    let (folder, mut all) = (root.join("canaries"), Vec::new());
+    for file in tree::walk(&folder)? {
+        if let Some(stem) = file.strip_suffix(".patch") {
+            let path = folder.join(&file);
             let text = std::fs::read_to_string(&path).map_err(Error::io("read", &path))?;
-            let name = path.file_stem().unwrap_or_default().to_string_lossy();
-            canaries.push(Canary::parse(&name, &text)?);
+            all.push(Canary::parse(stem, &text)?);
         }
     }
-    canaries.sort_by(|a, b| a.name.cmp(&b.name));
-    Ok(canaries)
+    all.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(all)
 }
 
-/// The canaries of the core and those of the server's shell, which one program has together.
-pub(crate) fn load_all(root: &Path) -> Result<Vec<Canary>, Error> {
-    Ok([load(&root.join("canaries"))?, load(&root.join("canaries/server"))?].concat())
+/// The canaries of the core and those of the server's shell.
+pub(crate) fn load(root: &Path) -> Result<Vec<Canary>, Error> {
+    Ok(load_all(root)?.into_iter().filter(|canary| !canary.is_independent()).collect())
+}
+
+/// Refuses patches that have the same name, or give the same code but for its layout and lines of comments.
+pub(crate) fn refuse_repeats(all: &[Canary], files: &Files) -> Result<(), Error> {
+    let (mut names, mut codes, mut repeats) = (BTreeMap::new(), BTreeMap::new(), String::new());
+    let code = |(file, text): (String, String)| -> (String, String) {
+        let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+        (file, lines.flat_map(str::split_whitespace).collect())
+    };
+    for canary in all {
+        let code = BTreeMap::from_iter(canary.apply(files)?.into_iter().map(code));
+        let file = &canary.file;
+        if let Some(other) = codes.insert(code, file) {
+            repeats += &format!("\n  {other} and {file} make the same change: remove one");
+        } else if let Some(other) = names.insert(&canary.name, file) {
+            repeats += &format!("\n  {other} and {file} have the same name: rename one");
+        }
+    }
+    if repeats.is_empty() { Ok(()) } else { Err(Error::Repeats(repeats)) }
 }
 
 /// Those of `canaries` called `names`, or all if there are no names.
@@ -62,9 +83,9 @@ pub(crate) fn choose(canaries: &[Canary], names: &[String]) -> Result<Vec<Canary
 }
 
 impl Canary {
-    /// Reads a canary; `name` is its file's, without `.patch`.
-    pub(crate) fn parse(name: &str, text: &str) -> Result<Canary, Error> {
-        let file = format!("{name}.patch");
+    /// Reads a canary; `stem` is its path below `canaries/`, without `.patch`.
+    pub(crate) fn parse(stem: &str, text: &str) -> Result<Canary, Error> {
+        let file = format!("{stem}.patch");
         let Some(start) =
             text.find("diff --git ").filter(|&at| at == 0 || text[..at].ends_with('\n'))
         else {
@@ -72,6 +93,20 @@ impl Canary {
         };
         let (header, diff) = text.split_at(start);
         let mut fields = Header::parse(&file, header)?;
+        let canary = Canary {
+            file: file.clone(),
+            name: stem.rsplit('/').next().unwrap_or(stem).to_owned(),
+            part: fields.take("part")?,
+            mistake: fields.take("mistake")?,
+            source: fields.take("source").unwrap_or_default(),
+            model: fields.take("model").unwrap_or_default(),
+            diff: diff.to_owned(),
+            ..Canary::default()
+        };
+        // Its author knows no check and no scenario.
+        if canary.is_independent() {
+            return Ok(canary);
+        }
         let exit_code = match fields.take("kind")?.as_str() {
             "control" => 0,
             "safety" => 1,
@@ -89,17 +124,7 @@ impl Canary {
         if scenarios.is_empty() {
             return Err(fields.wrong("'scenario' names nothing to run"));
         }
-        Ok(Canary {
-            name: name.to_owned(),
-            part: fields.take("part")?,
-            mistake: fields.take("mistake")?,
-            source: fields.take("source").unwrap_or_default(),
-            model: fields.take("model").unwrap_or_default(),
-            violations,
-            scenarios,
-            exit_code,
-            diff: diff.to_owned(),
-        })
+        Ok(Canary { violations, scenarios, exit_code, ..canary })
     }
 
     /// Whether its scenarios are cluster files, so that `quorate run` hunts it.
@@ -112,17 +137,14 @@ impl Canary {
         self.violations.is_empty()
     }
 
-    /// The files' names and the lines that it removes and adds, without their indentation. Two canaries
-    /// with the same are the same mistake.
-    #[cfg(test)]
-    pub(crate) fn changed_lines(&self) -> Vec<String> {
-        let changed = self.diff.lines().filter(|line| line.starts_with(['+', '-']));
-        changed.map(|line| line.split_whitespace().collect()).collect()
+    /// Whether it was chosen without a look at the simulator.
+    pub(crate) fn is_independent(&self) -> bool {
+        self.file.starts_with("independent/")
     }
 
     /// The changed files, with their new contents. Every hunk has to fit exactly, at one place only.
     pub(crate) fn apply(&self, files: &Files) -> Result<Vec<(String, String)>, Error> {
-        let file = || format!("{}.patch", self.name);
+        let file = || self.file.clone();
         let bad = |problem: String| Error::Patch { file: file(), problem };
         let mut changed = Vec::new();
         for patch in PatchSet::parse(&self.diff, ParseOptions::gitdiff()) {

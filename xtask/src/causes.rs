@@ -36,10 +36,11 @@ struct Explained {
 /// Prints a row for each canary, and the totals.
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let root = root();
-    let all = canary::load(&root.join("canaries"))?;
+    let mut all = canary::load(&root)?;
+    all.retain(|canary| !canary.is_of_server());
     let mut chosen = canary::choose(&all, &options.names)?;
     chosen.retain(|canary| !canary.is_control());
-    let program = Program::build_with(&root, &all, count_steps)?;
+    let program = Program::build_with(&root, count_steps)?;
     println!("| canary | violation | operations | steps named | of which the patch changes |");
     println!("| --- | --- | ---: | ---: | ---: |");
     let (mut sizes, mut named) = (Vec::new(), 0);

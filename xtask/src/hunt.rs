@@ -3,7 +3,6 @@
 //! Uses only exit codes and JSON lines of the command line, so that it judges the program that people run.
 
 use std::collections::BTreeSet;
-use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::path::Path;
 
@@ -13,15 +12,15 @@ use crate::Error;
 use crate::canary::Canary;
 
 /// A campaign has to report a mistake within this number of runs.
-pub(crate) const MOST_RUNS: u64 = 10_000;
+pub(crate) const MAX_RUNS: u64 = 10_000;
 /// The same for a mistake in the server, of which a run takes a hundred times as long.
 const MAX_RUNS_OF_THE_SERVER: u64 = 1_000;
 /// No campaign may report a control within this number of runs.
 const RUNS_OF_A_CONTROL: u64 = 500;
 /// The distance between the first seeds of a canary's campaigns.
-const APART: u64 = 1_000_000;
+const SEED_DISTANCE: u64 = 1_000_000;
 /// A campaign ends after this number of reports that the canary does not accept.
-const MOST_OTHERS: usize = 50;
+const MAX_OTHERS: usize = 50;
 
 /// The outcome of a run of `quorate`.
 pub(crate) struct Answer {
@@ -49,6 +48,8 @@ pub(crate) struct Campaign {
     pub(crate) cpu_ns: u64,
     /// Marks that scenarios have to reach and the last part of the campaign did not.
     pub(crate) unreached: BTreeSet<String>,
+    /// Marks and faults that any run reached.
+    pub(crate) reached: BTreeSet<String>,
 }
 
 /// A failing seed, as `quorate sim` reports it.
@@ -81,15 +82,14 @@ pub(crate) fn hunt(
     let most_runs = match canary {
         _ if canary.is_control() => RUNS_OF_A_CONTROL,
         _ if canary.is_of_server() => MAX_RUNS_OF_THE_SERVER,
-        _ => MOST_RUNS,
+        _ => MAX_RUNS,
     };
     let scenarios = canary.scenarios.len() as u64;
-    let mut from = number * APART + 1;
+    let mut from = number * SEED_DISTANCE + 1;
     let end = from + most_runs / scenarios;
     let mut campaign = Campaign::default();
-    while from < end && campaign.others.len() < MOST_OTHERS {
-        let mut arguments =
-            until_first_report(&canary.scenarios, from..end, NonZeroUsize::MIN, out);
+    while from < end && campaign.others.len() < MAX_OTHERS {
+        let mut arguments = until_first_report(&canary.scenarios, from..end, out);
         if canary.is_of_server() {
             // The nodes' programs do not get the campaign's environment.
             "run".clone_into(&mut arguments[0]);
@@ -115,12 +115,11 @@ pub(crate) fn hunt(
 pub(crate) fn until_first_report(
     scenarios: &[String],
     seeds: Range<u64>,
-    jobs: NonZeroUsize,
     out: &Path,
 ) -> Vec<String> {
     let (from, count) = (seeds.start, seeds.end - seeds.start);
     let options = format!(
-        "--format json --from {from} --seeds {count} --jobs {jobs} --max-failures 1 --no-shrink --out"
+        "--format json --from {from} --seeds {count} --jobs 1 --max-failures 1 --no-shrink --out"
     );
     let mut arguments = vec!["sim".to_owned()];
     arguments.extend(scenarios.iter().cloned());
@@ -146,6 +145,8 @@ pub(crate) fn first_report(
     campaign.cpu_ns += count("cpu_ns")?;
     let unreached = summary["unreached"].as_array().into_iter().flatten();
     campaign.unreached = unreached.filter_map(|mark| mark.as_str().map(str::to_owned)).collect();
+    let counts = ["reached", "faults"].into_iter().filter_map(|key| summary[key].as_object());
+    campaign.reached.extend(counts.flatten().map(|(mark, _)| mark.clone()));
     let report = match failures {
         [] => None,
         [first, ..] => Some(report(first).ok_or_else(|| wrong(format!("reports {first}")))?),

@@ -4,15 +4,15 @@
 //! counts.
 
 use std::collections::BTreeMap;
-use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use clap::Args;
 
 use crate::canary::{self, Canary};
-use crate::hunt::{self, Campaign};
-use crate::{Error, Program, in_parallel, record, root, scenarios, tree};
+use crate::hunt::Campaign;
+use crate::timed::{Hunter, Limits, Symptom};
+use crate::{Error, Program, in_parallel, planted, record, root, scenarios, tree};
 
 /// `--record` writes everything between this line of the page and the end.
 const BEGIN: &str = "<!-- written by `xtask independent --record` -->\n";
@@ -21,12 +21,11 @@ const BEGIN: &str = "<!-- written by `xtask independent --record` -->\n";
 pub(crate) struct Options {
     /// Only these, by file name without `.patch`; none: all
     names: Vec<String>,
-    /// Runs of the simulator against each, over all scenarios
-    #[arg(long, value_name = "N", default_value = "10000", value_parser = clap::value_parser!(u64).range(1..))]
-    runs: u64,
-    /// Mistakes hunted at the same time
-    #[arg(long, value_name = "J", default_value = "1")]
-    jobs: NonZeroUsize,
+    /// Only those that canaries/independent/README.md has no row for: a new lot, or the rest of it
+    #[arg(long, conflicts_with = "names")]
+    new: bool,
+    #[command(flatten)]
+    limits: Limits,
     /// Hunt with the faster program for campaigns, as `xtask pgo` builds it; that takes 20 minutes
     #[arg(long)]
     pgo: bool,
@@ -53,26 +52,29 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let page = root.join("canaries/independent/README.md");
     let known = read(&page)?;
     let all = load(&root, &known)?;
-    let chosen = canary::choose(&all, &options.names)?;
+    let mut chosen = canary::choose(&all, &options.names)?;
+    chosen.retain(|mistake| !options.new || !known.contains_key(&mistake.name));
     let scenarios = scenarios(&tree::tracked(&root)?);
     let build = if options.pgo { Program::build_for_campaigns } else { Program::build };
-    let program = build(&root, &all)?;
+    let Program { binary, tree, out } = build(&root)?;
+    let hunter = Hunter { binary, tree, out, choice: planted::CHOICE, limits: options.limits };
     let rows = Mutex::new(known);
     let missed = Mutex::new(0);
-    in_parallel(options.jobs, &chosen, |canary| {
-        let campaign = hunt_one(&program, canary, &scenarios, options.runs)?;
+    in_parallel(options.limits.jobs, &chosen, |canary| {
+        let (symptom, campaign) = hunter.hunt(&canary.name, &scenarios, |_| false)?;
         let mut rows = rows.lock().unwrap_or_else(PoisonError::into_inner);
         let is_new = !rows.contains_key(&canary.name);
         let row = rows.entry(canary.name.clone()).or_default();
-        row.note(&campaign);
+        row.note(symptom.as_ref(), &campaign);
         if is_new {
             row.first = row.now.clone();
         }
-        match &campaign.report {
-            Some(report) => println!(
+        match &symptom {
+            Some(Symptom::Reported(report)) => println!(
                 "{}: caught by {} in {}, seed {}; {} runs, {} CPU-s",
                 canary.name, report.violation, report.scenario, report.seed, row.now.1, row.cpu
             ),
+            Some(_) => println!("{}: caught by {}", canary.name, row.now.0),
             None => {
                 println!("{}: MISSED in {} runs", canary.name, campaign.runs);
                 *missed.lock().unwrap_or_else(PoisonError::into_inner) += 1;
@@ -90,34 +92,21 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
 
 /// Loads all of them. Some have become canaries since, and lie in their folder; they still count here.
 pub(crate) fn load(root: &Path, known: &BTreeMap<String, Row>) -> Result<Vec<Canary>, Error> {
-    let mut all = canary::load(&root.join("canaries/independent"))?;
-    let mut others = canary::load(&root.join("canaries"))?;
-    let is_new = |name: &String| all.iter().all(|canary| canary.name != *name);
-    others.retain(|canary| known.contains_key(&canary.name) && is_new(&canary.name));
-    all.append(&mut others);
+    let mut all = canary::load_all(root)?;
+    all.retain(|mistake| mistake.is_independent() || known.contains_key(&mistake.name));
     Ok(all)
 }
 
-fn hunt_one(
-    program: &Program,
-    canary: &Canary,
-    scenarios: &[String],
-    runs: u64,
-) -> Result<Campaign, Error> {
-    let out = program.out.join(&canary.name);
-    let seeds = 1..1 + runs.div_ceil(scenarios.len() as u64);
-    let arguments = hunt::until_first_report(scenarios, seeds, NonZeroUsize::MIN, &out);
-    let answer = program.run(Some(canary), &arguments)?;
-    let mut campaign = Campaign::default();
-    campaign.report = hunt::first_report(&arguments, &answer, &mut campaign)?;
-    Ok(campaign)
-}
-
 impl Row {
-    fn note(&mut self, campaign: &Campaign) {
+    fn note(&mut self, symptom: Option<&Symptom>, campaign: &Campaign) {
         let (mut now, mut cpu) = <((String, String), String)>::default();
-        if let Some(report) = &campaign.report {
-            now = (report.violation.clone(), campaign.runs.to_string());
+        if let Some(symptom) = symptom {
+            let by = match symptom {
+                Symptom::Reported(report) => &report.violation,
+                Symptom::Hung => "Hang",
+                Symptom::Died(how) => how,
+            };
+            now = (by.to_owned(), campaign.runs.to_string());
             let tenths = campaign.cpu_ns.div_ceil(100_000_000);
             cpu = format!("{}.{}", tenths / 10, tenths % 10);
         }
@@ -149,7 +138,8 @@ pub(crate) fn write(
 }
 
 fn table(all: &[Canary], rows: &BTreeMap<String, Row>) -> String {
-    let mut sorted: Vec<&Canary> = all.iter().collect();
+    // A mistake that was never hunted gets no row, which would count as a miss.
+    let mut sorted: Vec<&Canary> = all.iter().filter(|it| rows.contains_key(&it.name)).collect();
     sorted.sort_by(|a, b| (&a.part, &a.name).cmp(&(&b.part, &b.name)));
     let row = |canary: &Canary| rows.get(&canary.name).cloned().unwrap_or_default();
     let count = |caught: fn(&Row) -> bool| all.iter().filter(|canary| caught(&row(canary))).count();
@@ -162,7 +152,7 @@ fn table(all: &[Canary], rows: &BTreeMap<String, Row>) -> String {
         "Of {} mistakes, the first hunt caught {}. After tuning, the simulator catches {}{median}.\n\n\
          | part | mistake | first caught by | runs | after tuning | runs | CPU s |\n\
          | --- | --- | --- | ---: | --- | ---: | ---: |\n",
-        all.len(),
+        sorted.len(),
         count(|row| !row.first.0.is_empty()),
         count(|row| !row.now.0.is_empty()),
     );

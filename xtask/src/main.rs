@@ -17,6 +17,7 @@
 mod canary;
 mod cargo;
 mod causes;
+mod confined;
 mod dist;
 mod hunt;
 mod independent;
@@ -25,6 +26,7 @@ mod mutants;
 mod pgo;
 mod planted;
 mod record;
+mod timed;
 mod tree;
 
 #[cfg(test)]
@@ -85,10 +87,9 @@ struct Options {
     quick: bool,
     /// Controls, and of the mistakes only each N-th, from the K-th on
     #[arg(long, value_name = "K/N", default_value = "1/1", hide_default_value = true)]
-    #[arg(conflicts_with_all = ["names", "record"], value_parser = shard)]
+    #[arg(conflicts_with = "names", value_parser = shard)]
     shard: (usize, usize),
-    /// Write the results to docs/track-record.md; skip canaries that were measured at this commit,
-    /// unless they are named
+    /// Write the results to docs/track-record.md as they come
     #[arg(long)]
     record: bool,
     /// Hunt the canaries in the server's shell, with 'quorate run', in place of those in the core
@@ -112,6 +113,10 @@ enum Error {
          refresh the patch as canaries/README.md says"
     )]
     Stale { file: String, target: String, problem: String },
+    #[error("canaries/ has patches twice:{0}")]
+    Repeats(String),
+    #[error("the program without a mistake {0}")]
+    Original(String),
     #[error("the patched code does not build{0}")]
     Build(String),
     #[error("'quorate {command}' {problem}")]
@@ -185,8 +190,7 @@ fn main() -> ExitCode {
 fn canaries(options: &Options) -> Result<bool, Error> {
     let root = root();
     let page = root.join("docs/track-record.md");
-    let commit = commit(&root)?;
-    let planted = canary::load_all(&root)?;
+    let planted = canary::load(&root)?;
     let mut chosen = canary::choose(&planted, &options.names)?;
     chosen.retain(|canary| !options.names.is_empty() || canary.is_of_server() == options.server);
     // The track record is that of the simulator.
@@ -195,17 +199,14 @@ fn canaries(options: &Options) -> Result<bool, Error> {
     let row = |canary: &Canary| known.get(&canary.name);
     if options.quick {
         chosen.retain(|canary| canary.is_control() || row(canary).is_some_and(Measured::is_quick));
-    } else if options.record && options.names.is_empty() {
-        // After an interruption, the next call continues with the rest.
-        chosen.retain(|canary| row(canary).is_none_or(|row| row.commit != commit));
     }
     keep_shard(&mut chosen, options.shard);
-    let program = Program::build(&root, &planted)?;
+    let program = Program::build(&root)?;
     println!("hunts {} canaries", chosen.len());
     let measured = Mutex::new(Record::new());
     in_parallel(options.jobs, &chosen, |canary| {
         let campaigns = program.hunt(canary, options.campaigns)?;
-        let row = Measured::new(canary, &campaigns, &commit);
+        let row = Measured::new(canary, &campaigns);
         let mut measured = measured.lock().unwrap_or_else(PoisonError::into_inner);
         println!("{}", row.in_words(canary, &campaigns));
         measured.insert(canary.name.clone(), row);
@@ -244,8 +245,8 @@ fn in_parallel<T: Sync>(
 /// Builds the code with all canaries in it, and searches the models. True if the searches find all mistakes.
 fn models(is_recorded: bool) -> Result<bool, Error> {
     let root = root();
-    let all = canary::load_all(&root)?;
-    let program = Program::build(&root, &all)?;
+    let all = canary::load(&root)?;
+    let program = Program::build(&root)?;
     let searches = models::searches(&all, &mut |arguments| program.run(None, arguments))?;
     let (mut rows, mut are_well) = (Vec::new(), true);
     for search in &searches {
@@ -256,7 +257,7 @@ fn models(is_recorded: bool) -> Result<bool, Error> {
         are_well &= found.is_well();
     }
     if is_recorded {
-        models::write(&root.join("docs/track-record.md"), &rows, &commit(&root)?)?;
+        models::write(&root.join("docs/track-record.md"), &rows)?;
     }
     Ok(are_well)
 }
@@ -275,24 +276,10 @@ fn root() -> PathBuf {
     xtask.parent().expect("xtask is a folder of the workspace").to_owned()
 }
 
-/// The commit of the working tree, with a `+` if the measured code has uncommitted changes.
-fn commit(root: &Path) -> Result<String, Error> {
-    let git = |arguments: &[&str]| {
-        let output = Command::new("git").args(arguments).current_dir(root).output();
-        output.map_err(Error::io("start git in", root))
-    };
-    let name = git(&["rev-parse", "--short=7", "HEAD"])?;
-    let name = String::from_utf8_lossy(&name.stdout).trim().to_owned();
-    let is_clean = git(&["diff", "--quiet", "HEAD", "--", "crates", "canaries", "sim-scenarios"])?
-        .status
-        .success();
-    Ok(if is_clean { name } else { name + "+" })
-}
-
 /// A change of the files of a copy.
 type Edit = fn(&mut tree::Files) -> Result<(), Error>;
 
-/// `quorate` with all mistakes in it.
+/// `quorate` with all canaries and independent mistakes in it.
 struct Program {
     binary: PathBuf,
     tree: PathBuf,
@@ -300,13 +287,13 @@ struct Program {
 }
 
 impl Program {
-    fn build(root: &Path, canaries: &[Canary]) -> Result<Program, Error> {
-        Program::build_with(root, canaries, |_| Ok(()))
+    fn build(root: &Path) -> Result<Program, Error> {
+        Program::build_with(root, |_| Ok(()))
     }
 
     /// Builds it after one more change of the planted files.
-    fn build_with(root: &Path, canaries: &[Canary], edit: Edit) -> Result<Program, Error> {
-        let (work, tree) = Program::plant(root, canaries, edit)?;
+    fn build_with(root: &Path, edit: Edit) -> Result<Program, Error> {
+        let (work, tree) = Program::plant(root, edit)?;
         let status = cargo::in_copy(root, &work, &cargo::PROGRAM).status();
         if !status.map_err(Error::io("start cargo in", &tree))?.success() {
             return Err(Error::Build(": see cargo's messages above".to_owned()));
@@ -315,22 +302,24 @@ impl Program {
     }
 
     /// Builds it as the program for long campaigns is built.
-    fn build_for_campaigns(root: &Path, canaries: &[Canary]) -> Result<Program, Error> {
-        let (work, tree) = Program::plant(root, canaries, |_| Ok(()))?;
+    fn build_for_campaigns(root: &Path) -> Result<Program, Error> {
+        let (work, tree) = Program::plant(root, |_| Ok(()))?;
         let binary = pgo::build(&tree, &work.join("pgo"), pgo::CPU)?;
         Ok(Program { binary, tree, out: work.join("out") })
     }
 
-    /// Writes a copy of the code with all these mistakes. Returns the folder to work in, and the copy's.
-    fn plant(root: &Path, canaries: &[Canary], edit: Edit) -> Result<(PathBuf, PathBuf), Error> {
+    /// Writes a copy of the code with all mistakes. Returns the folder to work in, and the copy's.
+    fn plant(root: &Path, edit: Edit) -> Result<(PathBuf, PathBuf), Error> {
         let work = root.join("target").join("canaries");
         let tree = work.join("tree");
         let mut files = tree::tracked(root)?;
-        planted::plant(&mut files, canaries)?;
+        let canaries = canary::load_all(root)?;
+        canary::refuse_repeats(&canaries, &files)?;
+        planted::plant(&mut files, &canaries)?;
         edit(&mut files)?;
         tree::rename_versions(&mut files, "canaries");
         tree::write(&tree, &files)?;
-        println!("builds quorate with {} canaries in it", canaries.len());
+        println!("builds quorate with {} mistakes in it", canaries.len());
         Ok((work, tree))
     }
 

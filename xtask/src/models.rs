@@ -112,9 +112,9 @@ impl Found {
 }
 
 /// Rewrites the page's table.
-pub(crate) fn write(page: &Path, rows: &[String], commit: &str) -> Result<(), Error> {
+pub(crate) fn write(page: &Path, rows: &[String]) -> Result<(), Error> {
     let head = "| mistake | `quorate model …` | violated | steps | states | seconds |\n\
                 | --- | --- | --- | ---: | ---: | ---: |";
-    let table = format!("Measured at {commit}.\n\n{head}\n{}\n\n", rows.join("\n"));
+    let table = format!("{head}\n{}\n\n", rows.join("\n"));
     record::replace(page, BEGIN, &table)
 }

@@ -2,7 +2,6 @@
 //! covers.
 
 mod building;
-mod confined;
 mod equivalent;
 mod hunting;
 mod report;
@@ -15,15 +14,15 @@ mod testing;
 mod tests;
 
 use std::hash::{BuildHasher, RandomState};
-use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use clap::Args;
 
+use crate::timed::{Hunter, Limits};
 use crate::tree::{self, Files};
 use crate::{Error, in_parallel, root, scenarios};
-use hunting::{Fate, Hunter};
+use hunting::{Fate, Original};
 use report::Format;
 use rules::Mutant;
 use testing::Tests;
@@ -45,15 +44,11 @@ pub(crate) struct Options {
     /// Draws the sample [default: a fresh one, which is printed]
     #[arg(long, value_name = "S")]
     seed: Option<u64>,
-    /// Runs of the simulator against each, over all scenarios
-    #[arg(long, value_name = "N", default_value = "80", value_parser = clap::value_parser!(u64).range(1..))]
-    runs: u64,
+    #[command(flatten)]
+    limits: Limits,
     /// Run the core's tests against the mutants that campaigns miss or do not reach
     #[arg(long)]
     tests: bool,
-    /// Mutants hunted at the same time
-    #[arg(long, value_name = "J", default_value = "1")]
-    jobs: NonZeroUsize,
     /// The form of the results
     #[arg(long, value_enum, default_value = "text")]
     format: Format,
@@ -83,11 +78,11 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     std::fs::create_dir_all(&out).map_err(Error::io("create", &out))?;
     let tests = options.tests.then(|| Tests::build(&root, &work, out.clone())).transpose()?;
     let (binary, tree) = (work.join("release/quorate"), work.join("tree"));
-    let hunter = Hunter { binary, tree, out, runs: options.runs, patience_s: 10 };
-    let original = hunter.original(&scenarios(&files), options.jobs)?;
+    let hunter = Hunter { binary, tree, out, choice: switches::CHOICE, limits: options.limits };
+    let original = Original::measure(&hunter, &scenarios(&files))?;
     let judged = Mutex::new(Vec::new());
-    in_parallel(options.jobs, &sample, |&number| {
-        let mut fate = hunter.hunt(number, &original)?;
+    in_parallel(options.limits.jobs, &sample, |&number| {
+        let mut fate = hunting::hunt(&hunter, number, &original)?;
         if let Some(tests) = tests.as_ref().filter(|_| !fate.is_caught())
             && let Some(test) = tests.first_failure(number, &mutants[number].file)?
         {

@@ -23,7 +23,7 @@ pub(crate) fn plant(files: &mut Files, canaries: &[Canary]) -> Result<(), Error>
     for (number, canary) in canaries.iter().enumerate() {
         for (target, content) in canary.apply(files)? {
             let wrong = |problem: &str| Error::Patch {
-                file: format!("{}.patch", canary.name),
+                file: canary.file.clone(),
                 problem: format!("{target}: {problem}"),
             };
             let source = Source::parse(content).map_err(|error| wrong(&error.to_string()))?;

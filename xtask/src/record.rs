@@ -8,7 +8,7 @@ use std::path::Path;
 
 use crate::Error;
 use crate::canary::Canary;
-use crate::hunt::{Campaign, MOST_RUNS};
+use crate::hunt::{Campaign, MAX_RUNS};
 
 /// `--record` writes everything between these lines of the page.
 const BEGIN: &str = "<!-- written by `xtask canaries --record` -->\n";
@@ -26,13 +26,11 @@ pub(crate) struct Measured {
     pub(crate) runs: (u64, u64),
     /// Processor time to the first report, in hundredths of a second: the median and the most.
     pub(crate) cpu: (u64, u64),
-    /// The code that was measured.
-    pub(crate) commit: String,
 }
 
 impl Measured {
     /// Sums up the campaigns of a canary, of which there is at least one.
-    pub(crate) fn new(canary: &Canary, campaigns: &[Campaign], commit: &str) -> Measured {
+    pub(crate) fn new(canary: &Canary, campaigns: &[Campaign]) -> Measured {
         let well = campaigns.iter().filter(|campaign| campaign.is_well(canary)).count();
         let reports = || campaigns.iter().filter_map(|campaign| campaign.report.as_ref());
         let scenarios = match canary.is_control() {
@@ -47,7 +45,6 @@ impl Measured {
             cpu: median_and_most(
                 campaigns.iter().map(|campaign| campaign.cpu_ns.div_ceil(10_000_000)),
             ),
-            commit: commit.to_owned(),
         }
     }
 
@@ -62,7 +59,7 @@ impl Measured {
 
     /// The line of a canary that was just hunted.
     pub(crate) fn in_words(&self, canary: &Canary, campaigns: &[Campaign]) -> String {
-        let [checks, scenarios, well, runs, cpu, _] = self.cells();
+        let [checks, scenarios, well, runs, cpu] = self.cells();
         let name = &canary.name;
         let mut line = match (canary.is_control(), self.is_well()) {
             (true, true) => format!("{name}: silent, as it should be"),
@@ -80,7 +77,7 @@ impl Measured {
         line
     }
 
-    fn cells(&self) -> [String; 6] {
+    fn cells(&self) -> [String; 5] {
         let (well, all) = self.well;
         let (runs, most_runs) = self.runs;
         let seconds = |hundredths: u64| format!("{}.{:02}", hundredths / 100, hundredths % 100);
@@ -90,12 +87,11 @@ impl Measured {
             format!("{well} of {all}"),
             format!("{runs} ({most_runs})"),
             format!("{} ({})", seconds(self.cpu.0), seconds(self.cpu.1)),
-            self.commit.clone(),
         ]
     }
 
     fn from_cells(cells: &[&str]) -> Option<Measured> {
-        let [checks, scenarios, well, runs, cpu, commit] = cells else { return None };
+        let [checks, scenarios, well, runs, cpu] = cells else { return None };
         let (well, all) = well.split_once(" of ")?;
         let pair = |text: &str| {
             let (median, most) = text.strip_suffix(')')?.split_once(" (")?;
@@ -108,7 +104,6 @@ impl Measured {
             runs: pair(runs)?,
             // Always with two decimals.
             cpu: pair(&cpu.replace('.', ""))?,
-            commit: (*commit).to_owned(),
         })
     }
 }
@@ -182,14 +177,14 @@ fn tables(canaries: &[Canary], record: &Record) -> String {
         let (first, rest) = part.split_at(1);
         text += &format!(
             "\n### {}{rest}\n\n\
-             | canary | mistake | source | caught by | in | caught | runs | CPU s | commit |\n\
-             | --- | --- | --- | --- | --- | --- | ---: | ---: | --- |\n",
+             | canary | mistake | source | caught by | in | caught | runs | CPU s |\n\
+             | --- | --- | --- | --- | --- | --- | ---: | ---: |\n",
             first.to_uppercase()
         );
         for canary in canaries.iter().filter(|canary| canary.part == part) {
             let Canary { name, mistake, source, .. } = canary;
             let measured = record.get(name).map(Measured::cells);
-            let measured = measured.unwrap_or([const { String::new() }; 6]).join(" | ");
+            let measured = measured.unwrap_or([const { String::new() }; 5]).join(" | ");
             let mistake = mistake.trim_end_matches('.');
             text += &format!("| `{name}` | {mistake} | {source} | {measured} |\n");
         }
@@ -207,7 +202,7 @@ pub(crate) fn summary(canaries: &[Canary], record: &Record) -> String {
     let well = |measured: &[Measured]| measured.iter().filter(|row| row.is_well()).count();
     let (caught, silent) = (measured(&mistakes), measured(&controls));
     let mut summary = format!(
-        "{} mistakes, {} of them caught by each campaign within {MOST_RUNS} runs",
+        "{} mistakes, {} of them caught by each campaign within {MAX_RUNS} runs",
         mistakes.len(),
         well(&caught)
     );

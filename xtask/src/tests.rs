@@ -299,14 +299,14 @@ fn writing_the_record_keeps_earlier_measurements_and_the_text_around_the_table()
         campaign.runs = runs;
         campaign
     };
-    let measured = Measured::new(&canaries[0], &[report(40), report(1), report(7)], "abc1234");
+    let measured = Measured::new(&canaries[0], &[report(40), report(1), report(7)]);
     assert_eq!((measured.runs, measured.cpu, measured.well), ((7, 40), (150, 150), (3, 3)));
     let record = Record::from([("vote".to_owned(), measured)]);
     record::write(&page, &canaries, &record).expect("the page has a place for it");
     assert_eq!(record::read(&page).expect("it is there"), record);
     let text = std::fs::read_to_string(&page).expect("the page is there");
     let row = "| `vote` | A vote is answered before it is written | a tired person | ElectionSafety \
-               | swarm | 3 of 3 | 7 (40) | 1.50 (1.50) | abc1234 |\n";
+               | swarm | 3 of 3 | 7 (40) | 1.50 (1.50) |\n";
     assert!(text.contains(row), "{text}");
     assert!(text.contains("1 mistakes, 1 of them caught by each campaign"), "{text}");
     assert!(text.starts_with("# Record\n") && text.ends_with("\nMore.\n"), "{text}");
@@ -323,18 +323,27 @@ fn the_page_of_independent_mistakes_reads_back_as_it_was_written() {
     std::fs::copy(&page, copy.path()).expect("the page is copied");
     independent::write(copy.path(), &all, &known).expect("the copy has a place for it");
     assert_eq!(independent::read(copy.path()).expect("it has a table"), known);
+    independent::write(copy.path(), &[all, vec![canary()]].concat(), &known).expect("likewise");
+    let rows = independent::read(copy.path()).expect("it has a table");
+    assert_eq!(rows, known, "a mistake that was not hunted yet is no miss");
 }
 
 #[test]
-fn no_independent_mistake_counts_twice() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the project");
-    let known = independent::read(&root.join("canaries/independent/README.md")).expect("a table");
-    let mut seen = std::collections::BTreeMap::new();
-    for mistake in independent::load(root, &known).expect("all are in good form") {
-        if let Some(other) = seen.insert(mistake.changed_lines(), mistake.name.clone()) {
-            panic!("{} and {other} change the same lines in the same way", mistake.name);
-        }
-    }
+fn patches_are_found_in_any_folder_and_refused_if_they_repeat_another() {
+    let check = |file: &str, text: &str| {
+        let root = tempfile::tempdir().expect("a temporary folder");
+        let patches = [("vote.patch".to_owned(), PATCH.into()), (file.to_owned(), text.into())];
+        tree::write(&root.path().join("canaries"), &patches.into()).expect("they are written");
+        let all = canary::load_all(root.path()).expect("both are in good form");
+        canary::refuse_repeats(&all, &files(VOTE)).map_err(|error| error.to_string())
+    };
+    assert_eq!(check("controls/other.patch", CONTROL), Ok(()));
+    assert!(check("controls/vote.patch", CONTROL).is_err_and(|it| it.contains("the same name")));
+    let (_, diff) = PATCH.split_once("\n\n").expect("it has a header");
+    let diff = diff.replace("+2,3", "+2,4").replace("persist();\n", "persist();\n+    // later\n");
+    let error = check("independent/again.patch", &format!("part: log\nmistake: No write.\n{diff}"));
+    let expected = "independent/again.patch and vote.patch make the same change";
+    assert!(error.is_err_and(|it| it.contains(expected)));
 }
 
 #[test]
@@ -342,16 +351,18 @@ fn every_canary_of_the_project_is_in_good_form_and_can_be_planted() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the project");
     let tree = tree::tracked(root).expect("the tree is readable");
     let canaries = canary::load_all(root).expect("all are in good form");
-    let plant = |canary| planted::plant(&mut tree.clone(), &[canary]).err();
+    let stale = |canary: &Canary| canary.apply(&tree).err();
     let wrong: Vec<String> =
-        canaries.into_iter().filter_map(plant).map(|error| error.to_string()).collect();
+        canaries.iter().filter_map(stale).map(|error| error.to_string()).collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    canary::refuse_repeats(&canaries, &tree).unwrap_or_else(|error| panic!("{error}"));
+    planted::plant(&mut tree.clone(), &canaries).unwrap_or_else(|error| panic!("{error}"));
 }
 
 #[test]
 fn the_engine_has_the_places_at_which_a_mistake_can_be_stopped() {
     let mut tree = tree::tracked(&crate::root()).expect("the tree is readable");
-    let canaries = canary::load(&crate::root().join("canaries")).expect("all are in good form");
+    let canaries = canary::load(&crate::root()).expect("all are in good form");
     planted::plant(&mut tree, &canaries[..1]).expect("it fits");
     crate::causes::count_steps(&mut tree).expect("the engine is as expected");
     let asks = |content: &&Vec<u8>| String::from_utf8_lossy(content).contains("steps::is_early()");

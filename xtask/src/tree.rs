@@ -39,7 +39,7 @@ fn names(root: &Path) -> Result<Vec<String>, Error> {
 }
 
 /// All files below `root`, except in `target`, `out` and hidden folders.
-fn walk(root: &Path) -> Result<BTreeSet<String>, Error> {
+pub(crate) fn walk(root: &Path) -> Result<BTreeSet<String>, Error> {
     let mut found = BTreeSet::new();
     let mut open = vec![PathBuf::new()];
     while let Some(folder) = open.pop() {

@@ -97,7 +97,8 @@ pub(crate) fn is_mutated(mutant: usize) -> bool {{
 fn note_reached(mutant: usize) {{
     use std::sync::atomic::{{AtomicBool, Ordering}};
     static REACHED: [AtomicBool; {count}] = [const {{ AtomicBool::new(false) }}; {count}];
-    if !REACHED[mutant].swap(true, Ordering::Relaxed)
+    if !REACHED[mutant].load(Ordering::Relaxed)
+        && !REACHED[mutant].swap(true, Ordering::Relaxed)
         && let Some(path) = std::env::var_os(\"{REACHED}\")
     {{
         let file = std::fs::OpenOptions::new().append(true).create(true).open(path);

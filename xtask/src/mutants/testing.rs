@@ -9,8 +9,8 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use super::building;
-use super::confined::{self, End};
 use super::switches::CHOICE;
+use crate::confined::{self, End};
 use crate::{Error, cargo};
 
 /// The programs of tests that run against the mutants of each crate, the quickest first.

@@ -5,12 +5,13 @@ use std::num::NonZeroUsize;
 
 use super::building::errors;
 use super::equivalent;
-use super::hunting::{Fate, Hunter};
+use super::hunting::{Fate, Original, hunt};
 use super::report::{self, Format};
 use super::rules::{Mutant, mutants};
 use super::selection::{added_lines, fits, sample};
 use super::switches::Switched;
 use super::testing::{Program, Tests};
+use crate::timed::{Hunter, Limits};
 
 fn find(source: &str) -> Vec<Mutant> {
     mutants("vote.rs", source).expect("it is Rust")
@@ -194,9 +195,13 @@ fn an_equivalent_mutant_is_identified_by_its_description() {
 }
 /// A script in the place of `quorate`: the number of a mutant decides its result.
 const PROGRAM: &str = r#"
-summary='{"summary":true,"seeds":2,"cpu_ns":2000000}'
+summary='{"summary":true,"seeds":2,"cpu_ns":25000000,"reached":{"lease-read":1}}'
+case "$QUORATE_MUTANT $*" in
+    [7\ ]*"--from 9 "*) echo '{"scenario":"swarm","seed":"9","violation":"Liveness"}'
+       echo "$summary"; exit 4 ;;
+esac
 case "$QUORATE_MUTANT" in
-    '') echo 0 >> "$QUORATE_REACHED"; [ "$1" = swarm ] && seq 1 5 >> "$QUORATE_REACHED" ;;
+    '') printf '0\n7\n' >> "$QUORATE_REACHED"; [ "$1" = swarm ] && seq 1 5 >> "$QUORATE_REACHED" ;;
     1) echo '{"scenario":"swarm","seed":"2","violation":"ReadSafety","repro":"r.toml"}'
        echo "$summary"; exit 1 ;;
     2) kill -ABRT $$ ;;
@@ -212,23 +217,27 @@ fn a_mutant_is_hunted_in_the_scenarios_that_execute_its_place() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let path = || folder.path().to_owned();
     std::fs::write(path().join("sim"), PROGRAM).expect("the program is written");
-    let hunter = Hunter { binary: "sh".into(), tree: path(), out: path(), runs: 4, patience_s: 1 };
+    let limits = Limits { seconds: 1, runs: 1_000, jobs: NonZeroUsize::MIN };
+    let choice = super::switches::CHOICE;
+    let hunter = Hunter { binary: "sh".into(), tree: path(), out: path(), choice, limits };
     let scenarios = ["alone".to_owned(), "swarm".to_owned()];
-    let original = hunter.original(&scenarios, NonZeroUsize::MIN).expect("it is not reported");
-    assert_eq!(original.reached[&0], scenarios);
-    assert_eq!(original.reached[&1], ["swarm"]);
+    let original = Original::measure(&hunter, &scenarios).expect("it runs");
+    assert_eq!(original.reached[&0], scenarios.into());
+    assert_eq!(original.reached[&1], ["swarm".to_owned()].into());
     let caught = Fate::Caught { violation: "ReadSafety".into(), scenario: "swarm".into(), runs: 2 };
     let fates = [
-        Fate::Survived { runs: 4 },
+        Fate::Survived { runs: 80 },
         caught,
         Fate::Died("signal 6".into()),
         Fate::Died("exit code 101".into()),
         Fate::Hung,
-        Fate::Prevents { mark: "lease-read".into(), runs: 18 },
+        Fate::Prevents { mark: "lease-read".into(), runs: 10 },
         Fate::NotReached,
+        // Its only failure is one that the original has as well.
+        Fate::Survived { runs: 80 },
     ];
     for (number, expected) in fates.into_iter().enumerate() {
-        assert_eq!(hunter.hunt(number, &original).expect("it was started"), expected);
+        assert_eq!(hunt(&hunter, number, &original).expect("it was started"), expected);
     }
 }
 

@@ -13,7 +13,7 @@ use crate::Error;
 use crate::hunt::Answer;
 
 /// More than any campaign needs.
-const MOST_MEMORY_KIB: u64 = 4 << 20;
+const MAX_MEMORY_KIB: u64 = 4 << 20;
 /// A program that hangs while it waits uses no processor time, so the clock limits it as well. The limit is
 /// generous, because programs also wait on a busy machine.
 const WALL_PER_CPU: u32 = 20;
@@ -33,10 +33,15 @@ pub(crate) enum End {
 /// `stdout`, so that it never waits for us.
 pub(crate) fn run(command: &Command, cpu_s: u64, stdout: &Path) -> Result<End, Error> {
     let file = std::fs::File::create(stdout).map_err(Error::io("write", stdout))?;
-    let limits = format!("ulimit -t {cpu_s}; ulimit -v {MOST_MEMORY_KIB}; exec \"$0\" \"$@\"");
+    let limits = format!("ulimit -t {cpu_s}; ulimit -v {MAX_MEMORY_KIB}; exec \"$0\" \"$@\"");
     let mut confined = Command::new("sh");
     confined.arg("-c").arg(limits).arg(command.get_program()).args(command.get_args());
-    confined.envs(command.get_envs().filter_map(|(key, value)| Some((key, value?))));
+    for (key, value) in command.get_envs() {
+        match value {
+            Some(value) => confined.env(key, value),
+            None => confined.env_remove(key),
+        };
+    }
     if let Some(folder) = command.get_current_dir() {
         confined.current_dir(folder);
     }

@@ -24,7 +24,7 @@ use quorate_sim::shrink::ShrinkLimits;
 use seed::first_seed;
 
 /// Seeds of each scenario: 5,000 in all at least.
-const SEEDS_EACH: u64 = 280;
+const SEEDS_EACH: u64 = 265;
 
 fn fuzz(from: Seed, observer: Observer<'_>) -> Report {
     let batch = |scenario| Batch { scenario: Arc::new(scenario), seeds: SEEDS_EACH };

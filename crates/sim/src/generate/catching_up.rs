@@ -10,9 +10,9 @@ use crate::schedule::Schedule;
 /// The rough size of a client's log entry.
 const USUAL_ENTRY_BYTES: u64 = 200;
 /// For so many steps of catching up, a run gets its scenario's budget of steps once more.
-const STEPS_A_BUDGET: u64 = 1_000_000;
+const STEPS_PER_BUDGET: u64 = 1_000_000;
 /// No run gets more budgets than these, so that a storm still ends soon.
-const MOST_BUDGETS: u64 = 10;
+const MAX_BUDGETS: u64 = 10;
 
 /// Adds the time in whole seconds, and the steps in whole budgets. Most schedules get neither.
 pub(super) fn allow_for(schedule: &mut Schedule) {
@@ -32,6 +32,6 @@ pub(super) fn allow_for(schedule: &mut Schedule) {
 
     // The follower answers each message of a round.
     let steps = rounds.saturating_mul(2 * messages.min(u64::from(limits.inflight_messages)));
-    let budgets = (1 + steps / STEPS_A_BUDGET).min(MOST_BUDGETS);
+    let budgets = (1 + steps / STEPS_PER_BUDGET).min(MAX_BUDGETS);
     phases.event_budget = phases.event_budget.saturating_mul(budgets);
 }

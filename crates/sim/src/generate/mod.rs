@@ -26,24 +26,24 @@ use crate::schedule::{
 };
 
 /// Priorities go from 0 up to this.
-const HIGHEST_PRIORITY: u64 = 3;
+const MAX_PRIORITY: u64 = 3;
 /// At most this many faults strike a cluster at rest, and most of them strike the same member.
-const MOST_STRIKES: u64 = 4;
-const TOGETHER: u32 = 800_000;
+const MAX_FAULTS_AT_REST: u64 = 4;
+const SAME_VICTIM_SHARE: u32 = 800_000;
 /// The share of runs in which disks may rot at rest, whatever faults there were.
-const DECAYS: u32 = 250_000;
+const ROT_AT_REST_SHARE: u32 = 250_000;
 /// Members that are down when the faults are over stay away at first in this share of the runs, if any
 /// member stays away.
-const STAY_DOWN: u32 = 500_000;
+const STAY_DOWN_SHARE: u32 = 500_000;
 /// The share of runs in which alarms last, and the longest time that they do.
-const ALARMS_LAST: u32 = 300_000;
-const LONGEST_ALARM: Nanos = Nanos::from_secs(4);
+const LONG_ALARMS_SHARE: u32 = 300_000;
+const MAX_ALARM_TIME: Nanos = Nanos::from_secs(4);
 /// The share of runs in which members compact what is older than a time between these two.
-const COMPACTS_BY_ITSELF: u32 = 150_000;
-const SHORTEST_HISTORY: Nanos = Nanos::from_millis(300);
-const LONGEST_HISTORY: Nanos = Nanos::from_millis(1_500);
+const AUTO_COMPACTION_SHARE: u32 = 150_000;
+const MIN_RETENTION: Nanos = Nanos::from_millis(300);
+const MAX_RETENTION: Nanos = Nanos::from_millis(1_500);
 /// An operator waits at most this long until no old messages are left.
-const LONGEST_DRAIN: Nanos = Nanos::from_millis(2_500);
+const MAX_DRAIN_TIME: Nanos = Nanos::from_millis(2_500);
 
 /// The schedule that `seed` draws from `scenario`: the same on every machine.
 pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
@@ -67,7 +67,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
             live_within: spec.phases.live_within,
             event_budget: spec.phases.event_budget,
             absent: absent(spec, draw, nodes),
-            stay_down: draw.stream("stay-down", 0, 0).chance(STAY_DOWN),
+            stay_down: draw.stream("stay-down", 0, 0).chance(STAY_DOWN_SHARE),
             probes_leases: true,
             alarms_seen_every: alarms_seen_every(draw),
             quiet: draw.stream("quiet", 0, 0).chance(spec.phases.quiet.0),
@@ -87,7 +87,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         cluster,
     };
     // Where old messages may live for long, a member that returns keeps its disk.
-    if schedule.longest_message().is_none_or(|longest| longest > LONGEST_DRAIN) {
+    if schedule.longest_message().is_none_or(|longest| longest > MAX_DRAIN_TIME) {
         let replaces = |action: &OperatorAction| matches!(action, OperatorAction::ReplaceDisk(_));
         schedule.operator.operations.retain(|planned| !replaces(&planned.action));
     }
@@ -166,8 +166,8 @@ fn cluster(spec: &Spec, draw: Draw, members: u32, spares: u32) -> ClusterPlan {
 /// in which clients compact as well.
 fn retention(spec: &Spec, draw: Draw) -> Option<Nanos> {
     let mut stream = draw.stream("retention", 0, 0);
-    let compacts = stream.chance(COMPACTS_BY_ITSELF) && spec.workload.weights.compact > 0;
-    compacts.then(|| stream.between(SHORTEST_HISTORY, LONGEST_HISTORY))
+    let compacts = stream.chance(AUTO_COMPACTION_SHARE) && spec.workload.weights.compact > 0;
+    compacts.then(|| stream.between(MIN_RETENTION, MAX_RETENTION))
 }
 
 /// The quota of a run that has one. It is a few times the size of the store's files, which are that
@@ -196,7 +196,8 @@ fn absent(spec: &Spec, draw: Draw, nodes: u32) -> Vec<NodeId> {
 /// once.
 fn alarms_seen_every(draw: Draw) -> Option<Nanos> {
     let mut stream = draw.stream("alarms", 0, 0);
-    let (do_last, every) = (stream.chance(ALARMS_LAST), stream.between(Nanos::ZERO, LONGEST_ALARM));
+    let (do_last, every) =
+        (stream.chance(LONG_ALARMS_SHARE), stream.between(Nanos::ZERO, MAX_ALARM_TIME));
     do_last.then_some(every)
 }
 
@@ -217,7 +218,7 @@ fn at_rest(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<Fault> {
     let victim = NodeId(stream.below(u64::from(schedule.cluster.members)) as u32);
     let had = schedule.faults.iter().map(|scheduled| scheduled.fault.clone());
     let mut possible: Vec<Fault> = had.filter(Fault::strikes_at_rest).collect();
-    if stream.chance(DECAYS) {
+    if stream.chance(ROT_AT_REST_SHARE) {
         let files =
             *stream.pick(&[FileKind::Log, FileKind::LogEnd, FileKind::Store, FileKind::Snapshot]);
         let down_for = Nanos::from_millis(1 + stream.below(300));
@@ -230,10 +231,10 @@ fn at_rest(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<Fault> {
     if !is_wanted || possible.is_empty() {
         return Vec::new();
     }
-    let count = 1 + stream.below(MOST_STRIKES);
+    let count = 1 + stream.below(MAX_FAULTS_AT_REST);
     let mut strikes: Vec<Fault> = (0..count).map(|_| stream.pick(&possible).clone()).collect();
     for fault in &mut strikes {
-        if let ([node], true) = (&mut fault.nodes_mut()[..], stream.chance(TOGETHER)) {
+        if let ([node], true) = (&mut fault.nodes_mut()[..], stream.chance(SAME_VICTIM_SHARE)) {
             **node = victim;
         }
     }
@@ -286,7 +287,7 @@ fn priorities(spec: &Spec, draw: Draw, nodes: u32) -> Vec<u32> {
     if !stream.chance(limits.priorities.0) {
         return Vec::new();
     }
-    (0..nodes).map(|_| stream.below(HIGHEST_PRIORITY + 1) as u32).collect()
+    (0..nodes).map(|_| stream.below(MAX_PRIORITY + 1) as u32).collect()
 }
 
 /// The lease settings, with a bound that the clocks really keep to, unless the scenario names another

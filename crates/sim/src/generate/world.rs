@@ -9,6 +9,8 @@ use crate::scenario::{Bytes, Choices, Ppm, Spec, Within};
 const MEMBERS: [u32; 7] = [1, 2, 3, 3, 4, 5, 7];
 const CLIENTS: Within<u32> = Within::new(1, 12);
 const LOG_FILE: Within<Bytes> = Within::new(Bytes(4 << 10), Bytes(256 << 10));
+/// The share of worlds in which a request waits at its member through several elections, as with etcd's time-outs.
+const LONG_REQUESTS_SHARE: u32 = 300_000;
 
 /// Draws the settings of a run. Returns the scenario with them, and the source of the run's faults.
 pub(super) fn draw_settings(spec: &Spec, seed: Seed) -> (Spec, SeededNemesis) {
@@ -47,6 +49,9 @@ fn draw_sizes(spec: &mut Spec, stream: &mut Stream) {
     let (every, keep) = (often.draw_magnitude(stream), often.draw_magnitude(stream) - 1);
     if let Some(snapshots) = &mut spec.snapshots {
         (snapshots.every, snapshots.keep) = (Within::exactly(every), Within::exactly(keep));
+    }
+    if stream.chance(LONG_REQUESTS_SHARE) {
+        spec.cluster.request_timeout = spec.cluster.request_timeout * (2 + stream.below(4));
     }
 }
 

@@ -54,6 +54,9 @@ pub(crate) struct MemberNode {
     housekeeping: Nanos,
     quota: Option<u64>,
     steps: Option<StepsPlan>,
+    /// How late background work is until `heal_at`.
+    background_delay: Nanos,
+    heal_at: Nanos,
     /// Whether the member has refused a write for lack of space of its own, and its alarm was not active since.
     is_short_of_space: bool,
     /// Whether any member's alarm NOSPACE was active after the last step.
@@ -308,6 +311,8 @@ impl MemberNode {
             housekeeping: Nanos::from_nanos(plan.read_retry.as_nanos() / 2),
             quota: plan.quota,
             steps: schedule.steps(),
+            background_delay: schedule.background_delay(node),
+            heal_at: schedule.phases.heal_at,
             is_short_of_space: false,
             is_alarmed: false,
         };
@@ -403,9 +408,15 @@ impl MemberNode {
     }
 
     /// The time until the next step of long work.
-    fn pause(&self) -> Nanos {
+    fn pause(&self, io: &Io<'_, Message>) -> Nanos {
         let pending = self.steps.filter(|_| self.member.has_pending_work());
-        pending.map_or(COMPACTION, |steps| steps.pause)
+        pending.map_or(COMPACTION + self.delay(io), |steps| steps.pause)
+    }
+
+    /// The delay of background work. It is a fault, so it ends by the world's time.
+    fn delay(&self, io: &Io<'_, Message>) -> Nanos {
+        self.background_delay
+            .min(self.heal_at.saturating_sub(Nanos::from_nanos(io.recorded_at().0)))
     }
 
     fn open_session(
@@ -491,8 +502,8 @@ impl MemberNode {
                         Timer::Heartbeat => self.heartbeat,
                         Timer::Housekeeping => self.housekeeping,
                         Timer::Upkeep => UPKEEP,
-                        Timer::Compaction => self.pause(),
-                        Timer::Watches => WATCHES,
+                        Timer::Compaction => self.pause(io),
+                        Timer::Watches => WATCHES + self.delay(io),
                     };
                     // Any further delay is the driver's, and uses up none of the member's bounds.
                     let due = match timer {

@@ -30,7 +30,7 @@ pub(crate) fn config(
     let plan = &schedule.cluster;
     let founders = (0..plan.members).map(|index| to_raft_id(NodeId(index)));
     let founders = founds.then(|| founders.collect());
-    Config {
+    let mut config = Config {
         wal: quorate_wal::WalOptions { segment_bytes: plan.wal_segment_bytes },
         store: store_options(plan),
         chunk_bytes: (plan.wal_segment_bytes / 16).max(64) as u32,
@@ -67,7 +67,9 @@ pub(crate) fn config(
         raft: to_options(plan, node),
         attributes: attributes(schedule, node),
         ..Config::new(to_raft_id(node), CLUSTER_ID, founders, first_request_id)
-    }
+    };
+    schedule.tune(node, &mut config);
+    config
 }
 
 /// The attributes that a member tells the others. In a run whose operator changes the cluster, they include

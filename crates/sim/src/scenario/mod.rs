@@ -25,7 +25,7 @@ pub(crate) use membership::{FalseAlarmsSpec, LimitsSpec, MembershipSpec, Project
 pub(crate) use spec::{ActionKind, HoldersSpec, Spec};
 
 /// The scenarios that come with the program, each with its file's text.
-const SHIPPED: [(&str, &str); 18] = [
+const SHIPPED: [(&str, &str); 19] = [
     ("smoke", include_str!("../../scenarios/smoke.toml")),
     ("partition-leader", include_str!("../../scenarios/partition-leader.toml")),
     ("crash-loop", include_str!("../../scenarios/crash-loop.toml")),
@@ -43,6 +43,7 @@ const SHIPPED: [(&str, &str); 18] = [
     ("dense-copies", include_str!("../../scenarios/dense-copies.toml")),
     ("dense-groups", include_str!("../../scenarios/dense-groups.toml")),
     ("dense-repairs", include_str!("../../scenarios/dense-repairs.toml")),
+    ("large", include_str!("../../scenarios/large.toml")),
     ("swarm", include_str!("../../scenarios/swarm.toml")),
 ];
 

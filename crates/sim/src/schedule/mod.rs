@@ -15,6 +15,7 @@ mod message_kind;
 mod moment;
 mod operation;
 mod steps;
+mod tuning;
 mod watcher;
 
 use std::collections::BTreeMap;
@@ -42,7 +43,8 @@ pub use watcher::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
 /// The version of the schedule's form. A change of meaning raises it.
 ///
 /// A schedule of format 1 is read as one of format 2 without the entries that came with format 2:
-/// spares, an operator, snapshots, limits, leases. In format 3 the seed also draws a limit for the members' steps.
+/// spares, an operator, snapshots, limits, leases. In format 3 the seed also draws a limit for the members' steps,
+/// and the sizes of each member's buffers and queues.
 pub const FORMAT: u32 = 3;
 /// The oldest form that is still read.
 pub const OLDEST_FORMAT: u32 = 1;

@@ -26,7 +26,7 @@ pub(super) const SIMPLER: [fn(&mut Schedule); 21] = [
     |schedule| schedule.cluster.lease = None,
     |schedule| schedule.cluster.quota = None,
     |schedule| {
-        if schedule.steps().is_some() {
+        if schedule.steps().is_some() || schedule.is_tuned() {
             schedule.format = FORMAT_WITHOUT_STEPS;
         }
     },

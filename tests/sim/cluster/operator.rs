@@ -153,6 +153,9 @@ fn the_bound_for_recovery_is_put_off_while_the_operator_gets_on() {
     // The bound ends at 7 s.
     let outcome = lived(changing(&["6000000us add-learner n3", "8000000us remove n3"]));
     assert_eq!(outcome.failure, None);
+    assert_eq!(outcome.marks.get("exception:OperatorBacklog"), Some(&1));
+    let in_time = lived(changing(&["6000000us add-learner n3"]));
+    assert_eq!(in_time.marks.get("exception:OperatorBacklog"), None, "it was not needed");
     let outcome = lived(changing(&["6000000us add-learner n3", "11000000us remove n3"]));
     let failure = outcome.failure.expect("the second change comes too long after the first");
     assert!(failure.message.contains("still at '11000000us remove n3'"), "{failure}");

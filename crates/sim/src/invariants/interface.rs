@@ -6,7 +6,6 @@ use super::shadow::{Change, ShadowCluster};
 use crate::consensus::Violation;
 use crate::engine::Step;
 use crate::nodes::{ClusterNode, ClusterView, MemberNode};
-use crate::phase::Phase;
 use crate::schedule::Schedule;
 
 pub(crate) type Checked = Result<(), Violation>;
@@ -60,8 +59,6 @@ pub(crate) enum Event<'a> {
 /// The run after its latest step.
 pub(crate) struct Context<'a> {
     pub(crate) step: &'a Step,
-    #[allow(dead_code)]
-    pub(crate) phase: Phase,
     pub(crate) schedule: &'a Schedule,
     pub(crate) shadow: &'a ShadowCluster,
     pub(crate) cluster: &'a dyn ClusterView,

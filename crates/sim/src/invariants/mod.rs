@@ -67,7 +67,6 @@ use crate::consensus::{
 };
 use crate::engine::{Cause, NoiseSeed, Step};
 use crate::nodes::{ClusterNode, ClusterView, MemberNode, log_is_durable, settings};
-use crate::phase::Phase;
 use crate::schedule::Schedule;
 pub(crate) use interface::{Checked, Event};
 use interface::{Context, Invariant, MemberStep};
@@ -144,7 +143,6 @@ pub(crate) struct Invariants {
 #[derive(Clone, Copy)]
 pub(crate) struct Observed<'a> {
     pub(crate) step: &'a Step,
-    pub(crate) phase: Phase,
     pub(crate) cluster: &'a dyn ClusterView,
     pub(crate) history: &'a [quorate_history::Event],
 }
@@ -187,8 +185,8 @@ impl Invariants {
     }
 
     fn context<'a>(&'a self, seen: Observed<'a>) -> Context<'a> {
-        let Observed { step, phase, cluster, history } = seen;
-        Context { step, phase, schedule: &self.schedule, shadow: &self.shadow, cluster, history }
+        let Observed { step, cluster, history } = seen;
+        Context { step, schedule: &self.schedule, shadow: &self.shadow, cluster, history }
     }
 
     fn observe_member(&mut self, seen: Observed<'_>, node: &MemberNode) -> Checked {

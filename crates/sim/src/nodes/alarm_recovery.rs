@@ -13,7 +13,7 @@ use super::translate::KEY_RANGES;
 use crate::engine::Nanos;
 
 /// How long it takes until deleted keys are gone from the disks.
-const PATIENCE: Nanos = Nanos::from_millis(500);
+const SWEEP_TIME: Nanos = Nanos::from_millis(500);
 /// How long the client waits before it repeats a step.
 const BACKOFF: Nanos = Nanos::from_millis(50);
 /// After this many steps without an answer the client leaves the alarm to others.
@@ -109,7 +109,7 @@ impl AlarmRecovery {
             }
         };
         match (self.steps.pop_front(), body) {
-            (Some(Step::Compact), _) => PATIENCE,
+            (Some(Step::Compact), _) => SWEEP_TIME,
             (Some(Step::Look), Some(ResponseBody::Alarm { alarms, .. })) => {
                 if let Some(alarm) = alarms.first() {
                     self.begin(alarm.kind);

@@ -8,17 +8,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_auth::Request as AuthRequest;
-use quorate_history::{ClientId, OperationId};
+use quorate_auth::{Error as AuthError, Request as AuthRequest};
+use quorate_history::ClientId;
 use quorate_member::{AlarmKind, Error, Request, Response, ResponseBody};
 use quorate_mvcc::{KeyValue, LeaseId, ResponseOp, Revision};
 use serde_json::{Value as Json, json};
 
 use super::alarm_recovery::AlarmRecovery;
-use super::login::Login;
+use super::login::is_login;
 use super::message::Message;
-use super::translate::{AnyRequest, to_operation, to_request, to_result};
-use super::{ClientContext, PAUSE, world_time};
+use super::session::{ClientSession, Reply};
+use super::translate::{AnyRequest, to_request};
+use super::{ClientContext, PAUSE};
 use crate::engine::{Input, Io, LocalTime, Nanos, NodeId, TimerId};
 use crate::model::Route;
 use crate::phase::Phase;
@@ -39,9 +40,9 @@ pub(crate) const FIRST_PROBE_KEY: u32 = 1_000_000;
 /// effect unseen, the checker could not tell their order.
 const READS_AFTER_UNKNOWN: u32 = 6;
 /// How long a prober waits after an operation of unknown outcome.
-const PATIENCE: Nanos = Nanos::from_millis(400);
+const PROBE_BACKOFF: Nanos = Nanos::from_millis(400);
 /// How often a prober that has all its answers looks whether an alarm is active.
-const LOOKS_AFTER_ALARMS: Nanos = Nanos::from_millis(1_000);
+const ALARM_POLL_INTERVAL: Nanos = Nanos::from_millis(1_000);
 /// How far apart the values of a prober's attempts are: more than there are probers.
 const PROBE_VALUES: u32 = 1_000;
 /// How long a prober's lease lives, in seconds.
@@ -95,18 +96,15 @@ pub(crate) struct Knowledge {
 /// A client.
 #[derive(Debug)]
 pub(crate) struct ClientNode {
-    pub(super) id: ClientId,
+    session: ClientSession,
     schedule: Arc<Schedule>,
     plan: Plan,
     position: usize,
     repeats: u32,
-    requests: u32,
     /// For how many more operations the client only reads. A prober does so until it has an answer.
     wary: u32,
     /// Whether a prober reads in place of its planned operation, which is still to do then.
     reads_first: bool,
-    open: Option<Open>,
-    pub(super) login: Login,
     knowledge: Knowledge,
     recovery: AlarmRecovery,
     /// Whether the open request is there to end an alarm, and not in the client's plan.
@@ -121,15 +119,6 @@ enum Plan {
     Scheduled(usize),
     /// A prober's operations, all for this member. The prober repeats each until it is answered.
     Probe(NodeId, Vec<PlannedOperation>),
-}
-
-/// The operation whose answer a client waits for.
-#[derive(Debug)]
-pub(super) struct Open {
-    pub(super) operation: OperationId,
-    pub(super) request_id: u32,
-    pub(super) member: NodeId,
-    pub(super) request: Request,
 }
 
 impl Knowledge {
@@ -219,16 +208,13 @@ impl ClientNode {
             }
         };
         let client = ClientNode {
-            id: ClientId(index as u64),
+            session: ClientSession::new(ClientId(index as u64), TIMEOUT, 0, schedule).only(user),
             schedule: Arc::clone(schedule),
             plan,
             position: 0,
             repeats: 0,
-            requests: 0,
             wary: 0,
             reads_first: false,
-            open: None,
-            login: Login::of(user),
             knowledge: Knowledge::default(),
             recovery: AlarmRecovery::new(index >= schedule.clients.len()),
             is_recovering: false,
@@ -255,9 +241,8 @@ impl ClientNode {
             Input::Timer(_) => self.give_up(run, io),
             Input::Message { message: Message::Reply { id, result }, .. } => {
                 // An answer to an operation that the client gave up comes too late.
-                if let Some(open) = self.open.take_if(|open| open.request_id == id) {
-                    io.cancel_timer(TIMEOUT);
-                    self.complete(open, *result, run, io);
+                if self.session.waits_for(id) {
+                    self.complete(*result, run, io);
                 }
             }
             Input::Message { .. } | Input::Disk { .. } => unreachable!("clients get replies only"),
@@ -306,14 +291,15 @@ impl ClientNode {
         // A login may fail as well, before a step of the recovery does.
         let others = self.repeats + if ends_alarm { self.recovery.failures() } else { 0 };
         let next = NodeId((planned.0 + others) % self.schedule.cluster.member_nodes());
-        let next = self.login.next_member(next, run.phase.is_healed());
+        let next = self.session.login.next_member(next, run.phase.is_healed());
         let member = match self.plan {
             Plan::Probe(..) if !ends_alarm => planned,
             _ => next,
         };
         (self.is_recovering, self.reads_first) = (false, false);
-        if self.log_in(member, run, io) {
-            return;
+        if let Some(login) = self.session.login.begin() {
+            run.counts.invoked += 1;
+            return self.session.begin(member, login, None, run.recorder, io);
         }
         if !ends_alarm && self.send_unrecorded(io) {
             return self.proceed(Attempt::Answered, run, io);
@@ -328,15 +314,13 @@ impl ClientNode {
             // A prober writes another value each time, so that a later answer tells which attempts took
             // effect.
             (Plan::Probe(..), Action::Put(key, value)) => {
-                let value = Value::short(value.number + self.requests * PROBE_VALUES);
+                let value = Value::short(value.number + self.session.next * PROBE_VALUES);
                 to_request(&Action::Put(*key, value), &self.knowledge)
             }
             (_, action) => to_request(action, &self.knowledge),
         };
-        let request = recovery.unwrap_or(planned);
-        let operation = run.recorder.invoke(world_time(io.now()), self.id, to_operation(&request));
         run.counts.invoked += 1;
-        self.send(operation, member, request, io);
+        self.session.begin(member, recovery.unwrap_or(planned), None, run.recorder, io);
     }
 
     /// Sends the planned request if it is one that only the model judges, and does not wait for its answer.
@@ -347,35 +331,17 @@ impl ClientNode {
         if any.is_recorded {
             return false;
         }
-        let (request, credential) = any.draw(self.login.token.as_deref());
-        let (id, request) = (self.requests, Box::new(request));
+        let (request, credential) = any.draw(self.session.login.token.as_deref());
+        let (id, request) = (self.session.next, Box::new(request));
         io.send(planned.member, Message::Request { id, credential, request });
-        self.requests += 1;
+        self.session.next += 1;
         true
     }
 
-    /// Asks a member, and waits for its answer.
-    pub(super) fn send(
-        &mut self,
-        operation: OperationId,
-        member: NodeId,
-        request: Request,
-        io: &mut Io<'_, Message>,
-    ) {
-        let request_id = self.requests;
-        self.requests += 1;
-        let open = Open { operation, request_id, member, request };
-        let credential = self.login.token.clone().filter(|_| !open.is_login());
-        let request = Box::new(open.request.clone());
-        io.send(member, Message::Request { id: request_id, credential, request });
-        io.set_timer(TIMEOUT, self.schedule.cluster.client_timeout);
-        self.open = Some(open);
-    }
-
     fn give_up(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
-        let Some(open) = self.open.take() else { return };
-        run.recorder.info(world_time(io.now()), open.operation, "the client gave up waiting");
-        self.note_unknown(&open, run, io);
+        let Some(open) = self.session.give_up(run.recorder, io) else { return };
+        run.counts.unknown += 1;
+        self.note_unknown(&open.asked, io);
         if self.is_recovering {
             io.set_timer(NEXT, self.recovery.note(None));
         } else {
@@ -383,81 +349,33 @@ impl ClientNode {
         }
     }
 
-    fn complete(
-        &mut self,
-        open: Open,
-        result: Result<Response, Error>,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
-    ) {
-        if open.is_login() {
-            return self.continue_login(&open, result, run, io);
+    fn complete(&mut self, reply: Reply, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+        let Some((open, result)) = self.session.complete(reply, run.recorder, io) else { return };
+        match &result {
+            Ok(_) => run.counts.ok += 1,
+            Err(error) if error.is_definite() => run.counts.failed += 1,
+            Err(_) => run.counts.unknown += 1,
         }
-        let now = world_time(io.now());
         let pause = self.is_recovering.then(|| self.recovery.note(Some(&result)));
         let attempt = match result {
+            // The planned operation is still to do after a login, unless there is no such user.
+            result if is_login(&open.asked) => match result {
+                Err(Error::Auth(AuthError::AuthenticationFailed)) => Attempt::Answered,
+                _ => Attempt::Refused,
+            },
             Ok(response) => {
-                run.recorder.ok(now, open.operation, to_result(&open.request, &response));
-                self.knowledge.note_response(&open.request, &response);
+                self.knowledge.note_response(&open.asked, &response);
                 run.counts.newest = run.counts.newest.max(self.knowledge.revision);
-                run.counts.ok += 1;
                 if run.phase.is_healed() && matches!(self.plan, Plan::Scheduled(_)) {
                     run.counts.ok_after_heal += 1;
                 }
                 Attempt::Answered
             }
             Err(error) if error.is_definite() => {
-                run.recorder.fail(now, open.operation, error.to_string());
-                run.counts.failed += 1;
-                match error {
-                    Error::Store(error) => {
-                        io.mark(match error {
-                            quorate_mvcc::Error::Compacted => "refused-as-compacted",
-                            quorate_mvcc::Error::FutureRevision => "refused-as-future",
-                            quorate_mvcc::Error::LeaseNotFound => "lease-found-gone",
-                            quorate_mvcc::Error::TooManyOperations => "refused-as-too-long",
-                            quorate_mvcc::Error::DuplicateKey => "refused-as-written-twice",
-                            _ => "refused-by-store",
-                        });
-                        // The store itself refused the operation, so a repetition would change nothing.
-                        Attempt::Answered
-                    }
-                    Error::Auth(error) => {
-                        let (attempt, mark) = self.login.refused(error);
-                        io.mark(mark);
-                        attempt
-                    }
-                    Error::TooManyRequests => {
-                        io.mark("proposal-refused-uncommitted");
-                        Attempt::Refused
-                    }
-                    Error::TooLarge => {
-                        io.mark("refused-as-too-large");
-                        Attempt::Answered
-                    }
-                    Error::NoSpace => {
-                        io.mark("refused-as-full");
-                        if self.sees_to_alarms(run, io) {
-                            self.recovery.begin(AlarmKind::NoSpace);
-                        }
-                        Attempt::Refused
-                    }
-                    Error::Corrupt => {
-                        io.mark("refused-as-corrupt");
-                        // The alarm refuses the reads as well by which the client would learn what became of
-                        // its write.
-                        self.wary = 0;
-                        if self.sees_to_alarms(run, io) {
-                            self.recovery.begin(AlarmKind::Corrupt);
-                        }
-                        Attempt::Refused
-                    }
-                    _ => Attempt::Refused,
-                }
+                self.refused(error, self.sees_to_alarms(run, io), io)
             }
-            Err(error) => {
-                run.recorder.info(now, open.operation, error.to_string());
-                self.note_unknown(&open, run, io);
+            Err(_) => {
+                self.note_unknown(&open.asked, io);
                 Attempt::Unknown
             }
         };
@@ -467,18 +385,48 @@ impl ClientNode {
         }
     }
 
+    /// A refusal counts as an answer if a repetition would change nothing.
+    fn refused(&mut self, error: Error, ends_alarms: bool, io: &mut Io<'_, Message>) -> Attempt {
+        use Attempt::{Answered, Refused};
+        use quorate_mvcc::Error as Store;
+        let (attempt, mark) = match error {
+            Error::Store(Store::Compacted) => (Answered, "refused-as-compacted"),
+            Error::Store(Store::FutureRevision) => (Answered, "refused-as-future"),
+            Error::Store(Store::LeaseNotFound) => (Answered, "lease-found-gone"),
+            Error::Store(Store::TooManyOperations) => (Answered, "refused-as-too-long"),
+            Error::Store(Store::DuplicateKey) => (Answered, "refused-as-written-twice"),
+            Error::Store(_) => (Answered, "refused-by-store"),
+            Error::Auth(error) => self.session.login.refused(error),
+            Error::TooManyRequests => (Refused, "proposal-refused-uncommitted"),
+            Error::TooLarge => (Answered, "refused-as-too-large"),
+            Error::NoSpace => (Refused, "refused-as-full"),
+            Error::Corrupt => {
+                // The alarm also refuses the reads that would show what became of a write.
+                self.wary = 0;
+                (Refused, "refused-as-corrupt")
+            }
+            _ => return Refused,
+        };
+        io.mark(mark);
+        match error {
+            Error::NoSpace if ends_alarms => self.recovery.begin(AlarmKind::NoSpace),
+            Error::Corrupt if ends_alarms => self.recovery.begin(AlarmKind::Corrupt),
+            _ => {}
+        }
+        attempt
+    }
+
     /// Whether clients see to alarms at this time.
     fn sees_to_alarms(&self, run: &ClientContext<'_>, io: &Io<'_, Message>) -> bool {
         self.schedule.phases.sees_to_alarms(io.now().since(LocalTime::EPOCH), run.phase.is_quiet())
     }
 
-    fn note_unknown(&mut self, open: &Open, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
-        run.counts.unknown += 1;
+    fn note_unknown(&mut self, request: &Request, io: &mut Io<'_, Message>) {
         io.mark("outcome-unknown");
         // Only a write to the store makes the client read first. As long as an alarm refuses everything,
         // reads would tell it nothing.
-        let is_of_store = !matches!(open.request, Request::Auth(_) | Request::Alarm(_));
-        if is_of_store && Route::of(&open.request) == Route::Log {
+        let is_of_store = !matches!(request, Request::Auth(_) | Request::Alarm(_));
+        if is_of_store && Route::of(request) == Route::Log {
             // The count includes the present attempt.
             self.wary = READS_AFTER_UNKNOWN + 1;
         }
@@ -490,12 +438,7 @@ impl ClientNode {
         self.planned().is_some_and(|planned| matches!(planned.action, Action::Auth(_)))
     }
 
-    pub(super) fn proceed(
-        &mut self,
-        attempt: Attempt,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
-    ) {
+    fn proceed(&mut self, attempt: Attempt, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let is_prober = matches!(self.plan, Plan::Probe(..));
         self.wary = match attempt {
             Attempt::Answered if is_prober => 0,
@@ -513,7 +456,8 @@ impl ClientNode {
         };
         if again {
             self.repeats += 1;
-            let backoff = if is_prober && attempt == Attempt::Unknown { PATIENCE } else { BACKOFF };
+            let backoff =
+                if is_prober && attempt == Attempt::Unknown { PROBE_BACKOFF } else { BACKOFF };
             io.set_timer(NEXT, backoff);
             return;
         }
@@ -533,7 +477,7 @@ impl ClientNode {
                         return io.set_timer(NEXT, PAUSE);
                     }
                     self.recovery.look();
-                    io.set_timer(NEXT, LOOKS_AFTER_ALARMS);
+                    io.set_timer(NEXT, ALARM_POLL_INTERVAL);
                 }
             }
         }
@@ -541,9 +485,9 @@ impl ClientNode {
 
     pub(crate) fn describe(&self) -> Json {
         json!({
-            "client": self.id.0,
+            "client": self.session.client.0,
             "position": self.position,
-            "open": self.open.as_ref().map(|open| open.operation.0),
+            "open": self.session.open.as_ref().map(|open| open.operation.0),
         })
     }
 }

@@ -25,8 +25,8 @@ use quorate_mvcc::{
 };
 use serde_json::{Value as Json, json};
 
-use super::asking::Asking;
 use super::message::{Io, Message};
+use super::session::ClientSession;
 use super::streams::{ClientStream, Frame};
 use super::translate::{lease, revision, to_watch, to_watch_response};
 use super::{ClientContext, PAUSE, world_time};
@@ -69,8 +69,8 @@ pub(crate) struct LockerNode {
     state: State,
     /// The lock that it wants or gives back, as the history has it.
     operation: Option<OperationId>,
-    asking: Asking,
-    renewing: Asking,
+    asking: ClientSession,
+    renewing: ClientSession,
     waiting: Option<Waiting>,
     /// The last key whose deletion it waited for in this turn.
     waited_for: Option<Bytes>,
@@ -148,8 +148,8 @@ impl LockerNode {
             moves: 0,
             state: State::Idle,
             operation: None,
-            asking: Asking::new(client(index, 1), TIMEOUT, 0, schedule),
-            renewing: Asking::new(client(index, 2), RENEWAL_TIMEOUT, 1, schedule),
+            asking: ClientSession::new(client(index, 1), TIMEOUT, 0, schedule),
+            renewing: ClientSession::new(client(index, 2), RENEWAL_TIMEOUT, 1, schedule),
             waiting: None,
             waited_for: None,
             header: EtcdResult {

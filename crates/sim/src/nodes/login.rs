@@ -11,10 +11,8 @@ use quorate_auth::{
 use quorate_history::EtcdOp;
 use quorate_member::{Error, Request, Response, ResponseBody};
 
-use super::client::{Attempt, ClientNode, Open};
+use super::client::Attempt;
 use super::message::Message;
-use super::translate::to_result;
-use super::{ClientContext, world_time};
 use crate::engine::{Io, NodeId};
 
 /// A client's knowledge of its own user.
@@ -125,68 +123,6 @@ impl Login {
             matches!(error, Error::Auth(AuthError::AuthenticationFailed | AuthError::NotEnabled));
         self.is_due |= !is_settled;
         Step::Out(error)
-    }
-}
-
-impl ClientNode {
-    /// Begins to log in if that is due.
-    pub(super) fn log_in(
-        &mut self,
-        member: NodeId,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
-    ) -> bool {
-        let Some(first) = self.login.begin() else { return false };
-        let operation = run.recorder.invoke(world_time(io.now()), self.id, to_login(&first));
-        run.counts.invoked += 1;
-        self.send(operation, member, first, io);
-        true
-    }
-
-    /// Takes the answer to one of the two steps.
-    pub(super) fn continue_login(
-        &mut self,
-        open: &Open,
-        result: Result<Response, Error>,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
-    ) {
-        let now = world_time(io.now());
-        let error = match self.login.take_answer(
-            open.member,
-            result,
-            format!("c{}n{}", self.id.0, open.request_id),
-            io,
-        ) {
-            Step::Ask(request) => {
-                self.send(open.operation, open.member, request, io);
-                return;
-            }
-            Step::In(response) => {
-                run.recorder.ok(now, open.operation, to_result(&open.request, &response));
-                run.counts.ok += 1;
-                io.mark("logged-in");
-                self.proceed(Attempt::Refused, run, io);
-                return;
-            }
-            Step::Out(error) => error,
-        };
-        if error.is_definite() {
-            run.recorder.fail(now, open.operation, error.to_string());
-            run.counts.failed += 1;
-        } else {
-            run.recorder.info(now, open.operation, error.to_string());
-            run.counts.unknown += 1;
-        }
-        let has_no_user = error == Error::Auth(AuthError::AuthenticationFailed);
-        let attempt = if has_no_user { Attempt::Answered } else { Attempt::Refused };
-        self.proceed(attempt, run, io);
-    }
-}
-
-impl Open {
-    pub(super) fn is_login(&self) -> bool {
-        is_login(&self.request)
     }
 }
 

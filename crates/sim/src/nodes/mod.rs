@@ -7,7 +7,6 @@
 
 mod administration;
 mod alarm_recovery;
-mod asking;
 mod authority;
 mod client;
 mod confirmation;
@@ -19,6 +18,7 @@ mod message;
 mod milestones;
 mod moments;
 mod operator;
+mod session;
 pub(crate) mod settings;
 mod streams;
 mod trace_message;

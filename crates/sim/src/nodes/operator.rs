@@ -33,7 +33,7 @@ const TIMEOUT: TimerId = TimerId(1);
 /// How long the operator waits before it asks again.
 const BACKOFF: Nanos = Nanos::from_millis(25);
 /// How long it takes to put another machine in a member's place.
-const MACHINE_TAKES: Nanos = Nanos::from_millis(20);
+const REPLACEMENT_TIME: Nanos = Nanos::from_millis(20);
 /// How often the operator asks for a transfer. Then it leaves an unwilling cluster alone.
 const MAX_TRANSFERS: u32 = 6;
 /// How often the operator asks for a change that the cluster may refuse until other members change.
@@ -183,8 +183,7 @@ impl OperatorNode {
             let Some(planned) = self.present().cloned() else { return };
             let begins = LocalTime::EPOCH + planned.not_before;
             if begins > io.now() {
-                io.set_timer(NEXT, begins.since(io.now()));
-                return;
+                return io.set_timer(NEXT, begins.since(io.now()));
             }
             if self.has_happened(run.committed) {
                 self.finish(run, io);
@@ -192,20 +191,18 @@ impl OperatorNode {
             }
             match self.step(&planned.action, run, io.now()) {
                 Step::Wait(time) => {
-                    io.set_timer(NEXT, time);
-                    return;
+                    return io.set_timer(NEXT, time);
                 }
                 Step::Ask(request) => {
                     if self.attempts == 0 {
                         record(run, io, &planned, "begins", None);
                     }
-                    self.ask(request, io);
-                    return;
+                    return self.ask(request, io);
                 }
                 Step::ReplaceMachine(node) => {
                     // The new machine would take messages to the member's earlier life for its own.
                     let drained = self.schedule.longest_message().unwrap_or(Nanos::ZERO);
-                    let takes = MACHINE_TAKES.saturating_add(drained);
+                    let takes = REPLACEMENT_TIME.saturating_add(drained);
                     io.replace_machine(node, takes);
                     self.clean_from.insert(node, io.now().saturating_add(takes));
                     self.finish(run, io);
@@ -377,8 +374,7 @@ impl OperatorNode {
 
     fn fail(&mut self, error: Error, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
         if self.login.is_demanded(error) {
-            io.set_timer(NEXT, Nanos::ZERO);
-            return;
+            return io.set_timer(NEXT, Nanos::ZERO);
         }
         let action = self.present().map(|planned| &planned.action);
         let transfers =
@@ -386,13 +382,11 @@ impl OperatorNode {
         let administers = matches!(action, Some(OperatorAction::Administer(_)));
         if administers && administration::is_final(error) {
             self.finish(run, io);
-            io.set_timer(NEXT, Nanos::ZERO);
-            return;
+            return io.set_timer(NEXT, Nanos::ZERO);
         }
         if transfers && (error == Error::BadTransferee || self.attempts >= MAX_TRANSFERS) {
             self.skip(&error.to_string(), run, io);
-            io.set_timer(NEXT, Nanos::ZERO);
-            return;
+            return io.set_timer(NEXT, Nanos::ZERO);
         }
         let awaited: &[RaftId] = match error {
             Error::Unhealthy => {
@@ -407,14 +401,12 @@ impl OperatorNode {
         {
             // The operator would wait for this member for ever.
             self.skip(&format!("{down} does not come back"), run, io);
-            io.set_timer(NEXT, Nanos::ZERO);
-            return;
+            return io.set_timer(NEXT, Nanos::ZERO);
         }
         let may_stay = matches!(error, Error::NotEnoughStarted | Error::TooManyLearners);
         if may_stay && self.attempts >= MAX_REFUSALS {
             self.skip(&error.to_string(), run, io);
-            io.set_timer(NEXT, Nanos::ZERO);
-            return;
+            return io.set_timer(NEXT, Nanos::ZERO);
         }
         match error {
             // The leader has answered, and may take the request later. Another member may be down, and

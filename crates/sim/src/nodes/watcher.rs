@@ -13,8 +13,8 @@ use quorate_member::{Error, StreamRequest, StreamResponse};
 use quorate_mvcc::{CancelReason, Revision, WatchId, WatchNews, WatchRequest};
 use serde_json::{Value as Json, json};
 
-use super::asking::Asking;
 use super::message::{Io, Message};
+use super::session::ClientSession;
 use super::streams::{ClientStream, Connection, Frame};
 use super::translate::{key_range, revision, to_watch, to_watch_response};
 use super::{ClientContext, world_time};
@@ -48,7 +48,7 @@ pub(crate) struct WatcherNode {
     connections: u32,
     watches: Vec<Watching>,
     /// The client that logs in when a member demands it.
-    pub(super) asking: Asking,
+    pub(super) asking: ClientSession,
 }
 
 /// A connection, as the watcher sees it.
@@ -132,7 +132,7 @@ impl WatcherNode {
             session: None,
             connections: 0,
             watches: plan.watches.iter().map(|watch| Watching::new(watch, !asks)).collect(),
-            asking: Asking::new(client(index, LOGIN_CLIENT), TIMEOUT, 0, schedule)
+            asking: ClientSession::new(client(index, LOGIN_CLIENT), TIMEOUT, 0, schedule)
                 .by(plan.user.clone()),
         }
     }

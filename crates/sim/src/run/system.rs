@@ -156,8 +156,8 @@ impl Cluster {
     /// Shows the invariants an event between two steps.
     pub(super) fn check(world: &World<Cluster>, event: Event<'_>) -> Result<(), Stopped> {
         let (system, step) = (world.system(), world.last_step().expect("members have started"));
-        let (phase, history) = (system.phase, system.recorder.events());
-        let seen = Observed { step: &step, phase, cluster: &world.view(), history };
+        let history = system.recorder.events();
+        let seen = Observed { step: &step, cluster: &world.view(), history };
         system.invariants.on(event, seen).map_err(|violation| Stop::Violation { step, violation })
     }
 
@@ -329,8 +329,8 @@ impl System for Cluster {
         if self.phase == Phase::Corruption {
             return Ok(());
         }
-        let (phase, history) = (self.phase, self.recorder.events());
-        let seen = Observed { step, phase, cluster: view, history };
+        let history = self.recorder.events();
+        let seen = Observed { step, cluster: view, history };
         if let Some(reason) = self.refusals.get(&step.node) {
             self.invariants.on(Event::Refused(reason), seen)?;
         }

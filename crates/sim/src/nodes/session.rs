@@ -16,33 +16,36 @@ use crate::engine::{Io, LocalTime, Nanos, NodeId, TimerId};
 use crate::schedule::{ROOT, Schedule};
 
 /// The most of these clients that a node has. Each numbers its requests in steps of this size.
-const MOST: u32 = 2;
+const MAX_SESSIONS_PER_NODE: u32 = 2;
+
+pub(super) type Reply = Result<Response, Error>;
 
 /// One client of the history. A node may have several, to have several requests under way.
 #[derive(Debug)]
-pub(super) struct Asking {
-    client: ClientId,
+pub(super) struct ClientSession {
+    pub(super) client: ClientId,
     timeout: TimerId,
     /// How long it waits for an answer.
     patience: Nanos,
     schedule: Arc<Schedule>,
     pub(super) login: Login,
     /// The number of the next request.
-    next: u32,
-    open: Option<Open>,
+    pub(super) next: u32,
+    stride: u32,
+    pub(super) open: Option<Open>,
 }
 
 #[derive(Debug)]
-struct Open {
+pub(super) struct Open {
     id: u32,
     member: NodeId,
-    operation: OperationId,
-    asked: Request,
+    pub(super) operation: OperationId,
+    pub(super) asked: Request,
     /// The request that this one prepares, and that the client sends next; `None` if this is the wanted one.
     wanted: Option<Request>,
 }
 
-impl Asking {
+impl ClientSession {
     /// `number`: the client's number among those of its node, from 0 on. The client logs in as `root`, who
     /// may always do what it needs, whatever becomes of the other users.
     pub(super) fn new(
@@ -50,11 +53,20 @@ impl Asking {
         timeout: TimerId,
         number: u32,
         schedule: &Arc<Schedule>,
-    ) -> Asking {
-        assert!(number < MOST, "others have such numbers for their requests");
+    ) -> ClientSession {
+        assert!(number < MAX_SESSIONS_PER_NODE, "others have such numbers for their requests");
         let login = Login::of(Some(ROOT.to_owned()));
         let (patience, schedule) = (schedule.cluster.client_timeout, Arc::clone(schedule));
-        Asking { client, timeout, patience, schedule, login, next: number, open: None }
+        ClientSession {
+            client,
+            timeout,
+            patience,
+            schedule,
+            login,
+            next: number,
+            stride: MAX_SESSIONS_PER_NODE,
+            open: None,
+        }
     }
 
     /// Sets how long the client waits for answers from now on.
@@ -63,8 +75,13 @@ impl Asking {
     }
 
     /// Makes the client log in as another user, who may lack the permissions.
-    pub(super) fn by(self, user: Option<String>) -> Asking {
-        Asking { login: user.map_or(self.login, |user| Login::of(Some(user))), ..self }
+    pub(super) fn by(self, user: Option<String>) -> ClientSession {
+        ClientSession { login: user.map_or(self.login, |user| Login::of(Some(user))), ..self }
+    }
+
+    /// Makes it the only session of its node. Without a user it never logs in.
+    pub(super) fn only(self, user: Option<String>) -> ClientSession {
+        ClientSession { login: Login::of(user), stride: 1, ..self }
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -90,8 +107,8 @@ impl Asking {
         io: &mut Io<'_, Message>,
     ) {
         match self.login.begin() {
-            Some(first) => self.begin(member, to_login(&first), first, Some(request), recorder, io),
-            None => self.begin(member, to_operation(&request), request, None, recorder, io),
+            Some(first) => self.begin(member, first, Some(request), recorder, io),
+            None => self.begin(member, request, None, recorder, io),
         }
     }
 
@@ -106,27 +123,29 @@ impl Asking {
         let first = Some(refusal).filter(|refusal| self.login.is_demanded(*refusal));
         let Some(first) = first.and_then(|_| self.login.begin()) else { return false };
         io.mark("login-demanded");
-        self.begin(member, to_login(&first), first, None, recorder, io);
+        self.begin(member, first, None, recorder, io);
         true
     }
 
-    fn begin(
+    /// Records a request and sends it, whether or not a login is due.
+    pub(super) fn begin(
         &mut self,
         member: NodeId,
-        operation: quorate_history::EtcdOp,
+
         asked: Request,
         wanted: Option<Request>,
         recorder: &mut Recorder,
         io: &mut Io<'_, Message>,
     ) {
         assert!(self.open.is_none(), "one thing after the other");
+        let operation = if is_login(&asked) { to_login(&asked) } else { to_operation(&asked) };
         let operation = recorder.invoke(world_time(io.now()), self.client, operation);
         self.send(Open { id: 0, member, operation, asked, wanted }, io);
     }
 
     fn send(&mut self, open: Open, io: &mut Io<'_, Message>) {
         let id = self.next;
-        self.next += MOST;
+        self.next += self.stride;
         let credential = self.login.token.clone().filter(|_| !is_login(&open.asked));
         let request = Box::new(open.asked.clone());
         io.send(open.member, Message::Request { id, credential, request });
@@ -140,42 +159,12 @@ impl Asking {
     /// If no request is open.
     pub(super) fn answered(
         &mut self,
-        result: Result<Response, Error>,
+        result: Reply,
         recorder: &mut Recorder,
         io: &mut Io<'_, Message>,
-    ) -> Option<Result<Response, Error>> {
-        let open = self.open.take().expect("it waits for an answer");
-        io.cancel_timer(self.timeout);
-        let now = world_time(io.now());
+    ) -> Option<Reply> {
+        let (open, result) = self.complete(result, recorder, io)?;
         let is_login = is_login(&open.asked);
-        let result = match result {
-            result if is_login => {
-                match self.login.take_answer(
-                    open.member,
-                    result,
-                    format!("c{}n{}", self.client.0, open.id),
-                    io,
-                ) {
-                    Step::Ask(asked) => {
-                        self.send(Open { asked, ..open }, io);
-                        return None;
-                    }
-                    Step::In(response) => {
-                        io.mark("logged-in");
-                        Ok(response)
-                    }
-                    Step::Out(error) => Err(error),
-                }
-            }
-            result => result,
-        };
-        match &result {
-            Ok(response) => recorder.ok(now, open.operation, to_result(&open.asked, response)),
-            Err(error) if error.is_definite() => {
-                recorder.fail(now, open.operation, error.to_string());
-            }
-            Err(error) => recorder.info(now, open.operation, error.to_string()),
-        }
         if let Err(Error::Corrupt) = result {
             if !self.schedule.phases.sees_to_alarms(io.now().since(LocalTime::EPOCH), false) {
                 // The client tries again at the time when it would have given up.
@@ -184,7 +173,7 @@ impl Asking {
             }
             let disarm = Request::Alarm(AlarmRequest::Disarm(FALSE_ALARM));
             let wanted = Some(open.asked);
-            self.begin(open.member, to_operation(&disarm), disarm, wanted, recorder, io);
+            self.begin(open.member, disarm, wanted, recorder, io);
             return None;
         }
         let next = match (&result, open.wanted) {
@@ -205,11 +194,47 @@ impl Asking {
         }
     }
 
-    /// Gives the open request up: no member answered in time, or the client no longer needs the answer.
-    pub(super) fn give_up(&mut self, recorder: &mut Recorder, io: &mut Io<'_, Message>) {
-        if let Some(open) = self.open.take() {
-            io.cancel_timer(self.timeout);
-            recorder.info(world_time(io.now()), open.operation, "the client gave up waiting");
+    /// Records an answer, and returns it with its request. `None` if a login goes on with its next step.
+    pub(super) fn complete(
+        &mut self,
+        mut result: Reply,
+        recorder: &mut Recorder,
+        io: &mut Io<'_, Message>,
+    ) -> Option<(Open, Reply)> {
+        let open = self.open.take().expect("it waits for an answer");
+        io.cancel_timer(self.timeout);
+        if is_login(&open.asked) {
+            let nonce = format!("c{}n{}", self.client.0, open.id);
+            result = match self.login.take_answer(open.member, result, nonce, io) {
+                Step::Ask(asked) => {
+                    self.send(Open { asked, ..open }, io);
+                    return None;
+                }
+                Step::In(response) => {
+                    io.mark("logged-in");
+                    Ok(response)
+                }
+                Step::Out(error) => Err(error),
+            };
         }
+        let (now, operation) = (world_time(io.now()), open.operation);
+        match &result {
+            Ok(response) => recorder.ok(now, operation, to_result(&open.asked, response)),
+            Err(error) if error.is_definite() => recorder.fail(now, operation, error.to_string()),
+            Err(error) => recorder.info(now, operation, error.to_string()),
+        }
+        Some((open, result))
+    }
+
+    /// Gives the open request up: no member answered in time, or the client no longer needs the answer.
+    pub(super) fn give_up(
+        &mut self,
+        recorder: &mut Recorder,
+        io: &mut Io<'_, Message>,
+    ) -> Option<Open> {
+        let open = self.open.take()?;
+        io.cancel_timer(self.timeout);
+        recorder.info(world_time(io.now()), open.operation, "the client gave up waiting");
+        Some(open)
     }
 }

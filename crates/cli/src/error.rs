@@ -104,7 +104,7 @@ impl From<RecordError> for Error {
         match error {
             RecordError::Missing { directory } => Error::with_remedy(
                 format!("{directory}: there is no campaign here"),
-                "name the --out directory of 'quorate sim'; a single seed that passes leaves nothing",
+                "name the --out directory of 'quorate sim', or DIR/* to merge several; a single seed that passes leaves nothing",
             ),
             other => Error::of_sentence(&other.to_string()),
         }

@@ -138,6 +138,8 @@ pub(crate) fn run<S: Subject>(
         let file = file.display();
         if campaign.report.ended == Ended::Complete {
             output.message(format_args!("{file} is complete after {done}: nothing is left to run"));
+        } else if campaign.options.time_limit == Some(Duration::ZERO) {
+            output.message(format_args!("{file} has used up its time: give it more with --for"));
         } else {
             output.message(format_args!("going on with {file} after {done}"));
         }

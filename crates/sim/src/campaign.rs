@@ -76,6 +76,11 @@ impl campaign::Subject for Scenario {
         limits.hang_after *= u32::try_from(millions).unwrap_or(u32::MAX);
         limits
     }
+
+    fn hang_factor(&self, seed: Seed) -> u32 {
+        let budget = generate(self, seed).phases.event_budget;
+        u32::try_from(budget.div_ceil(self.spec().phases.event_budget.max(1))).unwrap_or(u32::MAX)
+    }
 }
 
 impl campaign::Schedule for Schedule {

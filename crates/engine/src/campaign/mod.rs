@@ -223,7 +223,12 @@ fn carry_out<'a, S: Subject + 'a>(
 ) -> Result<bool, String> {
     let subjects: Vec<Arc<S>> = options.batches.iter().map(|it| Arc::clone(&it.scenario)).collect();
     assert!(report.scenarios.iter().map(|it| &it.name).eq(subjects.iter().map(|it| it.name())));
-    let hang_after: Vec<Duration> = subjects.iter().map(|it| it.limits().hang_after).collect();
+    let hang_after = |task: Task, waited| {
+        let subject = &subjects[task.batch];
+        let usual = subject.limits().hang_after;
+        // The factor costs a schedule, so only a slow run asks for it.
+        if waited <= usual { usual } else { usual.saturating_mul(subject.hang_factor(task.seed)) }
+    };
     let (wall, time_limit) = (Stopwatch::start(), options.time_limit);
     let earlier = Duration::from_nanos(report.wall_ns);
     let took = || tally::nanos(earlier.saturating_add(wall.elapsed()));

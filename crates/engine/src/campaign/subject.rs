@@ -34,6 +34,11 @@ pub trait Subject: Send + Sync {
     fn limits(&self) -> Limits {
         Limits::default()
     }
+
+    /// How many times [`Limits::hang_after`] the run of a seed may take, if its schedule is unusually long.
+    fn hang_factor(&self, _seed: Seed) -> u32 {
+        1
+    }
 }
 
 /// How much a campaign spends on a subject. The defaults suit runs of some milliseconds.

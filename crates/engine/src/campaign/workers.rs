@@ -25,6 +25,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A run that is to be counted, or the reason why it could not be run.
 type Done = (Task, Result<(Tally, Option<Failure>), String>);
+/// The time after which a run hangs, given how long it has taken so far.
+type HangAfter<'a> = &'a dyn Fn(Task, Duration) -> Duration;
 /// Starts a thread, which may borrow for `'a`.
 pub(super) type Spawn<'s, 'a> = &'s dyn Fn(Box<dyn FnOnce() + Send + 'a>);
 
@@ -74,15 +76,15 @@ impl Workers {
         self.over.store(true, Relaxed);
     }
 
-    /// Waits for the next run, which hangs after the time for its batch; `None` if no other one was
+    /// Waits for the next run, which hangs after its time; `None` if no other one was
     /// begun.
     ///
     /// # Panics
     /// If a thread has.
-    pub(super) fn next(&mut self, stop: &AtomicBool, hang_after: &[Duration]) -> Option<Done> {
+    pub(super) fn next(&mut self, stop: &AtomicBool, hang_after: HangAfter<'_>) -> Option<Done> {
         let task = self.expected.next()?;
         let mut waited = Duration::ZERO;
-        while waited <= hang_after[task.batch] {
+        while waited <= hang_after(task, waited) {
             if stop.load(Relaxed) {
                 self.begin_no_more();
             }
@@ -100,12 +102,12 @@ impl Workers {
             // still. Threads that share a processor get their part of its time.
             waited += poll.elapsed().min(POLL_INTERVAL) / self.sharing;
         }
-        Some((task, Ok((Tally::of_hang(waited), Some(Failure::of_hang(hang_after[task.batch]))))))
+        Some((task, Ok((Tally::of_hang(waited), Some(Failure::of_hang(hang_after(task, waited)))))))
     }
 
     /// Waits for the runs that were begun and do not count, so that they can clean up after
     /// themselves. Returns `false` if one of them hangs.
-    pub(super) fn finish(mut self, hang_after: &[Duration]) -> bool {
+    pub(super) fn finish(mut self, hang_after: HangAfter<'_>) -> bool {
         let stop = AtomicBool::new(true);
         let mut runs = std::iter::from_fn(|| self.next(&stop, hang_after));
         !runs.any(|run| matches!(run, (_, Ok((_, Some(failure)))) if failure.is_hang()))

@@ -54,6 +54,8 @@ exceptions! {
     FollowerBehind,
     /// Liveness: all else is at rest, and a member with rot has not finished a whole scrub yet.
     SlowScrub,
+    /// Liveness: the operator waits for a hash, whose time grows with the store: steps are tiny here.
+    SlowHash,
     /// Liveness: a member that refuses its disk waits for a person. StartsAgain judges the refusal.
     RefusingMemberStaysDown,
     /// Liveness: a member that was to stay down is started, since a quorum or the operator needs it.

@@ -146,7 +146,7 @@ impl OperatorNode {
                 self.ask_another(io);
             }
             Input::Message { message: Message::Reply { id, result }, .. } => {
-                if self.open == Some(id) || self.is_late_hash(&result, run) {
+                if self.open == Some(id) || self.is_late_hash(&result) {
                     self.open = None;
                     io.cancel_timer(TIMEOUT);
                     match *result {
@@ -163,19 +163,20 @@ impl OperatorNode {
     /// Whether an answer is a hash while the operator waits for one. A member takes a hash in many steps, which
     /// may last longer than the operator's timeout. Each further request would only wait behind the earlier
     /// ones.
-    fn is_late_hash(&self, result: &Result<Response, Error>, run: &OperatorContext<'_>) -> bool {
+    fn is_late_hash(&self, result: &Result<Response, Error>) -> bool {
         let is_hash = |response: &Response| {
             matches!(response.body, ResponseBody::Hash { .. } | ResponseBody::HashKv(_))
         };
-        let wants_hash = |planned: &PlannedChange| match planned.action {
-            OperatorAction::Administer(number) => {
-                let request = administration::request(number, run.committed);
-                matches!(request, Request::Hash | Request::HashKv(_))
-            }
-            _ => false,
-        };
         let has_asked = self.attempts > 0 && !self.is_logging_in;
-        has_asked && result.as_ref().is_ok_and(is_hash) && self.present().is_some_and(wants_hash)
+        has_asked && result.as_ref().is_ok_and(is_hash) && self.wants_hash()
+    }
+
+    pub(crate) fn wants_hash(&self) -> bool {
+        let Some(OperatorAction::Administer(number)) = self.present().map(|it| &it.action) else {
+            return false;
+        };
+        let request = administration::request(*number, &Configuration::default());
+        matches!(request, Request::Hash | Request::HashKv(_))
     }
 
     fn proceed(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {

@@ -101,11 +101,12 @@ pub(crate) fn serve_peers(
     listeners: Vec<Listener>,
     service: PeerService,
     _max_frame: usize,
+    thread: &Spawner,
     stop: &watch::Receiver<bool>,
 ) -> Vec<Serving> {
     let serve = |listener: Listener| {
         let router = Server::builder().add_service(PeerServer::new(service.clone()));
-        threads::spawn_task(listener.serve(router, stop.clone()))
+        thread.spawn(listener.serve(router, stop.clone()))
     };
     listeners.into_iter().map(serve).collect()
 }
@@ -179,16 +180,19 @@ pub(crate) async fn spawn_blocking<T>(work: impl FnOnce() -> T) -> io::Result<T>
     Ok(work())
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Spawner;
 
 impl Spawner {
-    pub(crate) fn current() -> Spawner {
-        Spawner
+    pub(crate) fn start(_name: &str) -> io::Result<Spawner> {
+        Ok(Spawner)
     }
 
-    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        tokio::spawn(task);
+    pub(crate) fn spawn<F>(&self, task: F) -> Thread<F::Output>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        threads::spawn_task(task)
     }
 }
 

@@ -65,15 +65,24 @@ pub fn serve_with(
     started: impl Fn(&About),
     ready: impl Fn(&About),
 ) -> Result<(), ServeError> {
+    run_process(settings, &started, &ready)
+}
+
+/// Not generic, so that the server is compiled with this crate's optimisation, and not with its caller's.
+fn run_process(
+    settings: &Settings,
+    started: &dyn Fn(&About),
+    ready: &dyn Fn(&About),
+) -> Result<(), ServeError> {
     crate::net::raise_file_limit();
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(StartError::System)?;
     let served = runtime.block_on(async {
         let stop = Stop::listen().map_err(StartError::System)?;
         let mut stopped = pin!(stop.received());
         let mut new_starts = 0;
         loop {
-            let served = serve_once(settings, stopped.as_mut(), &started, &ready).await;
+            let served = serve_once(settings, stopped.as_mut(), started, ready).await;
             let Err(ServeError::Run(RunError::Halted {
                 reason: reason @ HaltReason::Unrepairable(_),
                 ..

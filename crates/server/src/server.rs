@@ -63,6 +63,8 @@ pub struct Server {
     driver: Thread<End>,
     disk: Thread<Option<DiskError>>,
     listeners: Vec<Serving>,
+    /// Keeps the peers' connections alive after the driver's end, until they are closed in order.
+    _member_thread: net::Spawner,
 }
 
 /// Facts about a server that has started.
@@ -466,6 +468,8 @@ fn assemble(
     let disk =
         disk::serve(disk, submitted, handle.clone(), metrics.clone(), settings.unsafe_no_fsync);
     let disk = net::spawn("disk", disk)?;
+    // Waking another thread for a peer's message would cost more than handling it.
+    let member_thread = net::Spawner::start("member")?;
     let mut driver = Driver {
         member,
         reader,
@@ -476,6 +480,7 @@ fn assemble(
             &identity.members,
             (&handle, &names, &metrics, &faults),
             certificates.as_ref(),
+            &member_thread,
         ),
         disk: batches,
         waiting: Waiting::default(),
@@ -487,7 +492,7 @@ fn assemble(
     };
     // No removed member may be heard, not even before the driver's thread runs.
     driver.roster.update(&driver.member, &mut driver.links);
-    let driver = net::spawn("member", driver.run(inbox, stopping.clone()))?;
+    let driver = member_thread.spawn(driver.run(inbox, stopping.clone()));
     let urls = |listeners: &[Listener]| listeners.iter().flat_map(Listener::urls).collect();
     let about = About {
         name: options.name.clone(),
@@ -517,7 +522,7 @@ fn assemble(
     let own = (identity.cluster_id, identity.id);
     let member = handle.clone();
     let service = PeerService::new((handle, metrics, faults.clone()), own, names, stopping.clone());
-    listeners.extend(net::serve_peers(peers, service, max_frame, &stopping));
+    listeners.extend(net::serve_peers(peers, service, max_frame, &member_thread, &stopping));
     Ok(Server {
         about,
         faults,
@@ -529,6 +534,7 @@ fn assemble(
         driver,
         disk,
         listeners,
+        _member_thread: member_thread,
     })
 }
 

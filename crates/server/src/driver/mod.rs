@@ -15,6 +15,7 @@ pub(crate) mod timers;
 pub(crate) mod turns;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use quorate_member::{
     Error, HaltReason, Input, Member, Output, RequestToken, Response, StreamRequest, Timer,
@@ -38,6 +39,9 @@ use crate::roster::Roster;
 
 /// How many bytes of history one step of a backup reads. Other requests wait during the step.
 const HISTORY_STEP: usize = 1 << 20;
+/// After this long the peers' connections, which share the thread, get their turn. The messages of that
+/// time leave in one write for each peer.
+const MAX_BUSY_TIME: Duration = Duration::from_micros(500);
 
 /// A member with everything that it needs to run.
 pub(crate) struct Driver<R> {
@@ -112,6 +116,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             return End::Halted(reason);
         }
         self.roster.update(&self.member, &mut self.links);
+        let mut busy_since = Instant::now();
         loop {
             tokio::select! {
                 biased;
@@ -134,6 +139,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                     };
                     let Some(arrival) = arrival else { return End::Stopped };
                     begun = Instant::now();
+                    busy_since = begun;
                     Turn::Arrival(arrival)
                 }
             };
@@ -163,6 +169,10 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             self.outbox.send();
             if let Err(reason) = done {
                 return End::Halted(reason);
+            }
+            if now.duration_since(busy_since) >= MAX_BUSY_TIME {
+                tokio::task::yield_now().await;
+                busy_since = Instant::now();
             }
         }
     }

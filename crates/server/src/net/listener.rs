@@ -18,9 +18,8 @@ use super::socket::{Accepted, ListeningSocket};
 use super::tls::Certificates;
 use crate::metrics::Traffic;
 use crate::options::{SocketAddress, Url};
-use crate::server::{Serving, StartError};
+use crate::server::StartError;
 use crate::settings::{Connections, ListenAddress, Serves, Settings};
-use crate::threads;
 
 /// The pause after a connection that could not be accepted.
 const BETWEEN_ACCEPTS: Duration = Duration::from_millis(5);
@@ -116,14 +115,19 @@ impl Listener {
         self
     }
 
-    /// Serves in the current runtime until `stop` is set, and then until the current requests are done.
-    pub(super) fn serve(self, handler: Arc<dyn Handler>, stop: &watch::Receiver<bool>) -> Serving {
+    /// Accepts in the current runtime. The future serves the connections until `stop` is set, and then until
+    /// the current requests are done.
+    pub(super) fn serve(
+        self,
+        handler: Arc<dyn Handler>,
+        stop: &watch::Receiver<bool>,
+    ) -> impl Future<Output = Result<(), tonic::transport::Error>> + use<> {
         let mut shares = self.share_out(1, stop.clone());
         let serving = shares.remove(0).serve(handler, stop.clone());
-        threads::spawn_task(async {
+        async {
             serving.await;
             Ok(())
-        })
+        }
     }
 
     /// Shares out its connections to several threads in turns, until `stop` is set.

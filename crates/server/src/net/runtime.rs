@@ -3,12 +3,13 @@
 
 use std::future::Future;
 use std::io;
+use std::sync::Arc;
 
 use quorate_member::Time;
 use tokio::sync::oneshot;
 pub(crate) use tokio::task::spawn_blocking;
 
-use crate::threads::Thread;
+use crate::threads::{self, Thread};
 
 /// Starts a thread that lives until its future ends. It has no sockets.
 ///
@@ -55,17 +56,32 @@ where
     Ok(Thread(ended))
 }
 
-/// Starts tasks from any thread, in the runtime in which it was made.
-#[derive(Debug)]
-pub(crate) struct Spawner(tokio::runtime::Handle);
+/// Starts tasks on a thread with sockets. The thread and its tasks end with the last clone.
+#[derive(Clone, Debug)]
+pub(crate) struct Spawner {
+    runtime: tokio::runtime::Handle,
+    _alive: Arc<oneshot::Sender<()>>,
+}
 
 impl Spawner {
-    pub(crate) fn current() -> Spawner {
-        Spawner(tokio::runtime::Handle::current())
+    /// # Errors
+    /// If the operating system refuses a thread.
+    pub(crate) fn start(name: &str) -> io::Result<Spawner> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let (alive, dropped) = oneshot::channel();
+        let spawner = Spawner { runtime: runtime.handle().clone(), _alive: Arc::new(alive) };
+        std::thread::Builder::new()
+            .name(name.to_owned())
+            .spawn(move || runtime.block_on(dropped))?;
+        Ok(spawner)
     }
 
-    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.0.spawn(task);
+    pub(crate) fn spawn<F>(&self, task: F) -> Thread<F::Output>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let _entered = self.runtime.enter();
+        threads::spawn_task(task)
     }
 }
 

@@ -22,6 +22,7 @@ use super::listener::Listener;
 use super::listener::Share;
 use super::messages::Limits;
 use super::router::{Answer, Client, ClientRouter};
+use super::runtime::Spawner;
 use super::stubs::etcdserverpb::auth_server::AuthServer;
 use super::stubs::etcdserverpb::cluster_server::ClusterServer;
 use super::stubs::etcdserverpb::kv_server::KvServer;
@@ -137,7 +138,9 @@ impl Services {
         stop: &watch::Receiver<bool>,
     ) -> impl Iterator<Item = Serving> {
         let front = Arc::new(ClientRouter { grpc: None, http: self.http(None) });
-        listeners.into_iter().map(move |listener| listener.serve(front.clone(), stop))
+        listeners
+            .into_iter()
+            .map(move |listener| threads::spawn_task(listener.serve(front.clone(), stop)))
     }
 }
 
@@ -146,10 +149,14 @@ pub(crate) fn serve_peers(
     listeners: Vec<Listener>,
     service: PeerService,
     max_frame: usize,
+    thread: &Spawner,
     stop: &watch::Receiver<bool>,
 ) -> Vec<Serving> {
     let peers = Arc::new(PeerServer::new(service).max_decoding_message_size(max_frame));
-    listeners.into_iter().map(|listener| listener.serve(peers.clone(), stop)).collect()
+    listeners
+        .into_iter()
+        .map(|listener| thread.spawn(listener.serve(peers.clone(), stop)))
+        .collect()
 }
 
 impl Handler for PeerServer<PeerService> {

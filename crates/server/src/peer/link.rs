@@ -70,8 +70,8 @@ pub(crate) struct Links {
     open: BTreeMap<NodeId, Link>,
     /// Set once a peer reports that this member was removed from the cluster.
     expelled: Arc<AtomicBool>,
-    /// The runtime of the connections, apart from the member's own thread.
-    runtime: Spawner,
+    /// The member's thread, which also runs the connections.
+    thread: Spawner,
 }
 
 #[derive(Debug)]
@@ -120,6 +120,7 @@ impl Links {
         members: &[Founder],
         (member, names, metrics, faults): (&MemberHandle, &Names, &Metrics, &Faults),
         certificates: Option<&Arc<Certificates>>,
+        thread: &Spawner,
     ) -> Links {
         let mut links = Links {
             own,
@@ -130,7 +131,7 @@ impl Links {
             faults: faults.clone(),
             open: BTreeMap::new(),
             expelled: Arc::default(),
-            runtime: Spawner::current(),
+            thread: thread.clone(),
         };
         links.update(members.iter().map(|member| (member.id, member.peer_urls.clone())).collect());
         links
@@ -162,7 +163,7 @@ impl Links {
             certificates: self.certificates.clone(),
             expelled: Arc::clone(&self.expelled),
         };
-        self.runtime.spawn(peer.run(queued));
+        self.thread.spawn(peer.run(queued));
         Link { urls, queue, counts }
     }
 
@@ -411,6 +412,7 @@ mod tests {
             &[],
             (&member, &Names::of(&[]), &Metrics::default(), &Faults::none()),
             None,
+            &Spawner::start("member").expect("the system gives a thread"),
         );
         let counts = Metrics::default().of_peer(NodeId(2));
         links.open.insert(NodeId(2), Link { urls: Vec::new(), queue, counts });

@@ -13,6 +13,7 @@
 //!                                          │       ▼
 //!                                        disk: one thread, owns the disk
 //! ```
+//! `peer/service` and `peer/link` run on the driver's thread, between its turns.
 //! The driver never waits for a disk, a peer or a client. While the disk is busy, the writes of
 //! clients gather at the member and become the next batch: group commit. Requests and answers travel
 //! between threads by the dozen.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -13,6 +14,7 @@ import (
 
 const (
 	clients     = 300
+	listers     = 12
 	objectCount = 10_000
 	pageKeys    = 500
 	leaseTTL    = 3600
@@ -25,9 +27,38 @@ func (c *cluster) connection(client int) *grpc.ClientConn {
 
 func (c *cluster) kv(client int) pb.KVClient { return pb.NewKVClient(c.connection(client)) }
 
+type request func(ctx context.Context, client, number int) error
+
+// Measures one kind of request twice. At a low rate most of the time goes into waking threads, which
+// requests share at full load.
+func (c *cluster) requests(name string, perSecond float64, inFlight int, ask request) {
+	c.paced(name+", fixed rate", perSecond, ask)
+	c.saturated(name+", full load", inFlight, ask)
+}
+
+// Each client sends its next request as soon as it has an answer, as etcd's benchmark does.
+func (c *cluster) saturated(name string, inFlight int, ask request) {
+	c.settle()
+	ctx, cancel := context.WithTimeout(context.Background(), *duration+5*time.Minute)
+	defer cancel()
+	begun, before := time.Now(), c.processorTime()
+	var sent atomic.Int64
+	var all sync.WaitGroup
+	for client := range inFlight {
+		all.Go(func() {
+			for time.Since(begun) < *duration {
+				must(name+" at "+c.name, ask(ctx, client, int(sent.Add(1))))
+			}
+		})
+	}
+	all.Wait()
+	c.note(name+": processor time", "µs", (c.processorTime()-before).Seconds()*1e6/float64(sent.Load()))
+	c.note(name+": answered", "/s", float64(sent.Load())/time.Since(begun).Seconds())
+}
+
 // Sends requests at a fixed rate, the same for both servers. A latency counts from when the request was
 // due, so a server that falls behind gains nothing by it.
-func (c *cluster) paced(name string, perSecond float64, ask func(ctx context.Context, client, number int) error) {
+func (c *cluster) paced(name string, perSecond float64, ask request) {
 	c.settle()
 	ctx, cancel := context.WithTimeout(context.Background(), *duration+5*time.Minute)
 	defer cancel()
@@ -54,14 +85,14 @@ func (c *cluster) paced(name string, perSecond float64, ask func(ctx context.Con
 
 func puts(c *cluster) {
 	value := randomBytes(256)
-	c.paced("put", 2000, func(ctx context.Context, client, number int) error {
+	c.requests("put", 2000, clients, func(ctx context.Context, client, number int) error {
 		return errorOf(c.kv(client).Put(ctx, &pb.PutRequest{Key: key(number % objectCount), Value: value}))
 	})
 }
 
 func gets(c *cluster) {
 	c.fill(objectCount, 256)
-	c.paced("get", 3000, func(ctx context.Context, client, number int) error {
+	c.requests("get", 3000, clients, func(ctx context.Context, client, number int) error {
 		found, err := c.kv(client).Range(ctx, &pb.RangeRequest{Key: key(number % objectCount)})
 		return expect("keys", found.GetCount(), 1, err)
 	})
@@ -74,7 +105,7 @@ func updates(c *cluster) {
 		m.watchNamespaces()
 	}
 	value, revisions := randomBytes(8<<10), make([]int64, clients)
-	c.paced("update", 500, func(ctx context.Context, client, number int) error {
+	c.requests("update", 500, clients, func(ctx context.Context, client, number int) error {
 		unchanged := &pb.Compare_ModRevision{ModRevision: revisions[client]}
 		done, err := c.kv(client).Txn(ctx, &pb.TxnRequest{
 			Compare: []*pb.Compare{{Key: key(client), Target: pb.Compare_MOD, TargetUnion: unchanged}},
@@ -112,7 +143,7 @@ func (m *member) watchNamespaces() {
 // The pages of a list, each with the count of the objects from its first one on.
 func pages(c *cluster) {
 	c.fill(objectCount, objectBytes)
-	c.paced("page of 500", 30, func(ctx context.Context, client, number int) error {
+	c.requests("page of 500", 30, listers, func(ctx context.Context, client, number int) error {
 		skipped := number * pageKeys % objectCount
 		first := []byte(namespace(skipped * namespaces / objectCount))
 		page, err := c.kv(client).Range(ctx, &pb.RangeRequest{Key: first, RangeEnd: endOf(pods), Limit: pageKeys})
@@ -134,7 +165,7 @@ func renewals(c *cluster) {
 		})
 	}
 	all.Wait()
-	c.paced("renewal", 1000, func(_ context.Context, client, _ int) error {
+	c.requests("renewal", 1000, clients, func(_ context.Context, client, _ int) error {
 		if err := streams[client].Send(&pb.LeaseKeepAliveRequest{ID: int64(1 + client)}); err != nil {
 			return err
 		}

@@ -66,6 +66,10 @@ func duringLists(c *cluster) {
 
 func duringDelete(c *cluster) {
 	c.fill(*keys, 64)
+	c.during("list of all keys", func(ctx context.Context, leader *member) error {
+		list, err := pb.NewKVClient(leader.root).Range(ctx, &pb.RangeRequest{Key: []byte(pods), RangeEnd: endOf(pods)})
+		return expect("keys", int64(len(list.GetKvs())), *keys, err)
+	})
 	c.during("delete", func(ctx context.Context, leader *member) error {
 		done, err := pb.NewKVClient(leader.root).DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(pods), RangeEnd: endOf(pods)})
 		return expect("deleted", done.GetDeleted(), *keys, err)

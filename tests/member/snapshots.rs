@@ -151,6 +151,34 @@ fn a_snapshot_that_is_lost_is_sent_again() {
     assert_eq!(group.members[2].applied(), group.members[0].applied());
 }
 
+#[test]
+fn a_follower_fetches_a_snapshot_no_faster_than_its_disk_writes_it() {
+    let mut group = Group::with(3, |config| {
+        often(config);
+        config.chunk_bytes = 64;
+    });
+    group.campaign(0);
+    group.settle();
+    let (absent, large) = (group.members[2].view().id, &*"x".repeat(64).leak());
+    for _ in 0..200 {
+        group.ask(0, put("a", large));
+        group.settle_without(&[absent]);
+    }
+    group.fire(0, Timer::Heartbeat);
+    let mut fetches = 0;
+    // No disk finishes a batch meanwhile.
+    while let Some(message) = group.messages.pop_front() {
+        if matches!(message, PeerMessage::Store { message: StoreMessage::Fetch { .. }, .. }) {
+            fetches += 1;
+        }
+        group.deliver(message);
+    }
+    assert!((2..100).contains(&fetches), "{fetches} of more than 200 chunks");
+    group.settle();
+    group.beat(0);
+    assert_eq!(group.members[2].applied(), group.members[0].applied());
+}
+
 /// A leader whose follower was sent a snapshot and asks for what these fetches make of its first one,
 /// again and again. Says between which two snapshots.
 fn asked_again(fetches: impl Fn(&ChunkId) -> Vec<ChunkId>) -> (LogIndex, LogIndex) {

@@ -313,6 +313,11 @@ impl Journal {
         self.before_log.extend(operations);
     }
 
+    /// How many of these operations wait for the next batch.
+    pub(crate) fn queued_operations(&self) -> usize {
+        self.before_log.len()
+    }
+
     /// The member holds again all entries that its log had lost.
     pub(crate) fn caught_up(&mut self) {
         if self.wal.doubtful_up_to() > 0 {

@@ -16,6 +16,10 @@ use crate::io::BatchId;
 use crate::journal::StoredSnapshot;
 use crate::store_messages::StoreMessage;
 
+/// A transfer pauses while so many operations wait for the disk. Each holds about one chunk at most, and a
+/// network that is faster than the disk would otherwise fill the memory.
+const MAX_QUEUED_OPERATIONS: usize = 32;
+
 /// A snapshot on its way to this disk.
 #[derive(Debug)]
 pub(super) struct Arriving {
@@ -30,7 +34,7 @@ pub(super) struct Arriving {
 pub(super) enum Stage {
     /// Its chunks are asked for one after the other, once the batch `after` is durable: what earlier
     /// transfers have left on the disk is of use, and still changes as long as their operations are on
-    /// their way.
+    /// their way. A transfer that has run ahead of the disk waits in the same way.
     Fetching { segments: Box<Incoming>, after: Option<BatchId> },
     /// All of it is here.
     Complete(Manifest),
@@ -171,6 +175,9 @@ impl Snapshots {
     ) -> Result<bool, DiskError> {
         let Some(arriving) = &mut self.arriving else { return Ok(false) };
         let Stage::Fetching { segments, after } = &mut arriving.stage else { return Ok(false) };
+        if core.consensus.journal.queued_operations() >= MAX_QUEUED_OPERATIONS {
+            *after = Some(core.consensus.journal.next_batch());
+        }
         if after.is_some_and(|batch| !core.consensus.journal.is_durable(batch)) {
             return Ok(true);
         }

@@ -1,4 +1,4 @@
-//! The consistency levels that a history can be judged by, with Elle's names. `docs/transactions.md` defines
+//! The consistency levels that a history can be judged by, with Elle's names. `docs/checking/transactions.md` defines
 //! them; the checker and the verifier each implement them.
 
 use std::fmt;

@@ -32,7 +32,7 @@ exceptions! {
     LearnerLostEntries,
     /// RotRepaired: the run ended before the member could repair it, or the member was removed.
     RotNotYetRepaired,
-    /// RepairsAlone: neither a checksum nor the log can restore the bytes (`docs/recovery.md`).
+    /// RepairsAlone: neither a checksum nor the log can restore the bytes (`docs/operating/recovery.md`).
     BeyondRepairAlone,
     /// BoundedSteps: the step has work that the store does not divide (`docs/limits.md`).
     IndivisibleWork,

@@ -2,7 +2,7 @@
 //!
 //! Owns the one decision that must not be wrong: whether frames that cannot be read are a batch
 //! that was being written when the power failed, or damage to durable records. A pure function of
-//! the [`Evidence`], which the reader gathers; recovery acts on the decision. `docs/recovery.md`
+//! the [`Evidence`], which the reader gathers; recovery acts on the decision. `docs/operating/recovery.md`
 //! explains the same rows.
 //!
 //! Everything here rests on how a log is written: a batch is written only when the one before is
@@ -96,7 +96,7 @@ pub(crate) struct Row {
     witnesses: &'static [Witness],
     tear: Option<Tear>,
     pub(crate) decision: Decision,
-    /// As in `docs/recovery.md`.
+    /// As in `docs/operating/recovery.md`.
     pub(crate) because: &'static str,
 }
 

@@ -1,4 +1,4 @@
-//! Judges transactions, and single reads and writes, at a [`Consistency`] level. `docs/transactions.md` defines
+//! Judges transactions, and single reads and writes, at a [`Consistency`] level. `docs/checking/transactions.md` defines
 //! the levels and the anomalies.
 //!
 //! ```

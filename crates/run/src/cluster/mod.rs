@@ -1,4 +1,4 @@
-//! The cluster file: which programs run, and what may happen to them. `docs/any-program.md` describes it.
+//! The cluster file: which programs run, and what may happen to them. `docs/testing/any-program.md` describes it.
 
 mod check;
 mod draw;

@@ -3,7 +3,7 @@
 //! The faults of a run leave the disk of such a member alone, since most damage would rightly stop it for good,
 //! and the run with it. So copies of its disk are damaged when it is at rest, before a member starts from
 //! them or while it runs. That member has to end with the store of the original. It may give up only where
-//! `docs/recovery.md` says so: on a batch that is too long for the search for a flipped bit, and on a record
+//! `docs/operating/recovery.md` says so: on a batch that is too long for the search for a flipped bit, and on a record
 //! whose value the log no longer has.
 
 use bytes::Bytes;

@@ -236,7 +236,7 @@ impl Snapshots {
         }
     }
 
-    /// A batch is durable: perhaps a transfer can begin that waited for it.
+    /// A batch is durable: a transfer that waited for it begins, or goes on.
     pub(crate) fn begin_fetching(
         &mut self,
         batch: BatchId,
@@ -269,6 +269,12 @@ impl Snapshots {
             return;
         }
         if arriving.last_activity.0 + patience > core.now.0 {
+            return;
+        }
+        if let Stage::Fetching { after: Some(batch), .. } = arriving.stage
+            && !core.consensus.journal.is_durable(batch)
+        {
+            // This member's own disk is slow, not the sender.
             return;
         }
         if let (Source::Offer { retries, .. }, Stage::Fetching { .. }) =

@@ -34,6 +34,14 @@ exceptions! {
     RotNotYetRepaired,
     /// RepairsAlone: neither a checksum nor the log can restore the bytes (`docs/operating/recovery.md`).
     BeyondRepairAlone,
+    /// AsDocumented: while authentication is off, a follower may refuse a renewal by its own, older state.
+    RenewalJudgedLocally,
+    /// AsDocumented: the refusal of a change depends on the leader's log and contacts, which the model lacks.
+    ChangeRefused,
+    /// AsDocumented: the model does not count hashes or bytes under way, so it cannot tell if their queue is full.
+    QueueMayBeFull,
+    /// AsDocumented: a write has waited for its token, and the store may have filled up meanwhile.
+    StoreMayBeFull,
     /// BoundedSteps: the step has work that the store does not divide (`docs/limits.md`).
     IndivisibleWork,
     /// PlaceKept: a client may have deleted a range with the lock's key.

@@ -9,6 +9,7 @@ use quorate_raft::{Change as MemberChange, Configuration, LogIndex, NodeId, Tran
 use super::comparison::expect;
 use super::entries::{Logged, becomes};
 use super::{AsDocumented, Verdict};
+use crate::exceptions::{Exception, Exceptions};
 use crate::invariants::Change;
 use crate::model::validation::{encoded_bytes, validate};
 use crate::model::{Kind, Outcome, Route, needs_space};
@@ -30,10 +31,16 @@ pub(super) struct Answering<'a> {
     pub(super) configuration: &'a Configuration,
     /// Whether the request arrived in the same step.
     pub(super) at_once: bool,
+    pub(super) exceptions: &'a Exceptions,
 }
 
 impl<'a> Answering<'a> {
-    pub(super) fn of(change: &Change<'a>, member: &Member, reply: &Reply) -> Answering<'a> {
+    pub(super) fn of(
+        change: &Change<'a>,
+        member: &Member,
+        reply: &Reply,
+        exceptions: &'a Exceptions,
+    ) -> Answering<'a> {
         let arrived = change.activity.call.as_ref();
         Answering {
             member: change.member,
@@ -42,6 +49,7 @@ impl<'a> Answering<'a> {
             leader: member.view().leader,
             configuration: change.configuration,
             at_once: arrived.is_some_and(|call| std::sync::Arc::ptr_eq(call, &reply.call)),
+            exceptions,
         }
     }
 
@@ -160,11 +168,11 @@ impl AsDocumented {
     fn is_read(&mut self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> bool {
         let kind = Kind::of(&call.request);
         let is_gone = answer == Err(Error::Store(StoreError::LeaseNotFound));
-        // While authentication is off, a follower judges a renewal by its own state before it asks the leader.
         let is_judged_early = kind == Kind::LeaseKeepAlive
             && matches!(answer, Err(Error::Corrupt | Error::Auth(_)))
             && window(call.applied, by.applied).any(|at| !self.model.state(at).auth.enabled);
-        let may_be_stale = call.route == Route::Serializable || is_judged_early;
+        let may_be_stale = call.route == Route::Serializable
+            || by.exceptions.allow(Exception::RenewalJudgedLocally, is_judged_early);
         let first = if may_be_stale { call.applied } else { call.applied.max(call.acknowledged) };
         let mut states = window(first, by.applied);
         let is_answer = |at| agrees(answer, &self.model.answer(at, &call.request));
@@ -216,9 +224,10 @@ impl AsDocumented {
             (request, Ok(body)) => {
                 states.any(|at| at > call.applied && self.is_changed_at(at, request, body))
             }
-            // The invariants of consensus judge these, which depend on the leader's log and contacts.
-            (_, Err(Error::Change(_))) => true,
-            (_, Err(Error::Unhealthy | Error::LearnerNotReady)) => verdicts.any(|it| it.is_ok()),
+            (_, Err(Error::Change(_))) => by.exceptions.allow(Exception::ChangeRefused, true),
+            (_, Err(Error::Unhealthy | Error::LearnerNotReady)) => {
+                by.exceptions.allow(Exception::ChangeRefused, verdicts.any(|it| it.is_ok()))
+            }
             (_, Err(refusal)) => verdicts.any(|it| it == Err(refusal)),
         };
         is_right && admissions.any(|it| it.is_ok())
@@ -274,8 +283,9 @@ impl AsDocumented {
                 let mut limits = self.members.iter().map(|it| {
                     it.config.max_unwritten_bytes.min(it.config.raft.max_uncommitted_bytes)
                 });
-                matches!(kind, Kind::Hash | Kind::HashKv)
-                    || needs_leader && limits.any(|limit| limit < MAX_BACKLOG_BYTES)
+                let may_be_full = matches!(kind, Kind::Hash | Kind::HashKv)
+                    || needs_leader && limits.any(|limit| limit < MAX_BACKLOG_BYTES);
+                by.exceptions.allow(Exception::QueueMayBeFull, may_be_full)
             }
             Error::TooLarge => {
                 call.route == Route::Log && encoded_bytes(&call.request) > config.max_request_bytes
@@ -284,7 +294,11 @@ impl AsDocumented {
                 let has_waited =
                     call.credential.is_some() && !(by.at_once && by.applied == call.applied);
                 needs_space(&call.request)
-                    && (call.is_full || has_waited && config.quota_bytes.is_some())
+                    && (call.is_full
+                        || by.exceptions.allow(
+                            Exception::StoreMayBeFull,
+                            has_waited && config.quota_bytes.is_some(),
+                        ))
             }
             Error::Auth(AuthError::InvalidToken) => self.may_refuse_token(call, by),
             _ => false,

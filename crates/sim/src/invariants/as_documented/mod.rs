@@ -131,7 +131,7 @@ impl AsDocumented {
             self.compare_keys(member, disk, true)?;
         }
         for reply in &activity.replies {
-            self.check_reply(reply, &Answering::of(change, member, reply))?;
+            self.check_reply(reply, &Answering::of(change, member, reply, &run.shadow.exceptions))?;
         }
         if has_applied || !activity.watched.is_empty() {
             self.members[change.member].logged.retain(|entry| entry.index > applied);

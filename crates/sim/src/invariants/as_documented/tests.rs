@@ -59,6 +59,7 @@ impl AsDocumented {
     fn accepts(&mut self, call: &Arc<Call>, outcome: Outcome) -> bool {
         let result = outcome.map(|body| Response { member: RaftId(1), term: Term(1), body });
         let by = Answering {
+            exceptions: &crate::exceptions::Exceptions::default(),
             member: 0,
             applied: self.model.last_index(),
             now: 1,

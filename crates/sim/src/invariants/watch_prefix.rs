@@ -10,9 +10,10 @@ use quorate_mvcc::{
     CancelReason, Event, EventKind, Revision, StreamId, WatchId, WatchNews, WatchRequest,
     WatchResponse,
 };
+use quorate_raft::LogIndex;
 
 use super::{Checked, MemberStep, ensure};
-use crate::model::contains;
+use crate::model::{Model, contains};
 use crate::nodes::MemberNode;
 
 pub(super) const NAME: &str = "WatchPrefix";
@@ -39,10 +40,9 @@ struct Watched {
 }
 
 impl WatchPrefix {
-    /// `truth` has all changes of keys so far, in order.
-    pub(super) fn check(&mut self, step: &MemberStep<'_>, truth: &[Event]) -> Checked {
+    pub(super) fn check(&mut self, step: &MemberStep<'_>, model: &Model) -> Checked {
         let MemberStep { change, node, .. } = *step;
-        let member = change.member;
+        let (member, truth) = (change.member, &model.events);
         if change.booted {
             self.asked.retain(|(of, _), _| *of != member);
             self.watches.retain(|(of, ..), _| *of != member);
@@ -61,7 +61,10 @@ impl WatchPrefix {
             }
         }
         for (stream, response) in &activity.watch_responses {
-            self.check_response(member, *stream, response, truth, change.store.compacted)?;
+            // A step may apply several compactions, and answer between them.
+            let applied = change.before.applied.0..=change.after.applied.0;
+            let compacted: Vec<_> = applied.map(|at| model.state(LogIndex(at)).compacted).collect();
+            self.check_response(member, *stream, response, truth, &compacted)?;
         }
         let is_news =
             !activity.watch_responses.is_empty() || change.after.applied != change.before.applied;
@@ -74,7 +77,7 @@ impl WatchPrefix {
         stream: StreamId,
         response: &WatchResponse,
         truth: &[Event],
-        compacted: Revision,
+        compacted: &[Revision],
     ) -> Checked {
         if response.news == WatchNews::Created {
             let asked = self.asked.get_mut(&(member, stream)).and_then(VecDeque::pop_front);
@@ -149,7 +152,7 @@ impl Watched {
         &mut self,
         response: &WatchResponse,
         truth: &[Event],
-        compacted: Revision,
+        compacted: &[Revision],
         who: &dyn Fn() -> String,
     ) -> Checked {
         match &response.news {
@@ -172,7 +175,8 @@ impl Watched {
                 let mut expected: Vec<_> = self.expected(truth, last).cloned().collect();
                 let keeps = self.request.prev_kv;
                 for (told, expected) in told.iter().zip(&mut expected) {
-                    let may_lack = told.kv.mod_revision <= compacted && told.prev_kv.is_none();
+                    let may_lack =
+                        Some(&told.kv.mod_revision) <= compacted.last() && told.prev_kv.is_none();
                     if !keeps || may_lack {
                         expected.prev_kv = None;
                     }
@@ -200,12 +204,13 @@ impl Watched {
                 self.next = self.next.max(through.next());
             }
             WatchNews::Canceled(CancelReason::Compacted(oldest)) => {
-                ensure(self.next < *oldest && *oldest == compacted, NAME, || {
+                ensure(self.next < *oldest && compacted.contains(oldest), NAME, || {
                     format!(
                         "{} that revision {oldest} is the oldest, where it needs revision {} and \
-                         {compacted} was compacted",
+                         {} was compacted",
                         who(),
-                        self.next
+                        self.next,
+                        compacted.last().copied().unwrap_or_default()
                     )
                 })?;
             }
@@ -274,7 +279,7 @@ mod tests {
         watches.asked.entry((0, STREAM)).or_default().push_back(request);
         for news in [WatchNews::Created].into_iter().chain(news) {
             let response = WatchResponse { watch: WatchId(1), revision: Revision(5), news };
-            let heard = watches.check_response(0, STREAM, &response, &truth(), Revision(2));
+            let heard = watches.check_response(0, STREAM, &response, &truth(), &[Revision(2)]);
             heard.map_err(|violation| violation.message)?;
         }
         Ok(())
@@ -290,6 +295,8 @@ mod tests {
         assert_eq!(judge([events(&all.concat())]), Ok(()));
         let canceled = WatchNews::Canceled(CancelReason::Compacted(Revision(2)));
         assert!(judge([canceled]).is_err(), "it needs nothing that was compacted");
+        let canceled = WatchNews::Canceled(CancelReason::Compacted(Revision(3)));
+        assert!(judge([canceled]).is_err(), "there was no such compaction");
     }
 
     #[test]

@@ -70,7 +70,7 @@ struct MemberRecord {
 impl Invariant for AsDocumented {
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         self.judge(step, run).map_err(|wrong| violation(run.step.node, &wrong))?;
-        self.watch_prefix.check(step, &self.model.events)
+        self.watch_prefix.check(step, &self.model)
     }
 
     fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use quorate_member::Time;
 use tokio::sync::oneshot;
 pub(crate) use tokio::task::spawn_blocking;
+use tracing::dispatcher;
+use tracing::subscriber::NoSubscriber;
 
 use crate::threads::{self, Thread};
 
@@ -70,9 +72,12 @@ impl Spawner {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (alive, dropped) = oneshot::channel();
         let spawner = Spawner { runtime: runtime.handle().clone(), _alive: Arc::new(alive) };
-        std::thread::Builder::new()
-            .name(name.to_owned())
-            .spawn(move || runtime.block_on(dropped))?;
+        // The tasks log where their starter does, which may have a subscriber for its thread alone.
+        let log = dispatcher::get_default(|log| (!log.is::<NoSubscriber>()).then(|| log.clone()));
+        std::thread::Builder::new().name(name.to_owned()).spawn(move || {
+            let _guard = log.as_ref().map(dispatcher::set_default);
+            runtime.block_on(dropped)
+        })?;
         Ok(spawner)
     }
 

@@ -4,8 +4,8 @@
 use quorate_member::Config;
 
 use super::{FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule};
+use crate::engine::quantity::Within;
 use crate::engine::{Nanos, NodeId, NoiseSeed, Stream};
-use crate::scenario::Within;
 
 /// The share of runs whose members are tuned, and the share of a tuned member's settings that are drawn.
 const TUNED_SHARE: u32 = 500_000;

@@ -40,8 +40,9 @@ pub(crate) fn build(tree: &Path, work: &Path, cpu: &str) -> Result<PathBuf, Erro
         let flags = format!("-Ctarget-cpu={cpu}\x1f-Cprofile-{step}={}", counts.display());
         let status = cargo::cargo()
             .args(cargo::PROGRAM)
+            .args(["--config", "xtask/pgo.toml", "--profile", "campaigns"])
             // With a target, build scripts and macros are compiled without these flags.
-            .args(["--profile", "campaigns", "--target", &host])
+            .args(["--target", &host])
             .current_dir(tree)
             .env("CARGO_TARGET_DIR", work)
             .env("CARGO_ENCODED_RUSTFLAGS", flags)

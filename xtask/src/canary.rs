@@ -7,7 +7,7 @@ use diffy::patch_set::{FileOperation, ParseOptions, PatchKind, PatchSet};
 use diffy::{Hunk, Line};
 
 use crate::Error;
-use crate::tree::{self, Files};
+use crate::source_tree::{self, Files};
 
 /// One file of `canaries/`.
 #[derive(Clone, Debug, Default)]
@@ -36,7 +36,7 @@ pub(crate) struct Canary {
 /// The canaries and the independent mistakes, by name: the patches in `canaries/` and its folders.
 pub(crate) fn load_all(root: &Path) -> Result<Vec<Canary>, Error> {
     let (folder, mut all) = (root.join("canaries"), Vec::new());
-    for file in tree::walk(&folder)? {
+    for file in source_tree::walk(&folder)? {
         if let Some(stem) = file.strip_suffix(".patch") {
             let path = folder.join(&file);
             let text = std::fs::read_to_string(&path).map_err(Error::io("read", &path))?;

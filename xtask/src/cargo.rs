@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// Only the hunts of the server's canaries spend time in these, and optimising them would take a third of the build.
-const IDLE: [&str; 2] = ["quorate-server", "quorate-cli"];
+const UNOPTIMISED_CRATES: [&str; 2] = ["quorate-server", "quorate-cli"];
 /// The arguments with which cargo builds the program.
 pub(crate) const PROGRAM: [&str; 5] = ["build", "--package", "quorate-cli", "--bin", "quorate"];
 
@@ -19,7 +19,7 @@ pub(crate) fn in_copy(root: &Path, work: &Path, arguments: &[&str]) -> Command {
     command
         .args(arguments)
         .arg("--release")
-        .args(IDLE.iter().flat_map(|package| optimised(package, 0)))
+        .args(UNOPTIMISED_CRATES.iter().flat_map(|package| optimised(package, 0)))
         .current_dir(work.join("tree"))
         .env("CARGO_TARGET_DIR", work)
         // So cargo compiles the dependencies once, for the working tree and for this one.

@@ -11,8 +11,10 @@ use clap::Args;
 
 use crate::canary::{self, Canary};
 use crate::hunt::Campaign;
-use crate::timed::{Hunter, Limits, Symptom};
-use crate::{Error, Program, in_parallel, planted, record, root, scenarios, tree};
+use crate::timed_hunt::{Hunter, Limits, Symptom};
+use crate::{
+    Error, Program, in_parallel, plant_canaries, root, scenarios, source_tree, track_record,
+};
 
 /// `--record` writes everything between this line of the page and the end.
 const BEGIN: &str = "<!-- written by `xtask independent --record` -->\n";
@@ -54,10 +56,16 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let all = load(&root, &known)?;
     let mut chosen = canary::choose(&all, &options.names)?;
     chosen.retain(|mistake| !options.new || !known.contains_key(&mistake.name));
-    let scenarios = scenarios(&tree::tracked(&root)?);
+    let scenarios = scenarios(&source_tree::tracked(&root)?);
     let build = if options.pgo { Program::build_for_campaigns } else { Program::build };
     let Program { binary, tree, out } = build(&root)?;
-    let hunter = Hunter { binary, tree, out, choice: planted::CHOICE, limits: options.limits };
+    let hunter = Hunter {
+        binary,
+        tree,
+        out,
+        choice: plant_canaries::CHOICE_VARIABLE,
+        limits: options.limits,
+    };
     let rows = Mutex::new(known);
     let missed = Mutex::new(0);
     in_parallel(options.limits.jobs, &chosen, |canary| {
@@ -116,7 +124,7 @@ impl Row {
 
 /// The rows of the page, by mistake.
 pub(crate) fn read(page: &Path) -> Result<BTreeMap<String, Row>, Error> {
-    let text = record::table(page, BEGIN)?;
+    let text = track_record::table(page, BEGIN)?;
     let rows = text.lines().filter_map(|line| {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
         let ["", _, mistake, by, runs, now_by, now_runs, cpu, ""] = cells[..] else { return None };
@@ -134,7 +142,7 @@ pub(crate) fn write(
     all: &[Canary],
     rows: &BTreeMap<String, Row>,
 ) -> Result<(), Error> {
-    record::replace(page, BEGIN, &table(all, rows))
+    track_record::replace(page, BEGIN, &table(all, rows))
 }
 
 fn table(all: &[Canary], rows: &BTreeMap<String, Row>) -> String {

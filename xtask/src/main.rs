@@ -1,4 +1,4 @@
-//! Development chores, `cargo run --release -p xtask -- …`.
+//! Development tasks, `cargo run --release -p xtask -- …`.
 //!
 //! `dist` builds the packages that people install, and `pgo` the program for long campaigns. The others plant
 //! mistakes in a copy of the code:
@@ -11,23 +11,23 @@
     clippy::disallowed_methods,
     clippy::print_stdout,
     clippy::print_stderr,
-    reason = "a chore reads and writes files, starts cargo, and prints to a terminal"
+    reason = "a task reads and writes files, starts cargo, and prints to a terminal"
 )]
 
 mod canary;
 mod cargo;
-mod causes;
-mod confined;
 mod dist;
 mod hunt;
 mod independent;
 mod models;
 mod mutants;
 mod pgo;
-mod planted;
-mod record;
-mod timed;
-mod tree;
+mod plant_canaries;
+mod report_quality;
+mod resource_limits;
+mod source_tree;
+mod timed_hunt;
+mod track_record;
 
 #[cfg(test)]
 mod tests;
@@ -43,16 +43,16 @@ use clap::{Args, Parser};
 
 use canary::Canary;
 use hunt::{Answer, Campaign};
-use record::{Measured, Record};
+use track_record::{Measured, Record};
 
-/// Chores of quorate's developers.
+/// Tasks of quorate's developers.
 #[derive(Parser)]
-enum Chore {
+enum Task {
     /// Plants each mistake of canaries/ in a copy of the code and requires that it is reported
     Canaries(Options),
     /// Measures how small the canaries' shrunk schedules are, and whether their reports name a step that the
     /// patch changes
-    Causes(causes::Options),
+    Causes(report_quality::Options),
     /// Requires that searches of the models find the mistakes of the specification, and the canaries
     /// that name a model
     Models {
@@ -97,7 +97,7 @@ struct Options {
     server: bool,
 }
 
-/// Why a chore could not judge a canary. Such a canary counts as not caught.
+/// Why a task could not judge a canary. Such a canary counts as not caught.
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error("{doing} {}: {source}", path.display())]
@@ -166,14 +166,14 @@ fn keep_shard(chosen: &mut Vec<Canary>, (part, parts): (usize, usize)) {
 }
 
 fn main() -> ExitCode {
-    let outcome = match Chore::parse() {
-        Chore::Canaries(options) => canaries(&options),
-        Chore::Causes(options) => causes::run(&options),
-        Chore::Models { record } => models(record),
-        Chore::Independent(options) => independent::run(&options),
-        Chore::Mutants(options) => mutants::run(&options),
-        Chore::Dist(options) => dist::run(&options),
-        Chore::Pgo(options) => pgo::run(&options),
+    let outcome = match Task::parse() {
+        Task::Canaries(options) => canaries(&options),
+        Task::Causes(options) => report_quality::run(&options),
+        Task::Models { record } => models(record),
+        Task::Independent(options) => independent::run(&options),
+        Task::Mutants(options) => mutants::run(&options),
+        Task::Dist(options) => dist::run(&options),
+        Task::Pgo(options) => pgo::run(&options),
     };
     match outcome {
         Ok(true) => ExitCode::SUCCESS,
@@ -195,7 +195,7 @@ fn canaries(options: &Options) -> Result<bool, Error> {
     chosen.retain(|canary| !options.names.is_empty() || canary.is_of_server() == options.server);
     // The track record is that of the simulator.
     let all: Vec<_> = planted.iter().filter(|canary| !canary.is_of_server()).cloned().collect();
-    let known = record::read(&page)?;
+    let known = track_record::read(&page)?;
     let row = |canary: &Canary| known.get(&canary.name);
     if options.quick {
         chosen.retain(|canary| canary.is_control() || row(canary).is_some_and(Measured::is_quick));
@@ -211,14 +211,14 @@ fn canaries(options: &Options) -> Result<bool, Error> {
         println!("{}", row.in_words(canary, &campaigns));
         measured.insert(canary.name.clone(), row);
         if options.record {
-            let mut record = record::read(&page)?;
+            let mut record = track_record::read(&page)?;
             record.extend(measured.clone());
-            record::write(&page, &all, &record)?;
+            track_record::write(&page, &all, &record)?;
         }
         Ok(())
     })?;
     let measured = measured.into_inner().unwrap_or_else(PoisonError::into_inner);
-    println!("{}", record::summary(&chosen, &measured));
+    println!("{}", track_record::summary(&chosen, &measured));
     Ok(measured.values().all(Measured::is_well))
 }
 
@@ -263,7 +263,7 @@ fn models(is_recorded: bool) -> Result<bool, Error> {
 }
 
 /// The names of the shipped scenarios.
-fn scenarios(files: &tree::Files) -> Vec<String> {
+fn scenarios(files: &source_tree::Files) -> Vec<String> {
     let names = files.keys().filter_map(|file| file.strip_prefix("sim-scenarios/"));
     let names =
         names.filter(|name| !name.contains('/')).filter_map(|name| name.strip_suffix(".toml"));
@@ -277,7 +277,7 @@ fn root() -> PathBuf {
 }
 
 /// A change of the files of a copy.
-type Edit = fn(&mut tree::Files) -> Result<(), Error>;
+type Edit = fn(&mut source_tree::Files) -> Result<(), Error>;
 
 /// `quorate` with all canaries and independent mistakes in it.
 struct Program {
@@ -312,13 +312,13 @@ impl Program {
     fn plant(root: &Path, edit: Edit) -> Result<(PathBuf, PathBuf), Error> {
         let work = root.join("target").join("canaries");
         let tree = work.join("tree");
-        let mut files = tree::tracked(root)?;
+        let mut files = source_tree::tracked(root)?;
         let canaries = canary::load_all(root)?;
         canary::refuse_repeats(&canaries, &files)?;
-        planted::plant(&mut files, &canaries)?;
+        plant_canaries::plant(&mut files, &canaries)?;
         edit(&mut files)?;
-        tree::rename_versions(&mut files, "canaries");
-        tree::write(&tree, &files)?;
+        source_tree::rename_versions(&mut files, "canaries");
+        source_tree::write(&tree, &files)?;
         println!("builds quorate with {} mistakes in it", canaries.len());
         Ok((work, tree))
     }
@@ -337,7 +337,7 @@ impl Program {
         let output = Command::new(&self.binary)
             .args(arguments)
             .current_dir(&self.tree)
-            .env(planted::CHOICE, canary.map_or("", |canary| &canary.name))
+            .env(plant_canaries::CHOICE_VARIABLE, canary.map_or("", |canary| &canary.name))
             .output()
             .map_err(Error::io("start", &self.binary))?;
         Ok(Answer {

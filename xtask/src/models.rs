@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::canary::Canary;
 use crate::hunt::{self, Quorate};
-use crate::{Error, record};
+use crate::{Error, track_record};
 
 /// `--record` writes everything between this line of the page and the end.
 const BEGIN: &str = "<!-- written by `xtask models --record` -->\n";
@@ -16,19 +16,19 @@ const BEGIN: &str = "<!-- written by `xtask models --record` -->\n";
 pub(crate) struct Search<'a> {
     /// The canary with the mistake; without one, the mistake is in the specification.
     pub(crate) canary: Option<&'a Canary>,
-    /// Of `quorate model`.
+    /// The arguments of `quorate model`.
     arguments: Vec<String>,
 }
 
 /// The result of a search.
-pub(crate) struct Found {
+pub(crate) struct SearchResult {
     /// The violated properties; none if the search found nothing.
     violated: Vec<String>,
     /// Number of steps to the violation.
     steps: usize,
     /// Number of different states until then; for walks, of all states.
     states: u64,
-    /// In hundredths of a second.
+    /// The processor time, in hundredths of a second.
     took: u64,
 }
 
@@ -59,7 +59,7 @@ pub(crate) fn searches<'a>(
 
 impl Search<'_> {
     /// Searches for at most five minutes.
-    pub(crate) fn run(&self, quorate: Quorate<'_>) -> Result<Found, Error> {
+    pub(crate) fn run(&self, quorate: Quorate<'_>) -> Result<SearchResult, Error> {
         let mut arguments = vec!["model".to_owned()];
         arguments.extend(self.arguments.iter().cloned());
         arguments.extend(["--for", "5m", "--format", "json"].map(str::to_owned));
@@ -75,7 +75,7 @@ impl Search<'_> {
             properties.filter(|property| property["verdict"] == "violated").collect();
         // The path also has the initial state and the last one.
         let path = violated.first().and_then(|property| property["path"].as_array());
-        Ok(Found {
+        Ok(SearchResult {
             violated: violated
                 .iter()
                 .filter_map(|property| property["name"].as_str().map(str::to_owned))
@@ -86,8 +86,8 @@ impl Search<'_> {
         })
     }
 
-    /// The row of the table, which the chore also prints.
-    pub(crate) fn row(&self, found: &Found) -> String {
+    /// The row of the table, which the task also prints.
+    pub(crate) fn row(&self, found: &SearchResult) -> String {
         let mistake = match self.canary {
             Some(canary) => format!("{} (`{}`)", canary.mistake.trim_end_matches('.'), canary.name),
             None => {
@@ -95,7 +95,7 @@ impl Search<'_> {
                 format!("`{mistake}`, in the specification")
             }
         };
-        let Found { violated, steps, states, took } = found;
+        let SearchResult { violated, steps, states, took } = found;
         let violated = if violated.is_empty() { "NOTHING".to_owned() } else { violated.join(", ") };
         let (seconds, hundredths) = (took / 100, took % 100);
         let command = self.arguments.join(" ");
@@ -105,7 +105,7 @@ impl Search<'_> {
     }
 }
 
-impl Found {
+impl SearchResult {
     pub(crate) fn is_well(&self) -> bool {
         !self.violated.is_empty()
     }
@@ -116,5 +116,5 @@ pub(crate) fn write(page: &Path, rows: &[String]) -> Result<(), Error> {
     let head = "| mistake | `quorate model …` | violated | steps | states | seconds |\n\
                 | --- | --- | --- | ---: | ---: | ---: |";
     let table = format!("{head}\n{}\n\n", rows.join("\n"));
-    record::replace(page, BEGIN, &table)
+    track_record::replace(page, BEGIN, &table)
 }

@@ -6,9 +6,9 @@ mod equivalent;
 mod hunting;
 mod report;
 mod rules;
+mod run_tests;
 mod selection;
 mod switches;
-mod testing;
 
 #[cfg(test)]
 mod tests;
@@ -19,13 +19,13 @@ use std::sync::{Mutex, PoisonError};
 
 use clap::Args;
 
-use crate::timed::{Hunter, Limits};
-use crate::tree::{self, Files};
+use crate::source_tree::{self, Files};
+use crate::timed_hunt::{Hunter, Limits};
 use crate::{Error, in_parallel, root, scenarios};
-use hunting::{Fate, Original};
+use hunting::{Original, Outcome};
 use report::Format;
 use rules::Mutant;
-use testing::Tests;
+use run_tests::Tests;
 
 /// The crates whose code is changed.
 const CORE: [&str; 5] = ["auth", "member", "mvcc", "raft", "wal"];
@@ -57,7 +57,7 @@ pub(crate) struct Options {
 /// Builds the code with many mutants in it, and hunts one after the other. True if none survived.
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let root = root();
-    let files = tree::tracked(&root)?;
+    let files = source_tree::tracked(&root)?;
     let mutants = of_core(&files)?;
     let chosen = choose(&root, &mutants, options)?;
     if chosen.is_empty() {
@@ -78,18 +78,19 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     std::fs::create_dir_all(&out).map_err(Error::io("create", &out))?;
     let tests = options.tests.then(|| Tests::build(&root, &work, out.clone())).transpose()?;
     let (binary, tree) = (work.join("release/quorate"), work.join("tree"));
-    let hunter = Hunter { binary, tree, out, choice: switches::CHOICE, limits: options.limits };
+    let hunter =
+        Hunter { binary, tree, out, choice: switches::CHOICE_VARIABLE, limits: options.limits };
     let original = Original::measure(&hunter, &scenarios(&files))?;
     let judged = Mutex::new(Vec::new());
     in_parallel(options.limits.jobs, &sample, |&number| {
-        let mut fate = hunting::hunt(&hunter, number, &original)?;
-        if let Some(tests) = tests.as_ref().filter(|_| !fate.is_caught())
+        let mut outcome = hunting::hunt(&hunter, number, &original)?;
+        if let Some(tests) = tests.as_ref().filter(|_| !outcome.is_caught())
             && let Some(test) = tests.first_failure(number, &mutants[number].file)?
         {
-            fate = Fate::FailsTest { test, is_reached: fate != Fate::NotReached };
+            outcome = Outcome::FailsTest { test, is_reached: outcome != Outcome::NotReached };
         }
-        println!("{}", report::line(number, &mutants[number], &fate, options.format));
-        judged.lock().unwrap_or_else(PoisonError::into_inner).push((number, fate));
+        println!("{}", report::line(number, &mutants[number], &outcome, options.format));
+        judged.lock().unwrap_or_else(PoisonError::into_inner).push((number, outcome));
         Ok(())
     })?;
     let mut judged = judged.into_inner().unwrap_or_else(PoisonError::into_inner);

@@ -34,7 +34,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
 
 /// Builds the code in `tree` into the folder `work`, and returns the program.
 pub(crate) fn build(tree: &Path, work: &Path, cpu: &str) -> Result<PathBuf, Error> {
-    let host = rustc_says("host-tuple")?;
+    let host = rustc_print("host-tuple")?;
     let merger = profdata(&host)?;
     let compile = |step: &str, counts: &Path| -> Result<PathBuf, Error> {
         let flags = format!("-Ctarget-cpu={cpu}\x1f-Cprofile-{step}={}", counts.display());
@@ -89,12 +89,12 @@ fn merge(merger: &Path, counts: &Path) -> Result<PathBuf, Error> {
 
 /// LLVM's program that merges counts: rustup's, or else the one in the `PATH`.
 fn profdata(host: &str) -> Result<PathBuf, Error> {
-    let of_rustup = format!("{}/lib/rustlib/{host}/bin/llvm-profdata", rustc_says("sysroot")?);
+    let of_rustup = format!("{}/lib/rustlib/{host}/bin/llvm-profdata", rustc_print("sysroot")?);
     let runs = |program: &PathBuf| called(Command::new(program).arg("--version")).is_ok();
     [of_rustup.into(), "llvm-profdata".into()].into_iter().find(runs).ok_or(Error::NoProfdata)
 }
 
-fn rustc_says(what: &str) -> Result<String, Error> {
+fn rustc_print(what: &str) -> Result<String, Error> {
     let said = called(Command::new("rustc").args(["--print", what]))?;
     Ok(String::from_utf8_lossy(&said).trim().to_owned())
 }

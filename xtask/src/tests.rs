@@ -4,9 +4,9 @@ use std::path::Path;
 
 use crate::canary::{self, Canary};
 use crate::hunt::{Answer, Campaign, hunt};
-use crate::record::{self, Measured, Record};
-use crate::tree::{self, Files};
-use crate::{Error, independent, planted};
+use crate::source_tree::{self, Files};
+use crate::track_record::{self, Measured, Record};
+use crate::{Error, independent, plant_canaries};
 
 const PATCH: &str = "\
 part: elections
@@ -117,7 +117,7 @@ fn writing_a_tree_removes_stray_files_and_leaves_equal_ones_untouched() {
     let root = folder.path();
     let mut tree = files("begin\n");
     tree.insert("Cargo.toml".to_owned(), b"[package]\n".to_vec());
-    tree::write(root, &tree).expect("the tree is written");
+    source_tree::write(root, &tree).expect("the tree is written");
     let stamp = |name: &str| {
         let data = std::fs::metadata(root.join(name)).expect("the file exists");
         data.modified().expect("files have time stamps")
@@ -125,12 +125,12 @@ fn writing_a_tree_removes_stray_files_and_leaves_equal_ones_untouched() {
     let before = (stamp("Cargo.toml"), stamp("vote/src/vote.rs"));
     std::fs::write(root.join("vote/src/stray.rs"), "stray").expect("a file is written");
     tree.insert("vote/src/vote.rs".to_owned(), b"answer\n".to_vec());
-    tree::write(root, &tree).expect("the tree is written again");
+    source_tree::write(root, &tree).expect("the tree is written again");
     assert_eq!(stamp("Cargo.toml"), before.0, "an equal file is not touched");
     assert_ne!(stamp("vote/src/vote.rs"), before.1, "a changed file is newer");
     assert!(!root.join("vote/src/stray.rs").exists(), "a stray file is removed");
     // Outside of any repository the files are found by walking.
-    assert_eq!(tree::tracked(root).expect("the tree is read"), tree);
+    assert_eq!(source_tree::tracked(root).expect("the tree is read"), tree);
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn planting_puts_the_canaries_bodies_beside_the_original() {
     let late =
         PATCH.replace("     begin();\n-    persist();\n", "-    begin();\n     persist();\n");
     let late = Canary::parse("late", &late).expect("in good form");
-    planted::plant(&mut tree, &[canary(), late]).expect("both fit");
+    plant_canaries::plant(&mut tree, &[canary(), late]).expect("both fit");
     let merged = "fn vote() { \
         if crate::is_planted(0) {\n    begin();\n    answer();\n} \
         else if crate::is_planted(1) {\n    persist();\n    answer();\n} \
@@ -156,7 +156,8 @@ fn a_canary_that_changes_more_than_bodies_is_refused() {
     let patch =
         format!("{header}@@ -1,2 +1,2 @@\n-fn vote() {{\n+fn vote(_: u8) {{\n     begin();\n");
     let wrong = Canary::parse("vote", &patch).expect("in good form");
-    let error = planted::plant(&mut files(VOTE), &[wrong]).expect_err("a signature is changed");
+    let error =
+        plant_canaries::plant(&mut files(VOTE), &[wrong]).expect_err("a signature is changed");
     assert!(error.to_string().contains("more than the bodies of functions"), "{error}");
 }
 
@@ -302,8 +303,8 @@ fn writing_the_record_keeps_earlier_measurements_and_the_text_around_the_table()
     let measured = Measured::new(&canaries[0], &[report(40), report(1), report(7)]);
     assert_eq!((measured.runs, measured.cpu, measured.well), ((7, 40), (150, 150), (3, 3)));
     let record = Record::from([("vote".to_owned(), measured)]);
-    record::write(&page, &canaries, &record).expect("the page has a place for it");
-    assert_eq!(record::read(&page).expect("it is there"), record);
+    track_record::write(&page, &canaries, &record).expect("the page has a place for it");
+    assert_eq!(track_record::read(&page).expect("it is there"), record);
     let text = std::fs::read_to_string(&page).expect("the page is there");
     let row = "| `vote` | A vote is answered before it is written | a tired person | ElectionSafety \
                | swarm | 3 of 3 | 7 (40) | 1.50 (1.50) |\n";
@@ -333,7 +334,8 @@ fn patches_are_found_in_any_folder_and_refused_if_they_repeat_another() {
     let check = |file: &str, text: &str| {
         let root = tempfile::tempdir().expect("a temporary folder");
         let patches = [("vote.patch".to_owned(), PATCH.into()), (file.to_owned(), text.into())];
-        tree::write(&root.path().join("canaries"), &patches.into()).expect("they are written");
+        source_tree::write(&root.path().join("canaries"), &patches.into())
+            .expect("they are written");
         let all = canary::load_all(root.path()).expect("both are in good form");
         canary::refuse_repeats(&all, &files(VOTE)).map_err(|error| error.to_string())
     };
@@ -349,22 +351,22 @@ fn patches_are_found_in_any_folder_and_refused_if_they_repeat_another() {
 #[test]
 fn every_canary_of_the_project_is_in_good_form_and_can_be_planted() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the project");
-    let tree = tree::tracked(root).expect("the tree is readable");
+    let tree = source_tree::tracked(root).expect("the tree is readable");
     let canaries = canary::load_all(root).expect("all are in good form");
     let stale = |canary: &Canary| canary.apply(&tree).err();
     let wrong: Vec<String> =
         canaries.iter().filter_map(stale).map(|error| error.to_string()).collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     canary::refuse_repeats(&canaries, &tree).unwrap_or_else(|error| panic!("{error}"));
-    planted::plant(&mut tree.clone(), &canaries).unwrap_or_else(|error| panic!("{error}"));
+    plant_canaries::plant(&mut tree.clone(), &canaries).unwrap_or_else(|error| panic!("{error}"));
 }
 
 #[test]
 fn the_engine_has_the_places_at_which_a_mistake_can_be_stopped() {
-    let mut tree = tree::tracked(&crate::root()).expect("the tree is readable");
+    let mut tree = source_tree::tracked(&crate::root()).expect("the tree is readable");
     let canaries = canary::load(&crate::root()).expect("all are in good form");
-    planted::plant(&mut tree, &canaries[..1]).expect("it fits");
-    crate::causes::count_steps(&mut tree).expect("the engine is as expected");
+    plant_canaries::plant(&mut tree, &canaries[..1]).expect("it fits");
+    crate::report_quality::count_steps(&mut tree).expect("the engine is as expected");
     let asks = |content: &&Vec<u8>| String::from_utf8_lossy(content).contains("steps::is_early()");
     let crates = tree.iter().filter(|(name, _)| name.starts_with("crates/"));
     assert!(crates.map(|(_, content)| content).any(|content| asks(&content)));
@@ -379,7 +381,7 @@ fn packages_of_a_changed_tree_have_versions_of_their_own() {
     let mut tree = Files::new();
     tree.insert("Cargo.toml".to_owned(), manifest.into());
     tree.insert("Cargo.lock".to_owned(), lock.into());
-    tree::rename_versions(&mut tree, "mutants");
+    source_tree::rename_versions(&mut tree, "mutants");
     let changed =
         |text: &str, before: &str| text.replacen(before, "version = \"0.1.0+mutants\"\n", 1);
     assert_eq!(tree["Cargo.toml"], changed(manifest, "version = \"0.1.0\"\n").into_bytes());

@@ -4,7 +4,7 @@
 //! files.
 //!
 //! `cargo run --manifest-path xtask/protobuf/Cargo.toml`
-#![expect(clippy::disallowed_methods, reason = "a chore writes files")]
+#![expect(clippy::disallowed_methods, reason = "a task writes files")]
 
 use std::error::Error;
 use std::fs;

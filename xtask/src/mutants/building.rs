@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::rules::Mutant;
 use super::switches::{self, Switched};
-use crate::tree::{self, Files};
+use crate::source_tree::{self, Files};
 use crate::{Error, cargo};
 
 /// The optimisation levels of the crates that cargo rebuilds when the core changes. Higher ones would take
@@ -42,8 +42,8 @@ pub(crate) fn build(
     loop {
         eprintln!("builds quorate with {} mutants in it", numbers.len());
         let (mut tree, switched) = plant(files, mutants, &numbers);
-        tree::rename_versions(&mut tree, "mutants");
-        tree::write(&work.join("tree"), &tree)?;
+        source_tree::rename_versions(&mut tree, "mutants");
+        source_tree::write(&work.join("tree"), &tree)?;
         let output = self::cargo(root, work, &cargo::PROGRAM)
             // So one build finds the errors of all crates.
             .args(["--message-format", "json", "--keep-going"])
@@ -66,7 +66,7 @@ pub(crate) fn build(
 }
 
 /// A build that has failed for these reasons.
-pub(super) fn failure(errors: &[Complaint]) -> Error {
+pub(super) fn failure(errors: &[CompileError]) -> Error {
     let said: Vec<&str> = errors.iter().map(|error| error.text.as_str()).collect();
     Error::Build(format!(": {}", said.join("\n")))
 }
@@ -105,13 +105,13 @@ fn plant(
 }
 
 /// An error of the compiler.
-pub(crate) struct Complaint {
+pub(crate) struct CompileError {
     text: String,
     /// The places in the error message, by file.
     places: BTreeMap<String, Vec<Range<usize>>>,
 }
 
-impl Complaint {
+impl CompileError {
     pub(crate) fn blamed(&self, switched: &BTreeMap<String, Switched>) -> Vec<usize> {
         let files =
             self.places.iter().filter_map(|(file, places)| Some((switched.get(file)?, places)));
@@ -120,7 +120,7 @@ impl Complaint {
 }
 
 /// The errors among the lines that cargo prints.
-pub(crate) fn errors(lines: &str) -> Vec<Complaint> {
+pub(crate) fn errors(lines: &str) -> Vec<CompileError> {
     let messages = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let errors = messages.filter(|line| line["message"]["level"] == "error");
     errors
@@ -133,7 +133,7 @@ pub(crate) fn errors(lines: &str) -> Vec<Complaint> {
                 places.entry(file).or_default().push(byte("byte_start")..byte("byte_end"));
             }
             let text = message["rendered"].as_str().unwrap_or_default().to_owned();
-            Complaint { text, places }
+            CompileError { text, places }
         })
         .collect()
 }

@@ -12,7 +12,7 @@ const FILE: &str = "canaries/equivalent.toml";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Page {
+struct EquivalentsFile {
     #[serde(default)]
     mutant: Vec<Equivalent>,
 }
@@ -24,7 +24,7 @@ pub(crate) struct Equivalent {
     pub(crate) file: String,
     pub(crate) function: String,
     pub(crate) change: String,
-    /// For people.
+    /// Only readers of the file use the reason.
     #[expect(dead_code, reason = "it has to be there")]
     reason: String,
 }
@@ -43,6 +43,7 @@ pub(crate) fn load(root: &Path) -> Result<Vec<Equivalent>, Error> {
 }
 
 pub(crate) fn parse(text: &str) -> Result<Vec<Equivalent>, Error> {
-    let page: Page = toml::from_str(text).map_err(|error| Error::Equivalent(error.to_string()))?;
+    let page: EquivalentsFile =
+        toml::from_str(text).map_err(|error| Error::Equivalent(error.to_string()))?;
     Ok(page.mutant)
 }

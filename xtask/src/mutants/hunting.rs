@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::switches::REACHED;
 use crate::Error;
 use crate::hunt::Campaign;
-use crate::timed::{self, Hunter, Symptom};
+use crate::timed_hunt::{self, Hunter, Symptom};
 
 /// A mutant prevents a mark if it never reaches it, and the original does in this many of the same runs.
 const MIN_RUNS_WITH_MARK: usize = 10;
 
 /// The result of a hunt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum Outcome {
     /// The campaign reported a violation.
     Caught { violation: String, scenario: String, runs: u64 },
     /// No run reached a required mark that the original reaches often.
@@ -49,7 +49,7 @@ impl Original {
             for scenario in scenarios {
                 std::fs::write(&notes, "").map_err(Error::io("write", &notes))?;
                 let (variable, alone) = (Some((REACHED, &*path)), std::slice::from_ref(scenario));
-                timed::passes(hunter.run(
+                timed_hunt::passes(hunter.run(
                     "original",
                     variable,
                     alone,
@@ -79,8 +79,8 @@ impl Original {
 }
 
 /// Hunts the mutant of this number.
-pub(crate) fn hunt(hunter: &Hunter, number: usize, original: &Original) -> Result<Fate, Error> {
-    let Some(scenarios) = original.reached.get(&number) else { return Ok(Fate::NotReached) };
+pub(crate) fn hunt(hunter: &Hunter, number: usize, original: &Original) -> Result<Outcome, Error> {
+    let Some(scenarios) = original.reached.get(&number) else { return Ok(Outcome::NotReached) };
     let scenarios = Vec::from_iter(scenarios.iter().cloned());
     let prevented = |campaign: &Campaign| original.prevented(campaign, &scenarios);
     let (symptom, campaign) =
@@ -88,11 +88,11 @@ pub(crate) fn hunt(hunter: &Hunter, number: usize, original: &Original) -> Resul
     let runs = campaign.runs;
     Ok(match symptom {
         Some(Symptom::Reported(report)) => {
-            Fate::Caught { violation: report.violation, scenario: report.scenario, runs }
+            Outcome::Caught { violation: report.violation, scenario: report.scenario, runs }
         }
-        Some(Symptom::Hung) => Fate::Hung,
-        Some(Symptom::Died(how)) => Fate::Died(how),
+        Some(Symptom::Hung) => Outcome::Hung,
+        Some(Symptom::Died(how)) => Outcome::Died(how),
         None => prevented(&campaign)
-            .map_or(Fate::Survived { runs }, |mark| Fate::Prevents { mark, runs }),
+            .map_or(Outcome::Survived { runs }, |mark| Outcome::Prevents { mark, runs }),
     })
 }

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use clap::ValueEnum;
 use serde_json::{Value, json};
 
-use super::hunting::Fate;
+use super::hunting::Outcome;
 use super::rules::Mutant;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -15,67 +15,67 @@ pub(crate) enum Format {
     Json,
 }
 
-impl Fate {
+impl Outcome {
     fn name(&self) -> &'static str {
         match self {
-            Fate::Caught { .. } | Fate::Prevents { .. } => "caught",
-            Fate::Hung => "timed-out",
-            Fate::Died(_) => "died",
-            Fate::FailsTest { .. } => "fails-test",
-            Fate::Survived { .. } => "survived",
-            Fate::NotReached => "not-reached",
+            Outcome::Caught { .. } | Outcome::Prevents { .. } => "caught",
+            Outcome::Hung => "timed-out",
+            Outcome::Died(_) => "died",
+            Outcome::FailsTest { .. } => "fails-test",
+            Outcome::Survived { .. } => "survived",
+            Outcome::NotReached => "not-reached",
         }
     }
 
     /// Whether the campaign showed the mistake.
     pub(crate) fn is_caught(&self) -> bool {
-        !matches!(self, Fate::FailsTest { .. } | Fate::Survived { .. } | Fate::NotReached)
+        !matches!(self, Outcome::FailsTest { .. } | Outcome::Survived { .. } | Outcome::NotReached)
     }
 }
 
 /// The line of a mutant.
-pub(crate) fn line(number: usize, mutant: &Mutant, fate: &Fate, format: Format) -> String {
+pub(crate) fn line(number: usize, mutant: &Mutant, outcome: &Outcome, format: Format) -> String {
     if format == Format::Json {
-        return json(number, mutant, fate).to_string();
+        return json(number, mutant, outcome).to_string();
     }
     let Mutant { file, line, function, change, .. } = mutant;
-    let by = match fate {
-        Fate::Caught { violation, scenario, runs } => {
+    let by = match outcome {
+        Outcome::Caught { violation, scenario, runs } => {
             format!(": {violation} in {scenario}, run {runs}")
         }
-        Fate::Prevents { mark, runs } => format!(": no run of {runs} reached {mark}"),
-        Fate::Died(how) => format!(": {how}"),
-        Fate::FailsTest { test, is_reached: true } => format!(": {test}"),
-        Fate::FailsTest { test, is_reached: false } => format!(": {test}; no run reached it"),
-        Fate::Survived { runs } => format!(": {runs} runs"),
-        Fate::Hung | Fate::NotReached => String::new(),
+        Outcome::Prevents { mark, runs } => format!(": no run of {runs} reached {mark}"),
+        Outcome::Died(how) => format!(": {how}"),
+        Outcome::FailsTest { test, is_reached: true } => format!(": {test}"),
+        Outcome::FailsTest { test, is_reached: false } => format!(": {test}; no run reached it"),
+        Outcome::Survived { runs } => format!(": {runs} runs"),
+        Outcome::Hung | Outcome::NotReached => String::new(),
     };
-    format!("{:11} {number:5} {file}:{line} {function}: {change}{by}", fate.name())
+    format!("{:11} {number:5} {file}:{line} {function}: {change}{by}", outcome.name())
 }
 
-fn json(number: usize, mutant: &Mutant, fate: &Fate) -> Value {
+fn json(number: usize, mutant: &Mutant, outcome: &Outcome) -> Value {
     let Mutant { file, line, function, change, .. } = mutant;
     let mut value = json!({
         "number": number, "file": file, "line": line, "function": function, "change": change,
-        "fate": fate.name(),
+        "outcome": outcome.name(),
     });
-    match fate {
-        Fate::Caught { violation, scenario, runs } => {
+    match outcome {
+        Outcome::Caught { violation, scenario, runs } => {
             value["violation"] = json!(violation);
             value["scenario"] = json!(scenario);
             value["runs"] = json!(runs);
         }
-        Fate::Prevents { mark, runs } => {
+        Outcome::Prevents { mark, runs } => {
             value["unreached"] = json!(mark);
             value["runs"] = json!(runs);
         }
-        Fate::Died(how) => value["how"] = json!(how),
-        Fate::FailsTest { test, is_reached } => {
+        Outcome::Died(how) => value["how"] = json!(how),
+        Outcome::FailsTest { test, is_reached } => {
             value["test"] = json!(test);
             value["reached"] = json!(is_reached);
         }
-        Fate::Survived { runs } => value["runs"] = json!(runs),
-        Fate::Hung | Fate::NotReached => {}
+        Outcome::Survived { runs } => value["runs"] = json!(runs),
+        Outcome::Hung | Outcome::NotReached => {}
     }
     value
 }
@@ -92,11 +92,11 @@ struct Counts {
 impl Counts {
     fn of(judged: &Judged) -> Counts {
         let mut counts = Counts::default();
-        for (_, fate) in judged {
-            match fate {
-                fate if fate.is_caught() => counts.caught += 1,
-                Fate::FailsTest { .. } => counts.fail_tests += 1,
-                Fate::NotReached => counts.not_reached += 1,
+        for (_, outcome) in judged {
+            match outcome {
+                outcome if outcome.is_caught() => counts.caught += 1,
+                Outcome::FailsTest { .. } => counts.fail_tests += 1,
+                Outcome::NotReached => counts.not_reached += 1,
                 _ => counts.survived += 1,
             }
         }
@@ -105,7 +105,7 @@ impl Counts {
 }
 
 /// The results of the mutants of these numbers, in their order.
-type Judged = [(usize, Fate)];
+type Judged = [(usize, Outcome)];
 
 /// Whether none survived.
 pub(crate) fn are_all_caught(judged: &Judged) -> bool {
@@ -138,7 +138,9 @@ pub(crate) fn summary(mutants: &[Mutant], judged: &Judged, seed: u64, format: Fo
 /// Survivors by file and function.
 fn survivors(mutants: &[Mutant], judged: &Judged) -> String {
     let (mut text, mut last) = (String::new(), None);
-    for (number, _) in judged.iter().filter(|(_, fate)| matches!(fate, Fate::Survived { .. })) {
+    for (number, _) in
+        judged.iter().filter(|(_, outcome)| matches!(outcome, Outcome::Survived { .. }))
+    {
         let Mutant { file, function, line, change, .. } = &mutants[*number];
         if last != Some((file, function)) {
             let _ = writeln!(text, "\nsurvived in {file}, {function}");

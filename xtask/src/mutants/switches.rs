@@ -9,7 +9,7 @@ use std::ops::Range;
 use super::rules::Mutant;
 
 /// The variable that chooses the mutant to run; without it, the original code runs.
-pub(crate) const CHOICE: &str = "QUORATE_MUTANT";
+pub(crate) const CHOICE_VARIABLE: &str = "QUORATE_MUTANT";
 /// The variable with the file to which the program adds the number of each mutant whose place it executes.
 pub(crate) const REACHED: &str = "QUORATE_REACHED";
 
@@ -83,7 +83,7 @@ pub(crate) fn choice(count: usize) -> String {
 #[inline]
 pub(crate) fn is_mutated(mutant: usize) -> bool {{
     static CHOSEN: std::sync::LazyLock<Option<usize>> =
-        std::sync::LazyLock::new(|| std::env::var(\"{CHOICE}\").ok()?.parse().ok());
+        std::sync::LazyLock::new(|| std::env::var(\"{CHOICE_VARIABLE}\").ok()?.parse().ok());
     match *CHOSEN {{
         Some(chosen) => chosen == mutant,
         None => {{

@@ -5,13 +5,13 @@ use std::num::NonZeroUsize;
 
 use super::building::errors;
 use super::equivalent;
-use super::hunting::{Fate, Original, hunt};
+use super::hunting::{Original, Outcome, hunt};
 use super::report::{self, Format};
 use super::rules::{Mutant, mutants};
+use super::run_tests::{Program, Tests};
 use super::selection::{added_lines, fits, sample};
 use super::switches::Switched;
-use super::testing::{Program, Tests};
-use crate::timed::{Hunter, Limits};
+use crate::timed_hunt::{Hunter, Limits};
 
 fn find(source: &str) -> Vec<Mutant> {
     mutants("vote.rs", source).expect("it is Rust")
@@ -218,25 +218,26 @@ fn a_mutant_is_hunted_in_the_scenarios_that_execute_its_place() {
     let path = || folder.path().to_owned();
     std::fs::write(path().join("sim"), PROGRAM).expect("the program is written");
     let limits = Limits { seconds: 1, runs: 1_000, jobs: NonZeroUsize::MIN };
-    let choice = super::switches::CHOICE;
+    let choice = super::switches::CHOICE_VARIABLE;
     let hunter = Hunter { binary: "sh".into(), tree: path(), out: path(), choice, limits };
     let scenarios = ["alone".to_owned(), "swarm".to_owned()];
     let original = Original::measure(&hunter, &scenarios).expect("it runs");
     assert_eq!(original.reached[&0], scenarios.into());
     assert_eq!(original.reached[&1], ["swarm".to_owned()].into());
-    let caught = Fate::Caught { violation: "ReadSafety".into(), scenario: "swarm".into(), runs: 2 };
-    let fates = [
-        Fate::Survived { runs: 80 },
+    let caught =
+        Outcome::Caught { violation: "ReadSafety".into(), scenario: "swarm".into(), runs: 2 };
+    let outcomes = [
+        Outcome::Survived { runs: 80 },
         caught,
-        Fate::Died("signal 6".into()),
-        Fate::Died("exit code 101".into()),
-        Fate::Hung,
-        Fate::Prevents { mark: "lease-read".into(), runs: 10 },
-        Fate::NotReached,
+        Outcome::Died("signal 6".into()),
+        Outcome::Died("exit code 101".into()),
+        Outcome::Hung,
+        Outcome::Prevents { mark: "lease-read".into(), runs: 10 },
+        Outcome::NotReached,
         // Its only failure is one that the original has as well.
-        Fate::Survived { runs: 80 },
+        Outcome::Survived { runs: 80 },
     ];
-    for (number, expected) in fates.into_iter().enumerate() {
+    for (number, expected) in outcomes.into_iter().enumerate() {
         assert_eq!(hunt(&hunter, number, &original).expect("it was started"), expected);
     }
 }
@@ -266,15 +267,16 @@ fn the_tests_of_a_mutants_crate_run_until_one_fails() {
 #[test]
 fn the_report_has_a_line_for_each_mutant_and_ends_with_the_survivors() {
     let found = find(NESTED);
-    let caught = Fate::Caught { violation: "ReadSafety".into(), scenario: "swarm".into(), runs: 2 };
-    let judged = [(0, caught), (1, Fate::Survived { runs: 80 })];
+    let caught =
+        Outcome::Caught { violation: "ReadSafety".into(), scenario: "swarm".into(), runs: 2 };
+    let judged = [(0, caught), (1, Outcome::Survived { runs: 80 })];
     let line = |format| report::line(0, &found[0], &judged[0].1, format);
     assert_eq!(
         line(Format::Text),
         "caught          0 vote.rs:1 new: f(a < b); is dropped: ReadSafety in swarm, run 2"
     );
     let json: serde_json::Value = serde_json::from_str(&line(Format::Json)).expect("it is JSON");
-    assert_eq!((&json["fate"], &json["runs"]), (&"caught".into(), &2.into()));
+    assert_eq!((&json["outcome"], &json["runs"]), (&"caught".into(), &2.into()));
 
     let text = report::summary(&found, &judged, 7, Format::Text);
     assert!(text.contains("       1           0         1            0  vote.rs\n"), "{text}");

@@ -9,8 +9,8 @@ use std::process::Command;
 use clap::Args;
 
 use crate::Error;
-use crate::confined::{self, End};
 use crate::hunt::{self, Campaign, Report};
+use crate::resource_limits::{self, End};
 
 /// A hunt looks at its limits after about this many runs.
 const RUNS_PER_PART: u64 = 16;
@@ -117,7 +117,7 @@ impl Hunter {
         let mut command = Command::new(&self.binary);
         command.args(&arguments).current_dir(&self.tree).env_remove(self.choice).envs(variable);
         let stdout = self.out.join(format!("{name}.jsonl"));
-        Ok(match confined::run(&command, self.limits.seconds.into(), &stdout)? {
+        Ok(match resource_limits::run(&command, self.limits.seconds.into(), &stdout)? {
             End::Hung => Some(Symptom::Hung),
             End::Died(signal) => Some(Symptom::Died(format!("signal {signal}"))),
             End::Answered(answer) => match hunt::first_report(&arguments, &answer, campaign) {

@@ -9,8 +9,8 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use super::building;
-use super::switches::CHOICE;
-use crate::confined::{self, End};
+use super::switches::CHOICE_VARIABLE;
+use crate::resource_limits::{self, End};
 use crate::{Error, cargo};
 
 /// The programs of tests that run against the mutants of each crate, the quickest first.
@@ -22,7 +22,7 @@ const PROGRAMS: [(&str, &[&str]); 5] = [
     ("wal", &["wal-unit", "wal", "member"]),
 ];
 /// No program of tests takes this much processor time, unless it hangs.
-const PATIENCE_S: u64 = 300;
+const MAX_TEST_CPU_S: u64 = 300;
 
 /// The built tests, with all mutants in them.
 pub(crate) struct Tests {
@@ -82,7 +82,7 @@ impl Tests {
 
     fn run(&self, program: &Program, number: usize) -> Result<Option<String>, Error> {
         let mut command = Command::new(&program.file);
-        command.current_dir(&program.folder).env(CHOICE, number.to_string()).envs([
+        command.current_dir(&program.folder).env(CHOICE_VARIABLE, number.to_string()).envs([
             ("RUST_TEST_THREADS", "1"),
             ("QUORATE_SEED", "1"),
             ("PROPTEST_RNG_SEED", "1"),
@@ -91,7 +91,7 @@ impl Tests {
         ]);
         let name = &program.name;
         let output = self.out.join(format!("mutant-{number}.{name}"));
-        Ok(match confined::run(&command, PATIENCE_S, &output)? {
+        Ok(match resource_limits::run(&command, MAX_TEST_CPU_S, &output)? {
             End::Answered(answer) if answer.code == Some(0) => None,
             End::Answered(answer) => {
                 let failed = |line: &str| {

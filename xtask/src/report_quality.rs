@@ -12,11 +12,11 @@ use clap::Args;
 use serde_json::Value;
 
 use crate::canary::{self, Canary};
-use crate::tree::Files;
-use crate::{Error, Program, hunt, planted, root};
+use crate::source_tree::Files;
+use crate::{Error, Program, hunt, plant_canaries, root};
 
 /// The mistake is made only before this position: twice the number of a step, and one more after the step.
-const UNTIL: &str = "QUORATE_CANARY_UNTIL";
+const UNTIL_VARIABLE: &str = "QUORATE_CANARY_UNTIL";
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -25,7 +25,7 @@ pub(crate) struct Options {
 }
 
 /// What the report of one canary's failure is like.
-struct Explained {
+struct ReportQuality {
     violation: String,
     operations: usize,
     steps: usize,
@@ -45,7 +45,8 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     println!("| --- | --- | ---: | ---: | ---: |");
     let (mut sizes, mut named) = (Vec::new(), 0);
     for canary in &chosen {
-        let Some(Explained { violation, operations, steps, changed }) = explain(&program, canary)?
+        let Some(ReportQuality { violation, operations, steps, changed }) =
+            explain(&program, canary)?
         else {
             println!("| {} | not caught | | | |", canary.name);
             continue;
@@ -61,7 +62,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     Ok(sizes.len() == chosen.len())
 }
 
-fn explain(program: &Program, canary: &Canary) -> Result<Option<Explained>, Error> {
+fn explain(program: &Program, canary: &Canary) -> Result<Option<ReportQuality>, Error> {
     let Some(report) = program.hunt(canary, 1)?.remove(0).report else { return Ok(None) };
     let out = program.out.join(&canary.name).join("shrunk").display().to_string();
     let seed = report.seed.to_string();
@@ -78,7 +79,10 @@ fn explain(program: &Program, canary: &Canary) -> Result<Option<Explained>, Erro
         let output = Command::new(&program.binary)
             .args(["replay", "--format", "json"])
             .arg(repro)
-            .envs([(planted::CHOICE, canary.name.clone()), (UNTIL, until.to_string())])
+            .envs([
+                (plant_canaries::CHOICE_VARIABLE, canary.name.clone()),
+                (UNTIL_VARIABLE, until.to_string()),
+            ])
             .output();
         Ok(output.map_err(Error::io("start", &program.binary))?.stdout)
     };
@@ -93,7 +97,7 @@ fn explain(program: &Program, canary: &Canary) -> Result<Option<Explained>, Erro
         toml::from_str(&read(repro)?).map_err(|error| wrong(error.to_string()))?;
     let clients = schedule["schedule"]["client"].as_array().into_iter().flatten();
     let operations = clients.filter_map(|client| client["operations"].as_array()).flatten().count();
-    Ok(Some(Explained { violation: report.violation, operations, steps: steps.len(), changed }))
+    Ok(Some(ReportQuality { violation: report.violation, operations, steps: steps.len(), changed }))
 }
 
 /// Lets a planted tree stop its mistake at a step: the engine tells a new crate which step it takes, and each
@@ -145,9 +149,9 @@ fn steps_crate() -> String {
 pub fn begin(step: u64) {{ POSITION.set(2 * step); }}
 pub fn end<T>(verdict: T) -> T {{ POSITION.set(POSITION.get() + 1); verdict }}
 pub fn is_early() -> bool {{
-    static UNTIL: std::sync::LazyLock<Option<u64>> =
-        std::sync::LazyLock::new(|| std::env::var(\"{UNTIL}\").ok()?.parse().ok());
-    UNTIL.is_none_or(|until| POSITION.get() < until)
+    static UNTIL_VARIABLE: std::sync::LazyLock<Option<u64>> =
+        std::sync::LazyLock::new(|| std::env::var(\"{UNTIL_VARIABLE}\").ok()?.parse().ok());
+    UNTIL_VARIABLE.is_none_or(|until| POSITION.get() < until)
 }}
 "
     )

@@ -11,10 +11,10 @@ use syn::{Block, ImplItemFn, ItemFn, TraitItemFn};
 
 use crate::Error;
 use crate::canary::Canary;
-use crate::tree::Files;
+use crate::source_tree::Files;
 
 /// Names the canary whose mistake the built program makes; without it, it makes none.
-pub(crate) const CHOICE: &str = "QUORATE_CANARY";
+pub(crate) const CHOICE_VARIABLE: &str = "QUORATE_CANARY";
 
 /// Plants all of `canaries` in `files`.
 pub(crate) fn plant(files: &mut Files, canaries: &[Canary]) -> Result<(), Error> {
@@ -54,7 +54,7 @@ fn choice(names: &[&str]) -> String {
 /// Whether the environment chooses the canary of this number.
 pub(crate) fn is_planted(canary: usize) -> bool {{
     static CHOSEN: std::sync::LazyLock<Option<usize>> = std::sync::LazyLock::new(|| {{
-        let name = std::env::var(\"{CHOICE}\").ok()?;
+        let name = std::env::var(\"{CHOICE_VARIABLE}\").ok()?;
         {names:?}.iter().position(|known| *known == name)
     }});
     *CHOSEN == Some(canary)

@@ -20,10 +20,10 @@ use crate::measure::Spread;
 const NODES: u32 = 10;
 /// Messages that each node sends to begin with.
 const PINGS: u32 = 10;
-const LEAST_DELAY: Duration = Duration::from_millis(1);
-const MOST_DELAY: Duration = Duration::from_millis(10);
+const MIN_DELAY: Duration = Duration::from_millis(1);
+const MAX_DELAY: Duration = Duration::from_millis(10);
 /// By how much delays differ.
-const SPREAD: Duration = MOST_DELAY.saturating_sub(LEAST_DELAY);
+const DELAY_SPREAD: Duration = MAX_DELAY.saturating_sub(MIN_DELAY);
 
 const MIN_REPETITIONS: usize = 5;
 

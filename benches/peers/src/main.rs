@@ -32,7 +32,7 @@ use workload::Mode;
 #[command(args_conflicts_with_subcommands = true)]
 struct Args {
     #[command(subcommand)]
-    instead: Option<Instead>,
+    instead: Option<OtherBench>,
     /// Print JSON instead of a table.
     #[arg(long)]
     json: bool,
@@ -52,7 +52,7 @@ struct Args {
 }
 
 #[derive(Debug, Subcommand)]
-enum Instead {
+enum OtherBench {
     /// Compares the simulator's engine with others, and with a bare heap.
     Engines {
         /// Print JSON instead of a table.
@@ -69,7 +69,7 @@ const MIN_REPETITIONS: usize = 5;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let args = Args::parse();
-    if let Some(Instead::Engines { json, seconds }) = args.instead {
+    if let Some(OtherBench::Engines { json, seconds }) = args.instead {
         return print(&engines::measure(Duration::from_secs(seconds.into())), json);
     }
     let workloads: Vec<(Mode, usize)> = args
@@ -102,7 +102,7 @@ fn measure(systems: &[System], mode: Mode, size: usize, budget: Duration) -> Vec
         .map(|system| match system {
             System::Quorate => Box::new(Side::<quorate::Quorate>::new(mode, size)) as _,
             System::RaftRsLean => {
-                Box::new(Side::<raft_rs::RaftRs<raft_rs::Lean>>::new(mode, size)) as _
+                Box::new(Side::<raft_rs::RaftRs<raft_rs::LeanStorage>>::new(mode, size)) as _
             }
             System::RaftRsMemory => {
                 Box::new(Side::<raft_rs::RaftRs<raft_rs::Memory>>::new(mode, size)) as _

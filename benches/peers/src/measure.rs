@@ -135,7 +135,7 @@ impl Spread {
 mod tests {
     use super::*;
     use crate::quorate::Quorate;
-    use crate::raft_rs::{Lean, Memory, RaftRs};
+    use crate::raft_rs::{LeanStorage, Memory, RaftRs};
 
     #[test]
     fn a_spread_names_the_quartiles() {
@@ -162,7 +162,7 @@ mod tests {
     #[test]
     fn all_members_of_each_side_apply_what_was_proposed() {
         applies_what_was_proposed::<Quorate>();
-        applies_what_was_proposed::<RaftRs<Lean>>();
+        applies_what_was_proposed::<RaftRs<LeanStorage>>();
         applies_what_was_proposed::<RaftRs<Memory>>();
     }
 }

@@ -10,7 +10,7 @@ use slog::{Discard, Logger, o};
 use crate::network::Network;
 use crate::workload::{Applied, Group};
 
-pub(crate) use store::{Lean, Memory, Store};
+pub(crate) use store::{LeanStorage, Memory, Store};
 
 struct Member<S: Store> {
     node: RawNode<S>,

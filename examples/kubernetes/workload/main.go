@@ -35,7 +35,7 @@ const (
 	objects   = 2_000
 	writers   = 16
 	namespace = "under-test"
-	patience  = 2 * time.Minute
+	maxWait   = 2 * time.Minute
 )
 
 func main() {
@@ -270,7 +270,7 @@ func (seen *watched) differsFrom(there []core.ConfigMap) error {
 
 // Tries again, since members of the store may die meanwhile.
 func eventually(what string, try func() error) {
-	until := time.Now().Add(patience)
+	until := time.Now().Add(maxWait)
 	for {
 		err := try()
 		if err == nil {

@@ -6,11 +6,11 @@ use quorate_sim::engine::{Input, Io, LocalTime, Nanos, TimerId, WorldTime};
 use crate::cluster::{Answer, Message, Request};
 use crate::schedule::Operation;
 
-const NEXT: TimerId = TimerId(0);
-const GIVE_UP: TimerId = TimerId(1);
+const NEXT_REQUEST_TIMER: TimerId = TimerId(0);
+const TIMEOUT_TIMER: TimerId = TimerId(1);
 
 /// So long it waits for an answer.
-const PATIENCE: Nanos = Nanos::from_millis(400);
+const REQUEST_TIMEOUT: Nanos = Nanos::from_millis(400);
 
 pub(crate) struct Client {
     operations: std::vec::IntoIter<Operation>,
@@ -29,7 +29,7 @@ impl Client {
     fn wait_for_next(&self, io: &mut Io<'_, Message>) {
         if let Some(next) = self.operations.as_slice().first() {
             let now = WorldTime::ZERO + io.now().since(LocalTime::EPOCH);
-            io.set_timer(NEXT, next.at.since(now));
+            io.set_timer(NEXT_REQUEST_TIMER, next.at.since(now));
         }
     }
 
@@ -41,13 +41,13 @@ impl Client {
     ) {
         let now = Time(io.now().since(LocalTime::EPOCH).as_nanos());
         match input {
-            Input::Timer(NEXT) => {
+            Input::Timer(NEXT_REQUEST_TIMER) => {
                 let next = self.operations.next().expect("the timer is for the next one");
                 self.requests += 1;
                 let client = ClientId(u64::from(next.client));
                 self.open = Some(seen.invoke(now, client, operation(&next.request)));
                 io.send(next.member, Message::Ask { request: self.requests, what: next.request });
-                io.set_timer(GIVE_UP, PATIENCE);
+                io.set_timer(TIMEOUT_TIMER, REQUEST_TIMEOUT);
                 return;
             }
             Input::Timer(_) => {
@@ -67,7 +67,7 @@ impl Client {
                     // A copy of the request may have been luckier.
                     Answer::NoLeader => seen.info(now, id, "no leader"),
                 }
-                io.cancel_timer(GIVE_UP);
+                io.cancel_timer(TIMEOUT_TIMER);
             }
             _ => unreachable!("nobody asks clients, and they have no disk"),
         }

@@ -61,7 +61,7 @@ pub(crate) enum Answer {
 
 struct Cluster {
     members: u32,
-    /// What each client asks; taken when it starts.
+    /// The operations of each client, which takes them when it starts.
     plans: Vec<Vec<Operation>>,
     mistake: Option<Mistake>,
     seen: Recorder,

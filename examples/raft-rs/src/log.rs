@@ -12,16 +12,16 @@ use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 /// Length and checksum of a record.
 const HEADER: usize = 8;
 
-/// What a record holds: its first byte.
+/// The kind of a record, which is its first byte.
 const SNAPSHOT: u8 = 0;
 const HARD_STATE: u8 = 1;
 const ENTRY: u8 = 2;
 
 pub(crate) struct Log {
     voters: ConfState,
-    /// It stands for the entries up to its own, of which the log no longer has any.
+    /// The snapshot, which replaces the entries up to its index.
     snapshot: Snapshot,
-    /// Those behind it.
+    /// The entries after the snapshot.
     entries: Vec<Entry>,
     hard_state: HardState,
     /// The file's length, with all that was handed out to be written.

@@ -22,11 +22,11 @@ use crate::store::{Store, Write};
 
 const TICK: TimerId = TimerId(0);
 const TICK_TIME: Nanos = Nanos::from_millis(10);
-/// In ticks.
+/// The election timeout, in ticks.
 const ELECTION: usize = 10;
 const HEARTBEAT: usize = 3;
 
-/// A snapshot takes the log's place after so many entries: few, so that a member that was away often
+/// A snapshot replaces the log after this many entries: few, so that a member that was away often
 /// needs one.
 const SNAPSHOT_EVERY: u64 = 50;
 
@@ -63,7 +63,7 @@ pub(crate) struct Member {
     store: Store,
     applied: u64,
     /// Writes that the disk has not finished, in their order.
-    writes: VecDeque<UnderWay>,
+    writes: VecDeque<PendingWrite>,
     /// Which request of which client waits here for its entry.
     awaited: BTreeMap<u32, u32>,
     /// Reads that may be answered once so much is applied.
@@ -71,7 +71,7 @@ pub(crate) struct Member {
     /// Whom it has sent a snapshot, and for how many ticks it waits before it takes that for lost:
     /// nobody else tells raft-rs, which sends nothing more until it knows.
     snapshots: BTreeMap<u64, usize>,
-    patience: Patience,
+    election_timeout: ElectionTimeout,
     mistake: Option<Mistake>,
     /// For the invariants: what the last step did, and what the disk would say after a crash.
     changes: Vec<LogChange>,
@@ -79,8 +79,8 @@ pub(crate) struct Member {
     durable: Ballot,
 }
 
-/// A write under way, by the number of raft-rs's `Ready`, and what may be said once it is done.
-struct UnderWay {
+/// A write in progress, by the number of raft-rs's `Ready`, and the messages that wait for it.
+struct PendingWrite {
     ready: u64,
     ballot: Ballot,
     messages: Vec<eraftpb::Message>,
@@ -95,14 +95,14 @@ struct Read {
 }
 
 /// For how many ticks a member waits for a leader. raft-rs draws that by itself, and differently each
-/// time; here it is drawn anew from the world's chance whenever raft-rs may have done so.
+/// time; here it is drawn anew from the run's seed whenever raft-rs may have done so.
 #[derive(Default)]
-struct Patience {
+struct ElectionTimeout {
     ticks: usize,
     drawn_in: Option<(u64, StateRole, u64)>,
 }
 
-impl Patience {
+impl ElectionTimeout {
     fn impose(&mut self, raft: &mut RawNode<Log>, io: &mut Io<'_, Message>) {
         let now = Some((raft.raft.term, raft.raft.state, raft.raft.leader_id));
         if self.drawn_in != now {
@@ -142,13 +142,13 @@ impl Member {
             awaited: BTreeMap::new(),
             reads: Vec::new(),
             snapshots: BTreeMap::new(),
-            patience: Patience::default(),
+            election_timeout: ElectionTimeout::default(),
             mistake,
             changes,
             granted: Vec::new(),
             durable,
         };
-        member.patience.impose(&mut member.raft, io);
+        member.election_timeout.impose(&mut member.raft, io);
         io.set_timer(TICK, TICK_TIME);
         Ok(member)
     }
@@ -158,7 +158,7 @@ impl Member {
         self.granted.clear();
         match input {
             Input::Message { message: Message::Raft(message), .. } => {
-                // It refuses proposals that were passed on to it when it no longer leads.
+                // raft-rs refuses forwarded proposals when this member no longer leads.
                 let _ = self.raft.step(*message);
             }
             Input::Message { from, message: Message::Ask { request, what } } => {
@@ -185,7 +185,7 @@ impl Member {
             // Nobody knows what is on the disk now, but whoever starts anew.
             Input::Disk { result: Err(_), .. } => return io.halt(),
         }
-        self.patience.impose(&mut self.raft, io);
+        self.election_timeout.impose(&mut self.raft, io);
         self.carry_out(io);
     }
 
@@ -249,7 +249,7 @@ impl Member {
             if !operations.is_empty() {
                 io.submit(number, operations);
                 let ballot = to_ballot(self.raft.store().hard_state());
-                self.writes.push_back(UnderWay { ready: number, ballot, messages });
+                self.writes.push_back(PendingWrite { ready: number, ballot, messages });
             } else if let Some(write) = self.writes.back_mut() {
                 // They may rest on something that was handed out earlier.
                 write.messages.extend(messages);

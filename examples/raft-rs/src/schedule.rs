@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::Mistake;
 use crate::cluster::{self, Request};
 
-/// For so long there are faults.
+/// The time at which the faults end.
 pub(crate) const FAULTS_END: Nanos = Nanos::from_secs(4);
 
 /// Faults are scaled to this time.
@@ -32,7 +32,7 @@ pub(crate) struct Schedule {
     seed: Seed,
     pub(crate) mistake: Option<Mistake>,
     pub(crate) world: WorldPlan,
-    /// In the order in which each client asks.
+    /// Each client sends its operations in this order.
     pub(crate) operations: Vec<Operation>,
 }
 
@@ -122,7 +122,7 @@ impl campaign::Schedule for Schedule {
 
     fn shrink(shrinker: &mut Shrinker<Schedule>) {
         shrinker.remove_faults();
-        // In a world without chance, a removed operation does not change the fate of later messages.
+        // Without random delays and losses, removing an operation does not affect later messages.
         shrinker.simplify(&[
             |it| it.world.network.loss_ppm = 0,
             |it| it.world.network.duplicate_ppm = 0,

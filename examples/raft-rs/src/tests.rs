@@ -1,4 +1,4 @@
-//! What the adapter and the simulator have to show for each other.
+//! Tests of raft-rs in the simulator.
 
 use super::*;
 

@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use super::{LEAST_DELAY, NODES, PINGS, SPREAD, next};
+use super::{DELAY_SPREAD, MIN_DELAY, NODES, PINGS, next};
 
 /// When, in which order of those at one instant, to whom, and what.
 type Event = Reverse<(u64, u64, u32, u64)>;
 
 pub(super) fn run(messages: u64) -> u64 {
-    let width = SPREAD.as_nanos() as u64;
+    let width = DELAY_SPREAD.as_nanos() as u64;
     let (mut chance, mut number) = (1u64, 0);
     let mut heap: BinaryHeap<Event> = BinaryHeap::new();
     let mut send = |heap: &mut BinaryHeap<Event>, now, to, message| {
@@ -18,7 +18,7 @@ pub(super) fn run(messages: u64) -> u64 {
         let mut drawn = (chance ^ (chance >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         drawn = (drawn ^ (drawn >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         drawn ^= drawn >> 31;
-        let delay = LEAST_DELAY.as_nanos() as u64 + drawn % width;
+        let delay = MIN_DELAY.as_nanos() as u64 + drawn % width;
         number += 1;
         heap.push(Reverse((now + delay, number, to, message)));
     };

@@ -10,7 +10,7 @@ use madsim::net::Endpoint;
 use madsim::runtime::Runtime;
 use madsim::time::sleep;
 
-use super::{LEAST_DELAY, MOST_DELAY, NODES, PINGS, next};
+use super::{MAX_DELAY, MIN_DELAY, NODES, PINGS, next};
 
 fn address(node: u32) -> SocketAddr {
     (Ipv4Addr::new(10, 0, 0, node as u8 + 1), 1).into()
@@ -18,7 +18,7 @@ fn address(node: u32) -> SocketAddr {
 
 pub(super) fn run(messages: u64) -> u64 {
     let mut config = Config::default();
-    config.net.send_latency = LEAST_DELAY..MOST_DELAY;
+    config.net.send_latency = MIN_DELAY..MAX_DELAY;
     let runtime = Runtime::with_seed_and_config(1, config);
     let handled = Arc::new(AtomicU64::new(0));
     for node in 0..NODES {

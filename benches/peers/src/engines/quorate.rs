@@ -6,7 +6,7 @@ use quorate_sim::engine::{
 };
 use serde_json::Value;
 
-use super::{LEAST_DELAY, NODES, PINGS, SPREAD, next};
+use super::{DELAY_SPREAD, MIN_DELAY, NODES, PINGS, next};
 
 struct Ping;
 
@@ -51,8 +51,8 @@ pub(super) fn run(messages: u64) -> u64 {
         noise_seed: NoiseSeed(1),
         nodes: vec![NodeConfig::diskless(); NODES as usize],
         network: NetworkConfig {
-            base: Nanos::from_nanos(LEAST_DELAY.as_nanos() as u64),
-            jitter: Nanos::from_nanos(SPREAD.as_nanos() as u64),
+            base: Nanos::from_nanos(MIN_DELAY.as_nanos() as u64),
+            jitter: Nanos::from_nanos(DELAY_SPREAD.as_nanos() as u64),
             tail_ppm: 0,
             loss_ppm: 0,
             duplicate_ppm: 0,

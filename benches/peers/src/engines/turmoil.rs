@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use turmoil::net::UdpSocket;
 
-use super::{LEAST_DELAY, MOST_DELAY, NODES, PINGS, next};
+use super::{MAX_DELAY, MIN_DELAY, NODES, PINGS, next};
 
 const PORT: u16 = 1;
 
@@ -19,8 +19,8 @@ fn name(node: u32) -> String {
 pub(super) fn run(messages: u64) -> u64 {
     let mut simulation = turmoil::Builder::new()
         .tick_duration(Duration::from_millis(1))
-        .min_message_latency(LEAST_DELAY)
-        .max_message_latency(MOST_DELAY)
+        .min_message_latency(MIN_DELAY)
+        .max_message_latency(MAX_DELAY)
         .simulation_duration(Duration::from_secs(1 << 30))
         .udp_capacity((NODES * PINGS) as usize)
         .rng_seed(1)

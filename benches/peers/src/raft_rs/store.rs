@@ -46,7 +46,7 @@ impl Store for MemStorage {
 
 /// Of each entry only what differs from entry to entry, without a lock.
 #[derive(Debug)]
-pub(crate) struct Lean {
+pub(crate) struct LeanStorage {
     /// The entries from index 1 on.
     entries: Segments<Stored>,
     hard_state: HardState,
@@ -59,9 +59,9 @@ struct Stored {
     data: Bytes,
 }
 
-impl Store for Lean {
-    fn new() -> Lean {
-        Lean { entries: Segments::new(), hard_state: HardState::default() }
+impl Store for LeanStorage {
+    fn new() -> LeanStorage {
+        LeanStorage { entries: Segments::new(), hard_state: HardState::default() }
     }
 
     fn write(&mut self, entries: Vec<Entry>, hard_state: Option<HardState>) {
@@ -86,7 +86,7 @@ impl Store for Lean {
     }
 }
 
-impl Storage for Lean {
+impl Storage for LeanStorage {
     fn initial_state(&self) -> Result<RaftState> {
         Ok(RaftState::new(self.hard_state.clone(), voters()))
     }

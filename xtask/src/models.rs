@@ -28,7 +28,7 @@ pub(crate) struct SearchResult {
     steps: usize,
     /// Number of different states until then; for walks, of all states.
     states: u64,
-    /// The processor time, in hundredths of a second.
+    /// The duration, in hundredths of a second.
     took: u64,
 }
 

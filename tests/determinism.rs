@@ -7,23 +7,23 @@ use quorate_sim::cluster::{self, RunOptions};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::{Seed, generate};
 
-/// What a run leaves: its history as a file's bytes, its trace hash, its counts.
+/// The output of a run: its history as a file's bytes, its trace hash, its counts.
 #[derive(Debug, PartialEq, Eq)]
-struct Left {
+struct RunOutput {
     history: Vec<u8>,
     trace_hash: String,
     events: u64,
     marks: BTreeMap<&'static str, u64>,
 }
 
-type Runs = BTreeMap<(String, Seed), Left>;
+type Runs = BTreeMap<(String, Seed), RunOutput>;
 
-fn run(scenario: &Scenario, seed: Seed, options: RunOptions) -> Left {
+fn run(scenario: &Scenario, seed: Seed, options: RunOptions) -> RunOutput {
     let schedule = Arc::new(generate(scenario, seed));
     let outcome = cluster::run(&schedule, options).expect("a generated schedule is possible");
     let mut history = Vec::new();
     outcome.history.write(&mut history).expect("a vector takes everything");
-    Left {
+    RunOutput {
         history,
         trace_hash: outcome.trace_hash.to_string(),
         events: outcome.events,

@@ -43,7 +43,7 @@ fn fuzz(from: Seed, observer: Observer<'_>) -> Report {
 fn five_thousand_fresh_schedules_hold_every_guarantee() {
     let from = first_seed();
     println!("the first seed is {from}; QUORATE_SEED={from} runs the same schedules again");
-    // Not captured: who waits for this test sees how far it is.
+    // The test harness does not capture this, so the user sees the progress.
     let say = |line: String| drop(writeln!(std::io::stderr(), "{line}"));
     say(format!("fuzzing {SEEDS_EACH} schedules of each scenario, from seed {from} on"));
     let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fuzz");

@@ -2,9 +2,13 @@
 #![expect(clippy::disallowed_methods, reason = "a test that reads the source tree")]
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use cargo_metadata::{DependencyKind, MetadataCommand};
+
+use source_files::rust_files;
+
+mod source_files;
 
 /// Crate → the crates of ours that it may name in `[dependencies]`.
 const ALLOWED: &[(&str, &[&str])] = &[
@@ -336,17 +340,4 @@ fn names(code: &str) -> Vec<Vec<String>> {
     }
     let within = rest.strip_prefix("::").map_or_else(|| vec![Vec::new()], names);
     within.into_iter().map(|path| [vec![name.to_owned()], path].concat()).collect()
-}
-
-fn rust_files(folder: &Path) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for entry in std::fs::read_dir(folder).expect("a source folder is readable") {
-        let path = entry.expect("a folder entry is readable").path();
-        if path.is_dir() {
-            files.extend(rust_files(&path));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            files.push(path);
-        }
-    }
-    files
 }

@@ -127,7 +127,7 @@ pub(crate) fn count_steps(files: &mut Files) -> Result<(), Error> {
         for (old, new) in replacements {
             if text.matches(old).count() != 1 {
                 return Err(Error::Build(format!(
-                    ": xtask/src/causes.rs needs one `{old}` in {name}"
+                    ": xtask/src/report_quality.rs needs one `{old}` in {name}"
                 )));
             }
             text = text.replace(old, new);

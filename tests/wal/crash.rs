@@ -46,7 +46,7 @@ fn random_batch(draws: &mut Draws, said: &Said, term: u64) -> (Option<HardState>
     (hard_state, entries)
 }
 
-/// All that the log may say if power goes while this batch is written: each prefix of it.
+/// The contents that a power loss during this batch may leave: each prefix of the batch.
 fn prefixes(said: &Said, hard_state: Option<HardState>, entries: &[Entry]) -> Vec<Said> {
     let mut all = vec![said.clone()];
     let mut now = said.clone();

@@ -13,9 +13,9 @@ use quorate_wal::{SnapshotId, snap};
 enum Spares {
     Nothing,
     Everything,
-    /// Every second thing, from the first or the second on.
+    /// Every second change, from the first or the second on.
     Alternating(bool),
-    /// Any, as this seed says.
+    /// A random choice by this seed.
     Random(u64),
 }
 
@@ -45,7 +45,7 @@ impl Spares {
     }
 }
 
-/// What a member knows: all entries since the beginning, and its newest snapshot.
+/// A member's expected state: all entries since the beginning, and its newest snapshot.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Known {
     hard_state: HardState,
@@ -111,7 +111,7 @@ impl Life {
             policy.cut_power(&mut disk, u64::from(self.operations));
             let known = self.recover(&mut disk.clone(), allowed);
             self.unacknowledged_kept += u32::from(known != self.acknowledged);
-            // Also if, of all times, a bit of the last seal flips now.
+            // Also with a flipped bit in the last seal.
             if matches!(policy, Spares::Nothing | Spares::Random(1)) {
                 flip_in_last_seal(&mut disk, u64::from(self.operations));
                 assert_eq!(self.recover(&mut disk, allowed), known);
@@ -120,7 +120,7 @@ impl Life {
         }
     }
 
-    /// Starts as a member does, and compares with what may be there.
+    /// Starts as a member does, and compares with the allowed states.
     fn recover(&mut self, disk: &mut MemDisk, allowed: &[Known]) -> Known {
         let contents = Wal::read(disk, &dir()).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(contents.damage(), []);
@@ -171,7 +171,8 @@ impl Life {
         self.carry_out(&ops, &allowed);
     }
 
-    /// A snapshot of what is committed: its file, its note; then what is not needed goes.
+    /// Takes a snapshot of the committed entries: writes its file and its record, then releases
+    /// what it replaces.
     fn take_snapshot(&mut self) {
         let index = self.acknowledged.hard_state.commit;
         if index <= self.acknowledged.snapshot {

@@ -1,4 +1,4 @@
-//! Damage to durable records is found, reported with its place, and never taken for the end of the
+//! Damage to durable records is found, reported with its offset, and never taken for the end of the
 //! log.
 
 use quorate_proto::raftpb::ConfState;
@@ -88,8 +88,8 @@ fn every_flipped_bit_is_found_or_harmless() {
     let mut disk = created(WalOptions { segment_bytes: 2560 });
     let file = segments(&disk.0)[0].clone();
     // Small terms, so that a hard state and an entry could be mistaken for each other; an entry
-    // without a payload; records of a power of two bytes; one across sectors. No length field of the last
-    // batch ends a sector: that one is taken for torn when it becomes zero.
+    // without a payload; records of a power of two bytes; one across sectors. No length field of
+    // the last batch ends a sector: that one is taken for torn when it becomes zero.
     let no_payload = Entry { term: 1, index: 1, ..Entry::default() };
     save(&mut disk.0, &mut disk.1, Some(state(1, 1, 0)), &[no_payload]);
     let entries = [entry(2, 1, "ab"), entry(3, 1, vec![7; 620])];
@@ -173,7 +173,7 @@ fn damage_is_named_with_its_place_and_a_remedy() {
 
 #[test]
 fn a_value_that_is_a_copy_of_the_log_is_not_taken_for_later_batches() {
-    // Torn behind its first sector; the value itself holds sealed batches.
+    // Torn after its first sector; the value itself holds sealed batches.
     let (mut disk, mut wal) = created(WalOptions { segment_bytes: 1 << 16 });
     let file = segments(&disk)[0].clone();
     save(&mut disk, &mut wal, None, &[entry(1, 1, vec![1; 200])]);

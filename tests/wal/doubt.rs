@@ -187,7 +187,7 @@ fn an_entry_that_may_have_been_replaced_is_not_taken_for_committed() {
     let old: Vec<_> = (1..=9).map(|index| entry(index, 1, "old")).collect();
     save(&mut disk, &mut wal, Some(state(1, 1, 3)), &old);
     let start = disk.data_end(&file).expect("a segment") as usize;
-    // Another leader's entries take the place of some; this is what gets lost.
+    // Another leader's entries replace some. This batch is then lost.
     let new: Vec<_> = (5..=9).map(|index| entry(index, 2, "new")).collect();
     save(&mut disk, &mut wal, Some(state(2, 2, 4)), &new);
     save(&mut disk, &mut wal, Some(state(2, 2, 9)), &[]);
@@ -202,7 +202,7 @@ fn snapshot(index: u64) -> (walpb::Snapshot, SnapshotId) {
     (walpb::Snapshot { index, term: 1, conf_state: None }, SnapshotId { term: 1, index })
 }
 
-/// As [`written`], with a snapshot of entry 12 noted behind entry 14.
+/// As [`written`], with a snapshot of entry 12 recorded after entry 14.
 fn written_with_snapshot() -> (MemDisk, Places) {
     let (mut disk, mut wal) = created(SMALL);
     let mut places = Vec::new();
@@ -229,7 +229,7 @@ fn damage_to_what_only_older_snapshots_need_is_harmless() {
         let (noted, start) = snapshot(12);
         let contents = read(&disk);
         if index == 14 {
-            // The note itself is lost.
+            // The snapshot record itself is lost.
             assert!(!contents.continues(start));
             continue;
         }
@@ -268,7 +268,7 @@ fn damage_to_what_only_older_snapshots_need_is_harmless() {
 #[test]
 fn a_snapshot_behind_the_damage_opens_even_if_nothing_follows_it_without_a_gap() {
     let (mut disk, places) = written_with_snapshot();
-    // Entries 10 and 16 are lost: behind the snapshot of entry 12 only 13 to 15 are whole, but on
+    // Entries 10 and 16 are lost: after the snapshot of entry 12 only 13 to 15 are whole, but on
     // neither end of the log.
     rot(&mut disk, &places, 10);
     rot(&mut disk, &places, 16);
@@ -315,7 +315,7 @@ fn the_last_batch_is_in_doubt_if_its_seal_can_be_read_and_else_refused() {
     let (file, start) = places.last().expect("batches");
     let end = whole.data_end(file).expect("a segment");
     let (mut doubtful, mut refused) = (0, 0);
-    // Of a single bit it is known what it did to the seal, but not of two.
+    // One flipped bit in a seal can be located, but two cannot.
     for (at, bits) in (*start..end).flat_map(|at| [(at, 0x10), (at, 0x30)]) {
         let mut disk = whole.clone();
         let flipped = content(&disk, file)[at as usize] ^ bits;

@@ -25,8 +25,8 @@ fn the_checksum_has_its_published_check_value() {
     assert_eq!(::crc32c::crc32c(b"123456789"), 0xe306_9283);
 }
 
-/// What etcd's `ReadAll` gives of a log that is opened at a snapshot: metadata, hard state, and
-/// the entries behind it.
+/// The result of etcd's `ReadAll` for a log that is opened at a snapshot: metadata, hard state, and
+/// the entries after it.
 fn read_all(disk: &MemDisk, start: &Snapshot) -> (Vec<u8>, HardState, Vec<Entry>) {
     let (mut metadata, mut hard_state, mut entries) = (None, HardState::default(), Vec::new());
     let (mut crc, mut noted) = (0, false);
@@ -125,7 +125,7 @@ fn etcd_reads_what_we_write_behind_a_snapshot() {
         let hard_state = Some(state(3, 2, entry.index));
         save(&mut disk, &mut wal, hard_state, std::slice::from_ref(entry));
     }
-    // A snapshot of this log, behind which the log continues, and whose entries are released.
+    // A snapshot of this log, after which the log continues, and whose entries are released.
     wal.append_snapshot(&noted(55, 3));
     wal.release_to(55);
     save(&mut disk, &mut wal, None, &[entry(61, 3, "next")]);
@@ -135,7 +135,7 @@ fn etcd_reads_what_we_write_behind_a_snapshot() {
     let behind = [&entries[55..], &[entry(61, 3, "next")]].concat();
     let expected = (b"member".to_vec(), state(3, 2, 60), behind);
     assert_eq!(read_all(&disk, &noted(55, 3)), expected);
-    // One from a leader, in place of all.
+    // A snapshot from a leader, which replaces the whole log.
     wal.append_snapshot(&noted(900, 7));
     save(&mut disk, &mut wal, Some(state(7, 0, 900)), &[entry(901, 7, "far")]);
     let expected = (b"member".to_vec(), state(7, 0, 900), vec![entry(901, 7, "far")]);

@@ -1,4 +1,5 @@
-//! A log that a real etcd wrote: read, and continued. Where it is from: `testdata/etcd-3.4/README.md`.
+//! A log that a real etcd wrote: read, and continued. Where it is from:
+//! `testdata/etcd-3.4/README.md`.
 
 use prost::Message as _;
 use quorate_proto::etcdserverpb::{InternalRaftRequest, Metadata};
@@ -12,7 +13,7 @@ const LOG: &[u8] = include_bytes!(
 );
 const SNAPSHOT: &[u8] =
     include_bytes!("../../crates/wal/testdata/etcd-3.4/0000000000000002-0000000000000009.snap");
-/// What etcd preallocates: the file's length, which the image leaves out.
+/// The length that etcd preallocates, and that the image leaves out.
 const ETCD_SEGMENT_BYTES: u64 = 64_000_000;
 const MEMBER: u64 = 0x2e12_59d4_15f2_a040;
 const CLUSTER: u64 = 0x0482_76a8_f75b_6a87;
@@ -33,7 +34,7 @@ fn image() -> MemDisk {
         disk.set_len(&file, len).expect("room");
         disk.sync_dir(&dir).expect("the directory");
     }
-    // What etcd has prepared for its next segment.
+    // The file that etcd has prepared for its next segment.
     let prepared = dir().join("0.tmp");
     disk.create(&prepared).expect("a free name");
     disk
@@ -92,7 +93,7 @@ fn a_log_of_real_etcd_opens_behind_its_snapshot_and_goes_on() {
     assert_eq!(recovered.entries.first().map(|entry| entry.index), Some(10));
     assert_eq!(recovered.entries.len(), 8);
 
-    // What follows is ours, in new segments too; what etcd wrote is as it was.
+    // Our records follow, also in new segments, and etcd's stay unchanged.
     let mut wal = recovered.wal;
     for index in 18..=60 {
         let new = entry(index, 3, vec![index as u8; 100]);
@@ -111,7 +112,7 @@ fn a_log_of_real_etcd_opens_behind_its_snapshot_and_goes_on() {
 
 #[test]
 fn a_flipped_bit_in_the_data_of_real_etcds_log_is_noticed() {
-    // What etcd's checksums cover: not lengths, types and padding.
+    // etcd's checksums cover data, but not lengths, types and padding.
     let file = dir().join("0000000000000000-0000000000000000.wal");
     for (at, byte) in LOG.iter().enumerate() {
         let mut disk = image();
@@ -125,7 +126,7 @@ fn a_flipped_bit_in_the_data_of_real_etcds_log_is_noticed() {
     }
 }
 
-/// What etcd would have written in place of this log: the same records without seals.
+/// This log as etcd would have written it: the same records without seals.
 fn without_seals(disk: &MemDisk) -> MemDisk {
     let mut stripped = disk.clone();
     for file in segments(disk) {

@@ -11,7 +11,7 @@ const LAST: u64 = 14;
 const SNAPSHOT: SnapshotId = SnapshotId { term: 1, index: 6 };
 
 /// Fourteen entries of two terms, some replaced, in three segments or more; a snapshot of the
-/// sixth is noted in the second.
+/// sixth is recorded in the second.
 fn written() -> MemDisk {
     let (mut disk, mut wal) = created(WalOptions { segment_bytes: 1024 });
     for index in 1..=LAST {
@@ -20,7 +20,7 @@ fn written() -> MemDisk {
             wal.append_snapshot(&walpb::Snapshot { index: 6, term: 1, conf_state: None });
         }
         if index == 10 {
-            // Another leader's entries take the place of two.
+            // Another leader's entries replace two.
             let old = [entry(10, 1, "old"), entry(11, 1, "old")];
             save(&mut disk, &mut wal, None, &old);
         }
@@ -58,7 +58,7 @@ fn judge(
         assert_eq!(recovered.doubtful_up_to, LAST);
         let HardState { term, vote, commit } = recovered.hard_state;
         assert_eq!((term, vote), (2, 2), "the last vote is known all the same");
-        // What is committed is right; behind it there may be entries that were replaced.
+        // The committed entries are right. Later ones may have been replaced.
         let committed = (commit.max(start.index) - start.index) as usize;
         assert!(committed <= kept, "{commit}");
         assert_eq!(recovered.entries[..committed], whole.entries[..committed]);
@@ -219,7 +219,7 @@ fn the_metadata_survives_any_flipped_bit_of_the_only_header() {
         let recovered = open(&mut disk).unwrap_or_else(|error| panic!("bit {bit}: {error}"));
         assert_eq!((&recovered.metadata[..], recovered.entries.len()), (&b"member"[..], 1));
         assert_eq!(recovered.doubtful_up_to, 0, "bit {bit}");
-        // Behind the metadata there is nothing in it that the rest does not say as well.
+        // After the metadata, a header only repeats what the rest of the log says.
         match recovered.damage.is_empty() {
             true => assert_eq!(content(&disk, &file), image, "bit {bit} is set right"),
             false => assert_eq!(recovered.set_aside.len(), 1, "bit {bit}"),
@@ -245,7 +245,7 @@ fn a_single_member_recovers_from_every_flipped_bit() {
             assert_eq!(content(&disk, file), image, "bit {bit} is set right");
         }
     }
-    // More than one in the same batch is no longer a matter of a single bit.
+    // Two flips in one batch cannot be corrected.
     let mut disk = whole.clone();
     let file = &segments(&whole)[1];
     let image = content(&whole, file);

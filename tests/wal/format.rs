@@ -72,7 +72,7 @@ fn a_log_has_its_known_bytes() {
 }
 
 /// `chain` is the varint of the checksum before; `said` are term, vote, commit, the last entry and
-/// what is in doubt.
+/// `doubtful_up_to`.
 fn check_seal(seal: &[u8], batch: &[u8], chain: &[u8], start: usize, said: [u64; 5]) {
     assert_eq!(seal[..8], [71, 0, 0, 0, 0, 0, 0, 0x81]);
     assert_eq!(seal[8..11], [0x08, 4, 0x10]);

@@ -5,7 +5,7 @@ use quorate_proto::walpb;
 use super::*;
 use quorate_wal::{LogScrubber, Rot};
 
-/// A log of some segments, whose last one has room.
+/// A log of some segments, whose last one has free space.
 fn written() -> (MemDisk, Wal) {
     let (mut disk, mut wal) = created(WalOptions { segment_bytes: 1024 });
     for index in 1..=12 {
@@ -16,7 +16,7 @@ fn written() -> (MemDisk, Wal) {
     (disk, wal)
 }
 
-/// What one round finds, in small steps.
+/// Runs one round of the scrubber in small steps, and returns its findings.
 fn look(wal: &Wal, disk: &MemDisk) -> Vec<Rot> {
     let (mut scrubber, mut found) = (LogScrubber::default(), Vec::new());
     let mut steps = 0;
@@ -34,7 +34,7 @@ fn a_sound_log_is_sound_at_each_of_its_ends() {
     for index in 1..=60 {
         save(&mut disk, &mut wal, None, &[entry(index, 1, vec![0; 100])]);
         let (mut scrubber, end) = (LogScrubber::default(), wal.end());
-        // What is being written behind that does not concern it.
+        // The scrubber ignores records that are being written after that end.
         wal.append(None, &[entry(index + 1, 1, "replaced")]);
         while scrubber.rounds() == 0 {
             assert_eq!(scrubber.step(&wal, end, &disk, 700), None);
@@ -91,7 +91,7 @@ fn a_damaged_log_goes_on_in_a_new_segment_until_snapshots_make_the_old_ones_supe
     let snapshot = |wal: &mut Wal, index| {
         wal.append_snapshot(&walpb::Snapshot { index, term: 1, conf_state: None });
     };
-    // One behind which the damaged segments are needed, and one behind which they are not.
+    // One snapshot that still needs the damaged segments, and one that does not.
     for index in 13..=14 {
         assert!(wal.is_damaged());
         save(&mut disk, &mut wal, Some(state(1, 1, index)), &[entry(index, 1, "new")]);

@@ -103,10 +103,10 @@ fn a_log_with_damage_forgets_neither_the_vote_behind_it_nor_an_earlier_doubt() {
     overwrite(&mut disk, &first, at, &[0xa5; 40]);
     assert_eq!(read(&disk).damage().len(), 1);
     assert_begun_anew(&start_over(&mut disk.clone()), state(2, 3, 0), 24);
-    // What was written last counts, not what is before the damage.
+    // The last hard state counts, not the one before the damage.
     save(&mut disk, &mut wal, Some(state(7, 1, 24)), &[]);
     assert_begun_anew(&start_over(&mut disk), state(7, 1, 0), 24);
-    // Begun anew twice: of the second life less was acknowledged than of the first.
+    // A second start-over, after fewer entries were acknowledged than before the first.
     let mut wal = start_over(&mut disk).wal;
     save(&mut disk, &mut wal, Some(state(8, 2, 3)), &[entry(1, 8, "a"), entry(2, 8, "b")]);
     assert_begun_anew(&start_over(&mut disk), state(8, 2, 0), 24);

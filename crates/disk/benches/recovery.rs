@@ -52,7 +52,7 @@ fn write(disk: &mut FsDisk) -> u64 {
     bytes
 }
 
-/// Makes the system forget what it has of the files in memory.
+/// Evicts the files from the page cache.
 fn forget(folder: &Path) {
     for file in std::fs::read_dir(folder).expect("it is there") {
         let file = File::open(file.expect("it is there").path()).expect("it is there");

@@ -18,7 +18,7 @@ use quorate_proto::walpb;
 use quorate_vfs::{Disk, DiskOp, DiskPath, ReadDisk};
 use quorate_wal::{Recovered, SnapshotId, Wal, WalOptions, snap};
 
-/// Small, so that a log has several.
+/// Small, so that a log has several segments.
 const OPTIONS: WalOptions = WalOptions { segment_bytes: 16 << 10 };
 const MEMBER: Metadata = Metadata { node_id: 0x1234_5678_9abc_def0, cluster_id: 7 };
 
@@ -132,7 +132,7 @@ fn plain(root: &Path) -> Done {
     life.finish("plain", root)
 }
 
-/// Snapshots of this log, behind which it is shortened.
+/// Snapshots of this log, after which it releases segments.
 fn with_snapshots(root: &Path) -> Done {
     let mut life = Life::begin(root)?;
     let mut older = 0;
@@ -201,7 +201,7 @@ fn continued(root: &Path) -> Done {
     }
     let mut disk = FsDisk::open(root)?;
     let file = wal_dir()?.join("0000000000000000-0000000000000000.wal");
-    // As long as etcd had made it; small, so that it need not be written on for long.
+    // Preallocated as etcd does, but small, so that a few writes fill it.
     disk.set_len(&file, OPTIONS.segment_bytes)?;
     let wal = Wal::read(&disk, &wal_dir()?)?.open(&mut disk, newest, OPTIONS)?.wal;
     let mut life = Life { disk, wal, term: 3, newest };

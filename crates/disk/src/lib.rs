@@ -28,27 +28,27 @@ use rustix::io::Errno;
 pub use overlay::Overlay;
 pub use shared::SharedDisk;
 
-/// How many files are kept open between operations, to be written; and how many to be read.
+/// The limits of the two caches of open files: for writing, and for reading.
 const OPEN_FILES: usize = 64;
 const READ_FILES: usize = 256;
 
-/// Up to here a read does not ask first how much there is.
+/// Reads up to this size do not look up the file's length first.
 const SMALL_READ: usize = 64 << 10;
 
 /// Why a folder cannot serve as a disk.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OpenError {
-    /// Another process uses it.
+    /// Another process uses the folder.
     #[error("{root}: in use by another process, which holds its lock")]
     Locked {
         /// The folder.
         root: PathBuf,
     },
-    /// There is something else of that name, or of the name of a folder above.
+    /// The path, or one of its ancestors, is not a directory.
     #[error("{root}: not a directory")]
     NotADirectory {
-        /// What is there.
+        /// The offending path.
         root: PathBuf,
     },
     /// The operating system failed.
@@ -56,13 +56,13 @@ pub enum OpenError {
     Io {
         /// The folder.
         root: PathBuf,
-        /// What it said.
+        /// The operating system's error.
         source: io::Error,
     },
 }
 
 impl OpenError {
-    /// How to resolve it, unless the operating system's message says so already.
+    /// How to resolve the error, unless the operating system's message says so already.
     #[must_use]
     pub fn remedy(&self) -> Option<&'static str> {
         match self {
@@ -93,8 +93,8 @@ pub struct FsDisk {
 struct Lock(File);
 
 impl Drop for Lock {
-    /// Closing the handle is not enough: a child that another thread is starting has a copy of it, which would
-    /// keep the lock until the child runs its program.
+    /// Closing the handle is not enough: a child that another thread is starting has a copy of it,
+    /// which would keep the lock until the child runs its program.
     fn drop(&mut self) {
         let _ = rustix::fs::flock(&self.0, FlockOperation::Unlock);
     }
@@ -103,7 +103,7 @@ impl Drop for Lock {
 /// The file that is locked where a folder cannot be.
 const LOCK_FILE: &str = "lock";
 
-/// Locks that file. A disk that writes creates it; one that only reads needs it to exist.
+/// Locks [`LOCK_FILE`]. A disk that writes creates it; one that only reads needs it to exist.
 fn lock_file(root: &Path, lock: FlockOperation) -> io::Result<File> {
     let writes = matches!(lock, FlockOperation::NonBlockingLockExclusive);
     let file = OpenOptions::new()
@@ -118,10 +118,10 @@ fn lock_file(root: &Path, lock: FlockOperation) -> io::Result<File> {
 }
 
 impl FsDisk {
-    /// Takes a folder as a disk, creating it if need be.
+    /// Opens a folder as a disk, creating it if need be.
     ///
     /// # Errors
-    /// [`OpenError::Locked`] if another process, or another `FsDisk`, has it.
+    /// [`OpenError::Locked`] if another process, or another `FsDisk`, has locked it.
     pub fn open(root: impl Into<PathBuf>) -> Result<FsDisk, OpenError> {
         // Without a trailing slash or dot, which would hide a link and cannot be created.
         let root: PathBuf = root.into().components().collect();
@@ -133,8 +133,8 @@ impl FsDisk {
         FsDisk::locked(root, opened, FlockOperation::NonBlockingLockExclusive)
     }
 
-    /// A second way to the same files, to read by what this one writes, also on another thread. The
-    /// folder stays locked until both are gone.
+    /// A read-only handle that sees this disk's writes, also on another thread. The folder stays
+    /// locked until both are gone.
     ///
     /// # Errors
     /// None at present.
@@ -155,7 +155,8 @@ impl FsDisk {
         };
         let is_exclusive = matches!(lock, FlockOperation::NonBlockingLockExclusive);
         let locked = match rustix::fs::flock(&handle, lock) {
-            // On NFS an exclusive lock needs a file that is open for writing, which no folder can be.
+            // On NFS an exclusive lock needs a file that is open for writing, which no folder can
+            // be.
             Err(Errno::BADF) if is_exclusive => lock_file(&root, lock),
             Ok(()) if !is_exclusive && root.join(LOCK_FILE).exists() => lock_file(&root, lock),
             locked => locked.map(|()| handle).map_err(io::Error::from),
@@ -190,7 +191,7 @@ impl FsDisk {
         .map_err(|error| disk_error(path, operation, &error))
     }
 
-    /// The file of that name, which is opened if need be and then kept.
+    /// Returns the cached handle of a file, opening it if necessary.
     fn open_to_read(&self, path: &DiskPath) -> io::Result<Arc<File>> {
         let mut read = self.lock_read_files();
         if let Some(file) = read.get(path) {
@@ -242,11 +243,11 @@ impl FsDisk {
 pub struct ReadOnlyDisk(FsDisk);
 
 impl ReadOnlyDisk {
-    /// Takes a folder that is there, and changes nothing of it.
+    /// Opens an existing folder without changing it.
     ///
     /// # Errors
-    /// [`OpenError::Locked`] if an [`FsDisk`] of some process has it, [`OpenError::Io`] if there is
-    /// no such folder.
+    /// [`OpenError::Locked`] if an [`FsDisk`] of some process has locked it, [`OpenError::Io`] if
+    /// there is no such folder.
     pub fn open(root: impl Into<PathBuf>) -> Result<ReadOnlyDisk, OpenError> {
         let root = root.into();
         let opened = File::open(&root).and_then(|handle| match handle.metadata()?.is_dir() {
@@ -385,12 +386,12 @@ impl Disk for FsDisk {
         self.writing(file, "set the file's length", |real| {
             let now = real.metadata()?.len();
             if len > now {
-                // Really allocated, so that a full disk shows here and not in the middle of a
+                // Allocate the blocks, so that a full disk shows here and not in the middle of a
                 // batch, and a later sync has less to do.
                 loop {
                     match rustix::fs::fallocate(real, FallocateFlags::empty(), now, len - now) {
                         Ok(()) => return Ok(()),
-                        // By a signal.
+                        // Retry after a signal.
                         Err(Errno::INTR) => {}
                         Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL) => break,
                         Err(errno) => return Err(errno.into()),

@@ -26,7 +26,7 @@ impl<D: ReadDisk> Overlay<D> {
     }
 
     fn is_below(&self, file: &DiskPath) -> bool {
-        // Some disks know the length of a directory.
+        // On some disks `len` also succeeds for a directory.
         !self.covered.contains(file)
             && self.below.len(file).is_ok()
             && self.below.list(file).is_err()

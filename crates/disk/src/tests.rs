@@ -217,7 +217,7 @@ fn a_log_grows_over_segments_and_reopenings() {
     assert!(segments.len() >= 5, "{segments:?}");
 }
 
-/// One batch of two entries behind two others; the file, and where the batch begins and ends.
+/// One batch of two entries after two others; the file, and where the batch begins and ends.
 fn last_batch(folder: &Path) -> (PathBuf, u64, u64) {
     let mut disk = FsDisk::open(folder).expect("nobody else has it");
     let mut wal = Wal::create(&mut disk, &path("wal"), Bytes::new(), SMALL).expect("an empty disk");

@@ -1,7 +1,8 @@
-//! Model checking: searches of the protocol's specification, and of the shipped consensus core itself.
+//! Model checking: searches of the protocol's specification, and of the shipped consensus core
+//! itself.
 //!
-//! A search covers all states of a small space, and random walks explore larger ones. This crate reads no
-//! clock: a caller that wants a time limit sets [`RunOptions::stop`].
+//! A search covers all states of a small space, and random walks explore larger ones. This crate
+//! reads no clock: a caller that wants a time limit sets [`RunOptions::stop`].
 //!
 //! | module | contents |
 //! | --- | --- |

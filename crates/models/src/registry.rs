@@ -373,9 +373,9 @@ const CORE_CHANGES: &[(Parameter, Bounds)] = &[
 /// Searches the space of the model called `name` and reports on every property.
 ///
 /// # Errors
-/// [`Error::UnknownModel`]; [`Error::Size`], [`Error::NoSuchSize`] or [`Error::UnknownMistake`] if the
-/// model does not have the size or the mistake; [`Error::NeedsStateright`] for `election` in a build
-/// without stateright.
+/// [`Error::UnknownModel`]; [`Error::Size`], [`Error::NoSuchSize`] or [`Error::UnknownMistake`] if
+/// the model does not have the size or the mistake; [`Error::NeedsStateright`] for `election` in a
+/// build without stateright.
 pub fn run(name: &str, options: &RunOptions) -> Result<Report, Error> {
     let model = find(name)?;
     model.runner.run(&model.request(options)?, options)
@@ -385,8 +385,8 @@ pub fn run(name: &str, options: &RunOptions) -> Result<Report, Error> {
 /// process ends. Only `options.sizes` and `options.mistake` matter: the reader chooses the steps.
 ///
 /// # Errors
-/// Like [`run`]; [`Error::Address`] if the address cannot be listened on; [`Error::NeedsStateright`]
-/// for every model in a build without stateright.
+/// Like [`run`]; [`Error::Address`] if the address cannot be listened on;
+/// [`Error::NeedsStateright`] for every model in a build without stateright.
 pub fn explore(name: &str, options: &RunOptions, address: SocketAddr) -> Result<(), Error> {
     let model = find(name)?;
     model.runner.explore(&model.request(options)?, address)

@@ -59,8 +59,8 @@ pub struct PropertyReport {
 pub enum Outcome {
     /// Every `Always` property holds and every `Sometimes` property was reached.
     Sound,
-    /// A state violates an `Always` property, or a completed search never reached a `Sometimes` one: such a
-    /// model lacks behaviours, and so proves nothing.
+    /// A state violates an `Always` property, or a completed search never reached a `Sometimes`
+    /// one: such a model lacks behaviours, and so proves nothing.
     Violated,
     /// The search ended early, without a violation.
     Undecided,

@@ -29,16 +29,16 @@ pub struct RunOptions {
     pub sizes: Sizes,
     /// A mistake to plant, by name.
     pub mistake: Option<String>,
-    /// Take random walks from this seed instead of searching the whole space, until a property fails or one
-    /// of the limits below ends them. The model `election` has no walks.
+    /// Take random walks from this seed instead of searching the whole space, until a property
+    /// fails or one of the limits below ends them. The model `election` has no walks.
     pub walk: Option<u64>,
     /// Worker threads, one if `None`. The counts of states do not depend on it; only one thread
     /// makes every path a shortest one. Only `election` can use more.
     pub threads: Option<NonZeroUsize>,
-    /// The search ends once it has expanded this many states; no limit if `None`. This limits memory as well:
-    /// a state takes 50 to 300 bytes, one of the shipped core up to 900.
+    /// The search ends once it has expanded this many states; no limit if `None`. This limits
+    /// memory as well: a state takes 50 to 300 bytes, one of the shipped core up to 900.
     pub state_limit: Option<u64>,
-    /// The search calls this about once in a thousand states, and ends soon after the first `true`. A
-    /// caller that owns a clock sets a time limit with it.
+    /// The search calls this about once in a thousand states, and ends soon after the first `true`.
+    /// A caller that owns a clock sets a time limit with it.
     pub stop: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
 }

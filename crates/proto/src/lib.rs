@@ -53,7 +53,7 @@ pub mod v3electionpb {
     include!("generated/v3electionpb.rs");
 }
 
-/// Whether a server is well (`grpc.health.v1`).
+/// Health checks (`grpc.health.v1`).
 #[allow(missing_docs, reason = "generated; the .proto files say what means what")]
 pub mod health {
     include!("generated/grpc.health.v1.rs");
@@ -62,7 +62,7 @@ pub mod health {
 /// All services for clients, and their messages, as a `FileDescriptorSet`.
 pub const SERVICES: &[u8] = include_bytes!("generated/services.bin");
 
-/// What members of a cluster say to each other, and what their snapshots hold beside the keys (ours).
+/// quorate's own messages: the peer protocol, and the state in snapshots besides the keys.
 #[allow(missing_docs, reason = "generated; the .proto files say what means what")]
 #[allow(clippy::large_enum_variant, reason = "nearly all frames are of the largest kind")]
 pub mod quoratepb {

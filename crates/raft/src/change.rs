@@ -99,7 +99,7 @@ impl Raft {
         };
         let has_all = |peer: &&Progress| peer.matched == last_index;
         let voters = leadership.progress.iter().filter(|peer| self.votes(peer.id));
-        // It prefers a voter that has answered since the last quorum check.
+        // The leader prefers a voter that has answered since the last quorum check.
         let successor = voters.filter(has_all).min_by_key(|peer| !peer.active);
         if let Some(successor) = successor.map(|peer| peer.id) {
             self.send(successor, Need::Term, Body::TimeoutNow);

@@ -211,7 +211,7 @@ impl Raft {
                 self.vote_for(candidate);
             }
             if matches!(self.role, RoleState::PreCandidate { .. }) {
-                // It does not compete with the candidate that it votes for.
+                // This member does not compete with the candidate that it votes for.
                 self.become_follower(None);
             }
             self.reset_election_timer();

@@ -59,7 +59,7 @@ impl Io {
         assert!(latest.is_some_and(|write| write.id == id), "{id:?} is not the latest write");
     }
 
-    /// A write and all writes before it are durable. Returns whether that was news.
+    /// A write and all writes before it are durable. Returns whether any write became durable.
     ///
     /// # Panics
     /// If no such write was issued.

@@ -39,11 +39,13 @@
 //! The example `three_nodes` is a whole group in memory.
 //!
 //! # Modules
-//! `raft` has the state and dispatches events, `outbox` holds the effects that wait for the driver,
-//! and `io` knows which write a message waits for. The rules of the protocol have one file for each
-//! subject: `election`, `replication`, `read`, `change` (of the membership), `transfer`,
-//! `snapshot`. The mathematics below them is pure: [`quorum`], `configuration`, `membership`,
-//! `progress`, `log`, `votes`.
+//! | modules | contents |
+//! | --- | --- |
+//! | `message`, `restored`, `view`, `types`, `small_list` | the types of the interface |
+//! | `raft`, `leader_state` | the state, and the dispatch of events |
+//! | `protocol` | the rules: one file for each subject, such as elections or replication |
+//! | `outbox`, `pending_writes` | effects that wait for the driver, and for a write |
+//! | [`quorum`], `configuration`, `membership`, `progress`, `log`, `votes` | pure data structures |
 //!
 //! # Time
 //! The core sets three timers, and the driver reports when they fire ([`TimerKind`]). Safety never

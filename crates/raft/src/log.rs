@@ -1,8 +1,8 @@
 //! The log without its payloads: terms as runs, and sizes.
 //!
 //! A term is stored once for all entries that it wrote in a row, since a log has few terms and many
-//! entries. `io` knows which entries are durable, and `membership` which ones change the
-//! membership.
+//! entries. `pending_writes` knows which entries are durable, and `membership` which ones change
+//! the membership.
 
 use std::collections::VecDeque;
 
@@ -111,7 +111,7 @@ impl Log {
     /// Appends one entry.
     ///
     /// # Panics
-    /// If its term is 0, which no leader has, or below the last one (MonotonicLog).
+    /// If the entry's term is 0, which no leader has, or below the last one (MonotonicLog).
     pub fn append(&mut self, entry: EntryMeta) {
         assert!(entry.term > Term(0), "no entry is of term 0, which has no leader");
         let last_term = self.last_term();

@@ -44,16 +44,16 @@ pub enum Body {
     /// A member asks whether the receiver would vote for it in the next term. The receiver changes
     /// no state (dissertation 9.6).
     PreVote {
-        /// Index of the asker's last entry.
+        /// Index of the sender's last entry.
         last_index: LogIndex,
-        /// Term of the asker's last entry.
+        /// Term of the sender's last entry.
         last_term: Term,
-        /// The asker's priority ([`crate::Options::priority`]).
+        /// The sender's priority ([`crate::Options::priority`]).
         priority: u32,
     },
     /// The answer to [`Body::PreVote`].
     PreVoteReply {
-        /// The term in which the asker would stand.
+        /// The term in which the pre-candidate would stand.
         campaign: Term,
         /// Whether it would get the vote.
         granted: bool,
@@ -64,8 +64,8 @@ pub enum Body {
         last_index: LogIndex,
         /// Term of the candidate's last entry.
         last_term: Term,
-        /// The leader asked it to stand, so that members which still hear that leader may vote for
-        /// it (dissertation 3.10).
+        /// The leader asked the candidate to stand, so that members which still hear that leader
+        /// may vote for it (dissertation 3.10).
         transfer: bool,
     },
     /// The answer to [`Body::RequestVote`].
@@ -115,12 +115,12 @@ pub enum Body {
     TimeoutNow,
     /// A follower asks its leader for a read index (dissertation 6.4).
     ReadIndex {
-        /// The follower's name for the request.
+        /// The follower's id for the request.
         id: ReadId,
     },
     /// The answer to [`Body::ReadIndex`].
     ReadIndexReply {
-        /// The follower's name for the request.
+        /// The follower's id for the request.
         id: ReadId,
         /// A read of a state at or past this index is linearizable.
         index: LogIndex,
@@ -160,7 +160,7 @@ pub enum AppendOutcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TimerKind {
     /// Fires after the election timeout, which is the same at all members and has no random part.
-    /// For so long a follower stays loyal to a silent leader, and a leader leads without answers
+    /// For that time a follower stays loyal to a silent leader, and a leader leads without answers
     /// from a quorum.
     Election,
     /// Fires after a random part of the election timeout, so that members do not stand for
@@ -193,8 +193,8 @@ pub enum Event {
     Persisted(IoId),
     /// A client asks for a linearizable read.
     Read(ReadId),
-    /// The same, and this member's clock says that less than a lease has passed since `round`
-    /// began ([`Effect::RoundBegun`]). Without a lease it is an [`Event::Read`].
+    /// Like [`Event::Read`], when this member's clock says that less than a lease has passed since
+    /// `round` began ([`Effect::RoundBegun`]). Without a lease it is an [`Event::Read`].
     LeaseRead {
         /// The request.
         id: ReadId,
@@ -235,7 +235,7 @@ pub enum Event {
 pub enum Effect {
     /// Write durably, in order, and answer with [`Event::Persisted`].
     Persist {
-        /// Name of the write.
+        /// Identifies the write.
         id: IoId,
         /// A snapshot that came from the leader. It replaces the whole log, and its state has to be
         /// durable before anything else of this write.

@@ -20,8 +20,7 @@ pub(crate) struct Outbox {
     others: VecDeque<Effect>,
     writes: VecDeque<Write>,
     timers: [bool; 3],
-    /// Messages, each with its need for durable state. `pop` finds the write that makes it
-    /// durable.
+    /// Messages, each with the state that must be durable first. `pop` finds the write to wait for.
     messages: VecDeque<(Message, Need)>,
     commit: Option<EntryRange>,
 }
@@ -99,7 +98,7 @@ impl Outbox {
         self.commit.take()
     }
 
-    /// Removes the next effect. `io` knows all writes that were handed out or wait here.
+    /// Removes the next effect. `io` tracks all writes that were handed out or wait here.
     pub(crate) fn pop(&mut self, io: &Io) -> Option<Effect> {
         if !self.others.is_empty() {
             return self.others.pop_front();

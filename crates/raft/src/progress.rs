@@ -1,4 +1,4 @@
-//! What a leader knows of one follower, and how much it may send to that follower.
+//! A leader's replication state and flow control for one follower.
 
 use std::collections::VecDeque;
 
@@ -10,13 +10,13 @@ pub enum ProgressState {
     /// The leader does not know where the logs agree: it sends one message, and waits until the
     /// follower answers it, or answers the next heartbeat.
     Probe {
-        /// A message is under way.
+        /// A message is in flight.
         waiting: bool,
     },
     /// The leader assumes that the logs agree up to `next - 1`: it sends one message after another
     /// without waiting.
     Replicate {
-        /// The messages under way.
+        /// The messages in flight.
         inflight: Inflight,
     },
     /// The follower needs entries that the leader's log no longer has: it gets a snapshot, and
@@ -27,7 +27,7 @@ pub enum ProgressState {
     },
 }
 
-/// The messages with entries that are under way to one follower.
+/// The messages with entries that are in flight to one follower.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Inflight {
     /// The last index of each, and its payload bytes; in order.
@@ -35,12 +35,12 @@ pub struct Inflight {
     bytes: u64,
 }
 
-/// How much may be under way to one follower.
+/// The flow-control limits for one follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Window {
-    /// Messages with entries, at most.
+    /// The maximum number of messages with entries.
     pub messages: usize,
-    /// Payload bytes, at most, unless a single message has more.
+    /// The maximum payload bytes, unless a single message has more.
     pub bytes: u64,
 }
 
@@ -58,33 +58,33 @@ pub struct Progress {
     pub state: ProgressState,
     /// Highest confirmation round that it answered.
     pub confirmed_round: u64,
-    /// It has answered since the leader last checked its quorum.
+    /// The follower has answered since the leader last checked its quorum.
     pub active: bool,
     /// The latest commit index that the leader has sent to it.
     pub told: LogIndex,
     /// A refusal has made the leader send entries again since the follower's last answer to a
     /// heartbeat. On a network that reorders, a follower refuses most of a burst of messages: if
-    /// each refusal caused another burst, messages would multiply (the simulator saw a million of
-    /// them for a new member that lacked 300 entries).
+    /// each refusal caused another burst, messages would multiply, to a million for a new member
+    /// that lacks 300 entries.
     pub began_anew: bool,
     /// The highest index that it has refused since then; 0 if none.
     pub refused: LogIndex,
 }
 
 impl Inflight {
-    /// Messages under way.
+    /// Messages in flight.
     #[must_use]
     pub fn len(&self) -> usize {
         self.messages.len()
     }
 
-    /// Whether nothing is under way.
+    /// Whether nothing is in flight.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.messages.is_empty()
     }
 
-    /// Payload bytes under way.
+    /// Payload bytes in flight.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
@@ -106,7 +106,7 @@ impl Inflight {
         }
     }
 
-    /// The follower has everything up to `matched`: messages up to there are no longer under way.
+    /// The follower has everything up to `matched`: messages up to there are no longer in flight.
     fn arrived(&mut self, matched: LogIndex) {
         while self.messages.front().is_some_and(|&(last, _)| last <= matched) {
             self.pop();
@@ -125,7 +125,7 @@ impl Progress {
             next: last_index.next(),
             state: ProgressState::Probe { waiting: false },
             confirmed_round: 0,
-            // It has until the next quorum check to answer.
+            // The follower has until the next quorum check to answer.
             active: true,
             told: LogIndex::ZERO,
             began_anew: false,
@@ -161,13 +161,13 @@ impl Progress {
     }
 
     /// The follower holds everything up to `matched`. `base` is the last entry that the leader's
-    /// log no longer has. Returns whether that was news.
+    /// log no longer has. Returns whether the match index advanced.
     pub fn accepted(&mut self, matched: LogIndex, base: LogIndex) -> bool {
         let news = matched > self.matched;
         self.matched = self.matched.max(matched);
         self.next = self.next.max(matched.next());
         match &mut self.state {
-            // An old answer may come while the follower still needs the snapshot that is under way.
+            // An old answer may come while the follower still needs the snapshot that is in flight.
             // Once that snapshot has arrived, the follower may already need the next one, which has
             // to be sent.
             ProgressState::Snapshot { index } if self.matched < base.min(*index) => {}
@@ -182,8 +182,8 @@ impl Progress {
         news
     }
 
-    /// The follower refused `previous`; the logs agree at `agreement` at most. Returns whether that
-    /// was news, and not a late answer.
+    /// The follower refused `previous`; the logs agree at `agreement` at most. Returns false for a
+    /// late answer, which causes no new probe.
     pub fn rejected(&mut self, previous: LogIndex, agreement: LogIndex) -> bool {
         match self.state {
             ProgressState::Replicate { .. } => {
@@ -213,8 +213,8 @@ impl Progress {
     /// The follower's disk has lost entries, and may have lost acknowledged ones, up to `doubtful`.
     /// Its log is sure to equal the leader's only up to `committed`.
     pub fn entries_lost(&mut self, committed: LogIndex, doubtful: LogIndex) {
-        // It has acknowledged more since: the answer came late, or the follower has all entries
-        // again and lacks only the commit index.
+        // The follower has acknowledged more since: the answer came late, or the follower has all
+        // entries again and lacks only the commit index.
         if self.matched > doubtful {
             return;
         }
@@ -230,8 +230,8 @@ impl Progress {
         self.began_anew = false;
         match &mut self.state {
             ProgressState::Probe { waiting } => *waiting = false,
-            // The messages that followed a refused one came to nothing. They would fill the window
-            // for as many heartbeats as there are messages.
+            // The messages that followed a refused one were useless. They would fill the window for
+            // as many heartbeats as there are messages.
             ProgressState::Replicate { .. } if self.refused > self.matched => {
                 self.next = self.matched.next();
                 self.state = ProgressState::Probe { waiting: false };

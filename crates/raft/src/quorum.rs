@@ -13,7 +13,7 @@ pub fn majority(voters: usize) -> usize {
 pub enum VoteResult {
     /// A majority granted.
     Won,
-    /// So many refused that the candidate can no longer win.
+    /// Too many refused for the candidate to win.
     Lost,
     /// Neither yet.
     Pending,

@@ -34,19 +34,19 @@ pub struct Raft {
     /// The last entry that was handed out to be applied: at most `commit`, and durable here.
     pub(crate) applying: LogIndex,
     pub(crate) io: Io,
-    /// It abstains from elections until it knows that this entry is committed, or until its log has
-    /// an entry of a later term than this one.
+    /// The member abstains from elections until it knows that this index is committed, or until its
+    /// log has an entry of a later term than this one.
     pub(crate) doubtful: (LogIndex, Term),
-    /// It has heard no leader for an election timeout. Until then a follower votes for nobody, in
-    /// any term: its leader may hold a lease that rests on that.
+    /// The member has heard no leader for an election timeout. Until then a follower votes for
+    /// nobody, in any term: its leader may hold a lease that rests on that.
     pub(crate) leader_silent: bool,
-    /// It has asked for pre-votes since it last heard a leader.
+    /// The member has asked for pre-votes since it last heard a leader.
     pub(crate) has_stood: bool,
     /// The election timeout is over, and the jitter timer runs.
     pub(crate) jitter: bool,
 
     outbox: Outbox,
-    /// It has handled events since it last handed out effects.
+    /// The member has handled events since it last handed out effects.
     handled: bool,
     /// Changes by these events that are not written or sent yet.
     pending: Pending,
@@ -99,8 +99,8 @@ impl Raft {
     pub fn new(mut restored: Restored) -> Result<Raft, InvalidState> {
         let (commit, membership) = restored.validate()?;
         let Restored { id, snapshot, hard_state, log, changes: _, doubtful, options } = restored;
-        // A member that was never in a term with a leader has promised nothing to a leader. No
-        // leader has term 1 where the founding entry takes it.
+        // A member that was never in a term with a leader has promised nothing to a leader. If the
+        // log begins with a founding entry, term 1 has no leader.
         let by_log = snapshot.index == LogIndex::ZERO && snapshot.configuration.is_empty();
         let fresh = hard_state.term.max(log.last_term()) <= Term(u64::from(by_log));
         assert!(
@@ -335,7 +335,7 @@ impl Raft {
     /// Takes part in a new term, as a follower that has not voted (§5.1).
     pub(crate) fn enter_term(&mut self, term: Term) {
         assert!(term > self.term, "terms never go back: {term} after {}", self.term);
-        // What a leader still has to send belongs to the term that it leaves.
+        // A leader's pending messages belong to the term that it leaves.
         if std::mem::take(&mut self.pending.followers) {
             self.update_followers();
         }
@@ -449,7 +449,7 @@ impl Raft {
         self.membership.current()
     }
 
-    /// How much may be under way to one follower.
+    /// The flow-control limits for one follower.
     pub(crate) fn window(&self) -> Window {
         let Options { max_inflight_messages, max_inflight_bytes, .. } = self.options;
         Window { messages: max_inflight_messages, bytes: max_inflight_bytes }

@@ -23,7 +23,7 @@ use crate::types::{LogIndex, NodeId, ReadId, Round};
 pub(crate) struct Reads {
     /// The latest confirmation round that was begun. Rounds count within a term, from 1.
     pub(crate) round: u64,
-    /// The latest that a quorum has confirmed.
+    /// The latest round that a quorum has confirmed.
     pub(crate) confirmed: u64,
     /// Reads for the next round, which begins once an entry of this term is committed and no round
     /// for earlier reads is under way.

@@ -21,7 +21,7 @@ impl Raft {
         }
     }
 
-    /// Whether this member takes a proposal of so many bytes. If so, they count as uncommitted.
+    /// Admits a proposal of `bytes` bytes and counts them as uncommitted, or returns why not.
     pub(crate) fn admit(&mut self, bytes: u64) -> Result<(), DropReason> {
         let RoleState::Leader(leadership) = &mut self.role else {
             return Err(DropReason::NotLeader);
@@ -72,7 +72,7 @@ impl Raft {
             self.commit_to(commit.min(matched));
             AppendOutcome::Accepted { matched }
         } else if self.abstains() && previous_index <= self.doubtful.0 {
-            // Entries after `doubtful` it has never acknowledged, or only since its disk lost some.
+            // Only entries up to `doubtful` can have been acknowledged before the loss.
             self.lost()
         } else {
             let (hint_index, hint_term) = self.log.last_not_above(previous_index, previous_term);
@@ -124,9 +124,9 @@ impl Raft {
         self.follow(leader);
         // The leader names only entries that this member has acknowledged. But its disk may have
         // lost them, and may have older entries in their place, so a member that abstains does not
-        // take this commit index. If even a member that knows of no loss has a shorter log, its disk
-        // was emptied, against the contract. All that it can do is to get the entries again, and to
-        // abstain from elections until then.
+        // take this commit index. If even a member that knows of no loss has a shorter log, its
+        // disk was emptied, against the contract. All that it can do is to get the entries again,
+        // and to abstain from elections until then.
         if commit > self.log.last_index() {
             self.doubtful = (self.doubtful.0.max(commit), self.doubtful.1.max(self.term));
         }
@@ -175,8 +175,8 @@ impl Raft {
                 }
             }
             AppendOutcome::Lost { committed, doubtful } => {
-                // Even if the loss is no news: until the member no longer abstains, it takes a
-                // commit index only from an append, also when it has caught up.
+                // Send an append even if the loss is already known: a member that abstains takes a
+                // commit index only from an append, even after it has caught up.
                 self.progress_at(position).entries_lost(committed, doubtful);
                 self.send_append(position, true);
             }

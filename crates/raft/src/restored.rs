@@ -11,13 +11,13 @@ use crate::types::{HardState, LogIndex, NodeId, Term};
 /// Limits, priority and leases.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Options {
-    /// Entries in one append message, at most; not 0.
+    /// The maximum number of entries in one append message; not 0.
     pub max_entries_per_message: usize,
-    /// Payload bytes in one append message, at most, unless a single entry is larger.
+    /// The maximum payload bytes in one append message, unless a single entry is larger.
     pub max_bytes_per_message: u64,
-    /// Append messages that may be under way to one follower; not 0.
+    /// Append messages that may be in flight to one follower; not 0.
     pub max_inflight_messages: usize,
-    /// Payload bytes that may be under way to one follower, unless a single message has more.
+    /// Payload bytes that may be in flight to one follower, unless a single message has more.
     pub max_inflight_bytes: u64,
     /// Payload bytes that may be uncommitted at a leader, unless a single proposal has more.
     pub max_uncommitted_bytes: u64,
@@ -112,7 +112,7 @@ impl Restored {
         }
     }
 
-    /// Returns the commit index, and the membership, into which the changes move.
+    /// Returns the commit index and the membership. Moves `changes` into the latter.
     pub(crate) fn validate(&mut self) -> Result<(LogIndex, Membership), InvalidState> {
         let Restored { snapshot, hard_state, log, changes, .. } = self;
         if log.base() != snapshot.index || !log.matches(snapshot.index, snapshot.term) {
@@ -166,7 +166,7 @@ pub enum InvalidState {
     Change {
         /// The entry.
         index: LogIndex,
-        /// Why not.
+        /// Why the change is impossible.
         error: ChangeError,
     },
 }

@@ -29,7 +29,7 @@ impl Raft {
         } else {
             let index = snapshot.index;
             if self.log.matches(index, snapshot.term) {
-                // The log has all of it already.
+                // The log already has all entries that the snapshot covers.
                 self.commit_to(index);
             } else {
                 self.replace_log(snapshot);

@@ -17,13 +17,14 @@ pub struct Term(pub u64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogIndex(pub u64);
 
-/// Names one read request. A member never uses a name twice, not even after a restart: otherwise it
-/// could take an answer to an earlier request for the answer to this one (etcd's issue 20418).
+/// Identifies one read request. A member never uses an id twice, not even after a restart:
+/// otherwise it could take an answer to an earlier request for the answer to this one (etcd's issue
+/// 20418).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReadId(pub u64);
 
-/// Names one round of heartbeats, with which a leader confirms that it still leads (dissertation
-/// 6.4). Rounds are numbered from 1 in each term.
+/// Identifies one round of heartbeats, with which a leader confirms that it still leads
+/// (dissertation 6.4). Rounds are numbered from 1 in each term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Round {
     /// The leader's term.
@@ -32,7 +33,7 @@ pub struct Round {
     pub number: u64,
 }
 
-/// Names one write to stable storage.
+/// Identifies one write to stable storage.
 ///
 /// `sequence` orders the writes of one process. `term` and `index` say how far the log reached when
 /// the write was issued, so that a late completion is not taken for the completion of entries that

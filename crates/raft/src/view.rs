@@ -34,7 +34,7 @@ pub struct ProtocolView<'a> {
     pub role: Role,
     /// The leader of `term`, if it knows one.
     pub leader: Option<NodeId>,
-    /// It has heard no leader for an election timeout, and is free to vote.
+    /// The member has heard no leader for an election timeout, and is free to vote.
     pub leader_silent: bool,
     /// Its log, in memory.
     pub log: &'a Log,

@@ -11,7 +11,7 @@ pub(crate) const NODE_ENDED: &str = "NodeEnded";
 const QUOTED_LINES: usize = 8;
 pub(crate) const QUOTED_CHARACTERS: usize = 300;
 
-/// How programs in the common languages say why they give up. Stack frames are indented.
+/// Matches the fatal-error messages of common languages. Stack frames are indented.
 static ALARM: LazyLock<Regex> = LazyLock::new(|| {
     let pattern = r#"^(panic: |[\w.]*(Error|Exception)\b)|^\S.*(panicked at|\b(?i:fatal|assertion)\b|"level":"panic")"#;
     Regex::new(pattern).expect("the pattern is valid")
@@ -61,7 +61,7 @@ impl Finding {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LastLines {
     lines: VecDeque<String>,
-    /// The last line that sounds like a reason to give up.
+    /// The last line that looks like a fatal error.
     alarm: Option<String>,
 }
 

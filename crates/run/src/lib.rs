@@ -4,7 +4,7 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `cluster`, `plan` | what is to run, and what is to happen to it |
+//! | `cluster`, `plan` | the programs to run, and their faults and actions |
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
 //! | `kernel` | answers system calls from simulated clocks, disks and a network |
 //! | `tracee` | holds the real threads, by ptrace and seccomp |
@@ -37,7 +37,7 @@ pub use cluster::Cluster;
 pub use plan::Plan;
 pub use simulation::check_machine;
 
-/// What `{data}` stands for. Each machine has its own.
+/// The value of `{data}`. Each machine has its own.
 const DATA_DIRECTORY: &str = "/quorate/data";
 /// Each machine has these to itself, and they are empty after a loss of power.
 const TEMPORARY_FOLDERS: [&str; 4] = ["/tmp", "/var/tmp", "/dev/shm", "/run"];

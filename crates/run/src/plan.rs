@@ -1,4 +1,5 @@
-//! All that one run consists of: what a seed draws from a cluster file, and what a repro file holds.
+//! The full description of one run. A seed draws it from a cluster file, and a repro file stores
+//! it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +14,8 @@ use serde::{Deserialize, Serialize};
 use crate::settings::{FileSystem, Scheduling};
 use crate::template::Machine;
 
-/// The programs of a run, and what happens to them. Its times count from the moment when all nodes are ready.
+/// The programs of a run, and what happens to them. Its times count from the moment when all nodes
+/// are ready.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
@@ -22,7 +24,7 @@ pub struct Plan {
     pub(crate) seed: Seed,
     /// Where the commands start.
     pub(crate) directory: PathBuf,
-    /// Where they look for programs. The run's own, if it is left out.
+    /// The commands' `PATH`. Defaults to the supervisor's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) path: Option<String>,
     /// Folders that programs do not see in listings, since campaigns write to them.
@@ -48,13 +50,14 @@ pub struct Plan {
     pub(crate) world: WorldPlan,
 }
 
-/// What all machines have in common.
+/// The settings that all machines share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Machines {
     pub(crate) processors: u32,
     pub(crate) file_system: FileSystem,
-    /// Whether only syncs make a node's first files durable, and a node has to start after a failed sync.
+    /// Whether only syncs make a node's first files durable, and a node has to start after a failed
+    /// sync.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) strict_disks: bool,
     /// In seconds since 1970.
@@ -74,7 +77,7 @@ pub(crate) struct NodePlan {
     /// The command that runs before the first start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) prepare: Option<String>,
-    /// What it prints when it is ready. Otherwise it is ready when it listens.
+    /// The output that shows that the node is ready. Without it, a node is ready when it listens.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ready: Option<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -111,14 +114,15 @@ pub(crate) struct ClientsPlan {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Protocol {
-    /// It reads an operation, and prints the answer.
+    /// The client reads an operation, and prints the answer.
     #[default]
     Operations,
-    /// It draws its own operations and prints the events of a history, until it reads `finish`.
+    /// The client draws its own operations and prints the events of a history, until it reads
+    /// `finish`.
     Events,
 }
 
-/// Something that an operator does.
+/// An operator's action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ScheduledAction {
@@ -126,14 +130,15 @@ pub(crate) struct ScheduledAction {
     pub(crate) at: WorldTime,
     pub(crate) name: String,
     pub(crate) node: NodeId,
-    /// Whether it waits for other procedures, repeats each command until it succeeds, and outlasts the faults.
+    /// Whether the action waits for other procedures, repeats each command until it succeeds, and
+    /// outlasts the faults.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_procedure: bool,
     #[serde(rename = "step")]
     pub(crate) steps: Vec<ActionStep>,
 }
 
-/// What happens to a node in one step of an action.
+/// One step of an action on a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ActionStep {
@@ -147,7 +152,7 @@ pub(crate) struct ActionStep {
     /// The node gets SIGTERM, and stays down for this long after the command.
     #[serde(rename = "down_ns", skip_serializing_if = "Option::is_none")]
     pub(crate) down: Option<Nanos>,
-    /// It runs on the node's machine.
+    /// A command to run on the node's machine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) command: Option<String>,
     /// The node's command from its next start on.

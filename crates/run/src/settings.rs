@@ -3,20 +3,21 @@
 use quorate_engine::Nanos;
 use serde::{Deserialize, Serialize};
 
-/// What a loss of power does to the names and lengths of files.
+/// The effect of a power loss on the names and lengths of files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum FileSystem {
-    /// A name is durable once its directory is synced, and any other may be lost. A file may have its new length
-    /// without the new data.
+    /// A name is durable once its directory is synced, and any other may be lost. A file may have
+    /// its new length without the new data.
     #[default]
     Posix,
-    /// As in ext4: any sync makes all earlier names durable, and the others are lost from the end. A file grows
-    /// only as far as its data has reached the disk.
+    /// As in ext4: any sync makes all earlier names durable, and the others are lost from the end.
+    /// A file grows only as far as its data has reached the disk.
     Journaled,
 }
 
-/// What a fault can wait for, beside a line of output. Those of the disk concern the data directory.
+/// An event that can trigger a fault, besides a line of output. Disk events count only in the data
+/// directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Moment {
     Write,
@@ -46,15 +47,17 @@ impl Moment {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Scheduling {
-    /// The most steps that a thread takes in a row while another one could run.
+    /// The maximum number of steps that a thread takes in a row while another one could run.
     pub(crate) slice: u32,
     /// After how many of a million steps a thread stands still for a while, as on a busy machine.
     pub(crate) stall_ppm: u32,
     #[serde(rename = "longest_stall_ns")]
     pub(crate) longest_stall: Nanos,
-    /// By how much a sleep of less than a millisecond is too long, while its process has nothing else to do.
+    /// By how much a sleep of less than a millisecond is too long, while its process has nothing
+    /// else to do.
     #[serde(rename = "slack_ns")]
     pub(crate) slack: Nanos,
-    /// In how many of a million steps a thread loses its turn at one of its next readings of the clock.
+    /// In how many of a million steps a thread loses its turn at one of its next readings of the
+    /// clock.
     pub(crate) preempt_ppm: u32,
 }

@@ -20,7 +20,7 @@ use crate::simulation::{Options, simulate};
 use crate::{Cluster, Plan};
 
 const OUTPUT_FILE: &str = "output.log";
-/// How many words of a message tell its failure from others.
+/// How many words of a message distinguish its failure from others.
 const SIGNATURE_WORDS: usize = 24;
 
 impl Subject for Cluster {
@@ -106,7 +106,8 @@ impl Schedule for Plan {
         [workload].into_iter().chain(entries.into_iter().map(|(_, text)| text)).collect()
     }
 
-    /// Any change alters all that happens after it. So the end goes first, which also makes each attempt cheaper.
+    /// Any change alters all that happens after it. So the end goes first, which also makes each
+    /// attempt cheaper.
     fn shrink(shrinker: &mut Shrinker<Plan>) {
         cut_end(shrinker);
         shrinker.remove_faults();
@@ -145,7 +146,8 @@ impl Schedule for Plan {
 
     fn signature(failure: &Failure) -> String {
         let line = failure.message.lines().next().unwrap_or_default();
-        // A real system may break one guarantee by several bugs, which the checker's sentence tells apart.
+        // A real system may break one guarantee by several bugs, which the checker's sentence tells
+        // apart.
         let line = match failure.kind {
             FailureKind::History => match line.split_once(": ") {
                 // The sentence about an anomaly of transactions follows its name.
@@ -166,7 +168,8 @@ impl Schedule for Plan {
     }
 }
 
-/// The main clause of a sentence of the checker, without what stands in parentheses and quotes: operations, keys and values.
+/// The main clause of a sentence of the checker, without what stands in parentheses and quotes:
+/// operations, keys and values.
 fn without_operations(sentence: &str) -> String {
     let (mut depth, mut is_quoted) = (0, false);
     let is_outside = |character: &char| {
@@ -213,8 +216,9 @@ impl Plan {
         }
     }
 
-    /// Runs up to a time of the trace, and leaves each node's data directory and a core file of each of its processes
-    /// in a folder of its name below `folder`. Returns each program with its core file.
+    /// Runs up to a time of the trace, and leaves each node's data directory and a core file of
+    /// each of its processes in a folder of its name below `folder`. Returns each program with its
+    /// core file.
     ///
     /// # Errors
     /// Why the plan cannot be run or the folder cannot be written, and after `; ` what to do.
@@ -231,7 +235,7 @@ impl Plan {
         Ok((run.outcome, run.core_files))
     }
 
-    /// What all programs have printed, with the faults between, in simulated time.
+    /// The output of all programs, with the faults between, in simulated time.
     fn merged_output(&self, trace: &[TraceEvent]) -> String {
         let mut log = String::new();
         for event in trace {
@@ -265,7 +269,7 @@ impl Plan {
         log
     }
 
-    /// Checks what a user may have got wrong in a repro file.
+    /// Validates a repro file, which a user may have edited.
     fn check(&self) -> Result<(), String> {
         let (nodes, machines) = (self.nodes.len(), self.world.nodes.len());
         let mistake = |what: &str| Err(format!("{what}; correct it in the file"));

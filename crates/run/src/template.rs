@@ -1,6 +1,7 @@
 //! The placeholders in a cluster file's commands, such as `{address}`.
 //!
-//! Other braces are the shell's or the program's and stay as they are: `${HOME}`, `{"a": 1}`, `{ print }`.
+//! Other braces are the shell's or the program's and stay as they are: `${HOME}`, `{"a": 1}`,
+//! `{ print }`.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -12,7 +13,7 @@ const EACH: &str = "each:";
 pub(crate) const NAMES: [&str; 9] =
     ["id", "name", "address", "addresses", "count", "data", "start", "seed", "quorate"];
 
-/// What the placeholders stand for.
+/// The values of the placeholders.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Values<'a> {
     pub(crate) machine: Machine,

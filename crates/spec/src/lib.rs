@@ -1,10 +1,10 @@
 //! The specification of the consensus protocol, without any of the core's code.
 //!
-//! A specification is a set of plain states and the steps between them, with the properties of every state.
-//! The crate `models` searches it, and `docs/internals/specification.md` explains it.
+//! A specification is a set of plain states and the steps between them, with the properties of
+//! every state. The crate `models` searches it, and `docs/internals/specification.md` explains it.
 //!
-//! In [`atomic`], an election, a replicated entry and a commit are one step each. In [`messages`], the steps
-//! are single messages, writes and crashes. [`trace`] checks a run against the latter.
+//! In [`atomic`], an election, a replicated entry and a commit are one step each. In [`messages`],
+//! the steps are single messages, writes and crashes. [`trace`] checks a run against the latter.
 //!
 //! ```
 //! use quorate_spec::atomic::{Atomic, Group, Step};

@@ -1,10 +1,10 @@
 //! `tokio::fs` on the simulated machine's own disk.
 //!
 //! A write reaches the machine's cache at once: every later read sees it, and it survives the
-//! process. A loss of power takes what was not synced. [`File::sync_all`] or [`File::sync_data`]
-//! makes contents durable, and the same on an opened directory makes its names durable. Renames
-//! stay in their directory; there are no links and no permissions. Code that uses `std::fs` reaches
-//! the real disk.
+//! process. A loss of power discards unsynced data. [`File::sync_all`] or [`File::sync_data`] makes
+//! contents durable, and the same on an opened directory makes its names durable. Renames stay in
+//! their directory; there are no links and no permissions. Code that uses `std::fs` reaches the
+//! real disk.
 
 use std::io::{self, SeekFrom};
 use std::path::{Component, Path, PathBuf};
@@ -102,7 +102,7 @@ impl OpenOptions {
         self
     }
 
-    /// Writes behind the end of the file.
+    /// Appends all writes to the end of the file.
     pub fn append(&mut self, append: bool) -> &mut OpenOptions {
         self.append = append;
         self
@@ -166,7 +166,7 @@ impl File {
     /// Opens a file to read, or a directory to sync it.
     ///
     /// # Errors
-    /// If it is not there.
+    /// If the path does not exist.
     pub async fn open(path: impl AsRef<Path>) -> io::Result<File> {
         OpenOptions::new().read(true).open(path).await
     }
@@ -182,7 +182,7 @@ impl File {
     /// Opens a new file to read and write.
     ///
     /// # Errors
-    /// If it is there.
+    /// If the file exists.
     pub async fn create_new(path: impl AsRef<Path>) -> io::Result<File> {
         OpenOptions::new().read(true).write(true).create_new(true).open(path).await
     }
@@ -212,7 +212,7 @@ impl File {
         self.sync_all().await
     }
 
-    /// Lengthens the file with zeros, or cuts it off.
+    /// Extends the file with zeros, or truncates it.
     ///
     /// # Errors
     /// If the disk is full.
@@ -230,7 +230,7 @@ impl File {
         Ok(Metadata { len: disk.len(self.id)?, is_dir })
     }
 
-    /// The same file once more, with a position of its own.
+    /// Another handle to the same file, with its own position.
     ///
     /// # Errors
     /// If its process is dead.
@@ -348,7 +348,7 @@ impl DirEntry {
     /// The metadata of the file.
     ///
     /// # Errors
-    /// Never: it is as `tokio` has it.
+    /// Never: the signature is tokio's.
     pub async fn metadata(&self) -> io::Result<Metadata> {
         Ok(self.metadata.clone())
     }
@@ -358,16 +358,16 @@ impl ReadDir {
     /// The next name, if there is one.
     ///
     /// # Errors
-    /// Never: it is as `tokio` has it.
+    /// Never: the signature is tokio's.
     pub async fn next_entry(&mut self) -> io::Result<Option<DirEntry>> {
         Ok(self.0.next())
     }
 }
 
-/// The whole of a file.
+/// Reads a whole file.
 ///
 /// # Errors
-/// If it is not there.
+/// If the file does not exist.
 pub async fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     let file = File::open(path).await?;
     let disk = lock(&file.disk);
@@ -375,10 +375,10 @@ pub async fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     disk.read(file.id, 0, len as usize)
 }
 
-/// The whole of a text file.
+/// Reads a whole file as a string.
 ///
 /// # Errors
-/// If it is not there, or no text.
+/// If the file does not exist, or is not UTF-8.
 pub async fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
     let bytes = read(path).await?;
     String::from_utf8(bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
@@ -396,7 +396,7 @@ pub async fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Re
 /// Renames a file within its directory, in one step. It replaces a file that had that name.
 ///
 /// # Errors
-/// If it is not there, or the name is in another directory.
+/// If the file does not exist, or `to` is in another directory.
 pub async fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     let (from, to) = (on_disk(from.as_ref())?, on_disk(to.as_ref())?);
     lock(&Disks::here()).rename(&from, &to)
@@ -405,7 +405,7 @@ pub async fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<
 /// Removes a file.
 ///
 /// # Errors
-/// If it is not there.
+/// If the file does not exist.
 pub async fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
     let path = on_disk(path.as_ref())?;
     lock(&Disks::here()).remove(&path)
@@ -442,7 +442,7 @@ pub async fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
 /// The names in a directory, in order.
 ///
 /// # Errors
-/// If it is not there.
+/// If the directory does not exist.
 pub async fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
     let (disk, dir) = (Disks::here(), on_disk(path.as_ref())?);
     let contents = &lock(&disk).contents;
@@ -458,7 +458,7 @@ pub async fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
 /// The metadata of a file or directory.
 ///
 /// # Errors
-/// If it is not there.
+/// If the path does not exist.
 pub async fn metadata(path: impl AsRef<Path>) -> io::Result<Metadata> {
     File::open(path).await?.metadata().await
 }

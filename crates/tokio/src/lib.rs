@@ -10,11 +10,12 @@
 //! tonic = { package = "madsim-tonic", version = "0.6" }
 //! ```
 //!
-//! It simulates the code of the crates that name this package, and only a part of tokio's API. Libraries
-//! that depend on tokio itself (hyper, axum, reqwest, mini-redis, openraft) do not work in it. `std::fs`,
-//! `std::net`, threads and processes are not simulated.
+//! It simulates the code of the crates that name this package, and only a part of tokio's API.
+//! Libraries that depend on tokio itself (hyper, axum, reqwest, mini-redis, openraft) do not work
+//! in it. `std::fs`, `std::net`, threads and processes are not simulated.
 //!
-//! `simulation` fuzzes a program with one call; `docs/testing/your-own-system.md` has a complete example.
+//! `simulation` fuzzes a program with one call; `docs/testing/your-own-system.md` has a complete
+//! example.
 //!
 //! [madsim]: https://github.com/madsim-rs/madsim
 

@@ -1,7 +1,7 @@
 //! `tokio::net` in the simulated network.
 //!
-//! madsim's streams keep what is written until it is flushed. A real socket sends it at once, and
-//! programs rely on that, so the streams of this module do.
+//! madsim's streams buffer writes until they are flushed. A real socket sends at once, and programs
+//! rely on that, so these streams flush after every write.
 
 use std::io;
 use std::net::SocketAddr;

@@ -1,7 +1,7 @@
 //! `tokio::select!`, with a choice that follows the seed.
 
-/// Waits for the first of several branches, as `tokio::select!` does. The seed of the run decides which
-/// branch is polled first. tokio's own choice depends on the other threads of the process.
+/// Waits for the first of several branches, as `tokio::select!` does. The seed of the run decides
+/// which branch is polled first. tokio's own choice depends on the other threads of the process.
 #[macro_export]
 macro_rules! select {
     (biased; $($branches:tt)*) => { $crate::__private::select!(biased; $($branches)*) };
@@ -12,7 +12,7 @@ macro_rules! select {
     };
 }
 
-/// What the macro expands to.
+/// The items that the macro's expansion uses.
 #[doc(hidden)]
 pub mod __private {
     pub use madsim_tokio::select;

@@ -23,7 +23,7 @@ const CASES: &[Case] = &[
 /// Runs every case on an empty disk of its own.
 ///
 /// # Panics
-/// If the disk does not conform; the case's name is in the output before.
+/// If the disk does not conform; the last line of output names the case.
 #[expect(clippy::print_stdout, reason = "shown by the test that fails")]
 pub fn run<D: Disk>(mut empty: impl FnMut() -> D) {
     for (name, case) in CASES {
@@ -91,7 +91,7 @@ fn lengths(disk: &mut dyn Disk) {
 }
 
 fn space_given_in_advance(disk: &mut dyn Disk) {
-    // As a segment is: as long as it will be, written from its beginning, cut off when it is full.
+    // Like a segment: preallocated, written from the start, and truncated when it is full.
     let file = path("f");
     disk.create(&file).expect("a free name");
     disk.set_len(&file, 1 << 20).expect("room");
@@ -109,7 +109,7 @@ fn space_given_in_advance(disk: &mut dyn Disk) {
 }
 
 fn directories_made_durable(disk: &mut dyn Disk) {
-    // A directory's own name is durable through the one above it, up to the root.
+    // A directory's entry becomes durable when its parent is synced, and so on up to the root.
     for dir in ["d", "d/e", "d/e/f"] {
         disk.create_dir(&path(dir)).expect("a free name");
         disk.sync_dir(&path(dir).parent_dir().expect("not the root")).expect("it is there");
@@ -188,7 +188,7 @@ fn remove(disk: &mut dyn Disk) {
 }
 
 fn a_replaced_file(disk: &mut dyn Disk) {
-    // A disk that keeps files open must not go on writing to one that lost its name.
+    // A disk that keeps files open must not go on writing to one that was unlinked.
     let (first, second) = (create(disk, "first", b"1"), create(disk, "second", b"2"));
     disk.rename(&second, &first).expect("the file is there");
     disk.write(&first, 1, b"!").expect("room");

@@ -8,7 +8,7 @@ use super::{Disk, DiskError, DiskPath, DiskView, MemDisk, ReadDisk};
 pub struct CutOff {
     /// The disk that is changed.
     pub disk: MemDisk,
-    /// How many changes it still takes.
+    /// The number of changes that will still succeed.
     pub changes_left: u32,
 }
 

@@ -9,7 +9,7 @@ pub enum DiskError {
     /// No file or directory of that name.
     #[error("{path}: no such file or directory")]
     NotFound {
-        /// What was looked for.
+        /// The missing path.
         path: DiskPath,
     },
     /// The name is taken.
@@ -21,10 +21,10 @@ pub enum DiskError {
     /// The disk, or the quota on it, is full.
     #[error("{path}: no space left on the disk")]
     NoSpace {
-        /// What was to be written.
+        /// The path that was being written.
         path: DiskPath,
     },
-    /// A name that is none, or not usable for the operation.
+    /// The path is malformed, or not usable for the operation.
     #[error("{path:?}: {reason}")]
     InvalidPath {
         /// The name as given.
@@ -35,11 +35,11 @@ pub enum DiskError {
     /// The operating system or the medium failed.
     #[error("{path}: cannot {operation}: {message}")]
     Io {
-        /// What was operated on.
+        /// The path of the failed operation.
         path: DiskPath,
-        /// What was tried, as a verb.
+        /// The operation, as a verb.
         operation: &'static str,
-        /// What the operating system said.
+        /// The operating system's message.
         message: String,
     },
 }

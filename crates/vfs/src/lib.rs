@@ -1,20 +1,20 @@
-//! The `Disk` seam: the only way in which anything of the core reaches durable storage.
+//! The `Disk` seam: the only way in which the core reaches durable storage.
 //!
-//! Owns the names, the operations as calls ([`Disk`]) and as data ([`DiskOp`]), their errors, and
-//! the simulated disk ([`MemDisk`]). Never touches a real file: that is the crate `quorate-disk`.
+//! Owns paths, the operations as calls ([`Disk`]) and as data ([`DiskOp`]), their errors, and the
+//! simulated disk ([`MemDisk`]). Never touches a real file: that is the crate `quorate-disk`.
 //!
-//! # What is assumed of the medium
+//! # Assumptions about the medium
 //! - A write reaches the page cache at once: it is seen by every later read, and survives the
 //!   death of the process.
 //! - It survives a loss of power only once [`Disk::sync`] of that file returned. Until then each
-//!   [sector](SECTOR_BYTES) that it touched is, independently, as before or as after; a sector is
-//!   never half of each.
-//! - After a failed sync, reads may still show what was written, and later syncs may succeed without
-//!   writing it. It is durable only if it is written again, and then synced.
+//!   [sector](SECTOR_BYTES) that it touched has, independently, either its old or its new content,
+//!   never a mix.
+//! - After a failed sync, reads may still show what was written, and later syncs may succeed
+//!   without writing it. It is durable only if it is written again, and then synced.
 //! - A created, renamed or removed name survives a loss of power only once [`Disk::sync_dir`] of
 //!   its directory returned. Until then each of these is, independently, done or not done. A
 //!   rename is never half done.
-//! - What lies between the written bytes and a length given with [`Disk::set_len`] is zero.
+//! - A file that [`Disk::set_len`] has extended reads as zeros where it was not written.
 
 #[cfg(any(test, feature = "conformance"))]
 pub mod conformance;
@@ -37,10 +37,10 @@ pub use path::DiskPath;
 pub use view::DiskView;
 
 /// The unit in which a disk writes: at a loss of power a sector has either its old or its new
-/// content. 512 is what disks with larger sectors keep as well.
+/// content. Disks with larger sectors also guarantee this for 512 bytes.
 pub const SECTOR_BYTES: u64 = 512;
 
-/// Files in directories under one root, as they are now.
+/// Read access to the files under one root directory.
 pub trait ReadDisk {
     /// The names in a directory, without those of their subdirectories, in ascending order.
     ///
@@ -54,8 +54,8 @@ pub trait ReadDisk {
     /// [`DiskError::NotFound`] if there is no such file.
     fn len(&self, file: &DiskPath) -> Result<u64, DiskError>;
 
-    /// An offset, at most the file's length, from which on the file is known to hold only zeros.
-    /// It spares a reader the preallocated rest of a file. A disk that does not know says the
+    /// An offset, at most the file's length, from which the file is known to hold only zeros. It
+    /// spares a reader the preallocated rest of a file. A disk that does not know returns the
     /// file's length.
     ///
     /// # Errors
@@ -73,11 +73,11 @@ pub trait ReadDisk {
 
 /// Files that can be changed, with the guarantees that the [module](self) states.
 ///
-/// Calls take effect in the order they are made. After an error of a call that changes something,
-/// it is unknown what of it took effect; after a failed [`sync`](Disk::sync) also what earlier
-/// writes did, and calling it again proves nothing. The owner then has to stop and recover.
+/// Calls take effect in order. After a failed change it is unknown how much of it took effect.
+/// After a failed [`sync`](Disk::sync) the same holds for earlier writes, and a second sync proves
+/// nothing. The caller then has to stop and recover.
 pub trait Disk: ReadDisk {
-    /// Creates a directory in one that exists. One that exists already is left as it is.
+    /// Creates a directory whose parent exists. Does nothing if the directory exists already.
     ///
     /// # Errors
     /// [`DiskError::NotFound`] if the parent does not exist.
@@ -90,7 +90,7 @@ pub trait Disk: ReadDisk {
     /// does not exist.
     fn create(&mut self, file: &DiskPath) -> Result<(), DiskError>;
 
-    /// Lengthens a file with zeros, or cuts it off.
+    /// Extends a file with zeros, or truncates it.
     ///
     /// # Errors
     /// [`DiskError::NotFound`] if there is no such file.
@@ -110,13 +110,13 @@ pub trait Disk: ReadDisk {
     /// [`DiskError::NotFound`] if there is no such file.
     fn sync(&mut self, file: &DiskPath) -> Result<(), DiskError>;
 
-    /// Makes durable which names a directory has.
+    /// Makes a directory's entries durable.
     ///
     /// # Errors
     /// [`DiskError::NotFound`] if there is no such directory.
     fn sync_dir(&mut self, dir: &DiskPath) -> Result<(), DiskError>;
 
-    /// Gives a file another name in the same directory; a file which had that name is gone.
+    /// Renames a file within its directory, replacing any file of the new name.
     ///
     /// # Errors
     /// [`DiskError::NotFound`] if there is no such file, [`DiskError::InvalidPath`] if `to` is in

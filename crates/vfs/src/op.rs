@@ -7,8 +7,8 @@ use super::{Disk, DiskError, DiskPath};
 /// One operation that changes a disk, as data.
 ///
 /// Logs do not write: they hand out operations. Their driver carries these out in the order given
-/// and then reports that they are done, so that it decides when that is, and what is lost between
-/// any two of them.
+/// and then reports that they are done, so the driver controls their timing, and where a crash
+/// interrupts them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum DiskOp {
@@ -28,9 +28,9 @@ pub enum DiskOp {
     Write {
         /// The file.
         file: DiskPath,
-        /// Where in it, in bytes.
+        /// The byte offset.
         offset: u64,
-        /// What to write.
+        /// The bytes to write.
         data: Bytes,
     },
     /// [`Disk::sync`].
@@ -75,7 +75,7 @@ impl DiskOp {
     /// Carries the operation out.
     ///
     /// # Errors
-    /// That of the disk's method. The operation must then not be reported as done, and none of
+    /// The error of the disk's method. The operation must then not be reported as done, and none of
     /// those after it may be carried out.
     pub fn execute(&self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         match self {
@@ -92,7 +92,7 @@ impl DiskOp {
     /// Carries operations out in order, up to the first that fails.
     ///
     /// # Errors
-    /// That of the operation that failed.
+    /// The error of the operation that failed.
     pub fn execute_all(ops: &[DiskOp], disk: &mut dyn Disk) -> Result<(), DiskError> {
         ops.iter().try_for_each(|op| op.execute(disk))
     }

@@ -53,13 +53,13 @@ impl DiskPath {
         }
     }
 
-    /// The name as text; empty for the root.
+    /// The name as a string; empty for the root.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The directory that this name is in, as text; none for the root.
+    /// The directory that this name is in, as a string; none for the root.
     #[must_use]
     pub fn parent(&self) -> Option<&str> {
         match self.0.rsplit_once('/') {
@@ -81,13 +81,13 @@ impl DiskPath {
         self.0.rsplit_once('/').map_or(&self.0, |(_, name)| name)
     }
 
-    /// Whether this name is in `dir`, or in a directory there.
+    /// Whether this name is in `dir`, at any depth.
     #[must_use]
     pub fn is_below(&self, dir: &DiskPath) -> bool {
         self.is_below_name(dir.as_str())
     }
 
-    /// The same for a directory's name as text.
+    /// Like [`is_below`](Self::is_below), with the directory as a string.
     pub(crate) fn is_below_name(&self, dir: &str) -> bool {
         let behind = self.as_str().strip_prefix(dir);
         behind.is_some_and(|rest| dir.is_empty() || rest.starts_with('/'))

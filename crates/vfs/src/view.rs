@@ -1,16 +1,16 @@
-//! A disk that shows what another one has, for wrappers that change little about reading.
+//! Delegation of reads to another disk, for wrappers.
 
 use bytes::Bytes;
 
 use super::{DiskError, DiskPath, ReadDisk};
 
-/// A disk whose reads another disk answers. Whatever implements this is a [`ReadDisk`].
+/// A wrapper that delegates its reads to another disk. Every implementor is a [`ReadDisk`].
 pub trait DiskView {
-    /// The disk that answers.
+    /// The wrapped disk.
     fn source(&self) -> &dyn ReadDisk;
 
-    /// What this disk shows in place of `bytes`, which the other one has at `offset` of a file. The
-    /// length has to stay.
+    /// Transforms the `bytes` that the wrapped disk has at `offset` of `file`. Must keep their
+    /// length.
     fn shown(&self, file: &DiskPath, offset: u64, bytes: Bytes) -> Bytes {
         let _ = (file, offset);
         bytes

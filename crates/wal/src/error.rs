@@ -34,7 +34,8 @@ pub enum WalError {
         /// The sequence number that no file has.
         missing: u64,
     },
-    /// The log has no record of a snapshot: it is that of another log, or newer than this one.
+    /// The log has no record of the snapshot, which belongs to another log or is newer than this
+    /// one.
     #[error(
         "{dir}: the write-ahead log knows of no snapshot at entry {} of term {}; start from one that \
          it has a record of; otherwise, in a cluster, remove this member, empty its data directory and \
@@ -44,7 +45,7 @@ pub enum WalError {
     UnknownSnapshot {
         /// The directory.
         dir: DiskPath,
-        /// The snapshot that it was to be opened from.
+        /// The requested snapshot.
         snapshot: SnapshotId,
     },
     /// The log does not reach back to a snapshot.
@@ -57,13 +58,12 @@ pub enum WalError {
     EntriesMissing {
         /// The directory.
         dir: DiskPath,
-        /// The snapshot that it was to be opened from; [`SnapshotId::BEGINNING`] for none.
+        /// The requested snapshot; [`SnapshotId::BEGINNING`] for none.
         snapshot: SnapshotId,
         /// The index of the first entry that the log has, or could have.
         first: u64,
     },
-    /// A segment holds something that was not written so, in a place where a loss of power cannot
-    /// have caused it.
+    /// A segment is corrupt in a way that a power loss cannot explain.
     #[error(
         "{segment}: corrupt at byte {offset}: {found}; {because}, so nothing was changed: in a \
          cluster, remove this member, empty its data directory and add it anew; alone, restore a backup"
@@ -71,14 +71,14 @@ pub enum WalError {
     Corrupt {
         /// The segment's file.
         segment: DiskPath,
-        /// Where the frame begins that is wrong, in bytes.
+        /// The byte offset of the bad frame.
         offset: u64,
         /// What is wrong with it.
         found: Corruption,
-        /// Why nothing can be done about it here.
+        /// Why recovery cannot repair it.
         because: &'static str,
     },
-    /// Entries are lost in the middle of the log; what the log came to behind them is known.
+    /// Entries in the middle of the log are lost, but a seal has the log's state after them.
     #[error(
         "{damage}{}; entries up to {doubtful_up_to} may have been acknowledged, so nothing was \
          changed: in a cluster, let the member go on and make up for them from its peers; alone, \
@@ -88,7 +88,7 @@ pub enum WalError {
     Damaged {
         /// The first damage.
         damage: Box<Damage>,
-        /// How many more there are.
+        /// The number of further damaged ranges.
         others: usize,
         /// The highest index that may have been acknowledged.
         doubtful_up_to: u64,
@@ -102,23 +102,22 @@ fn and_others(others: usize) -> String {
     }
 }
 
-/// A part of a log that was durable and cannot be read any more, though something that was written
-/// later can.
+/// A range of the log that was durable and is now unreadable, while later records are intact.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{segment}: bytes {start} to {end} are damaged (at byte {found_at}: {found})")]
 pub struct Damage {
     /// The segment's file.
     pub segment: DiskPath,
-    /// The first byte that does not count: the beginning of the damaged batch.
+    /// The offset of the first discarded byte: the start of the damaged batch.
     pub start: u64,
-    /// The byte behind the last one that does not count.
+    /// The offset after the last discarded byte.
     pub end: u64,
-    /// Where the frame begins that is wrong, in bytes.
+    /// The byte offset of the bad frame.
     pub found_at: u64,
     /// What is wrong with it.
     pub found: Corruption,
-    /// The first and the last index of the entries that are lost, at most; none if the log had no
-    /// more entries behind this than before it. Entries before these may have been replaced in it.
+    /// The first and last index of the entries that may be lost; `None` if the log did not grow in
+    /// this range. The range may also have replaced earlier entries.
     pub lost: Option<(u64, u64)>,
 }
 
@@ -138,7 +137,7 @@ pub enum Corruption {
         /// The field as read.
         field: u64,
     },
-    /// The length field differs from the length of the record behind it, which is intact.
+    /// The length field differs from the length of the record after it, which is intact.
     #[error(
         "the length field says {field} bytes, but the record behind it, which is intact, has {record}"
     )]
@@ -148,13 +147,13 @@ pub enum Corruption {
         /// The record's own size.
         record: u64,
     },
-    /// The frame would go on beyond the end of the file.
+    /// The frame extends past the end of the file.
     #[error("the record ends before its length of {len} bytes")]
     Truncated {
         /// The record's size.
         len: u64,
     },
-    /// The bytes are no record.
+    /// The bytes do not parse as a record.
     #[error("this is no record")]
     Record,
     /// The padding is not zero.
@@ -163,15 +162,15 @@ pub enum Corruption {
     /// The checksum differs.
     #[error("the checksum is {stored:#010x}, but that of the data is {computed:#010x}")]
     Checksum {
-        /// What the record says.
+        /// The checksum in the record.
         stored: u32,
-        /// What its data and the chain before it give.
+        /// The checksum of the record's data, continuing the chain.
         computed: u32,
     },
     /// A record of a type that does not exist.
     #[error("a record of the unknown type {0}")]
     UnknownType(u64),
-    /// A segment does not begin as segments do.
+    /// A segment's header has a record of the wrong type.
     #[error("a record of type {found} where a segment's header has one of type {expected}")]
     Header {
         /// The type that belongs here.
@@ -179,7 +178,7 @@ pub enum Corruption {
         /// The type that is here.
         found: u64,
     },
-    /// A segment begins with nothing, or ends within its header.
+    /// A segment is empty, or ends within its header.
     #[error("the header that each segment begins with is missing")]
     NoHeader,
     /// The records up to a seal are not those that were sealed.
@@ -194,9 +193,9 @@ pub enum Corruption {
     /// A record's data is not what its type says.
     #[error("a record that should hold {expected}: {message}")]
     Content {
-        /// What should be there.
+        /// The expected kind of content.
         expected: &'static str,
-        /// Why it is not.
+        /// The decoding error.
         message: String,
     },
     /// The log belongs to another member or cluster from here on.
@@ -210,8 +209,8 @@ pub enum Corruption {
         /// The index that is here.
         found: u64,
     },
-    /// There is data behind the end of the log, and behind it records that were written only when
-    /// all before was durable.
+    /// The log has a gap of zeros, followed by records that were written only after the missing
+    /// bytes were durable.
     #[error("nothing, although what was written later, at byte {later}, is there")]
     Hole {
         /// Where the later records begin.
@@ -220,15 +219,15 @@ pub enum Corruption {
     /// No seal can be found.
     #[error("no batch can be found that is intact")]
     NoSeal,
-    /// A seal is intact, but does not fit what it seals.
+    /// A seal is intact, but its last index contradicts the records.
     #[error("the seal names another last entry than the records before it come to")]
     Statement,
-    /// The records behind are older than those before.
+    /// Later records have a lower term than earlier ones.
     #[error("term {found} follows, though term {known} came before: this is an older file")]
     TermGoesBack {
-        /// The term before.
+        /// The term of the earlier records.
         known: u64,
-        /// The term behind.
+        /// The term of the later records.
         found: u64,
     },
     /// A segment ends before the next one begins.

@@ -1,10 +1,10 @@
 //! The indices and terms of the entries that a log holds: which entry may follow, and what a
 //! snapshot replaces.
 //!
-//! Owns the one rule by which the writer and recovery judge a snapshot, so that what is read is
-//! what was appended. Never holds an entry.
+//! The writer and recovery share this one rule for snapshots, so that recovery returns the log that
+//! was appended. Holds no entries itself.
 
-/// Entries of one term that follow each other.
+/// Consecutive entries of one term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Run {
     /// The index of the first one.
@@ -19,31 +19,30 @@ pub(crate) struct Extent {
     floor: u64,
     /// The index of the last entry held; `floor` if there is none.
     last: u64,
-    /// Ascending by first index, neighbours of different terms. Those below the newest snapshot
-    /// may be missing.
+    /// In ascending order; adjacent runs differ in term. Runs below the newest snapshot may be
+    /// missing.
     runs: Vec<Run>,
-    /// Index and term of the newest snapshot noted; zeros for none.
+    /// Index and term of the newest snapshot recorded; zeros for none.
     snapshot: (u64, u64),
 }
 
 /// The effect of a snapshot on the entries that the log holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SnapshotFit {
-    /// It was taken of this log: the entries behind it stay.
+    /// The snapshot was taken of this log, so later entries stay.
     OfThisLog,
-    /// It came from elsewhere: none of the entries counts any more, and the next one is the one
-    /// behind it.
+    /// The snapshot came from a leader. It discards all entries, and the next entry follows it.
     ReplacesLog,
 }
 
 impl Extent {
-    /// That of a log which is known from `first_index` on.
+    /// The extent of a log that is known from `first_index` on.
     pub(crate) fn beginning_at(first_index: u64) -> Extent {
         let floor = first_index.saturating_sub(1);
         Extent { floor, last: floor, runs: Vec::new(), snapshot: (0, 0) }
     }
 
-    /// That of a log of which nothing is known before its next record.
+    /// The extent of a log that is unknown up to its next record.
     pub(crate) fn unknown() -> Extent {
         Extent::beginning_at(u64::MAX)
     }
@@ -53,8 +52,8 @@ impl Extent {
         self.last == u64::MAX - 1
     }
 
-    /// Takes an entry in, which replaces the one with its index and all behind that. If it leaves
-    /// a gap, nothing changes, and the error is the largest index that could come.
+    /// Adds an entry, which replaces all entries from its index on. If it would leave a gap,
+    /// changes nothing and returns the highest acceptable index as the error.
     pub(crate) fn append(&mut self, index: u64, term: u64) -> Result<(), u64> {
         let next = self.last.saturating_add(1);
         if index > next {
@@ -71,11 +70,12 @@ impl Extent {
         Ok(())
     }
 
-    /// Takes a snapshot in, by the Raft paper's rule (section 7): a log that has the snapshot's
-    /// last entry, of the same term, stays as it is; any other is discarded.
+    /// Applies a snapshot, by the Raft paper's rule (section 7): a log that has the snapshot's last
+    /// entry, of the same term, stays as it is; any other is discarded.
     pub(crate) fn snapshot(&mut self, index: u64, term: u64) -> SnapshotFit {
-        // Where the term is not known, the segment with the entry was released, so that it was
-        // committed; of this log then, since later records have replaced whatever was not.
+        // If the term is unknown, the entry's segment was released, so the entry was committed. The
+        // snapshot then belongs to this log, since later records have replaced any uncommitted
+        // entry.
         let fits = index <= self.last && self.term(index).is_none_or(|known| known == term);
         self.snapshot = (index, term);
         if fits {
@@ -89,7 +89,7 @@ impl Extent {
         SnapshotFit::ReplacesLog
     }
 
-    /// The term of the entry at `index`; none if it is not known.
+    /// The term of the entry at `index`; `None` if it is not known.
     pub(crate) fn term(&self, index: u64) -> Option<u64> {
         if self.floor < index && index <= self.last {
             let behind = self.runs.partition_point(|run| run.first <= index);
@@ -103,12 +103,12 @@ impl Extent {
         self.floor
     }
 
-    /// The index of the last entry or, if there is none, of what came before.
+    /// The index of the last entry; the floor if there is none.
     pub(crate) fn last(&self) -> u64 {
         self.last
     }
 
-    /// The index of the newest snapshot noted, 0 for none: no entry up to it can be replaced.
+    /// The index of the newest snapshot recorded, 0 for none: no entry up to it can be replaced.
     pub(crate) fn snapshot_index(&self) -> u64 {
         self.snapshot.0
     }
@@ -154,7 +154,7 @@ mod tests {
             assert_eq!((extent.floor(), extent.last()), (index, index));
             assert_eq!(extent.append(index + 2, 9), Err(index + 1));
             extent.append(index + 1, 9).expect("follows");
-            // Noted again, it is of this log.
+            // The same snapshot, recorded again, now belongs to this log.
             assert_eq!(extent.snapshot(index, term), SnapshotFit::OfThisLog);
             assert_eq!(extent.last(), index + 1);
         }

@@ -1,15 +1,15 @@
 //! Finds the single bit that has flipped in bytes whose CRC-32C is known.
 //!
-//! Owns the arithmetic only. The caller decides whether a guess is good enough: bytes that are
-//! damaged in more than one bit pass for a single flip with a probability of one in 2³² for each of
-//! their bits; for the longest bytes that are searched, of one in 130,000.
+//! The caller decides whether a guess is good enough. Data with several damaged bits passes for a
+//! single flip with a probability of 2⁻³² for each bit of its length: one in 130,000 for the
+//! longest data that is searched.
 
 /// CRC-32C's polynomial, its lowest power in the highest bit.
 const POLYNOMIAL: u32 = 0x82f6_3b78;
-/// The longest bytes that are searched.
+/// Longer data is not searched.
 const LONGEST_BYTES: usize = 4 << 10;
 
-/// The bytes as they were when they had this checksum, if they differ from that in a single bit.
+/// Returns `bytes` with one bit flipped back, if that makes them match `checksum`.
 #[must_use]
 pub fn set_right(bytes: &[u8], checksum: u32) -> Option<Vec<u8>> {
     let (byte, mask) = find(bytes.len(), crc32c::crc32c(bytes) ^ checksum)?;
@@ -24,7 +24,7 @@ pub(crate) fn find(len: usize, difference: u32) -> Option<(usize, u8)> {
     if len > LONGEST_BYTES {
         return None;
     }
-    // What a flip of the last bit does to the checksum, then of the one before it, and so on.
+    // The checksum difference for the last bit, then for the one before it, and so on.
     let mut flip = POLYNOMIAL;
     for bit in (0..len * 8).rev() {
         if flip == difference {

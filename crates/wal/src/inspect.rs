@@ -1,8 +1,7 @@
 //! Shows a log record by record, for people and tools.
 //!
-//! Owns a reading of every segment that continues past all damage: unreadable bytes are shown as
-//! such, and reading continues at the next seal. Never decides which records count: [`Wal::read`]
-//! does. Changes nothing.
+//! Reads every segment past all damage: unreadable bytes are shown as such, and reading continues
+//! at the next seal. Never decides which records count: [`Wal::read`] does. Changes nothing.
 
 use bytes::Bytes;
 use prost::Message;
@@ -29,69 +28,70 @@ pub struct Segment {
     pub bytes: u64,
 }
 
-/// Something in a segment.
+/// An item of a segment, with its offset.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Found {
-    /// Where it begins in the file, in bytes.
+    /// The byte offset in the file.
     pub offset: u64,
-    /// What it is.
+    /// The kind and contents.
     pub what: What,
 }
 
-/// What was found in a segment.
+/// The kind and contents of an [`Item`].
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum What {
-    /// The chain of checksums restated, as each segment begins.
+    /// The value of the checksum chain, with which each segment begins.
     Chain(u32),
-    /// Whose log it is.
+    /// The metadata that identifies the log's owner.
     Metadata(Bytes),
     /// An entry.
     Entry(Entry),
     /// A hard state.
     HardState(HardState),
-    /// The note of a snapshot.
+    /// A snapshot record.
     Snapshot(walpb::Snapshot),
     /// A record whose checksum is right, but whose data is not what its type says.
     Undecodable(Corruption),
     /// The end of a batch that is intact.
     Seal(Seal),
-    /// A bit of the seal that was shown before this has flipped; the seal is read as it was.
+    /// The preceding seal had a flipped bit, and was shown corrected.
     FlippedBit,
-    /// The end of a batch that is damaged: the seal itself can be believed.
+    /// The intact seal of a damaged batch.
     SealOfDamaged(Seal),
     /// Bytes that cannot be read, up to `end`.
     Unreadable {
         /// Where reading continues, in bytes; the end of the file if it does not.
         end: u64,
-        /// What is wrong first.
+        /// The first corruption in these bytes.
         found: Corruption,
     },
     /// The end of the frames: only zeros follow.
     End,
 }
 
-/// What a seal says.
+/// The contents of a seal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Seal {
     /// Bytes of the batch that it ends.
     pub batch_bytes: u32,
-    /// How many sectors the batch leaves zero by rights, so that they were not lost in writing.
+    /// The number of sectors that the batch itself fills with zeros, and that are thus not lost
+    /// writes.
     pub zero_sectors: u32,
-    /// What the log came to with the batch.
+    /// The state of the log after the batch.
     pub statement: Statement,
 }
 
-/// What a log came to with a batch.
+/// The state of a log after a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Statement {
     /// The hard state.
     pub hard_state: HardState,
-    /// The index of the last entry; what came before, if there is none.
+    /// The index of the last entry; for an empty log, the index before its start.
     pub last_index: u64,
     /// Up to which index entries are [in doubt](crate::Recovered::doubtful_up_to); 0 if none is.
     pub doubtful_up_to: u64,
-    /// Whether the log begins with this batch, those before having been damaged.
+    /// Whether the log begins with this batch, which replaces damaged segments.
     pub begins_log: bool,
 }
 
@@ -119,9 +119,9 @@ pub fn segments(
     Ok((segments, aside))
 }
 
-/// Shows everything in a segment, in order. `chain` is the chain's value at its beginning, as the
-/// segment before gave it: with it, a segment that does not continue that one is noticed. Gives
-/// back the chain's value at the end, if it is known.
+/// Calls `show` for each item of a segment, in order. `chain` is the checksum chain's value at the
+/// end of the previous segment, and reveals a segment that does not continue it. Returns the
+/// chain's value at the end, if known.
 ///
 /// # Errors
 /// [`WalError::Disk`] if the disk fails.

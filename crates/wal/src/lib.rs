@@ -5,6 +5,14 @@
 //! crash. Never writes by itself once a log is open: it hands [operations](disk::DiskOp) to its
 //! driver, which decides when they are carried out.
 //!
+//! | modules | contents |
+//! | --- | --- |
+//! | `record`, `segment`, [`snap`] | the formats of records, seals, segments and snapshot files |
+//! | `writer`, `entry_range` | appending, and which entries the log holds |
+//! | `reader`, `scan` | reading a segment by frames, and by batches |
+//! | `recovery` | opening a log: replay, the decision table, repair |
+//! | `scrub`, [`inspect`], [`bit_flip`] | finding rot, listing records, locating a flipped bit |
+//!
 //! ```
 //! use bytes::Bytes;
 //! use quorate_proto::raftpb::{Entry, HardState};

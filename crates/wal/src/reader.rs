@@ -1,4 +1,4 @@
-//! Reads a segment frame by frame, and gathers evidence at the place where the frames end.
+//! Reads a segment frame by frame, and gathers evidence where the frames end.
 //!
 //! Owns the evidence of tears: which sectors were not written. The [recovery table](crate::verdict)
 //! decides what that means. Never changes anything.
@@ -14,42 +14,42 @@ use crate::record::{self, LENGTH_BYTES, Record, RecordType};
 use crate::segment::SegmentName;
 use crate::verdict::{Rest, Tear};
 
-/// How much is read at once, in bytes, unless its user wants less. Entries that were read keep their
-/// piece in memory.
+/// The default size of a read. Each entry that was read keeps its chunk in memory.
 const CHUNK_BYTES: u64 = 256 << 10;
 
-/// Three numbers of ten bytes with their keys, the record around them, its length field, and padding.
+/// A hard state's frame: three ten-byte varints with their keys, the record around them, its length
+/// field, and padding.
 const LONGEST_STATE_FRAME_BYTES: usize = 56;
 
 /// A segment's file.
 pub(crate) struct Reader<'a> {
     disk: &'a dyn ReadDisk,
     file: &'a DiskPath,
-    /// The segment's place in the log.
+    /// The segment's sequence number.
     sequence: u64,
     /// The file's length.
     len: u64,
-    /// From where on it is zero.
+    /// The offset from which the file is all zeros.
     data_end: u64,
-    /// How much is read at once, in bytes.
+    /// The size of a read.
     pub(crate) at_once: u64,
-    /// Some of its content, and where that begins.
+    /// The bytes that were read last, and their offset.
     piece: Bytes,
     piece_at: u64,
 }
 
-/// The content at one place of a segment.
+/// The content at one offset of a segment.
 pub(crate) enum Frame {
     /// A record whose checksum is right.
     Record {
         kind: RecordType,
         record: Record,
-        /// The place of the whole frame in the reader's [piece](Reader::piece).
+        /// The range of the whole frame in the reader's [chunk](Reader::chunk).
         frame: Range<usize>,
     },
     /// No frame begins here: the length is zero, or the file ends.
     End,
-    /// Something else.
+    /// The bytes are not a valid frame.
     Bad(Corruption),
 }
 
@@ -77,7 +77,7 @@ impl<'a> Reader<'a> {
         Ok(&self.piece[place])
     }
 
-    /// Reads these bytes, unless the piece has them, and says where in the piece they are.
+    /// Reads these bytes unless the chunk has them, and returns their range in the chunk.
     fn hold(&mut self, at: u64, len: u64) -> Result<Range<usize>, DiskError> {
         let len = len.min(self.len.saturating_sub(at));
         let held = self.piece_at + self.piece.len() as u64;
@@ -101,8 +101,8 @@ impl<'a> Reader<'a> {
         self.len
     }
 
-    /// The frame at `at`, where the chain has the value `chain`; none if that is not known, so that
-    /// the frame is believed, as the first one of a log is.
+    /// Reads the frame at `at`, where the checksum chain has the value `chain`. If that is unknown,
+    /// as at the start of a log, the frame's checksum is trusted.
     pub(crate) fn frame(&mut self, at: u64, chain: Option<u32>) -> Result<Frame, DiskError> {
         let field = self.bytes(at, LENGTH_BYTES as u64)?;
         let Some(field) = field.first_chunk().map(|field| u64::from_le_bytes(*field)) else {
@@ -161,15 +161,15 @@ impl<'a> Reader<'a> {
         let place = at as usize;
         let field = length_field(&data, place);
         if let Some(record) = self.intact_record(&data, place, chain) {
-            // A lost sector takes a length field from an intact record only where it ends between
-            // the two.
+            // A lost sector can erase the length field of an intact record only if the sector ends
+            // between the two.
             let lost = field == 0 && (at + LENGTH_BYTES as u64).is_multiple_of(SECTOR_BYTES);
             if record::record_len(field) != Some(record) && !lost {
                 return Ok(Tear::RuledOut);
             }
         }
-        // One bit alone is no frame, but has flipped where nothing was written. (A length field may
-        // have a single one, at the end of a sector; then all that was to come behind it was lost.)
+        // A lone set bit is not a frame, but a flip in unwritten space. (It could also be a length
+        // field at the end of a sector; then the rest of that write was lost.)
         if limit.is_none() && is_one_bit(&data[place.min(data.len())..]) {
             return Ok(Tear::Explains);
         }
@@ -183,15 +183,15 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// The first seal at or behind `from` that can be believed.
+    /// The first valid seal at or after `from`.
     pub(crate) fn find_seal(&self, from: u64) -> Result<Option<Found>, DiskError> {
         Ok(seal::find(&self.data()?, self.sequence, from))
     }
 
-    /// Whether etcd saved something behind the frame at `at`, wrong or not, when that was durable.
-    /// It saves entries and then a hard state at once, and syncs them if there are entries; a
-    /// record longer than a hard state is always synced. So an intact entry behind a hard state
-    /// behind such a frame was written later.
+    /// Whether etcd saved more records after the frame at `at` was durable. etcd saves entries and
+    /// then a hard state in one write, and syncs if there are entries, so a record longer than a
+    /// hard state is always synced. If a hard state and then an intact entry follow such a frame,
+    /// that entry belongs to a later write.
     pub(crate) fn has_later_save(&mut self, at: u64) -> Result<bool, DiskError> {
         let (mut place, mut chain) = (at, None);
         let mut awaited = [RecordType::Entry, RecordType::State, RecordType::Entry].into_iter();
@@ -199,8 +199,7 @@ impl<'a> Reader<'a> {
         while next.is_some() {
             let (kind, len) = match self.frame(place, chain)? {
                 Frame::Record { kind, record, frame } => {
-                    // What the wrong frame says of itself is believed, but not that the one behind
-                    // it continues it.
+                    // Trust the bad frame's type and length, but do not chain the next frame to it.
                     chain = (place > at).then_some(record.crc);
                     (Some(kind), frame.len())
                 }
@@ -218,7 +217,7 @@ impl<'a> Reader<'a> {
         Ok(true)
     }
 
-    /// Bytes of the frame at `at`, as far as its length field can be right.
+    /// The length of the frame at `at`, if its length field is plausible.
     fn frame_len(&mut self, at: u64) -> Result<Option<usize>, DiskError> {
         let field = self.bytes(at, LENGTH_BYTES as u64)?;
         let field = field.first_chunk().map(|field| u64::from_le_bytes(*field));
@@ -226,7 +225,7 @@ impl<'a> Reader<'a> {
         Ok(len.filter(|len| at + *len as u64 <= self.len))
     }
 
-    /// Where the last byte that is not zero ends, but not before `at`.
+    /// The offset after the last non-zero byte, but at least `at`.
     pub(crate) fn end_of_data(&self, at: u64) -> Result<u64, DiskError> {
         let data = self.data()?;
         let zeros = data.iter().rev().take_while(|byte| **byte == 0).count();
@@ -237,13 +236,13 @@ impl<'a> Reader<'a> {
         self.disk.read(self.file, 0, self.data_end as usize)
     }
 
-    /// The size of the record behind the length field at `at`, whatever that says, if the record's
-    /// checksum proves it.
+    /// The size of the record after the length field at `at`, if its checksum is right. Ignores the
+    /// field's value.
     fn intact_record(&self, data: &[u8], at: usize, chain: Option<u32>) -> Option<usize> {
         let bytes = data.get(at + LENGTH_BYTES..)?;
         let record = record::parse(bytes)?;
         let kind = RecordType::from_number(record.kind)?;
-        // The checksum says nothing of a checksum record's own end, so that half a seal is one.
+        // A checksum record's CRC does not cover its data, so half a seal would pass it.
         let place = Place { sequence: self.sequence, offset: at as u64 };
         let whole = kind != RecordType::Checksum || seal::read(&record, bytes, place).is_some();
         (whole && record.checksum(chain?, bytes) == record.crc).then_some(record.len)
@@ -264,7 +263,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The length field at `at`, with zeros for what is behind the data.
+/// The length field at `at`, padded with zeros past the end of `data`.
 fn length_field(data: &[u8], at: usize) -> u64 {
     let mut field = [0; LENGTH_BYTES];
     let held = data.get(at..).unwrap_or_default();
@@ -273,7 +272,7 @@ fn length_field(data: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(field)
 }
 
-/// Whether a single bit is all that is not zero.
+/// Whether exactly one bit is set.
 fn is_one_bit(data: &[u8]) -> bool {
     let mut set = data.iter().filter(|byte| **byte != 0);
     set.next().is_some_and(|byte| byte.is_power_of_two()) && set.next().is_none()

@@ -1,4 +1,4 @@
-//! One frame: a record behind its length field, checksummed in a chain. The format is etcd's.
+//! One frame: a record after its length field, checksummed in a chain. The format is etcd's.
 //!
 //! ```text
 //! 0        8                                          8 + n      multiple of 8
@@ -12,12 +12,12 @@
 //! It covers data only: neither length, type nor padding. Our [seals](seal) cover those.
 //!
 //! # Seals
-//! Each batch that is synced ends with a record of type 4 (checksum), which etcd's readers take for
-//! what it is: the chain's value, restated. Its data, which they do not look at, is the checksum of
-//! the batch's frames as raw bytes, where they begin, and which segment they are in. So a seal
-//! tells where syncs were: everything before a sealed batch was durable when that batch was
-//! written. It also has the state of the log after this batch, so that damage before it makes no
-//! member forget its vote.
+//! Each batch that is synced ends with a record of type 4 (checksum), which etcd's readers read as
+//! a repetition of the chain's value. Its data, which they do not look at, is the checksum of the
+//! batch's frames as raw bytes, where they begin, and which segment they are in. So a seal tells
+//! where syncs were: everything before a sealed batch was durable when that batch was written. It
+//! also has the state of the log after this batch, so that damage before it makes no member forget
+//! its vote.
 
 pub(crate) mod seal;
 
@@ -93,7 +93,7 @@ impl Fields {
 
 /// Appends a frame whose data is `head` followed by `payload`, and advances the chain.
 ///
-/// In two parts so that an entry's payload is copied once, to where it is written from.
+/// The two parts let an entry's payload be copied only once, into the write buffer.
 pub(crate) fn put(
     buffer: &mut BytesMut,
     chain: &mut u32,
@@ -153,7 +153,7 @@ pub(crate) fn frame_len(record_len: usize) -> usize {
     LENGTH_BYTES + record_len.next_multiple_of(LENGTH_BYTES)
 }
 
-/// The record size that a length field says, if it can be one that was written.
+/// Decodes a length field; `None` if no writer produces it.
 pub(crate) fn record_len(field: u64) -> Option<usize> {
     let len = usize::try_from(field & ((1 << 56) - 1)).ok()?;
     // The smallest record has a type and a checksum.
@@ -165,14 +165,14 @@ pub(crate) fn record_len(field: u64) -> Option<usize> {
 pub(crate) struct Record {
     pub(crate) kind: u64,
     pub(crate) crc: u32,
-    /// The data's place in what was parsed.
+    /// The data's range in the parsed bytes.
     pub(crate) data: Option<std::ops::Range<usize>>,
     /// The record's size.
     pub(crate) len: usize,
 }
 
-/// Reads the record at the start of `bytes`, which may go on behind it. None if there is none:
-/// fields missing, out of order, or longer than the bytes.
+/// Parses the record at the start of `bytes`, and ignores the rest. Returns `None` if fields are
+/// missing, out of order or truncated.
 pub(crate) fn parse(bytes: &[u8]) -> Option<Record> {
     let mut at = 0;
     let key = |at: &mut usize, key: u8| {
@@ -200,10 +200,10 @@ pub(crate) fn parse(bytes: &[u8]) -> Option<Record> {
 }
 
 impl Record {
-    /// What the checksum should be behind `chain`.
+    /// The expected checksum of this record, continuing `chain`.
     pub(crate) fn checksum(&self, chain: u32, bytes: &[u8]) -> u32 {
         match &self.data {
-            // etcd's readers take no notice of a checksum record's data.
+            // etcd's readers ignore a checksum record's data.
             Some(data) if self.kind != RecordType::Checksum as u64 => {
                 crc32c::crc32c_append(chain, &bytes[data.clone()])
             }
@@ -225,7 +225,7 @@ fn varint(bytes: &[u8], at: &mut usize) -> Option<u64> {
         let byte = *bytes.get(*at + place)?;
         value |= u64::from(byte & 0x7f) << (7 * place);
         if byte < 0x80 {
-            // The tenth byte has room for one bit, and a last byte of zero says nothing.
+            // The tenth byte holds only one bit, and a last byte of zero is redundant.
             if place == 9 && byte > 1 || place > 0 && byte == 0 {
                 return None;
             }

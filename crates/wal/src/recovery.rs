@@ -1,7 +1,7 @@
 //! Opens a log: from which snapshots that is possible, and with which entries and hard state.
 //!
-//! Owns the choice of what a log is opened from, and when it is refused. The [survey] reads its
-//! bytes, and [repair] makes all changes to the disk.
+//! Decides where a log is opened from, and when it is refused. [`read_segments`] reads its bytes,
+//! and [`repair`] makes all changes to the disk.
 
 mod flipped_bits;
 mod repair;
@@ -29,7 +29,7 @@ pub struct Contents {
     segments: Vec<SegmentName>,
     /// The segments that an interrupted repair has replaced but not set aside yet.
     replaced: Vec<SegmentName>,
-    /// The result of replaying the log; if it is damaged, of the part behind the last damage.
+    /// The result of replaying the log; if it is damaged, of the part after the last damage.
     replay: Replay,
     /// The result of replaying the part before the first damage, if there is any.
     before: Option<Replay>,
@@ -51,35 +51,34 @@ pub struct Recovered {
     pub wal: Wal,
     /// The metadata that it was created with.
     pub metadata: Bytes,
-    /// The last hard state appended; the default if none was. If it is behind `snapshot`, whose
-    /// batch then lost its end, it is raised to the snapshot's index and, without a vote, to its
-    /// term: a snapshot is of what was committed.
+    /// The last hard state appended; the default if none was. If it is older than `snapshot`,
+    /// because that batch was torn, it is raised to the snapshot's index and, without a vote, to
+    /// its term: a snapshot covers only committed entries.
     ///
-    /// Of a damaged log, term and vote are the last ones all the same. The commit index is the one
-    /// known where the entries end: of those that stay, some behind it may have been replaced in
-    /// the part that is lost.
+    /// Even a damaged log yields the last term and vote. Its commit index is the one known where
+    /// the entries end, because the lost part may have replaced entries above that index.
     pub hard_state: HardState,
-    /// The log's note of the snapshot that it was opened from; at index 0 for the beginning.
+    /// The log's record of the snapshot that it was opened from; at index 0 for the beginning.
     pub snapshot: walpb::Snapshot,
-    /// The entries behind it, without gaps, those that were replaced left out.
+    /// The entries after the snapshot, without gaps and without replaced entries.
     pub entries: Vec<Entry>,
     /// The bytes that were cut off, if the last batch was being written when the power failed. None
     /// of them were durable, so none were acknowledged.
     pub repaired: Option<TornTail>,
-    /// The highest index of an entry that may have been acknowledged and is lost: by damage found
-    /// now, or earlier and not made up for yet. 0 if nothing is in doubt.
+    /// The highest index of an entry that may have been acknowledged and is lost, to damage found
+    /// now or to earlier damage from which the member has not caught up. 0 if nothing is in doubt.
     ///
-    /// Until the log has everything from a leader that is committed up to there, its member must
-    /// neither vote nor lead: it may have been the one whose vote committed an entry that it has
-    /// lost. Then [`Wal::caught_up`] ends the doubt, which outlives restarts until then.
+    /// The member must neither vote nor lead until a leader has sent it all committed entries up to
+    /// this index: its acknowledgement may have committed a lost entry. The doubt survives restarts
+    /// until [`Wal::caught_up`] ends it.
     pub doubtful_up_to: u64,
     /// The damage that was found now, harmless or not.
     pub damage: Vec<Damage>,
     /// Single bits that had flipped, and were corrected.
     pub flipped: Vec<FlippedBit>,
-    /// The files that were set aside because of it, or because the log was
-    /// [begun anew](Contents::start_over), under their new names. They are never read again, and
-    /// never removed: they are for people, and for tools.
+    /// The files that were set aside because of damage, or because the log was [restarted
+    /// empty](Contents::start_over), under their new names. They are never read again, and never
+    /// removed: they are kept for inspection.
     pub set_aside: Vec<DiskPath>,
 }
 
@@ -89,9 +88,9 @@ pub struct Recovered {
 pub struct FlippedBit {
     /// The segment's file.
     pub segment: DiskPath,
-    /// The byte that it is in.
+    /// The offset of the byte with the flipped bit.
     pub offset: u64,
-    /// What that byte was.
+    /// The byte's original value.
     pub(crate) was: u8,
 }
 
@@ -100,10 +99,10 @@ pub struct FlippedBit {
 pub struct TornTail {
     /// The segment's file.
     pub segment: DiskPath,
-    /// From where on it was set back to zeros; 0 for a segment that was removed because not even
-    /// its header was complete.
+    /// The offset from which the file was zeroed; 0 for a segment that was removed because its
+    /// header was incomplete.
     pub offset: u64,
-    /// How many bytes that were.
+    /// The number of bytes that were zeroed.
     pub bytes: u64,
 }
 
@@ -125,9 +124,8 @@ impl Wal {
     /// [damaged](Contents::damage). Changes nothing.
     ///
     /// # Errors
-    /// [`WalError::NoLog`], [`WalError::MissingSegment`] and [`WalError::Corrupt`] say what is
-    /// wrong with the log, if nothing in it says what was lost. [`WalError::Disk`] if the disk
-    /// fails.
+    /// [`WalError::NoLog`], [`WalError::MissingSegment`] and [`WalError::Corrupt`] if the log is
+    /// unusable and no seal says what was lost. [`WalError::Disk`] if the disk fails.
     pub fn read(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Contents, WalError> {
         let read = Survey::of(disk, dir)?.finish();
         match read {
@@ -141,13 +139,13 @@ impl Wal {
 }
 
 impl Contents {
-    /// The snapshots from which the log can be opened, in the order they were noted. The default
+    /// The snapshots from which the log can be opened, in the order they were recorded. The default
     /// one stands for the beginning, which is there until it is
     /// [released](Wal::release_to).
     ///
     /// etcd leaves out those that the last hard state's commit index does not cover, because its
-    /// consensus refuses such a pair. Here they count: they are durable before they are noted, and
-    /// [`open`](Contents::open) raises the hard state.
+    /// consensus refuses such a pair. Here they count: they are durable before they are recorded,
+    /// and [`open`](Contents::open) raises the hard state.
     #[must_use]
     pub fn snapshots(&self) -> &[walpb::Snapshot] {
         &self.noted
@@ -160,7 +158,7 @@ impl Contents {
         self.noted(snapshot).is_some()
     }
 
-    /// The log's last note of a snapshot.
+    /// The log's last record of a snapshot.
     fn noted(&self, snapshot: SnapshotId) -> Option<&walpb::Snapshot> {
         let SnapshotId { index, term } = snapshot;
         self.noted.iter().rfind(|noted| (noted.index, noted.term) == (index, term))
@@ -172,14 +170,14 @@ impl Contents {
         &self.metadata
     }
 
-    /// Whether it has a seal. We seal everything that we write, from the first header on, so a log
-    /// without a seal was written by etcd alone.
+    /// Whether the log has a seal. We seal everything that we write, from the first header on, so a
+    /// log without a seal was written by etcd alone.
     #[must_use]
     pub fn is_sealed(&self) -> bool {
         self.replay.stated_last.is_some()
     }
 
-    /// The entries that were read, up to the first damage and behind the last.
+    /// The entries that were read, up to the first damage and after the last.
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
         let before = self.before.iter().flat_map(|before| &before.entries);
         before.chain(&self.replay.entries)
@@ -193,20 +191,20 @@ impl Contents {
     }
 
     /// The highest index of an entry that may have been acknowledged and is missing if the log is
-    /// opened from this snapshot; 0 if nothing is. Damage to what only older snapshots need is
-    /// harmless. An earlier doubt counts for as long as it lasts.
+    /// opened from this snapshot; 0 if nothing is. Damage to entries that only older snapshots need
+    /// is harmless. An earlier doubt counts for as long as it lasts.
     #[must_use]
     pub fn doubtful_up_to(&self, start: SnapshotId) -> u64 {
         self.kept(start).doubtful_up_to
     }
 
-    /// Opens the log behind a snapshot: repairs a torn tail, and makes durable what was found.
-    /// Damage that is harmless to what is behind the snapshot is repaired as well, as by
-    /// [`open_damaged`](Contents::open_damaged).
+    /// Opens the log from a snapshot: repairs a torn tail, and syncs the records that were read.
+    /// Also repairs damage that affects no entry after the snapshot, as
+    /// [`open_damaged`](Contents::open_damaged) does.
     ///
     /// # Errors
     /// [`WalError::UnknownSnapshot`] and [`WalError::EntriesMissing`] if the log does not
-    /// [continue](Contents::continues) that snapshot, [`WalError::Damaged`] if entries behind it
+    /// [continue](Contents::continues) that snapshot, [`WalError::Damaged`] if entries after it
     /// are lost; nothing was changed then. [`WalError::Disk`] if the disk fails.
     pub fn open(
         self,
@@ -225,13 +223,13 @@ impl Contents {
         }
     }
 
-    /// Opens the log behind a snapshot even if entries behind it are lost. The entries before the
+    /// Opens the log from a snapshot even if entries after it are lost. The entries before the
     /// damage stay; the member has to get the rest from its peers, as
     /// [`doubtful_up_to`](Recovered::doubtful_up_to) says.
     ///
-    /// They go into a new segment, with the last hard state that the log knew; the old segments are
-    /// renamed to end in `.damaged`. If this is interrupted at any moment, it is complete or can be
-    /// repeated.
+    /// The remaining entries go into a new segment, with the last hard state that the log knew; the
+    /// old segments are renamed to end in `.damaged`. If this is interrupted at any moment, it is
+    /// complete or can be repeated.
     ///
     /// # Errors
     /// [`WalError::UnknownSnapshot`] and [`WalError::EntriesMissing`] if the log does not
@@ -257,8 +255,10 @@ impl Contents {
     /// all entries that the member may have acknowledged are in doubt, as
     /// [`doubtful_up_to`](Recovered::doubtful_up_to) says.
     ///
-    /// `members` are those of the newest snapshot that is known. The log notes them at its
-    /// beginning, since after a restart nothing else names the peers that the member can ask.
+    /// `members` are all peers that the member knows of, from its newest snapshot or its founders
+    /// and from the entries that are discarded. The log records them at its beginning, since after
+    /// a restart nothing else may name them. Pass `None` if that list would be incomplete, or if
+    /// the configured founders are all of it.
     ///
     /// The old segments are renamed to end in `.damaged`. If this is interrupted at any moment, it
     /// is complete or can be repeated.
@@ -320,7 +320,7 @@ impl Contents {
         self.preview_open(start)
     }
 
-    /// The part of the log behind a snapshot that counts.
+    /// The part of the log that remains when it is opened from a snapshot.
     fn kept(&self, start: SnapshotId) -> Kept {
         let Replay { ref hard_state, doubtful_up_to, .. } = self.replay;
         let raised = |commit: u64, last: u64| {
@@ -341,15 +341,15 @@ impl Contents {
         let entries = before.entries_behind(start.index, start.term).unwrap_or_default();
         Kept {
             count: Some((Side::Before, entries.len())),
-            // Not the last one: an entry that stays may have been replaced where the log is lost,
-            // and then another one is committed in its place.
+            // Not the latest commit index: the lost part may have replaced a remaining entry, and
+            // then the replacement is the committed one.
             hard_state: raised(before.hard_state.commit, start.index + entries.len() as u64),
             doubtful_up_to: self.last_acknowledged(),
             loses: true,
         }
     }
 
-    /// The highest index of an entry that may have been acknowledged and counted to the end.
+    /// The highest index that may have been acknowledged and was not truncated later.
     fn last_acknowledged(&self) -> u64 {
         let Replay { hard_state, doubtful_up_to, .. } = &self.replay;
         self.replay.last_known().max(hard_state.commit).max(*doubtful_up_to)
@@ -371,30 +371,29 @@ impl Contents {
 pub struct Outlook {
     /// As in [`Recovered::hard_state`].
     pub hard_state: HardState,
-    /// The index of the last entry; the snapshot's if there is none behind it.
+    /// The index of the last entry; the snapshot's if there is none after it.
     pub last_index: u64,
     /// As in [`Recovered::doubtful_up_to`].
     pub doubtful_up_to: u64,
-    /// Whether damage takes away entries that count, so that [`Contents::open`] refuses.
+    /// Whether damage has destroyed needed entries, so that [`Contents::open`] refuses.
     pub loses: bool,
 }
 
 /// The part of a log that is kept when it is opened from a snapshot.
 #[derive(Debug)]
 struct Kept {
-    /// On which side of the damage the entries are, and how many of the last ones there; none if
-    /// there is no damage.
+    /// The side of the damage whose last entries remain, and their number; `None` without damage.
     count: Option<(Side, usize)>,
     hard_state: HardState,
     doubtful_up_to: u64,
-    /// Whether damage takes away something that counts.
+    /// Whether damage has destroyed needed entries.
     loses: bool,
 }
 
 /// The content of the log that replaces a damaged one.
 #[derive(Debug)]
 struct Remainder {
-    /// The snapshot behind which the new log begins.
+    /// The snapshot after which the new log begins.
     snapshot: walpb::Snapshot,
     entries: Vec<Entry>,
     hard_state: HardState,

@@ -17,18 +17,18 @@ use crate::record::seal::Statement;
 pub(crate) struct Replay {
     pub(crate) metadata: Option<Bytes>,
     pub(crate) hard_state: HardState,
-    /// The snapshots noted, in their order, that the log can be replayed from.
+    /// The recorded snapshots from which the log can be replayed, in order.
     pub(crate) snapshots: Vec<walpb::Snapshot>,
     /// The entries that count: those of `extent`.
     pub(crate) entries: Vec<Entry>,
     pub(crate) extent: Extent,
-    /// As the last seal says.
+    /// The value in the last seal.
     pub(crate) doubtful_up_to: u64,
     /// The index of the log's last entry as the last seal says; none before the first seal.
     pub(crate) stated_last: Option<u64>,
-    /// Whether the last seal agrees with the entries about which one is the last.
+    /// Whether the last seal's last index matches the entries.
     pub(crate) agrees: bool,
-    /// The records since the last seal. They count with their seal, or when the log ends without.
+    /// The records since the last seal. They are applied at their seal, or at the end of the log.
     held: Vec<Held>,
 }
 
@@ -39,12 +39,11 @@ struct Held {
     data: Bytes,
 }
 
-/// A record that cannot count: where in its segment, and why.
+/// A record that cannot be applied: its offset in the segment, and why.
 pub(crate) type Misfit = (u64, Corruption);
 
 impl Replay {
-    /// Of a log whose first segment begins with this index. It is not the log's very first if
-    /// those before were released.
+    /// Starts the replay of a log whose oldest remaining segment begins at `first_index`.
     pub(crate) fn beginning_at(first_index: u64) -> Replay {
         Replay {
             metadata: None,
@@ -59,8 +58,8 @@ impl Replay {
         }
     }
 
-    /// Of the part behind damage, whose seal said `statement`: the damaged entries are unknown, but
-    /// the state after them is known.
+    /// Starts a replay after damage whose seal has `statement`: the damaged entries are unknown,
+    /// but the state after them is known.
     pub(crate) fn behind_damage(metadata: Option<Bytes>, statement: &Statement) -> Replay {
         Replay {
             metadata,
@@ -72,12 +71,12 @@ impl Replay {
         }
     }
 
-    /// Takes in a record whose seal has not come yet.
+    /// Buffers a record until its seal is read.
     pub(crate) fn hold(&mut self, at: u64, kind: RecordType, data: Bytes) {
         self.held.push(Held { at, kind, data });
     }
 
-    /// The records held are a batch that was sealed so.
+    /// Applies the buffered records, and then their seal's statement.
     pub(crate) fn seal(&mut self, statement: &Statement) -> Result<(), Misfit> {
         self.count_held()?;
         self.hard_state = statement.hard_state;
@@ -87,7 +86,8 @@ impl Replay {
         Ok(())
     }
 
-    /// The records held end the log, or a segment of etcd's, which has no seals.
+    /// Applies the buffered records. Called without a seal at the end of the log, or of a segment
+    /// that etcd wrote.
     pub(crate) fn count_held(&mut self) -> Result<(), Misfit> {
         let mut held = std::mem::take(&mut self.held);
         for Held { at, kind, data } in held.drain(..) {
@@ -98,8 +98,8 @@ impl Replay {
         Ok(())
     }
 
-    /// The records held are part of a batch that is damaged. Metadata is believed all the same: it
-    /// is the same everywhere, and its checksum was right.
+    /// Discards the buffered records of a damaged batch. Keeps metadata, which is the same in every
+    /// segment and had a valid checksum.
     pub(crate) fn drop_held(&mut self) {
         let metadata = self.held.drain(..).find(|held| held.kind == RecordType::Metadata);
         if self.metadata.is_none() {
@@ -129,7 +129,7 @@ impl Replay {
         if entry.index == 0 {
             return Err(content("its index is 0, but entries count from 1".to_owned()));
         }
-        // As in etcd's reader, what a snapshot covers does not matter any more.
+        // Like etcd's reader, skip entries that a snapshot covers.
         if entry.index <= self.extent.snapshot_index() {
             return Ok(());
         }
@@ -148,7 +148,7 @@ impl Replay {
         self.snapshots.push(snapshot);
     }
 
-    /// Forgets the snapshots behind which entries are missing, once everything is replayed.
+    /// Forgets the snapshots after which entries are missing, once everything is replayed.
     pub(crate) fn finish(&mut self) {
         let floor = self.extent.floor();
         self.snapshots.retain(|snapshot| snapshot.index >= floor);
@@ -164,16 +164,14 @@ impl Replay {
         }
     }
 
-    /// The entries behind a snapshot, if the snapshot is of this log and all those between are
-    /// there.
+    /// The entries after a snapshot, if the snapshot belongs to this log and no gap follows it.
     pub(crate) fn entries_behind(&self, index: u64, term: u64) -> Option<&[Entry]> {
         let at = index.checked_sub(self.extent.floor())?;
         let fits = self.extent.term(index).is_none_or(|known| known == term);
         self.entries.get(at as usize..).filter(|_| fits)
     }
 
-    /// The entries behind a snapshot up to the last that the log holds, if this part of it has
-    /// every one of them.
+    /// The entries from a snapshot to the end of the log, if this replay has all of them.
     pub(crate) fn all_behind(&self, index: u64, term: u64) -> Option<&[Entry]> {
         if self.extent.is_unknown() {
             return (self.stated_last? <= index).then_some(&[]);

@@ -1,4 +1,4 @@
-//! Reading a segment batch by batch, up to where its frames end.
+//! Reads a segment batch by batch, up to where its frames end.
 //!
 //! Owns where batches begin and end, and whether a seal is that of its batch. The
 //! [replay](crate::replay) decides which records count, and the [recovery table](crate::verdict)
@@ -21,7 +21,7 @@ pub(crate) struct Scan<'a> {
     sequence: u64,
     /// Where the next frame begins.
     pub(crate) at: u64,
-    /// The chain's value there; none if it is not known.
+    /// The chain's value there; `None` if it is not known.
     pub(crate) chain: Option<u32>,
     /// The part of the batch that was read.
     pub(crate) batch: Batch,
@@ -29,8 +29,7 @@ pub(crate) struct Scan<'a> {
     pub(crate) sealed: Option<Batch>,
     /// How many records of the header were read.
     pub(crate) header: usize,
-    /// The flipped bits of seals that were read as what they were: where in the segment, and what
-    /// the byte was.
+    /// The corrected bit flips in seals: the offset in the segment, and the original byte.
     pub(crate) flipped: Vec<(u64, u8)>,
 }
 
@@ -54,17 +53,18 @@ pub(crate) enum Item {
     Stop(Option<Corruption>),
 }
 
-/// Where reading continues behind damage.
+/// Where reading continues after damage.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Resume {
-    /// Where in the segment, in bytes: at a batch that is intact, or behind a seal.
+    /// The byte offset of an intact batch, or of the end of a seal.
     pub(crate) at: u64,
     /// The chain's value there; none in front of a batch, which its seal vouches for.
     pub(crate) chain: Option<u32>,
 }
 
 impl Resume {
-    /// At or behind a seal: at its batch only if that is `ahead` of what was tried already.
+    /// Resumes at the seal's batch if that is intact and `ahead` of the failed read, otherwise
+    /// after the seal.
     pub(crate) fn from(found: &Found, ahead: bool) -> Resume {
         match found.is_intact && ahead {
             true => Resume { at: found.start, chain: None },
@@ -77,8 +77,8 @@ impl Resume {
 pub(crate) const HEADER: [RecordType; 2] = [RecordType::Checksum, RecordType::Metadata];
 
 impl<'a> Scan<'a> {
-    /// A segment from its beginning, where the chain has the value `chain`; none if it is the
-    /// first that is read.
+    /// Opens a segment at its start, where the chain has the value `chain`; `None` for the first
+    /// segment that is read.
     pub(crate) fn open(
         disk: &'a dyn ReadDisk,
         file: &'a DiskPath,
@@ -98,7 +98,7 @@ impl<'a> Scan<'a> {
         })
     }
 
-    /// How far it was read.
+    /// The position of the scan.
     pub(crate) fn cursor(&self) -> Cursor {
         let Scan { at, chain, batch, header, .. } = *self;
         Cursor { at, chain, batch, header }
@@ -110,7 +110,7 @@ impl<'a> Scan<'a> {
         (self.batch, self.header) = (cursor.batch, cursor.header);
     }
 
-    /// Continues behind damage.
+    /// Continues after damage.
     pub(crate) fn resume(&mut self, resume: &Resume) {
         (self.at, self.chain) = (resume.at, resume.chain);
         self.begin_batch();
@@ -164,8 +164,8 @@ impl<'a> Scan<'a> {
         Item::Seal(framed.seal)
     }
 
-    /// Where a frame is wrong, it may be the seal of what was read, but for one bit. That the rest of
-    /// it fits the batch and the chain leaves no doubt.
+    /// A bad frame may be the batch's seal with one flipped bit. The correction is certain if the
+    /// result matches both the batch and the chain.
     fn mend_seal_or_stop(&mut self, found: Corruption) -> Result<Item, DiskError> {
         let place = seal::Place { sequence: self.sequence, offset: self.at };
         let bytes = self.reader.bytes(self.at, seal::MAX_FRAME_BYTES as u64)?;

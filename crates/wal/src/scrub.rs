@@ -1,9 +1,8 @@
 //! Scrubs a log that is being appended to, a little at a time, so that rot is found before a
 //! restart needs the damaged records.
 //!
-//! Owns the position of the scrub. It reads only records that were durable, so that anything else
-//! than what was written is damage and never a torn tail. Changes nothing; the remedy is to
-//! [renew](Wal::renew) the log.
+//! Owns the position of the scrub. It reads only records that were durable, so that any mismatch is
+//! damage and never a torn tail. Changes nothing; the remedy is to [renew](Wal::renew) the log.
 
 use std::cmp::Ordering;
 
@@ -19,9 +18,9 @@ use crate::writer::{LogEnd, Wal};
 pub struct Rot {
     /// The segment's file.
     pub segment: DiskPath,
-    /// Where the frame begins that is wrong, in bytes; 0 if the file cannot be read.
+    /// The byte offset of the bad frame; 0 if the file cannot be read.
     pub offset: u64,
-    /// What is wrong.
+    /// The kind of damage.
     pub what: RotKind,
 }
 
@@ -29,32 +28,32 @@ pub struct Rot {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RotKind {
-    /// It is not what was written.
+    /// The bytes differ from those that were written.
     #[error(transparent)]
     Changed(#[from] Corruption),
-    /// The disk does not give it back.
+    /// The read fails.
     #[error(transparent)]
     Unreadable(#[from] DiskError),
 }
 
-/// Reads all that is durable of a log, again and again.
+/// Reads the durable part of a log in repeated rounds.
 #[derive(Debug, Clone, Default)]
 pub struct LogScrubber {
     at: Option<At>,
-    /// Something was wrong in this segment. It is read once more from its beginning, since only the
-    /// read may have been wrong.
+    /// A segment that failed a check. It is read once more from its start, since the read itself
+    /// may have been faulty.
     doubted: Option<u64>,
     rounds: u64,
 }
 
-/// How far it has come.
+/// The scrubber's position in the log.
 #[derive(Debug, Clone, Copy)]
 struct At {
     /// The segment.
     sequence: u64,
-    /// The chain's value where the segment begins; none if it is not known.
+    /// The chain's value where the segment begins; `None` if it is not known.
     chain: Option<u32>,
-    /// Where in it; none at its beginning.
+    /// The position in the segment; `None` at its start.
     cursor: Option<Cursor>,
 }
 
@@ -70,20 +69,20 @@ enum Read {
 }
 
 impl LogScrubber {
-    /// How often it has come to the end.
+    /// The number of completed rounds.
     #[must_use]
     pub fn rounds(&self) -> u64 {
         self.rounds
     }
 
-    /// Whether something looked wrong, and is being read once more.
+    /// Whether a segment has failed a check and is being read again.
     #[must_use]
     pub fn is_in_doubt(&self) -> bool {
         self.doubted.is_some()
     }
 
-    /// Reads about `budget` bytes more, from where the last step ended. All before `end` has to be
-    /// durable. Returns the damage that it found.
+    /// Reads about `budget` bytes more, from where the last step ended. The log before `end` has to
+    /// be durable. Returns the damage that it found.
     pub fn step(
         &mut self,
         wal: &Wal,
@@ -93,7 +92,7 @@ impl LogScrubber {
     ) -> Option<Rot> {
         let begin = At { sequence: 0, chain: None, cursor: None };
         let at = self.at.unwrap_or(begin);
-        // Segments that were released meanwhile need no look.
+        // Skip segments that were released meanwhile.
         let Some(name) = wal.segments().find(|name| name.sequence >= at.sequence) else {
             self.finish_round();
             return None;
@@ -146,7 +145,7 @@ impl LogScrubber {
     }
 }
 
-/// Reads about `budget` bytes of a segment, which ends at `limit` if the log does.
+/// Reads about `budget` bytes of a segment. In the last segment, `limit` is the end of the log.
 fn read(
     disk: &dyn ReadDisk,
     file: &DiskPath,

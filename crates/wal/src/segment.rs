@@ -13,10 +13,10 @@ use crate::record::{self, RecordType};
 
 const SUFFIX: &str = ".wal";
 const TEMPORARY_SUFFIX: &str = ".tmp";
-/// Behind the name of a file that was set aside.
+/// Appended to the name of a file that is set aside.
 pub(crate) const DAMAGED_SUFFIX: &str = ".damaged";
 
-/// A segment's name: `%016x-%016x.wal` of its place in the log and of the first entry's index that
+/// A segment's name: `%016x-%016x.wal` of its sequence number and of the first entry's index that
 /// may be in it, as in etcd.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SegmentName {
@@ -42,7 +42,7 @@ impl fmt::Display for SegmentName {
     }
 }
 
-/// The two numbers of a name `%016x-%016x` with a suffix; none if it is not one.
+/// The two numbers of a name `%016x-%016x` with a suffix; `None` if it is not one.
 pub(crate) fn parse_name(name: &str, suffix: &str) -> Option<(u64, u64)> {
     let (first, second) = name.strip_suffix(suffix)?.split_once('-')?;
     let number = |digits: &str| {
@@ -89,7 +89,8 @@ pub(crate) fn temporary_path(dir: &DiskPath, name: SegmentName) -> DiskPath {
     dir.join(&format!("{name}{TEMPORARY_SUFFIX}"))
 }
 
-/// Creates a segment so that there is either all of its header under its name, or no such name.
+/// Returns the operations that create a segment atomically: its name appears only with a complete
+/// header.
 pub(crate) fn creation(
     dir: &DiskPath,
     name: SegmentName,

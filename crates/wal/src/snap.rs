@@ -1,11 +1,10 @@
 //! The files of snapshots, in etcd's format: `%016x-%016x.snap` of term and index holds a
 //! `snappb.Snapshot`, which is a checksum and an encoded `raftpb.Snapshot`.
 //!
-//! Owns their names, how one comes into being (all of it under its name, or no such name), and
-//! which of them can be trusted. Never notes one in the log, and never chooses one that the log
-//! does not continue: that takes both, and is the member's.
+//! Owns their names, their atomic creation and their validation. The member records a snapshot in
+//! the log, and chooses one that the log continues.
 //!
-//! The order of a member's steps follows from that:
+//! A member calls the functions in this order:
 //! - To keep a snapshot: [`write_ops`], then
 //!   [`Wal::append_snapshot`](crate::Wal::append_snapshot) with a hard state whose commit index
 //!   covers it (etcd's reader passes over it otherwise), and when that is durable
@@ -13,9 +12,9 @@
 //! - To start: [`Wal::read`](crate::Wal::read), [`load_newest`] of those that the log
 //!   [continues](crate::Contents::continues), neither of which changes anything, so that a start
 //!   can still be refused; then [`prepare`], and [`Contents::open`](crate::Contents::open), or
-//!   [`Contents::open_damaged`](crate::Contents::open_damaged) if peers can make up for what is
-//!   lost, or [`Contents::start_over`](crate::Contents::start_over) if there is none. Those that
-//!   were passed over are [set aside](set_aside).
+//!   [`Contents::open_damaged`](crate::Contents::open_damaged) if peers can supply the lost
+//!   entries, or [`Contents::start_over`](crate::Contents::start_over) if no snapshot is usable.
+//!   Skipped snapshots are [set aside](set_aside).
 
 use std::fmt;
 
@@ -50,7 +49,7 @@ impl SnapshotId {
 /// The result of loading a snapshot from a directory.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Loaded {
-    /// The newest intact one that is allowed, if there is any.
+    /// The newest snapshot that is intact and allowed.
     pub snapshot: Option<raftpb::Snapshot>,
     /// The newer ones that were allowed but are damaged, newest first.
     pub damaged: Vec<DamagedSnapshot>,
@@ -70,21 +69,21 @@ pub struct DamagedSnapshot {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SnapshotDamage {
-    /// The bytes are no file of a snapshot.
+    /// The bytes do not parse as a snapshot file.
     #[error("not a snapshot's file: {0}")]
     File(String),
     /// The checksum differs.
     #[error("the checksum is {stored:#010x}, but that of the data is {computed:#010x}")]
     Checksum {
-        /// What the file says.
+        /// The checksum in the file.
         stored: u32,
-        /// What its data gives.
+        /// The checksum of the file's data.
         computed: u32,
     },
-    /// The data is intact, but no snapshot.
+    /// The checksum is right, but the data does not parse as a snapshot.
     #[error("its data is no snapshot: {0}")]
     Content(String),
-    /// It is another snapshot than the one that the file is named for.
+    /// The snapshot does not match the file's name.
     #[error("it is the snapshot at entry {} of term {}", .0.index, .0.term)]
     Misnamed(SnapshotId),
 }
@@ -105,7 +104,7 @@ pub fn prepare(disk: &mut dyn Disk, dir: &DiskPath) -> Result<(), DiskError> {
             disk.remove(&file)?;
         }
     }
-    // Names that a dead process left behind in the cache become durable as well.
+    // This also syncs directory entries that a dead process left in the cache.
     disk.sync_dir(dir)
 }
 
@@ -119,7 +118,7 @@ pub fn write_ops(dir: &DiskPath, snapshot: &raftpb::Snapshot) -> Vec<DiskOp> {
     let id = id(snapshot);
     assert!(id.index > 0, "a snapshot covers at least one entry");
     let data = Bytes::from(snapshot.encode_to_vec());
-    // In two pieces, so that the state is not copied once more.
+    // Two writes, so that the state is not copied once more.
     let mut head = BytesMut::new();
     head.put_u8(CRC_KEY);
     prost::encoding::encode_varint(u64::from(crc32c::crc32c(&data)), &mut head);
@@ -175,9 +174,8 @@ pub fn load_newest(
     Ok(loaded)
 }
 
-/// Returns the operations that remove old snapshots, so that `newest` and the ones before it are
-/// `keep` in all, damaged ones counted; none if there are no more. For a member that has made
-/// `newest` durable, or has just started from it.
+/// Returns the operations that remove old snapshots. Of `newest` and its predecessors `keep` files
+/// remain, including damaged ones. Call it once `newest` is durable, or after starting from it.
 ///
 /// Newer ones stay: a crash may have left files that the log does not know of, and which must not
 /// displace those that it needs ([`later_than`] finds them).
@@ -186,7 +184,7 @@ pub fn load_newest(
 /// If the disk fails, or there is no such directory.
 ///
 /// # Panics
-/// If none is to be kept: the log without its beginning needs one.
+/// If `keep` is 0: a log whose beginning was released needs a snapshot.
 pub fn remove_ops(
     disk: &dyn ReadDisk,
     dir: &DiskPath,
@@ -205,8 +203,8 @@ pub fn remove_ops(
     Ok(ops)
 }
 
-/// The snapshots behind `newest`, newest first. A member that has started from `newest` has to be rid of them:
-/// its log does not know of them, so that nothing else would ever remove them.
+/// The snapshots after `newest`, newest first. A member that has started from `newest` has to
+/// remove them: its log does not know of them, so that nothing else would ever remove them.
 ///
 /// # Errors
 /// If the disk fails, or there is no such directory.
@@ -262,7 +260,6 @@ pub fn files(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Vec<DiskPath>, DiskE
     Ok(newest_first(disk, dir)?.into_iter().map(|(_, file)| file).collect())
 }
 
-/// Which snapshot this is.
 fn id(snapshot: &raftpb::Snapshot) -> SnapshotId {
     SnapshotId { term: snapshot.metadata.term, index: snapshot.metadata.index }
 }

@@ -1,23 +1,23 @@
-//! The recovery table: what the last records of a log and what the disk holds behind them mean.
+//! The recovery table, which distinguishes a torn tail from damage.
 //!
 //! Owns the one decision that must not be wrong: whether frames that cannot be read are a batch
 //! that was being written when the power failed, or damage to durable records. A pure function of
-//! the [`Evidence`], which the reader gathers; recovery acts on the decision. `docs/operating/recovery.md`
-//! explains the same rows.
+//! the [`Evidence`], which the reader gathers; recovery acts on the decision.
+//! `docs/operating/recovery.md` explains the same rows.
 //!
-//! Everything here rests on how a log is written: a batch is written only when the one before is
-//! durable, behind whose end the file is zero; a segment is begun only when the one before is
-//! complete; a sector is written or not; and each batch ends with a seal, which knows how many sectors
-//! the batch leaves zero by rights.
+//! The table relies on how a log is written. A batch is written only after the previous one is
+//! durable, into a part of the file that is zero. A segment is begun only after the previous one is
+//! complete. Sector writes are atomic. Each batch ends with a seal, which counts the sectors that
+//! the batch itself fills with zeros.
 
 /// The part of a log in which the frames end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Place {
     /// The header of the log's first segment.
     FirstHeader,
-    /// The header of a segment that others come before.
+    /// The header of a later segment.
     Header,
-    /// Behind a segment's header.
+    /// After a segment's header.
     Batches,
 }
 
@@ -26,39 +26,35 @@ pub(crate) enum Place {
 pub(crate) enum Rest {
     /// Nothing, or zeros.
     Zeros,
-    /// Something, be it a frame that is wrong.
+    /// Non-zero bytes, or a bad frame.
     Data,
 }
 
-/// The first seal that can be believed, there or behind: in this segment or in a later one.
+/// The first valid seal at or after the end of the frames, in this segment or a later one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Witness {
-    /// There is none.
+    /// There is no seal.
     None,
-    /// It ends the very batch in which the frames end, of which sectors are zero that the seal does
-    /// not know as such.
+    /// The seal ends the unreadable batch, which has more zero sectors than the seal counts.
     Own,
-    /// It ends the very batch in which the frames end, and knows of all its sectors that are zero:
-    /// none was lost in writing.
+    /// The seal ends the unreadable batch and counts all its zero sectors, so no write was lost.
     OwnOfWhole,
-    /// It ends a batch that begins behind.
+    /// The seal ends a later batch.
     Later,
-    /// There is none, but an intact entry that etcd, which has no seals, wrote only when what is
-    /// here was durable.
+    /// There is no seal, but an intact entry that etcd wrote only after the unreadable bytes were
+    /// durable.
     Unsealed,
 }
 
-/// Whether a sector or a file's end that was not written explains where the frames end. A sector that
-/// is zero by rights looks the same.
+/// Whether a sector or a file's end that was not written explains where the frames end. A sector
+/// that was written with zeros looks the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tear {
-    /// It does.
     Explains,
-    /// It does not.
     RuledOut,
 }
 
-/// The evidence at the place where a segment's frames end.
+/// The evidence where a segment's frames end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Evidence {
     pub(crate) place: Place,
@@ -76,9 +72,9 @@ pub(crate) enum Decision {
     NextSegment,
     /// The log ends here.
     End,
-    /// The log ends here; take away what follows, which was never acknowledged.
+    /// The log ends here. Erase the rest, which was never acknowledged.
     CutOff,
-    /// The segment was being created: take it away.
+    /// The segment was being created: remove it.
     TakeSegmentAway,
     /// The damaged records were durable, and a seal has the state after them: a member can keep the
     /// part before, and get the rest from its peers.
@@ -96,14 +92,14 @@ pub(crate) struct Row {
     witnesses: &'static [Witness],
     tear: Option<Tear>,
     pub(crate) decision: Decision,
-    /// As in `docs/operating/recovery.md`.
+    /// The reason, as in `docs/operating/recovery.md`.
     pub(crate) because: &'static str,
 }
 
 const ANYWHERE: &[Place] = &[Place::FirstHeader, Place::Header, Place::Batches];
 const ANY_SEAL: &[Witness] =
     &[Witness::None, Witness::Own, Witness::OwnOfWhole, Witness::Later, Witness::Unsealed];
-/// Nothing is there that was written later.
+/// The witnesses that prove no later write.
 const NONE_LATER: &[Witness] = &[Witness::None, Witness::Own, Witness::OwnOfWhole];
 
 /// The rows, in order.

@@ -1,7 +1,7 @@
-//! The log's end, where records are added.
+//! Creates a log and appends records to it.
 //!
-//! Owns what the next frame chains to and where it goes. Never touches a disk after the log was
-//! created or opened: it hands out operations.
+//! Owns the checksum chain and the write offset. Never touches a disk after the log was created or
+//! opened: it hands out operations.
 
 use std::borrow::Borrow;
 use std::collections::VecDeque;
@@ -41,11 +41,11 @@ impl WalOptions {
 
 /// A write-ahead log that can be appended to.
 ///
-/// [`append`](Wal::append) gathers records, [`take_ops`](Wal::take_ops) hands out what makes all of
-/// them durable with one sync: that is group commit. The driver carries the operations out in
-/// order, those of one call before those of the next. When the last one of a call is done, what was
-/// appended before that call is durable. If one fails, the driver must stop: what is on the disk is
-/// then unknown until the log is [opened](Wal::open) again.
+/// [`append`](Wal::append) gathers records, [`take_ops`](Wal::take_ops) hands out the operations
+/// that make all of them durable with one sync: that is group commit. The driver carries the
+/// operations out in order, those of one call before those of the next. When the last one of a call
+/// is done, everything appended before that call is durable. If one fails, the driver must stop:
+/// what is on the disk is then unknown until the log is [opened](Wal::open) again.
 #[derive(Debug)]
 pub struct Wal {
     pub(crate) dir: DiskPath,
@@ -66,9 +66,9 @@ pub struct Wal {
     pub(crate) hard_state: HardState,
     /// The highest index that was perhaps acknowledged and is lost; 0 if nothing is in doubt.
     pub(crate) doubtful_up_to: u64,
-    /// The term that the log had reached when it was opened: what is in doubt is of no later one.
+    /// The term that the log had reached when it was opened: no entry in doubt has a later term.
     pub(crate) opened_in: u64,
-    /// Up to this segment something was found to be damaged.
+    /// Segments up to this sequence number may have the damage that the scrubber found.
     pub(crate) damaged_through: Option<u64>,
     /// The frames appended since operations were last taken.
     pub(crate) batch: BytesMut,
@@ -78,7 +78,7 @@ pub struct Wal {
     pub(crate) removals: Vec<DiskOp>,
 }
 
-/// Where a log ended at some time. The log does not change before that any more.
+/// The end of a log at some moment. Bytes before it no longer change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogEnd {
     /// The number of its last segment.
@@ -89,8 +89,8 @@ pub struct LogEnd {
 
 impl Wal {
     /// Creates a log in a directory, which is created as well if only its parent exists. It is
-    /// durable on return. `metadata` says whose log it is; it is kept in each segment and given
-    /// back by [`open`](Wal::open).
+    /// durable on return. `metadata` identifies the log's owner; it is kept in each segment and
+    /// returned by [`open`](Wal::open).
     ///
     /// # Errors
     /// [`WalError::AlreadyExists`] if the directory has a log, [`WalError::Disk`] if the disk
@@ -147,8 +147,8 @@ impl Wal {
         })
     }
 
-    /// Whether a directory has a log: whether to [open](Wal::open) or to [create](Wal::create).
-    /// A log whose creation was interrupted is none yet.
+    /// Whether a directory has a log: whether to [open](Wal::open) or to [create](Wal::create). A
+    /// log whose creation was interrupted does not exist yet.
     ///
     /// # Errors
     /// [`WalError::Disk`] if the disk fails. A directory that does not exist has no log.
@@ -160,8 +160,8 @@ impl Wal {
         }
     }
 
-    /// Appends entries, then a hard state, to the batch that [`take_ops`](Wal::take_ops) hands
-    /// out. An entry whose index is not behind the last one replaces it and all that follow it.
+    /// Appends entries, then a hard state, to the batch that [`take_ops`](Wal::take_ops) hands out.
+    /// An entry at an existing index replaces all entries from that index on.
     ///
     /// # Panics
     /// If an entry leaves a gap to those before it, or one that a snapshot covers is replaced: then
@@ -209,7 +209,7 @@ impl Wal {
             .varint(term)
             .byte(3 << 3)
             .varint(index);
-        // The payload is the last field: it goes straight to where it is written from.
+        // The payload is the last field, so it is copied straight into the write buffer.
         let mut payload = &[][..];
         if let Some(data) = data {
             fields = fields.byte(4 << 3 | 2).varint(data.len() as u64);
@@ -219,15 +219,15 @@ impl Wal {
         record::put(batch, chain, RecordType::Entry, fields.as_bytes(), payload);
     }
 
-    /// Notes a snapshot, whose file must be durable already: from the moment that the batch is
+    /// Records a snapshot, whose file must be durable already: from the moment that the batch is
     /// durable, the log can be [opened](crate::Contents::open) from it.
     ///
-    /// A snapshot of an entry that the log has, of the same term, says only that. Any other came
-    /// from a leader and replaces the whole log: the next entry is the one behind it. Append the
-    /// hard state and the entries that come with such a snapshot after it.
+    /// If the log has the snapshot's last entry, with the same term, its entries stay. Any other
+    /// snapshot came from a leader and replaces the whole log: the next entry is the one after it.
+    /// Append the hard state and the entries that come with such a snapshot after it.
     ///
     /// # Panics
-    /// If it is older than the one noted last: the state never goes back.
+    /// If the snapshot is older than the one recorded last: the state never goes back.
     pub fn append_snapshot(&mut self, snapshot: &walpb::Snapshot) {
         let walpb::Snapshot { index, term, .. } = *snapshot;
         let newest = self.extent.snapshot_index();
@@ -238,17 +238,18 @@ impl Wal {
         record::put(&mut self.batch, &mut self.chain, RecordType::Snapshot, &data, &[]);
     }
 
-    /// Gives up entries that a snapshot covers: lets [`take_ops`](Wal::take_ops) remove the
-    /// segments that are not needed to open the log from any snapshot noted at or above `index`.
+    /// Releases entries that a snapshot covers: lets [`take_ops`](Wal::take_ops) remove the
+    /// segments that are not needed to open the log from any snapshot recorded at or above `index`.
     /// Entries up to `index` may still be there afterwards.
     ///
     /// # Panics
-    /// If no snapshot at or above `index` was noted: what it covers would be lost.
+    /// If no snapshot at or above `index` was recorded: the entries would be lost.
     pub fn release_to(&mut self, index: u64) {
         let newest = self.extent.snapshot_index();
         assert!(index <= newest, "entries above the snapshot at {newest} are not to be released");
-        // A segment's first index is behind what the log held when it began. So the last one that
-        // is not above `index` has that entry as it is now, and all that came to be behind it.
+        // A segment's first index is one past the log's last index when the segment began. So the
+        // last segment that starts at or below `index`, with its successors, has the current
+        // version of that entry and of all later ones.
         let needed = match self.segment.first_index <= index {
             true => self.earlier.len(),
             false => self.earlier.iter().rposition(|name| name.first_index <= index).unwrap_or(0),
@@ -280,8 +281,8 @@ impl Wal {
         self.earlier.iter().chain([&self.segment]).copied()
     }
 
-    /// Where it ends with all that [`take_ops`](Self::take_ops) has handed out so far, if that was
-    /// called last.
+    /// The end of the log once the operations from [`take_ops`](Self::take_ops) are done. Valid
+    /// only if nothing was appended since that call.
     #[must_use]
     pub fn end(&self) -> LogEnd {
         LogEnd { sequence: self.segment.sequence, offset: self.end }
@@ -314,20 +315,20 @@ impl Wal {
         self.ops.extend(segment::creation(&self.dir, self.segment, header, self.segment_bytes));
     }
 
-    /// Hands out what makes everything durable that was appended since the last call, and removes
-    /// what was released; nothing if nothing was.
+    /// Returns the operations that make all records appended since the last call durable, and that
+    /// remove released segments. Empty if there is nothing to do.
     #[must_use = "the operations are handed out once"]
     pub fn take_ops(&mut self) -> Vec<DiskOp> {
         if !self.batch.is_empty() {
             let start = Place { sequence: self.segment.sequence, offset: self.end };
             self.take_batch(Batch::of(start, &self.batch));
         }
-        // Only once what made segments dispensable is durable.
+        // Remove segments only after the snapshot record that makes them obsolete is durable.
         self.ops.append(&mut self.removals);
         std::mem::take(&mut self.ops)
     }
 
-    /// Ends a batch whose records are on the disk already, or are those that were gathered.
+    /// Seals and syncs a batch, whose records are either buffered or on the disk already.
     pub(crate) fn take_batch(&mut self, batch: Batch) {
         let statement = self.statement();
         seal::put(&mut self.batch, self.chain, batch, &statement);
@@ -369,9 +370,9 @@ impl Wal {
         self.extent.last()
     }
 
-    /// The index of the newest snapshot noted, 0 for none: no older one can be
-    /// [noted](Wal::append_snapshot) any more. A log that was opened from an older one, since the file
-    /// of the newest is damaged, still knows of that.
+    /// The index of the newest snapshot recorded, 0 for none: no older one can be
+    /// [recorded](Wal::append_snapshot) any more. A log that was opened from an older one, since
+    /// the file of the newest is damaged, still returns the newest.
     #[must_use]
     pub fn newest_snapshot(&self) -> u64 {
         self.extent.snapshot_index()
@@ -391,13 +392,13 @@ impl Wal {
         self.doubtful_up_to
     }
 
-    /// Ends the doubt: the entries appended so far, together with the snapshots noted, include all
-    /// that is committed up to [`doubtful_up_to`](Wal::doubtful_up_to), as a later leader says.
+    /// Ends the doubt: the entries appended so far, together with the snapshots recorded, include
+    /// all that is committed up to [`doubtful_up_to`](Wal::doubtful_up_to), as a later leader says.
     /// That is durable with the next batch; until then a restart brings the doubt back.
     ///
     /// # Panics
-    /// If the log ends before that index, and not with an entry of a later term than any when it was
-    /// opened: then it cannot have caught up.
+    /// If the log ends before that index, and not with an entry of a later term than any when it
+    /// was opened: then it cannot have caught up.
     pub fn caught_up(&mut self) {
         let (last, doubtful) = (self.extent.last(), self.doubtful_up_to);
         // A leader of a later term was elected without this member, so that it has all that was
@@ -416,13 +417,13 @@ impl Wal {
         self.hard_state.term.max(last.unwrap_or(0))
     }
 
-    /// Where its segments are.
+    /// The directory of the segments.
     #[must_use]
     pub fn directory(&self) -> &DiskPath {
         &self.dir
     }
 
-    /// What [`create`](Wal::create) was given.
+    /// The metadata that was passed to [`create`](Wal::create).
     #[must_use]
     pub fn metadata(&self) -> &Bytes {
         &self.metadata

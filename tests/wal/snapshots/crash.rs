@@ -21,7 +21,7 @@ struct Said {
     entries: Vec<Entry>,
 }
 
-/// One thing that is appended.
+/// One record to append.
 #[derive(Debug, Clone)]
 enum Step {
     Snapshot(u64, u64),
@@ -159,7 +159,7 @@ fn append(wal: &mut Wal, steps: &[Step]) {
     }
 }
 
-/// Each snapshot at or above what was released opens, with all that is behind it.
+/// Each snapshot at or above what was released opens, with all that is after it.
 fn check_kept(disk: &mut MemDisk, model: &Model, released: u64) {
     for (term, index) in model.snapshots.iter().filter(|(_, index)| *index >= released) {
         let recovered = open_from(disk, id(*term, *index)).expect("it was kept");

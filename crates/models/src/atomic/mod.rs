@@ -1,4 +1,5 @@
-//! Models of the specification with atomic steps: one fixed group, and three with changes of the group.
+//! Models of the specification with atomic steps: one fixed group, and three with changes of the
+//! group.
 
 use quorate_spec::atomic::{ALWAYS, Atomic, Mistake, Packed, State, Step};
 

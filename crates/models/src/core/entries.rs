@@ -1,4 +1,5 @@
-//! A member's log for the properties: for each entry its term, and the new group, if it changes the group.
+//! A member's log for the properties: for each entry its term, and the new group, if it changes the
+//! group.
 
 use std::fmt;
 
@@ -7,13 +8,14 @@ use quorate_spec::atomic::Group;
 
 use crate::groups::{Groups, Roster};
 
-/// An entry that changes the group has a payload of this many bytes plus the number of the new group.
+/// An entry that changes the group has a payload of this many bytes plus the number of the new
+/// group.
 pub(super) const CHANGE_BYTES: u32 = 1;
 /// Marks the entry that leaves a joint group.
 const LEAVES: u8 = 15;
 
-/// Up to sixteen entries, the first in the lowest byte. The lower half of a byte is the term, the upper half
-/// the new group. Unused bytes are zero.
+/// Up to sixteen entries, the first in the lowest byte. The lower half of a byte is the term, the
+/// upper half the new group. Unused bytes are zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Entries(u128);
 
@@ -21,15 +23,15 @@ impl Entries {
     /// The founding entry of the group.
     pub(crate) const FOUNDING: Entries = Entries(1);
 
-    /// The entries of a log, behind those that it has compacted.
+    /// The entries of a log, after those that it has compacted.
     pub(crate) fn of(compacted: Entries, log: &Log) -> Entries {
         let last = log.last_index().0;
         assert!(last <= 16, "a log of {last} entries does not fit");
         let (mut entries, mut before) = (compacted, log.term(log.base()));
         for index in log.base().0 + 1..=last {
             let entry = log.meta(LogIndex(index)).expect("it is in the log");
-            // An empty entry at the beginning of a term is the leader's own; any other empty one leaves a
-            // joint group.
+            // An empty entry at the beginning of a term is the leader's own; any other empty one
+            // leaves a joint group.
             let brings = match entry.size {
                 0 if before == Some(entry.term) => LEAVES,
                 0 | CHANGE_BYTES => 0,
@@ -69,7 +71,7 @@ impl Entries {
         self.terms().last().unwrap_or(0)
     }
 
-    /// The number of changes of the group behind the first `length` entries.
+    /// The number of changes of the group after the first `length` entries.
     pub(crate) fn changes_after(self, length: usize) -> usize {
         self.entries().skip(length).filter(|(_, brings)| *brings != 0).count()
     }

@@ -1,5 +1,5 @@
-//! The properties of the shipped core, and the data that they check: facts about each member, and the
-//! history.
+//! The properties of the shipped core, and the data that they check: facts about each member, and
+//! the history.
 
 use quorate_raft::Role;
 
@@ -25,7 +25,7 @@ pub(crate) struct Facts {
     matched: [usize; MOST_MEMBERS],
     /// The index of its snapshot.
     snapshot: usize,
-    /// The group in force there.
+    /// The group in force at the member.
     pub(crate) group: Roster,
     /// Whether it is in that group itself.
     belongs: bool,
@@ -122,8 +122,8 @@ fn logs_match(members: &[&Facts]) -> bool {
     })
 }
 
-/// Every quorum of a member's group includes a member whose disk has the same committed entries. So no quorum
-/// can elect a leader that lacks them, whichever members crash.
+/// Every quorum of a member's group includes a member whose disk has the same committed entries. So
+/// no quorum can elect a leader that lacks them, whichever members crash.
 fn committed_is_durable(members: &[&Facts], history: &History) -> bool {
     members.iter().all(|member| {
         let lacks = |other: &Facts| other.durable.common(history.committed) < member.commit;
@@ -132,7 +132,8 @@ fn committed_is_durable(members: &[&Facts], history: &History) -> bool {
     })
 }
 
-/// The disk of each member has the entries up to its match index, unless a later leader has replaced them.
+/// The disk of each member has the entries up to its match index, unless a later leader has
+/// replaced them.
 fn matches_are_durable(members: &[&Facts]) -> bool {
     members.iter().filter(|leader| leader.leads).all(|leader| {
         let is_durable = |(member, matched): (&&Facts, &usize)| {
@@ -164,7 +165,7 @@ impl Rule {
             (Rule::MonotonicMatch, leads_on && decreases),
             // A new leader must not truncate either.
             (Rule::LeaderAppendOnly, is.leads && same < was.log.len()),
-            // A crash may lose a commit index that the member had told nobody.
+            // A crash may lose a commit index that the member had not announced.
             (Rule::CommittedAppendOnly, !crashes && (is.commit < was.commit || same < was.commit)),
             (
                 Rule::CommitCurrentTerm,
@@ -237,8 +238,8 @@ pub(crate) struct Budget {
 }
 
 impl Budget {
-    /// The local events that are left, except elections and changes of the group. `committed` is the number
-    /// of committed entries.
+    /// The local events that are left, except elections and changes of the group. `committed` is
+    /// the number of committed entries.
     pub(crate) fn events(self, committed: usize) -> impl Iterator<Item = LocalEvent> {
         let all = [
             (self.entries, LocalEvent::Propose),
@@ -299,7 +300,8 @@ impl History {
         self.broken >> rule as u8 & 1 == 1
     }
 
-    /// Whether a leader has all entries that were committed in earlier terms. True for other members.
+    /// Whether a leader has all entries that were committed in earlier terms. True for other
+    /// members.
     fn has_earlier_commits(&self, member: &Facts) -> bool {
         let terms = &self.committed_in[..self.committed.len()];
         let earlier = terms.iter().take_while(|term| **term < member.term).count();

@@ -22,7 +22,7 @@ pub(crate) struct Member {
     compacted: Entries,
     /// Writes that are not durable yet.
     writes: VecDeque<Write>,
-    /// Messages that wait for a write, each with its number.
+    /// Messages that wait for a write, each with that write's sequence number.
     held: Vec<(u64, Envelope)>,
     /// For an answered read: whether its index covers all commits before the request.
     pub(crate) read: Option<bool>,
@@ -94,7 +94,8 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
-    /// The changes that an operator may propose in a group. Leaders leave a joint group by themselves.
+    /// The changes that an operator may propose in a group. Leaders leave a joint group by
+    /// themselves.
     pub(crate) fn changes(&self, group: Roster) -> impl Iterator<Item = LocalEvent> {
         let Groups { all, changes } = &self.groups;
         let possible = changes
@@ -207,7 +208,7 @@ impl Member {
         Entries::of(self.compacted, self.raft.log())
     }
 
-    /// The group in force there.
+    /// The group in force at this member.
     pub(crate) fn group(&self) -> Roster {
         group_of(self.raft.view().configuration)
     }
@@ -262,8 +263,8 @@ impl Member {
         self.drain(is_slow, sent);
     }
 
-    /// Handles a message. With `after_timeout`, the member has received nothing from a leader for an election
-    /// timeout before.
+    /// Handles a message. With `after_timeout`, the member has received nothing from a leader for
+    /// an election timeout before.
     pub(crate) fn receive(
         &mut self,
         envelope: &Envelope,

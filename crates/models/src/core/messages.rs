@@ -1,11 +1,12 @@
 //! The shipped core message by message.
 //!
-//! The network may deliver every message that was ever sent, in any order, repeatedly or never; disks may be
-//! slow; members may take snapshots, crash and restart, and the group may change. States hold whole members,
-//! so that equal states have equal futures by construction.
+//! The network may deliver every message that was ever sent, in any order, repeatedly or never;
+//! disks may be slow; members may take snapshots, crash and restart, and the group may change.
+//! States hold whole members, so that equal states have equal futures by construction.
 //!
-//! Many states consist of few different members, messages and sets of messages. So tables store each of these
-//! once, and the effect of each event on a member once, and a state is a handful of numbers.
+//! Many states consist of few different members, messages and sets of messages. So tables store
+//! each of these once, and the effect of each event on a member once, and a state is a handful of
+//! numbers.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -26,7 +27,7 @@ const MOST_NETWORKS: usize = 50_000;
 /// A group of the shipped core.
 pub(crate) struct Core {
     scenario: Scenario,
-    /// The search fills them as it goes.
+    /// The search fills the tables as it goes.
     tables: Mutex<Tables>,
 }
 

@@ -1,9 +1,9 @@
 //! Models that run the shipped consensus core.
 //!
 //! The crate `quorate-raft` itself is the transition function, and a state holds whole
-//! [`Raft`](quorate_raft::Raft)s. In [`messages`], the network may deliver every message that was ever sent,
-//! in any order. In [`rounds`], an election is one step, and so is an exchange between a leader and one
-//! follower.
+//! [`Raft`](quorate_raft::Raft)s. In [`messages`], the network may deliver every message that was
+//! ever sent, in any order. In [`rounds`], an election is one step, and so is an exchange between a
+//! leader and one follower.
 
 mod entries;
 mod facts;
@@ -24,7 +24,7 @@ use crate::request::Request;
 use facts::{Always, Budget, Facts};
 use member::{Envelope, Environment, Member};
 
-/// The most members that a state holds.
+/// The maximum number of members that a state holds.
 const MOST_MEMBERS: usize = 5;
 
 /// The part that both kinds of models share: the members, the possible events, and the properties.

@@ -1,9 +1,9 @@
-//! The shipped core in rounds: an election is one step, and so is an exchange between a leader and one
-//! follower.
+//! The shipped core in rounds: an election is one step, and so is an exchange between a leader and
+//! one follower.
 //!
-//! This model has far fewer states than the one with messages, so that a search can cover groups of five, and
-//! mistakes that take several elections to show. No message is in flight between two steps. Messages that a
-//! step does not deliver are lost, and their senders learn of it.
+//! This model has far fewer states than the one with messages, so that a search can cover groups of
+//! five, and mistakes that take several elections to show. No message is in flight between two
+//! steps. Messages that a step does not deliver are lost, and their senders learn of it.
 
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
@@ -28,7 +28,7 @@ use crate::search::Model;
 /// A group of the shipped core.
 pub(crate) struct Rounds {
     scenario: Scenario,
-    /// The search fills them as it goes.
+    /// The search fills the tables as it goes.
     tables: Mutex<Tables>,
 }
 
@@ -41,10 +41,11 @@ pub(crate) struct State {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Step {
-    /// A member campaigns, and exchanges messages with these others, whose election timeout has passed as
-    /// well.
+    /// A member campaigns, and exchanges messages with these others, whose election timeout has
+    /// passed as well.
     Elect { member: u8, with: Servers },
-    /// A leader and one follower exchange messages until the follower has another entry, or lacks none.
+    /// A leader and one follower exchange messages until the follower has another entry, or lacks
+    /// none.
     Replicate { leader: u8, follower: u8 },
     /// A local event at a member. Its messages are lost.
     Local { member: u8, event: LocalEvent },
@@ -65,12 +66,12 @@ struct Tables {
     members: Interner<IdleMember>,
     facts: Vec<Facts>,
     histories: Interner<History>,
-    /// The members that take part in a step, after it; `u32::MAX` in the place of the others.
+    /// Caches each step's effect on its participants; `u32::MAX` stands for the other members.
     results: FoldMap<(Step, [u32; MOST_MEMBERS]), [u32; MOST_MEMBERS]>,
 }
 
-/// A member between two steps. Two members are equal if all state is equal that their future depends on. That
-/// excludes the numbers of writes and of heartbeats, which only grow.
+/// A member between two steps. Two members are equal if all state is equal that their future
+/// depends on. That excludes the numbers of writes and of heartbeats, which only grow.
 struct IdleMember {
     member: Member,
     key: Key,
@@ -185,8 +186,8 @@ impl Exchange<'_> {
         self.in_flight.extend(sent);
     }
 
-    /// Delivers the messages for which `is_delivered` is true, in the order in which they were sent, until
-    /// none is in flight or `ends` is true for a delivered one. The others are lost.
+    /// Delivers the messages for which `is_delivered` is true, in the order in which they were
+    /// sent, until none is in flight or `ends` is true for a delivered one. The others are lost.
     fn deliver(
         &mut self,
         is_delivered: fn(&Body) -> bool,
@@ -291,8 +292,8 @@ impl Rounds {
         reached
     }
 
-    /// Takes random steps with members that keep their whole state, and compares them with the model's
-    /// members after each step.
+    /// Takes random steps with members that keep their whole state, and compares them with the
+    /// model's members after each step.
     #[cfg(test)]
     pub(super) fn compare_with_real_members(
         &self,

@@ -11,7 +11,7 @@ use crate::interner::{FoldMap, Interner};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Event {
     Message(u32),
-    /// The same, after an election timeout without a message from a leader.
+    /// A message that arrives after an election timeout without a message from a leader.
     AfterTimeout(u32),
     Local(LocalEvent),
 }

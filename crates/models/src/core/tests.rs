@@ -59,8 +59,9 @@ fn walks_reach_all_marks_of_a_space_too_large_to_search() {
     assert_eq!(run("core-messages", &options).expect("as before"), report, "the seed decides");
 }
 
-/// In rounds, members count as equal if they differ only in their numbers of writes and heartbeats. That is
-/// right if they have the same future, so this test compares them with members that keep these numbers.
+/// In rounds, members count as equal if they differ only in their numbers of writes and heartbeats.
+/// That is right if they have the same future, so this test compares them with members that keep
+/// these numbers.
 #[test]
 fn members_that_count_as_equal_have_the_same_future() {
     let sizes = [

@@ -10,8 +10,8 @@ fn options(sizes: &[(Parameter, u8)]) -> RunOptions {
     RunOptions { sizes: sizes.iter().copied().collect(), ..RunOptions::default() }
 }
 
-/// States generated, different states, and the steps of the longest of the shortest paths. Only a change of
-/// the specification may change these numbers.
+/// States generated, different states, and the steps of the longest of the shortest paths. Only a
+/// change of the specification may change these numbers.
 const COUNTS: [(&str, u64, u64, u64); 2] =
     [("messages", 78_939, 26_082, 19), ("handover", 1_196_736, 369_143, 28)];
 
@@ -60,8 +60,8 @@ fn every_planted_mistake_is_found() {
     }
 }
 
-/// The search merges states that differ only by a permutation of interchangeable servers. A search without
-/// merging finds more states, and the same number of classes.
+/// The search merges states that differ only by a permutation of interchangeable servers. A search
+/// without merging finds more states, and the same number of classes.
 #[test]
 fn symmetry_leaves_no_state_out() {
     let sizes = [

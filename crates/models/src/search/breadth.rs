@@ -75,7 +75,8 @@ pub(super) fn run<M: Model>(request: &Request, model: &M, options: &RunOptions) 
 /// Describes a path. Its last step is of the kind `last`, if one is given.
 fn trail<M: Model>(model: &M, path: &[M::Packed], last: Option<usize>) -> Trail {
     let mut steps = Vec::with_capacity(path.len());
-    // Packed states do not distinguish interchangeable servers, so this takes the steps again from the start.
+    // Packed states do not distinguish interchangeable servers, so this takes the steps again from
+    // the start.
     let mut state = model.initial();
     for (at, packed) in path.iter().enumerate().skip(1) {
         let wanted = last.filter(|_| at + 1 == path.len());
@@ -123,7 +124,7 @@ impl<P: Copy + Eq + Hash> Space<P> {
         (at as usize, is_new)
     }
 
-    /// The states on the path to one, from the first on.
+    /// The states on the path from the initial state to state `at`.
     fn path(&self, mut at: usize) -> Vec<P> {
         let mut path = vec![self.state(at)];
         while at != 0 {

@@ -2,9 +2,9 @@
 //! in one thread.
 //!
 //! Stateright needs about ten times the memory for a state and is several times slower. Its
-//! breadth-first search does not merge states that differ only by a permutation of interchangeable servers,
-//! and it has no random walks that keep their first discovery. Tests compare the numbers of states that
-//! both searches find.
+//! breadth-first search does not merge states that differ only by a permutation of interchangeable
+//! servers, and it has no random walks that keep their first discovery. Tests compare the numbers
+//! of states that both searches find.
 
 mod breadth;
 mod walk;
@@ -36,16 +36,18 @@ pub(crate) trait Model: Sized + Send + Sync + 'static {
         let steps: Vec<Self::Step> = next.iter().map(|(step, _)| *step).collect();
         Some(next.swap_remove(choose(&steps)?))
     }
-    /// The weight with which a walk draws a possible step; `again` is true if the walk has taken the same
-    /// step before. A walk ends if no step weighs more than 1.
+    /// The weight with which a walk draws a possible step; `again` is true if the walk has taken
+    /// the same step before. A walk ends if no step weighs more than 1.
     fn weight(&self, _step: Self::Step, _again: bool) -> u32 {
         2
     }
-    /// The servers and disks that take part in a step, a bit for each. A walk isolates some of them at times.
+    /// The servers and disks that take part in a step, a bit for each. A walk isolates some of them
+    /// at times.
     fn participants(&self, _step: Self::Step) -> u16 {
         0
     }
-    /// The packed state, equal for all states that differ only by a permutation of interchangeable servers.
+    /// The packed state, equal for all states that differ only by a permutation of interchangeable
+    /// servers.
     fn pack(&self, state: &Self::State) -> Self::Packed;
     fn unpack(packed: Self::Packed) -> Self::State;
     /// The names of the properties of every state.
@@ -64,8 +66,8 @@ pub(crate) trait Model: Sized + Send + Sync + 'static {
     fn release_memory(&mut self) {}
 }
 
-/// Searches all of `model`'s space, or walks through it at random, until a property fails or a limit of
-/// `options` ends it.
+/// Searches all of `model`'s space, or walks through it at random, until a property fails or a
+/// limit of `options` ends it.
 pub(crate) fn run<M: Model>(request: &Request, model: M, options: &RunOptions) -> Report {
     match options.walk {
         Some(seed) => walk::run(request, model, seed, options),

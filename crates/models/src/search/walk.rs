@@ -1,8 +1,8 @@
 //! Random walks, for spaces that are too large for a complete search.
 //!
-//! Protocols fail when a server was isolated for a while and then receives old messages. So a walk isolates
-//! some servers and disks for some steps, and prefers steps that it has not taken before. It shortens a
-//! counterexample before it reports it.
+//! Protocols fail when a server was isolated for a while and then receives old messages. So a walk
+//! isolates some servers and disks for some steps, and prefers steps that it has not taken before.
+//! It shortens a counterexample before it reports it.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use super::{Found, Model, bits, is_stopped};
 use crate::report::{Report, Trail};
 use crate::request::{Request, RunOptions};
 
-/// The most steps of one walk.
+/// The maximum number of steps in one walk.
 const LONGEST_WALK: usize = 200;
 /// A walk isolates other servers and disks once in this many steps, on average.
 const STEPS_PER_ISOLATION: u64 = 12;
@@ -141,7 +141,8 @@ fn shorten<M: Model>(model: &M, mut steps: Vec<M::Step>, broken: u32) -> (Vec<M:
     (steps, end.expect("the same steps lead to the same state"))
 }
 
-/// Takes the steps, without those that are impossible, until a state violates one of the properties.
+/// Takes the steps, without those that are impossible, until a state violates one of the
+/// properties.
 fn take_possible<M: Model>(
     model: &M,
     steps: &[M::Step],

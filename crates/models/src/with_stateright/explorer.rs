@@ -1,5 +1,5 @@
-//! The models of our own search as stateright's models: for its Explorer, and for tests that compare
-//! the numbers of states.
+//! The models of our own search as stateright's models: for its Explorer, and for tests that
+//! compare the numbers of states.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -11,7 +11,8 @@ use crate::search::Model;
 /// A model of our own search that implements stateright's trait.
 pub(crate) struct Explored<M>(pub(crate) M);
 
-/// A state, and how it reads. States are the same if they are when servers that are alike trade places.
+/// A state with its description. Two states are equal if they differ only by a permutation of
+/// interchangeable servers.
 #[derive(Clone)]
 pub(crate) struct Shown<S, P> {
     state: S,

@@ -1,9 +1,9 @@
 //! A breadth-first search of a model with stateright, and its report.
 //!
-//! This module adds three things that stateright 0.31 lacks. It can stop a search in one thread, which
-//! ignores stateright's own timeout. It distinguishes a completed search from a stopped one. It keeps the
-//! first path to a discovery: stateright replaces it by each later one, so that examples would become the
-//! longest instead of the shortest. It knows no protocol.
+//! This module adds three things that stateright 0.31 lacks. It can stop a search in one thread,
+//! which ignores stateright's own timeout. It distinguishes a completed search from a stopped one.
+//! It keeps the first path to a discovery: stateright replaces it by each later one, so that
+//! examples would become the longest instead of the shortest. It knows no protocol.
 
 use std::hash::Hash;
 use std::num::NonZeroUsize;
@@ -79,8 +79,8 @@ where
     }
 }
 
-/// Takes the steps with these descriptions, as long as they are possible, from the initial state that allows
-/// most of them.
+/// Takes the steps with these descriptions, as long as they are possible, from the initial state
+/// that allows most of them.
 pub(crate) fn replay<M: Narrate>(model: &M, steps: &[String]) -> Replay {
     let replays = model.init_states().into_iter().map(|state| replay_from(model, state, steps));
     replays
@@ -166,8 +166,8 @@ struct Watched<M: Model> {
     properties: Vec<Property<M>>,
     /// Per property: has it been discovered?
     discovered: Vec<AtomicBool>,
-    /// The number of states whose successors stateright has requested: in a completed search, all unique
-    /// states.
+    /// The number of states whose successors stateright has requested: in a completed search, all
+    /// unique states.
     expanded: AtomicU64,
     stopped: AtomicBool,
     /// The search is over. Stateright now only rebuilds paths, for which it needs every action.

@@ -17,11 +17,11 @@ pub(super) struct Disk {
     pub(super) log: Vec<EntryMeta>,
     /// Which of them change the membership.
     pub(super) changes: BTreeMap<LogIndex, MembershipChange>,
-    /// The last entry that it has ever held when it lost entries; 0 if it has lost none.
+    /// The highest index that the disk held before a loss; 0 if it has lost no entries.
     pub(super) doubtful: LogIndex,
     /// How often it has lost entries.
     pub(super) losses: usize,
-    /// The log after an entry before it was replaced the last time.
+    /// The suffix of the log that was last overwritten, and the index before it.
     replaced: Option<(LogIndex, Vec<EntryMeta>, BTreeMap<LogIndex, MembershipChange>)>,
 }
 
@@ -87,7 +87,7 @@ impl Disk {
         log
     }
 
-    /// A snapshot of the member's own takes the place of the log's beginning.
+    /// A snapshot of the member's own replaces the log's beginning.
     pub(super) fn compact(&mut self, snapshot: Snapshot, state: Vec<EntryMeta>) {
         assert!(self.holds(&state), "a snapshot of what is not on the disk");
         let old = self.snapshot.index;

@@ -168,8 +168,8 @@ proptest! {
     }
 }
 
-/// A member in an early term takes the late entries of that time's leader, in the place of others that are
-/// committed by now without it. It gets those back from the present leader.
+/// A member in an early term takes the late entries of that time's leader, in the place of others
+/// that are committed by now without it. It gets those back from the present leader.
 #[test]
 fn a_member_left_behind_takes_an_earlier_leaders_entries() {
     let options = Options {
@@ -220,7 +220,7 @@ fn walks_reach_the_states_that_the_invariants_check() {
         })
         .expect("no walk fails");
     let total = total.get();
-    // About half of what the walks reached when this test was written.
+    // About half of what the walks usually reach.
     let least = Marks {
         elections: 130,
         commits: 800,

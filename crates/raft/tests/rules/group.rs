@@ -42,7 +42,7 @@ pub(super) struct Node {
     /// Its disk is prompt: a write is durable before the next event. Otherwise the test completes
     /// each write.
     pub(super) prompt: bool,
-    /// The driver handles so many events before it asks for effects.
+    /// The driver handles this many events before it asks for effects.
     pub(super) gathers: usize,
     /// The entries that it has applied since its last start, after those of its snapshot.
     pub(super) applied: Vec<EntryMeta>,
@@ -85,7 +85,7 @@ pub(super) struct Group {
     touched: Vec<NodeId>,
     /// The configuration before any change in a log.
     initial: Configuration,
-    /// Of a script.
+    /// Set only in scripts.
     pub(super) narration: Option<Narration>,
 }
 
@@ -302,14 +302,14 @@ impl Group {
         }
     }
 
-    /// The same, and this member is the first to ask for pre-votes.
+    /// Like `silence`, and this member is the first to ask for pre-votes.
     pub(super) fn pre_campaign(&mut self, id: NodeId) {
         self.silence();
         self.fire(id, TimerKind::Jitter);
     }
 
-    /// The same, and the pre-votes arrive. If it gets enough, it stands, and requests votes once
-    /// its own vote is durable.
+    /// Like `pre_campaign`, and the pre-votes arrive. If it gets enough, it stands, and requests
+    /// votes once its own vote is durable.
     pub(super) fn campaign(&mut self, id: NodeId) {
         self.pre_campaign(id);
         self.deliver_where(|message| {
@@ -376,7 +376,7 @@ impl Group {
         self.event(id, Event::Compact { snapshot: index, through });
     }
 
-    /// The name of the next read.
+    /// The id of the next read.
     pub(super) fn next_read(&self) -> ReadId {
         ReadId(self.reads + 1)
     }
@@ -580,7 +580,7 @@ impl Group {
     }
 
     /// These members hear nobody, and nobody hears them; all other links work. Messages under way
-    /// to or from them is lost too.
+    /// to or from them are lost too.
     pub(super) fn isolate(&mut self, ids: &[NodeId]) {
         self.heal();
         for other in self.ids() {
@@ -599,7 +599,7 @@ impl Group {
         self.run_until_idle_with(|_| {});
     }
 
-    /// The same, and calls `look` after each step.
+    /// Like `run_until_idle`, and calls `look` after each step.
     pub(super) fn run_until_idle_with(&mut self, mut look: impl FnMut(&mut Group)) {
         for _ in 0..100_000 {
             for id in self.ids() {
@@ -641,7 +641,7 @@ impl Node {
         }
     }
 
-    /// The oldest write reaches the disk. Says which one.
+    /// The oldest write reaches the disk. Returns its id.
     pub(super) fn write_first(&mut self) -> Option<IoId> {
         let write = self.writes.pop_front()?;
         let id = write.id;

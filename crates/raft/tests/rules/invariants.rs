@@ -205,7 +205,7 @@ impl Invariants {
     }
 
     /// 7 MonotonicTermAndVote, on disk and across crashes; 3 LogMatching and 6 CommittedAppendOnly
-    /// there. Says whether the log is another one than before.
+    /// there. Returns whether the log has changed.
     fn check_disk(&mut self, group: &Group, id: NodeId) -> bool {
         let disk = &group.node(id).disk;
         let durable = disk.hard_state;
@@ -227,7 +227,8 @@ impl Invariants {
         }
         let log = disk.entries();
         let new = first_difference(&memory.on_disk, &log);
-        // A member that is still in an earlier term may take the entries of a leader of that time instead.
+        // A member that is still in an earlier term may take the entries of a leader of that time
+        // instead.
         let sure = self.committed_in.partition_point(|term| *term <= term_before);
         let known = &self.committed[..sure.min(memory.on_disk.len())];
         let lost = memory.on_disk.starts_with(known) && !log.starts_with(known);
@@ -238,8 +239,8 @@ impl Invariants {
         true
     }
 
-    /// 6 CommittedAppendOnly, 11 MonotonicLog, and the order of the indexes. Says whether the log
-    /// is another one than before.
+    /// 6 CommittedAppendOnly, 11 MonotonicLog, and the order of the indexes. Returns whether the
+    /// log has changed.
     fn check_member(&mut self, group: &Group, id: NodeId) -> bool {
         let view = group.view(id);
         let node = group.node(id);

@@ -125,8 +125,8 @@ fn a_follower_stays_loyal_in_a_later_term() {
     assert_eq!(group.view(N2).term, Term(5));
 }
 
-/// Found in review: the timer fired before the heartbeat was handled. The driver hands both over
-/// together, before it learns that the heartbeat resets the timer.
+/// The timer fired before the heartbeat was handled. The driver hands both over together, before it
+/// learns that the heartbeat resets the timer.
 #[test]
 fn a_follower_ignores_a_timer_that_a_heartbeat_of_the_same_batch_resets() {
     let mut group = with_lease();

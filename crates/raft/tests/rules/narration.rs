@@ -12,7 +12,7 @@ use quorate_raft::{
     Transition,
 };
 
-/// What an entry says. The core and the harness know its size only.
+/// The payload of an entry. The core and the harness know its size only.
 #[derive(Clone, Debug)]
 pub(super) enum Payload {
     /// The entry with which a leader begins (§8).
@@ -27,7 +27,7 @@ pub(super) enum Payload {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Payloads(BTreeMap<(LogIndex, Term), Payload>);
 
-/// Something that happened.
+/// One line of narration.
 #[derive(Clone, Debug)]
 pub(super) struct Line {
     /// Clients and operators notice it: elections, applied entries, answers. The other lines say

@@ -12,7 +12,7 @@ fn accepted(message: &Message) -> Option<(Term, u64)> {
     }
 }
 
-/// Found by a random walk: the first message brings entries that the second one replaces.
+/// The first message brings entries that the second one replaces.
 #[test]
 fn entries_replaced_within_a_batch_are_neither_written_nor_acknowledged() {
     let mut group = Group::with_leader(3, Options::default());

@@ -16,7 +16,7 @@ pub(super) struct Setting {
     pub(super) founders: u64,
     pub(super) joiners: u64,
     pub(super) options: Options,
-    /// Of each member.
+    /// The priority of each member.
     pub(super) priorities: Vec<u32>,
     /// By how much each member's clock is faster than the slowest one that is allowed, in
     /// thousandths.
@@ -42,7 +42,7 @@ pub(super) enum Step {
     Report {
         which: usize,
     },
-    /// The driver handles so many events together.
+    /// The driver handles this many events together.
     Gather {
         member: usize,
         events: usize,
@@ -91,7 +91,7 @@ pub(super) enum Step {
     Campaign {
         member: usize,
     },
-    /// The same, and these members exchange messages until one is elected.
+    /// Like `Campaign`, and these members exchange messages until one is elected.
     Elect {
         member: usize,
         members: u8,

@@ -326,7 +326,7 @@ impl ClusterFile {
         Ok(())
     }
 
-    /// All texts with placeholders, by their places.
+    /// All strings with placeholders, each with its key in the file.
     fn templates(&self) -> Vec<(String, &String)> {
         let mut all = Vec::new();
         let (nodes, clients) = (&self.nodes, &self.clients);

@@ -43,7 +43,7 @@ impl Cluster {
             directory: self.directory.clone(),
             unlisted: self.unlisted.clone(),
             path: self.path.clone(),
-            // A command may hand it to a program that reads 32 bits.
+            // A command may pass this seed to a program that reads 32 bits.
             workload_seed: Seed(draw.stream("workload", 0).next_u64() >> 33),
             setup: file.setup.clone(),
             check: file.check.clone(),
@@ -66,8 +66,8 @@ impl Cluster {
     }
 }
 
-/// A store counts a lease's time on its own clock, and the checker on the history's. So the history needs the
-/// fastest clock, or a lease that has had its time would seem to end early.
+/// A store counts a lease's time on its own clock, and the checker on the history's. So the history
+/// needs the fastest clock, or a lease that has run its full TTL would seem to end early.
 fn drift_by_slowing(world: &mut WorldPlan) {
     let of_faults = world.faults.iter_mut().filter_map(|planned| match &mut planned.fault {
         Fault::ClockDrift { ppm, .. } => Some(ppm),
@@ -90,7 +90,7 @@ fn scheduling(file: &ClusterFile, stream: &mut Stream) -> Scheduling {
     Scheduling {
         slice: Within::new(2, 64).draw_magnitude(stream),
         stall_ppm: *stream.pick(&[0, 100, 1_000, 10_000]),
-        // Longer stalls are the business of the fault `pause`.
+        // Longer stalls are left to the fault `pause`.
         longest_stall: Nanos::from_nanos(file.time_unit.as_nanos() / 25),
         slack: Nanos::from_nanos(file.time_unit.as_nanos() / 100),
         preempt_ppm: *stream.pick(&[0, 10_000, 100_000]),
@@ -148,7 +148,7 @@ fn triggered_faults(file: &ClusterFile, draw: Draw) -> impl Iterator<Item = Sche
     file.triggered.iter().zip(0..).map(move |(spec, number)| {
         let stream = &mut draw.stream("triggered", number);
         let lasts = spec.lasts.map_or(file.time_unit, |lasts| lasts.draw(stream));
-        // The node that reaches the moment takes this one's place.
+        // A placeholder: the node that reaches the moment replaces it.
         let node = NodeId(0);
         let fault = match spec.fault {
             TriggeredKind::Crash => Fault::Crash { node, down_for: lasts },

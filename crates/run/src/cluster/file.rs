@@ -15,7 +15,7 @@ use serde::Deserialize;
 use crate::plan::{Protocol, StepNodes};
 use crate::settings::{FileSystem, Moment};
 
-/// A moment that begins so is a line of output. A regular expression may follow after a colon.
+/// A moment with this prefix is a line of output. A regular expression may follow after a colon.
 pub(crate) const OUTPUT: &str = "output";
 /// The names of the actions that the default mixture has.
 pub(super) const RESET: &str = "reset";
@@ -24,7 +24,7 @@ pub(super) const RESTART: &str = "restart";
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ClusterFile {
-    /// For people.
+    /// A description for readers of the file.
     #[serde(default, rename = "about")]
     _about: String,
     /// How long faults strike.
@@ -43,7 +43,7 @@ pub(super) struct ClusterFile {
     pub(super) year: u32,
     pub(super) setup: Option<String>,
     pub(super) check: Option<String>,
-    /// Kinds of faults that the default mixture is not to have.
+    /// Kinds of faults to leave out of the default mixture.
     #[serde(default)]
     pub(super) leave_out: Vec<String>,
     pub(super) nodes: NodesSpec,
@@ -136,7 +136,7 @@ pub(super) struct ActionSpec {
     pub(super) down: Option<Within<Nanos>>,
     pub(super) command: Option<String>,
     pub(super) then: Option<String>,
-    /// In place of the five fields above; they make the action a procedure.
+    /// Replaces the five fields above, and makes the action a procedure.
     #[serde(default)]
     pub(super) steps: Vec<StepSpec>,
 }
@@ -300,7 +300,8 @@ impl ClusterFile {
 }
 
 impl ClientsSpec {
-    /// The kinds of operations that the supervisor can draw for the model, and how many of them it does by default.
+    /// The kinds of operations that the supervisor can draw for the model, and how many of them it
+    /// does by default.
     pub(super) fn known_operations(&self) -> (&'static [&'static str], usize) {
         match self.model {
             _ if self.workload.is_some() => (&[], 0),

@@ -1,4 +1,5 @@
-//! The cluster file: which programs run, and what may happen to them. `docs/testing/any-program.md` describes it.
+//! The cluster file: which programs run, and what may happen to them. `docs/testing/any-program.md`
+//! describes it.
 
 mod check;
 mod draw;
@@ -24,17 +25,17 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Whether a text is meant as a cluster file, be it right or wrong.
+    /// Whether `text` is meant as a cluster file, valid or not.
     #[must_use]
     pub fn is_meant_by(text: &str) -> bool {
         text.parse::<toml::Table>().is_ok_and(|file| file.contains_key("nodes"))
     }
 
-    /// Reads the text of the file at `path`. Its commands start in the file's folder, and find programs by the
-    /// present `PATH`.
+    /// Reads the text of the file at `path`. Its commands start in the file's folder, and find
+    /// programs by the present `PATH`.
     ///
     /// # Errors
-    /// The mistakes of the text.
+    /// The errors in the file.
     pub fn from_text(path: &Path, text: &str) -> Result<Cluster, DocumentError> {
         let file = document::read_all(&path.display().to_string(), text, ClusterFile::check)?;
         let folder =
@@ -50,17 +51,18 @@ impl Cluster {
         Ok(cluster.without_listing(Path::new("out")))
     }
 
-    /// Gives a placeholder of `[vary]` one value in all runs. Returns false if the file has no such placeholder.
+    /// Gives a placeholder of `[vary]` one value in all runs. Returns false if the file has no such
+    /// placeholder.
     pub fn set(&mut self, name: &str, value: &str) -> bool {
         let Some(values) = self.file.vary.get_mut(name) else { return false };
         *values = vec![value.into()];
-        // A campaign tells by the text whether it is resumed with the same cluster.
+        // A resumed campaign compares this source to detect a changed cluster.
         self.text += &format!("\n# {name} = {value:?}");
         true
     }
 
-    /// Keeps a folder out of the programs' listings, since the caller will write to it. A program that lists its own
-    /// folder, as Python does, would otherwise not repeat.
+    /// Keeps a folder out of the programs' listings, since the caller will write to it. A program
+    /// that lists its own folder, as Python does, would otherwise not repeat.
     #[must_use]
     pub fn without_listing(mut self, folder: &Path) -> Cluster {
         let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());

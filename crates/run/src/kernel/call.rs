@@ -7,7 +7,7 @@ use super::process::{ProcessId, ThreadId};
 use super::scheduler::OnSignal;
 use crate::tracee::Memory;
 
-/// Who calls.
+/// The caller of a system call.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Call {
     pub(super) thread: ThreadId,
@@ -59,7 +59,7 @@ pub(super) fn unsupported<T>(what: impl std::fmt::Display) -> Answer<T> {
     })
 }
 
-/// What Linux has answered to a call that the kernel had a thread carry out.
+/// Converts Linux's result of a call that the kernel has injected into a thread.
 pub(super) fn linux_answer(result: i64) -> Answer {
     match result {
         -4095..0 => fail(Errno::from_raw(-result as i32)),

@@ -1,4 +1,4 @@
-//! What a kernel is made from.
+//! The configuration of the simulated kernel.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;

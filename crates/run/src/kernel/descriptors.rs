@@ -1,8 +1,8 @@
 //! Open files and their descriptors.
 //!
-//! Linux hands out all numbers. For a simulated file it holds a placeholder, so that it also takes care of
-//! close-on-exec and of the limit. A call on any other descriptor concerns a file of the host, which is open only
-//! for reading, and passes.
+//! Linux hands out all numbers. For a simulated file it holds a placeholder, so that it also takes
+//! care of close-on-exec and of the limit. A call on any other descriptor concerns a file of the
+//! host, which is open only for reading, and passes through to Linux.
 
 use nix::errno::Errno;
 use nix::libc;
@@ -76,7 +76,8 @@ impl Kernel {
         id
     }
 
-    /// Hands a reference to a file over to a new descriptor. `flags` may ask for close-on-exec and no blocking.
+    /// Hands a reference to a file over to a new descriptor. `flags` may ask for close-on-exec and
+    /// no blocking.
     pub(super) fn add_descriptor(&mut self, call: Call, file: FileId, flags: u64) -> Answer {
         self.files[file].flags |= flags as i32 & libc::O_NONBLOCK;
         let descriptor = self.execute(call, Sysno::eventfd2, &[0, flags & libc::O_CLOEXEC as u64]);
@@ -97,7 +98,7 @@ impl Kernel {
         Ok((self.add_descriptor(call, file, flags)?, file))
     }
 
-    /// The simulated file behind a descriptor. If there is none, the call passes.
+    /// The simulated file behind a descriptor. If there is none, the call passes through to Linux.
     pub(super) fn file(&self, call: Call, descriptor: u64) -> Answer<FileId> {
         let file = self.processes[call.process].descriptors.get(&(descriptor as u32));
         file.copied().ok_or(NoResult::Passed)
@@ -128,7 +129,7 @@ impl Kernel {
         self.unwatch(id);
         self.release_locks(id, LockOwner::File(id));
         match &mut self.files[id].kind {
-            // A socket may stay until it has sent all.
+            // A socket may stay until it has sent all its data.
             FileKind::Socket(_) => return self.close_socket(id),
             FileKind::Output(output) => self.notices.extend(output.flush()),
             FileKind::Timer(timer) => _ = self.timers.remove(timer),

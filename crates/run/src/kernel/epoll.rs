@@ -46,7 +46,7 @@ impl Kernel {
         }
     }
 
-    /// Tells all who wait for a file that these events may hold.
+    /// Notifies a file's waiters that these events may be ready.
     pub(super) fn notify(&mut self, file: FileId, events: i32) {
         self.wake_all(WaitKey::File(file));
         for watcher in self.files[file].watchers.clone() {

@@ -1,4 +1,4 @@
-//! The faults that are under way. Whatever they affect asks this list, so they may overlap in any way.
+//! The active faults. Each affected part consults this list, so faults may overlap in any way.
 
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, DriftPpm, Fault, NodeId, Stream};
@@ -10,7 +10,7 @@ const NEXT_OPERATIONS: u64 = 6;
 
 #[derive(Debug)]
 pub(super) struct ActiveFault {
-    /// The caller's number for it.
+    /// The caller's number for the fault.
     number: usize,
     fault: Fault,
     /// How many more operations succeed before a write error.
@@ -18,7 +18,8 @@ pub(super) struct ActiveFault {
 }
 
 impl Kernel {
-    /// Begins a fault. A crash or a loss of power ends all jobs of its machines, and the caller starts them again.
+    /// Begins a fault. A crash or a loss of power ends all jobs of its machines, and the caller
+    /// starts them again.
     pub(crate) fn begin_fault(&mut self, number: usize, fault: &Fault) {
         let spares = match fault {
             Fault::WriteError { node } => {
@@ -110,7 +111,8 @@ impl Kernel {
         self.faults.iter().map(|active| &active.fault)
     }
 
-    /// Counts the faults that meet the condition, each once in its life. Returns whether there are any.
+    /// Counts the faults that meet the condition, each once in its life. Returns whether there are
+    /// any.
     pub(super) fn note_effect(&mut self, is_meant: impl Fn(&Fault) -> bool) -> bool {
         let mut is_any = false;
         for active in self.faults.iter().filter(|active| is_meant(&active.fault)) {
@@ -122,7 +124,7 @@ impl Kernel {
         is_any
     }
 
-    /// Whether this fault, which fails one disk operation, waits and is due. It is over then.
+    /// Whether this fault, which fails one disk operation, is armed and due. If so, it is consumed.
     pub(super) fn strikes(&mut self, fault: &Fault) -> bool {
         let Some(position) = self.faults.iter().position(|active| active.fault == *fault) else {
             return false;
@@ -148,7 +150,7 @@ impl Kernel {
     }
 
     fn cut_power(&mut self, node: NodeId) {
-        // Without power the closed connections tell nobody.
+        // A machine without power sends nothing when its connections close.
         self.machine(node).has_power = false;
         self.kill_jobs_on(node);
         self.files.retain(|_, file| file.node != node);

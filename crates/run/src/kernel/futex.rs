@@ -9,7 +9,8 @@ use super::process::{ProcessId, ThreadId};
 use super::scheduler::{OnSignal, WaitKey};
 use super::time::{ClockKind, read_timespec};
 
-/// A waiter's note when it was woken. Otherwise the note is its bit set, which is never empty.
+/// A waiter's `done` value once it is woken. Until then the value is its bit set, which is never
+/// empty.
 const WOKEN: u64 = 0;
 const ANY_BITS: u64 = u32::MAX as u64;
 const PAGE_BYTES: u64 = 4096;
@@ -44,7 +45,8 @@ impl Kernel {
             libc::FUTEX_CMP_REQUEUE if call.memory.read_u32(address)? != last => {
                 fail(Errno::EAGAIN)
             }
-            // Waiters must expect to be woken without cause, so those that should move are woken too.
+            // Waiters must expect to be woken without cause, so those that should move are woken
+            // too.
             libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
                 Ok(wake(self, address, value.saturating_add(timeout as u32), ANY_BITS))
             }
@@ -96,7 +98,8 @@ impl Kernel {
             self.wake(*thread);
         }
         if is_shared {
-            // Other processes may have the page at another address. Those that could mean it look again.
+            // Other processes may have the page at another address. Wake every waiter that could be
+            // waiting for this word.
             let could_mean_it = |key: &WaitKey| match *key {
                 WaitKey::Futex(other, at) => {
                     other != space && at % PAGE_BYTES == address % PAGE_BYTES

@@ -9,7 +9,7 @@ use super::descriptors::{FileId, FileKind};
 use crate::tracee::Memory;
 
 const MAX_PARTS: u64 = 1024;
-/// The most that one call moves. Callers expect short counts.
+/// The maximum that one call moves. Callers expect short counts.
 const MAX_TRANSFER_BYTES: usize = 0x7fff_f000;
 
 /// Parts of a program's memory that one call reads or fills, as addresses and lengths.
@@ -59,7 +59,7 @@ impl Buffers {
         Ok(self.memory.read_parts(&self.range(skip, most.min(MAX_TRANSFER_BYTES)))?)
     }
 
-    /// Fills them from `skip` on with as much as fits, and returns how much that is.
+    /// Fills the buffers from `skip` on, and returns the number of bytes that fit.
     pub(super) fn write(&self, skip: usize, bytes: &[u8]) -> Answer {
         let parts = self.range(skip, bytes.len());
         let len = parts.iter().map(|(_, len)| len).sum();

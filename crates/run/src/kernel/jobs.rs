@@ -14,7 +14,7 @@ use super::process::{Process, ProcessId, Recipient, SignalInfo};
 use super::{Kernel, Notice, OutputStream};
 use crate::tracee::{Program, core_dump, launch};
 
-/// A line that is longer is told in parts.
+/// A longer line is reported in parts.
 const MAX_LINE_BYTES: usize = 64 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,13 +23,13 @@ pub(crate) struct JobId(u32);
 #[derive(Debug)]
 pub(super) struct Job {
     first: ProcessId,
-    /// How the first process has ended, unless it ended well and left others behind.
+    /// How the first process has ended, unless it succeeded and left others behind.
     status: Option<ExitStatus>,
     /// The end of its standard input to which the caller writes.
     input: Option<FileId>,
 }
 
-/// How a process has ended, as `wait` tells it.
+/// How a process has ended, as `wait` reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ExitStatus(pub(super) i32);
 
@@ -87,7 +87,8 @@ impl Output {
 }
 
 impl Kernel {
-    /// Starts a command on a machine, which has power from then on. Without `has_input` it reads `/dev/null`.
+    /// Starts a command on a machine, which has power from then on. Without `has_input` it reads
+    /// `/dev/null`.
     pub(crate) fn spawn(
         &mut self,
         node: NodeId,
@@ -138,7 +139,7 @@ impl Kernel {
         input.into_iter().for_each(|input| self.release_file(input));
     }
 
-    /// Tells the end of a job, if this was its last process.
+    /// Reports the end of a job, if this was its last process.
     pub(super) fn note_end_in_job(&mut self, id: JobId, process: ProcessId, status: ExitStatus) {
         let Some(job) = self.jobs.get_mut(&id) else { return };
         if job.first == process && !status.is_success() {
@@ -150,7 +151,8 @@ impl Kernel {
         }
     }
 
-    /// Writes a core file of each process on a machine into a folder. Returns the programs and their files.
+    /// Writes a core file of each process on a machine into a folder. Returns the programs and
+    /// their files.
     pub(crate) fn write_core_files(
         &self,
         node: NodeId,

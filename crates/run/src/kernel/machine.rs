@@ -16,13 +16,13 @@ pub(super) struct Machine {
     pub(super) address: Ipv4Addr,
     /// The monotonic clock. It drifts, and never jumps.
     pub(super) clock: Clock,
-    /// What the real-time clock is ahead of the monotonic one.
+    /// The offset of the real-time clock from the monotonic one.
     pub(super) real_time_ahead: u64,
     pub(super) has_power: bool,
     pub(super) is_paused: bool,
     /// The threads that would run if the machine or their process were not paused.
     pub(super) paused_threads: Vec<ThreadId>,
-    /// The source of all that programs take for random.
+    /// The source of all randomness that programs see.
     pub(super) random: Stream,
     pub(super) tree: Tree,
     pub(super) locks: Vec<Lock>,

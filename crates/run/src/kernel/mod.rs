@@ -1,8 +1,9 @@
 //! The simulated Linux: machines with processes, clocks, disks and a network between them.
 //!
-//! Real threads run one at a time, and every system call that could reveal the real world ends here. Linux itself
-//! keeps only memory, and the host's files, which are read-only. A run is a function of the [`Config`], the
-//! programs, and what the caller does between two calls of [`Kernel::run_until`].
+//! Real threads run one at a time, and every system call that could reveal the real world ends
+//! here. Linux itself keeps only memory, and the host's files, which are read-only. A run is a
+//! function of the [`Config`], the programs, and what the caller does between two calls of
+//! [`Kernel::run_until`].
 
 mod call;
 mod config;
@@ -44,7 +45,8 @@ use crate::settings::Moment;
 use crate::trace::Trace;
 use crate::tracee::{SharedPages, Tracer};
 
-/// All machines of a run. It must stay on the thread that made it, and that thread must have no other children.
+/// All machines of a run. It must stay on the thread that made it, and that thread must have no
+/// other children.
 #[derive(Debug)]
 pub(crate) struct Kernel {
     config: Config,
@@ -75,7 +77,7 @@ pub(crate) struct Kernel {
     tracer: Tracer,
 }
 
-/// Something that is due at a time. The numbers tell an event that is still wanted from an earlier one.
+/// A scheduled event. The numbers distinguish a current event from a superseded one.
 #[derive(Debug)]
 enum Event {
     Wake(ThreadId, u64),
@@ -130,7 +132,7 @@ impl Kernel {
         &self.counts
     }
 
-    /// Runs until there is something to tell, or else until `limit`. After a notice no thread has run yet.
+    /// Runs until there is a notice, or else until `limit`. After a notice no thread has run yet.
     pub(crate) fn run_until(&mut self, limit: WorldTime) -> Option<Notice> {
         loop {
             if let Some(notice) = self.notices.pop_front() {

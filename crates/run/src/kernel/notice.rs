@@ -1,4 +1,4 @@
-//! What the kernel tells its caller.
+//! The kernel's notifications to its caller.
 
 use std::fmt;
 
@@ -42,7 +42,7 @@ pub(crate) enum OutputStream {
 pub(crate) struct Refusal {
     pub(crate) node: NodeId,
     pub(crate) program: String,
-    /// What it did, as the rest of a sentence that begins with its name.
+    /// The program's action, as the rest of a sentence that begins with its name.
     pub(crate) deed: String,
     pub(crate) remedy: &'static str,
 }

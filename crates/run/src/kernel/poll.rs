@@ -9,11 +9,11 @@ use super::descriptors::{FileId, FileKind};
 use super::scheduler::{OnSignal, WaitKey};
 use super::time::{nanoseconds, time_fields};
 
-/// The events that are told whether they were asked for or not.
+/// The events that are reported even if they were not requested.
 pub(super) const ALWAYS_TOLD: i32 = EPOLLERR | EPOLLHUP;
 const MAX_DESCRIPTORS: u64 = 1 << 20;
 
-/// A timeout in milliseconds, of which a negative one is none.
+/// Converts a timeout in milliseconds; a negative one means no timeout.
 pub(super) fn milliseconds(timeout: u64) -> Option<u64> {
     u64::try_from(timeout as i32).ok().map(|timeout| timeout * 1_000_000)
 }

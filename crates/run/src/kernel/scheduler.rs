@@ -1,8 +1,9 @@
 //! Chooses the thread that runs, lets it take one step, and keeps those that wait.
 //!
-//! A thread alternates between two kinds of steps: it runs until its next system call, and that call is handled.
-//! Another thread may come between any two. A handler that has to wait names what it waits for, and runs again
-//! from its start when the thread is woken, so a wake-up without cause does no harm.
+//! A thread alternates between two kinds of steps: it runs until its next system call, and that
+//! call is handled. Another thread may come between any two. A handler that has to wait names what
+//! it waits for, and runs again from its start when the thread is woken, so a wake-up without cause
+//! does no harm.
 
 use std::collections::BTreeMap;
 
@@ -18,14 +19,14 @@ use crate::tracee::{MAX_CLOCK_READS, Stop, Stuck};
 
 /// The simulated time from one stop of a thread to the next, however much it computes.
 const STEP_TIME: Nanos = Nanos::from_micros(2);
-/// After this many calls in a row that only looked, a thread is taken to spin.
+/// After this many calls in a row that changed nothing, a thread is taken to spin.
 const MAX_IDLE_CALLS: u32 = 16;
-/// The longest pause between two calls of a thread that spins. Without it a simulated second would take a
-/// hundred times as long.
+/// The longest pause between two calls of a thread that spins. Without it a simulated second would
+/// take a hundred times as long.
 const MAX_IDLE_PAUSE: Nanos = Nanos::from_millis(1);
 /// A thread that spins on memory pauses for this long, and for twice as long each further time.
 const FIRST_SPIN_PAUSE: Nanos = Nanos::from_micros(500);
-/// It may do so this often in a row, which takes half a simulated minute.
+/// A thread may spin this often in a row, which takes half a simulated minute.
 const MAX_SPINS: u32 = 16;
 
 #[derive(Debug)]
@@ -48,7 +49,7 @@ pub(super) enum WaitKey {
     Locks(NodeId),
 }
 
-/// What the handler of a signal does to a call that waits.
+/// The effect of a signal handler on a blocked call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OnSignal {
     /// The call begins again if the handler asks for that, and else fails.
@@ -63,7 +64,7 @@ pub(super) enum OnSignal {
 pub(super) struct Progress {
     pub(super) is_retry: bool,
     pub(super) deadline: Option<Deadline>,
-    /// The handler's own note, such as the number of bytes written so far.
+    /// The handler's own state, such as the number of bytes written so far.
     pub(super) done: u64,
     /// The signals that are blocked during the call, if they differ from the thread's.
     pub(super) mask: Option<u64>,
@@ -95,7 +96,7 @@ impl Scheduler {
         self.runnable.push(thread);
     }
 
-    /// Takes a thread out of those that can run.
+    /// Removes a thread from the runnable ones.
     pub(super) fn remove(&mut self, thread: ThreadId) {
         self.runnable.retain(|other| *other != thread);
         self.current.take_if(|(current, _)| *current == thread);
@@ -245,7 +246,7 @@ impl Kernel {
         }
     }
 
-    /// Notes that a call has only looked, and changed nothing.
+    /// Records a call that changed nothing.
     pub(super) fn note_idle_call(&mut self, call: Call) {
         let wait = &mut self.threads[call.thread].wait;
         wait.idle_calls = wait.idle_calls.saturating_add(1);
@@ -279,8 +280,9 @@ impl Kernel {
         }
     }
 
-    /// Ends the slack of the process's other threads. Runtimes poll in short sleeps for a thread that is held up, and
-    /// hand its work to another. At all other times the slack saves half of all stops.
+    /// Ends the slack of the process's other threads. Runtimes poll in short sleeps for a thread
+    /// that is held up, and hand its work to another. At all other times the slack saves half of
+    /// all stops.
     fn set_busy(&mut self, id: ThreadId) {
         self.threads[id].wait.is_busy = true;
         let mut others = self.processes[self.threads[id].process].threads.clone();

@@ -1,4 +1,4 @@
-//! What a program learns about its machine and itself.
+//! The calls that return information about the machine and the process.
 
 use nix::errno::Errno;
 use nix::libc;
@@ -8,7 +8,7 @@ use super::Kernel;
 use super::call::{Answer, Call, NoResult, fail, require, unsupported};
 use super::time::{SECOND, time_fields};
 
-/// The memory that each machine says that it has.
+/// The memory that each machine reports.
 pub(super) const MEMORY_BYTES: u64 = 4 << 30;
 pub(super) const KERNEL_RELEASE: &str = "6.1.0";
 const MAX_RANDOM_BYTES: u64 = 1 << 25;
@@ -75,7 +75,8 @@ impl Kernel {
             | libc::PR_CAPBSET_READ
             | libc::PR_GET_KEEPCAPS
             | libc::PR_GET_NO_NEW_PRIVS => Err(NoResult::Passed),
-            // These would hide the process from the tracer, or concern only Linux's own scheduler and accounts.
+            // These would hide the process from the tracer, or concern only Linux's own scheduler
+            // and accounts.
             libc::PR_SET_DUMPABLE
             | libc::PR_SET_PTRACER
             | libc::PR_SET_PDEATHSIG
@@ -102,7 +103,8 @@ impl Kernel {
         Ok(call.process.0.into())
     }
 
-    /// Any call that changes users or groups. A process that changed them could hide from the tracer.
+    /// Any call that changes users or groups. A process that changed them could hide from the
+    /// tracer.
     pub(super) fn set_ids(&mut self, ids: &[u64], own: u32) -> Answer {
         require(ids.iter().all(|id| [own, u32::MAX].contains(&(*id as u32))), Errno::EPERM)?;
         Ok(0)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut, Index, IndexMut};
 
-/// Things by their ids. Indexing panics for an id that is not there.
+/// Values by id. Indexing panics for a missing id.
 #[derive(Debug)]
 pub(super) struct Table<K, V>(BTreeMap<K, V>);
 
@@ -14,7 +14,7 @@ impl<K, V> Table<K, V> {
 }
 
 impl<K: Copy, V> Table<K, V> {
-    /// The ids of the things that meet a condition.
+    /// The ids of the values that meet a condition.
     pub(super) fn ids(&self, condition: impl Fn(&V) -> bool) -> Vec<K> {
         self.0.iter().filter(|(_, value)| condition(value)).map(|(id, _)| *id).collect()
     }

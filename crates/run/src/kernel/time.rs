@@ -12,7 +12,8 @@ use super::scheduler::OnSignal;
 use crate::tracee::Memory;
 
 pub(super) const SECOND: u64 = 1_000_000_000;
-/// The clocks of a given thread's or process's processor time have negative ids, and this bit says which.
+/// The clocks of a given thread's or process's processor time have negative ids, and this bit says
+/// which.
 const CLOCK_OF_THREAD: i32 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

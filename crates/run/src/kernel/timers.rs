@@ -21,7 +21,7 @@ pub(super) struct Timer {
     interval: u64,
     /// How often it has expired since it was set or read.
     pub(super) expirations: u64,
-    /// Counts the events that were queued for it. Only the last one is wanted.
+    /// Counts the events queued for this timer. Only the last one is valid.
     setting: u64,
     effect: Effect,
 }
@@ -75,14 +75,15 @@ impl Kernel {
         }
     }
 
-    /// Removes the timers that send signals to a process, but for its alarm if that is to stay.
+    /// Removes the timers that send signals to a process, except `keep`.
     pub(super) fn remove_timers(&mut self, process: ProcessId, keep: Option<TimerId>) {
         let is_its =
             |timer: &Timer| matches!(timer.effect, Effect::Signal(owner, ..) if owner == process);
         self.timers.retain(|id, timer| !is_its(timer) || Some(*id) == keep);
     }
 
-    /// A timer's interval and the time that is left, as an `itimerspec` or, with a `unit` of 1000, an `itimerval`.
+    /// A timer's interval and the time that is left, as an `itimerspec` or, with a `unit` of 1000,
+    /// an `itimerval`.
     fn timer_fields(&self, id: TimerId, unit: u64) -> [u64; 4] {
         let timer = &self.timers[id];
         let left =

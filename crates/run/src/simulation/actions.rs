@@ -1,4 +1,4 @@
-//! What operators do to nodes: they stop them, run commands on their machines, and start them again.
+//! Operator actions: stopping nodes, running commands on their machines, and restarting them.
 
 use nix::sys::signal::Signal;
 use quorate_engine::{Nanos, NodeId};
@@ -10,7 +10,8 @@ use crate::plan::{ActionStep, ScheduledAction, StepNodes};
 
 /// How long a node may take to stop before it is killed.
 const STOP_TIMEOUT: Nanos = Nanos::from_secs(10);
-/// How long an action waits when its node is down or busy with another one, or its command has failed.
+/// How long an action waits when its node is down or busy with another one, or its command has
+/// failed.
 const RETRY_DELAY: Nanos = Nanos::from_millis(200);
 
 /// One step of one of the plan's actions, by their numbers.
@@ -99,7 +100,7 @@ impl<'a> Simulation<'a> {
         self.start_job(at, Role::Action, command, id.action as u32).map(drop)
     }
 
-    /// `status` is that of the step's command, unless a fault has ended all on the machine.
+    /// `status` is that of the step's command, unless a fault has killed all jobs on the machine.
     pub(super) fn handle_end_of_step(&mut self, at: NodeId, status: Option<ExitStatus>) -> Step {
         let Some(id) = self.nodes[at.index()].step else { return Ok(()) };
         let action = &self.plan.actions[id.action];

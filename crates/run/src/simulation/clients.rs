@@ -1,4 +1,5 @@
-//! Clients: programs that are handed operations and print answers, or that print the events of their own.
+//! Clients: programs that are handed operations and print answers, or that print the events of
+//! their own.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use crate::finding::{Finding, LastLines, QUOTED_CHARACTERS};
 use crate::kernel::{ExitStatus, JobId};
 use crate::plan::{Plan, Protocol};
 
-/// The least pause after an error, and before a client that has ended starts again.
+/// The minimum pause after an error, and before a client that has ended starts again.
 const BACK_OFF: Nanos = Nanos::from_millis(100);
 /// A client that ends this often without ever printing a line is taken to be broken.
 const MAX_SILENT_STARTS: u32 = 20;
@@ -26,9 +27,10 @@ pub(super) struct Client {
     job: Option<JobId>,
     starts: u32,
     chance: Stream,
-    /// Counts the times for which it was put on the agenda. Only the last one is wanted.
+    /// Counts how often the client was scheduled. Only the last turn is valid.
     turn: u64,
-    /// Its open operations by its own ids, each with the history's client and id, and its invocation.
+    /// Its open operations by its own ids, each with the history's client and id, and its
+    /// invocation.
     open: BTreeMap<u64, (u64, u64, Event)>,
     /// How many operations of its final round were answered, once that has begun.
     final_round: Option<u32>,
@@ -89,7 +91,7 @@ impl Simulation<'_> {
             return Ok(());
         }
         if let Some(job) = client.job.take_if(|_| !client.open.is_empty()) {
-            // Its answer could no longer be told from that to the next operation.
+            // A late answer would be mistaken for that of the next operation.
             self.kernel.kill_job(job);
             self.jobs.remove(&job);
             self.give_up(index, &format!("no answer within {}", self.plan.clients.timeout));

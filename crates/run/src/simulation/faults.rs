@@ -52,7 +52,8 @@ impl Simulation<'_> {
         Ok(())
     }
 
-    /// Begins the faults for which a node has reached their moment. It takes the place of the first node in each.
+    /// Begins the faults for which a node has reached their moment. That node replaces the first
+    /// node in each.
     pub(super) fn reach(&mut self, node: NodeId, is_for_it: impl Fn(&Waiting) -> bool) -> Step {
         if node.index() >= self.nodes.len() {
             return Ok(());

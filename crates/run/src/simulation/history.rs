@@ -1,4 +1,5 @@
-//! The clients' history, as the lines of its file. So the one reader of histories checks what clients print.
+//! The clients' history, as the lines of its file. So the one reader of histories checks what
+//! clients print.
 
 use quorate_engine::WorldTime;
 use quorate_history::{History, ReadError};

@@ -17,7 +17,7 @@ use crate::tracee::Program;
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
 const NOT_STARTED: [i32; 2] = [126, 127];
 
-/// What every command finds, unless the cluster file says otherwise.
+/// The default environment of every command. The cluster file may override it.
 const ENVIRONMENT: [(&str, &str); 6] = [
     ("HOME", "/tmp"),
     ("LANG", "C.UTF-8"),
@@ -25,7 +25,8 @@ const ENVIRONMENT: [(&str, &str); 6] = [
     // Python would write beside its sources, and keep its output until a buffer is full.
     ("PYTHONDONTWRITEBYTECODE", "1"),
     ("PYTHONUNBUFFERED", "1"),
-    // The processor's own random numbers do not follow the seed. OpenSSL and its forks do without them.
+    // The processor's own random numbers do not follow the seed. OpenSSL and its forks do without
+    // them.
     ("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000"),
 ];
 
@@ -42,7 +43,7 @@ pub(super) enum Role {
     Node,
     Setup,
     Check,
-    /// With its place among the clients that run.
+    /// Has the client's index among the running clients.
     Client(usize),
     Action,
 }

@@ -1,4 +1,5 @@
-//! One run of a plan: the nodes start, the clients work while faults strike, and then all has to recover.
+//! One run of a plan: the nodes start, the clients work while faults strike, and then the system
+//! has to recover.
 
 mod actions;
 mod clients;
@@ -32,10 +33,10 @@ use crate::plan::Plan;
 /// A run may have this many steps, and as many more for each second in which faults strike.
 const STEP_BUDGET: u64 = 5_000_000;
 const STEPS_PER_SECOND: u64 = 250_000;
-/// How often the budget is looked at.
+/// How often the budget is checked.
 const BUDGET_INTERVAL: Nanos = Nanos::from_millis(100);
 
-/// Where a run is.
+/// The phase of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     Starting,
@@ -48,7 +49,7 @@ enum Phase {
     Over,
 }
 
-/// Something that is due at a time.
+/// A scheduled event.
 #[derive(Debug)]
 enum Due {
     /// This phase ends, or should have.
@@ -62,15 +63,15 @@ enum Due {
     /// A step of an action tries again to begin at a node, or to run its command there.
     ActionStep(StepId, NodeId),
     ActionCommand(StepId, NodeId),
-    /// A node that was told to stop has had its time.
+    /// The timeout of a node that was asked to stop has passed.
     Kill(JobId),
-    /// One reason less keeps a node down.
+    /// One hold on a node ends.
     Release(NodeId),
-    /// A client goes on, unless it has since the turn with this number.
+    /// A client continues, unless a later turn has superseded the one with this number.
     Client(usize, u64),
 }
 
-/// Ends a run early.
+/// An error ends the run early.
 type Step = Result<(), Finding>;
 
 struct Simulation<'a> {
@@ -87,7 +88,8 @@ struct Simulation<'a> {
     /// The plan's faults as they strike, once their nodes are known.
     faults: BTreeMap<usize, quorate_engine::ScheduledFault>,
     waiting: Vec<Waiting>,
-    /// For each action that is under way, the number of nodes that have not finished its present step.
+    /// For each action that is under way, the number of nodes that have not finished its present
+    /// step.
     unfinished_nodes: BTreeMap<usize, usize>,
     workload: Workload,
     history: HistoryLines,
@@ -306,7 +308,7 @@ impl<'a> Simulation<'a> {
             "all nodes are ready: the clients start, and the times of faults count from here"
                 .to_owned()
         });
-        // A cluster has mostly been there for a while before its first fault.
+        // A real cluster has usually run for a while before its first fault.
         if !self.plan.machines.strict_disks {
             self.node_ids().for_each(|node| self.kernel.write_back(node));
         }
@@ -356,7 +358,7 @@ impl<'a> Simulation<'a> {
         Finding::NoRecovery(format!("{timeout} after the faults had ended, {what} had not ended"))
     }
 
-    /// Nothing says that the others can do without a node that is lost, so the run does not wait long for them.
+    /// The other nodes may depend on a lost one, so the run does not wait long for them.
     fn shorten_recovery(&mut self) {
         if self.phase >= Phase::Healed && self.nodes.iter().any(|node| node.is_lost) {
             let timeout = self.plan.machines.recovery_timeout.as_nanos();

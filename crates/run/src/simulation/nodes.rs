@@ -25,7 +25,7 @@ pub(super) struct Node {
     ready: Option<Regex>,
     pub(super) job: Option<JobId>,
     starts: u32,
-    /// How many faults and actions keep it down.
+    /// How many faults and actions keep the node down.
     pub(super) holds: u32,
     is_ready: bool,
     /// Whether it has lost power since it was last ready.

@@ -1,7 +1,7 @@
 //! Draws the operations of the models `register` and `kv`.
 //!
-//! The engine draws Elle's transactions. It draws single operations in another way than this module, and a repro file
-//! holds only their seed.
+//! The engine draws Elle's transactions. It draws single operations in another way than this
+//! module, and a repro file holds only their seed.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub(super) struct Workload {
     keys: u32,
     /// Every value is written once, so that a read tells which write it saw.
     last_value: u64,
-    /// What each register was last meant to hold, so that compare-and-set often succeeds.
+    /// The last value written to each register, so that compare-and-set often succeeds.
     likely: BTreeMap<String, u64>,
     transactions: Option<Transactions>,
 }
@@ -70,14 +70,15 @@ impl Workload {
         }
     }
 
-    /// Notes what a read has shown.
+    /// Records the value that a read returned.
     pub(super) fn observe(&mut self, operation: &Value, result: &Value) {
         if let (Some(key), Some(value)) = (operation["key"].as_str(), result["value"].as_u64()) {
             self.likely.insert(key.to_owned(), value);
         }
     }
 
-    /// The operation with this number in a client's final round: it reads every key, and then changes one.
+    /// The operation with this number in a client's final round: it reads every key, and then
+    /// changes one.
     pub(super) fn final_operation(&mut self, number: u32, chance: &mut Stream) -> Option<Value> {
         if let Some(transactions) = &mut self.transactions {
             return transactions.final_transaction(number).map(|transaction| json!(transaction));

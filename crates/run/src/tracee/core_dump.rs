@@ -47,7 +47,8 @@ impl Mapping {
     }
 }
 
-/// Writes the process of these threads, each with its id in the simulation. Returns the path of its program.
+/// Writes the process of these threads, each with its id in the simulation. Returns the path of its
+/// program.
 pub(crate) fn write(threads: &[(u32, &Tracee)], path: &Path) -> io::Result<PathBuf> {
     let (_, first) = threads.first().ok_or(io::ErrorKind::NotFound)?;
     let of_process = |name: &str| format!("/proc/{}/{name}", first.tid);

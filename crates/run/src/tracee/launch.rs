@@ -1,7 +1,8 @@
 //! Starts a program under ptrace and a seccomp filter.
 //!
-//! A child that prepares itself between `fork` and `exec` would take unsafe code. So the child is a shell that
-//! waits for a line. The tracer attaches to it, makes it carry out the preparing calls, and ends its wait.
+//! A child that prepares itself between `fork` and `exec` would take unsafe code. So the child is a
+//! shell that waits for a line. The tracer attaches to it, makes it carry out the preparing calls,
+//! and ends its wait.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -114,7 +115,7 @@ fn attach(tracer: &mut Tracer, tid: Pid) -> nix::Result<Tracee> {
     }
 }
 
-/// Takes away what would differ from run to run, and installs the filter.
+/// Removes sources of nondeterminism, and installs the filter.
 fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
     let (memory, scratch) = (tracee.memory(), tracee.registers.rsp - SCRATCH_BELOW_STACK);
     let mut execute = |call, arguments: &[u64]| match tracee.execute(tracer, call, arguments) {
@@ -149,7 +150,8 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
     execute(Sysno::prctl, &[libc::PR_SET_SECCOMP as u64, libc::SECCOMP_MODE_FILTER.into(), scratch])
 }
 
-/// The filter's instructions. They stop a thread at every call but the untraced ones and anonymous mappings.
+/// The filter's instructions. They stop a thread at every call but the untraced ones and anonymous
+/// mappings.
 fn filter() -> Vec<u8> {
     let anonymous = libc::MAP_ANONYMOUS as u64;
     let compiled = || {

@@ -11,7 +11,8 @@ const PAGE_BYTES: u64 = 4096;
 const TEXT_STEP_BYTES: u64 = 256;
 const MAX_TEXT_BYTES: usize = 4096;
 
-/// A process's memory. Every access to an address that is not mapped fails with `EFAULT`, as in Linux.
+/// A process's memory. Every access to an address that is not mapped fails with `EFAULT`, as in
+/// Linux.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Memory(Pid);
 
@@ -56,7 +57,7 @@ impl Memory {
         }
     }
 
-    /// Spreads bytes over parts that have their length in all.
+    /// Scatters `bytes` over parts whose lengths add up to theirs.
     pub(crate) fn write_parts(self, parts: &[(u64, usize)], bytes: &[u8]) -> nix::Result<()> {
         match bytes.is_empty()
             || process_vm_writev(self.0, &[IoSlice::new(bytes)], &remote(parts)) == Ok(bytes.len())

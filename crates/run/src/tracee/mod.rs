@@ -1,4 +1,5 @@
-//! Real threads under ptrace: starts them, stops them at their system calls, and makes them carry out others.
+//! Real threads under ptrace: starts them, stops them at their system calls, and makes them carry
+//! out others.
 //!
 //! This module knows nothing of the simulation. A thread runs only within [`Tracee::resume`] and
 //! [`Tracee::execute`], so at most one runs at a time.
@@ -36,7 +37,8 @@ pub(crate) struct Tracee {
     pub(crate) registers: user_regs_struct,
     /// Whether Linux has other registers than these.
     is_dirty: bool,
-    /// Whether the thread stands before a system call, which Linux carries out unless it is answered.
+    /// Whether the thread is stopped before a system call, which Linux carries out unless it is
+    /// answered.
     is_before_call: bool,
     /// The number of its last system call.
     number: u64,
@@ -72,7 +74,8 @@ impl Tracee {
         (self.number, [rdi, rsi, rdx, r10, r8, r9])
     }
 
-    /// Has Linux carry out the thread's own system call, if it stands before one that is not answered.
+    /// Has Linux carry out the thread's own system call, if it stands before one that is not
+    /// answered.
     pub(crate) fn complete_call(&mut self, tracer: &mut Tracer) {
         let (number, arguments) = self.call();
         let is_unanswered = self.is_before_call && self.registers.orig_rax != NO_CALL;
@@ -100,8 +103,9 @@ impl Tracee {
         &mut self.registers
     }
 
-    /// Lets the thread run until its next system call or signal. `signal` is the one at which it has stopped,
-    /// if it is to get that. `choose` draws a number below the given one, if the thread spins.
+    /// Lets the thread run until its next system call or signal. `signal` is the one at which it
+    /// has stopped, if it is to get that. `choose` draws a number below the given one, if the
+    /// thread spins.
     pub(crate) fn resume(
         &mut self,
         tracer: &mut Tracer,
@@ -124,8 +128,8 @@ impl Tracee {
         }
     }
 
-    /// Passes on the signal at which the thread has stopped, and stops it again before the first instruction of
-    /// the handler.
+    /// Passes on the signal at which the thread has stopped, and stops it again before the first
+    /// instruction of the handler.
     pub(crate) fn enter_handler(&mut self, tracer: &mut Tracer, signal: Signal) -> Stop {
         self.go_on(tracer, |tid| ptrace::step(tid, signal))
     }
@@ -147,14 +151,15 @@ impl Tracee {
         stop
     }
 
-    /// Has Linux carry out a system call in this thread, and returns its result. The thread's own call is still
-    /// to be answered afterwards.
+    /// Has Linux carry out a system call in this thread, and returns its result. The thread's own
+    /// call is still to be answered afterwards.
     pub(crate) fn execute(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> i64 {
         let stop = self.begin(tracer, call, arguments);
         self.result(stop)
     }
 
-    /// Like [`Tracee::execute`], but returns already if the call makes a thread or replaces the program.
+    /// Like [`Tracee::execute`], but returns early if the call creates a thread or replaces the
+    /// program.
     pub(crate) fn begin(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> Stop {
         let mut changed = self.registers;
         let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = &mut changed;

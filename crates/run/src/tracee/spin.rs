@@ -1,29 +1,32 @@
-//! Stops a thread that waits for another one by spinning on memory, as the runtimes of Go and Java do at times.
+//! Stops a thread that waits for another one by spinning on memory, as the runtimes of Go and Java
+//! do at times.
 //!
-//! The watchdog interrupts such a thread at a moment that real time chooses. But no other thread runs, so a loop that
-//! only waits goes through the same states for ever, and it does not matter how often it has. The tracer follows it
-//! instruction by instruction, and stops it in a state that the seed chooses.
+//! The watchdog interrupts such a thread at a moment that real time chooses. But no other thread
+//! runs, so a loop that only waits goes through the same states for ever, and it does not matter
+//! how often it has. The tracer follows it instruction by instruction, and stops it in a state that
+//! the seed chooses.
 
 use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
 
 use super::{Stop, Tracee, Tracer};
 
-/// The most instructions in one round of a loop that is recognised.
+/// The maximum number of instructions in one round of a loop that is recognised.
 const MAX_LOOP_LENGTH: usize = 2048;
 
 type State = [u64; 17];
 
 impl Tracee {
-    /// Follows a thread that the watchdog has interrupted. Returns its next stop, or `None` if it only computes.
-    /// `choose` draws a number below the given one.
+    /// Follows a thread that the watchdog has interrupted. Returns its next stop, or `None` if it
+    /// only computes. `choose` draws a number below the given one.
     pub(super) fn follow_loop(
         &mut self,
         tracer: &mut Tracer,
         choose: &mut dyn FnMut(u64) -> u64,
     ) -> Option<Stop> {
         let mut states = Vec::new();
-        // A part of the loop may repeat by itself, so the states have to go on for two of the longest rounds.
+        // A part of the loop may repeat by itself, so the states have to go on for two of the
+        // longest rounds.
         while states.len() < 2 * MAX_LOOP_LENGTH {
             match self.step(tracer) {
                 Ok(state) => states.push(state),

@@ -17,21 +17,21 @@ use super::watchdog::{Stuck, Watchdog, state_of};
 /// Why a thread has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stop {
-    /// It is about to make a system call that the filter does not let pass.
+    /// The thread is about to make a system call that the filter does not let pass.
     Call,
     /// A system call begins or has ended, while the tracer follows it.
     CallBoundary,
-    /// It is about to get this signal.
+    /// The thread is about to get this signal.
     Signal(i32),
-    /// It has made this thread or process.
+    /// The thread has created this thread or process.
     Spawned(Pid),
-    /// It has replaced its program, and has this id from now on.
+    /// The thread has replaced its program, and has this id from now on.
     Exec(Pid),
-    /// The tracer has interrupted it, or it is new.
+    /// The tracer has interrupted the thread, or it is new.
     Interrupted,
-    /// It goes round a loop that only another thread can end.
+    /// The thread spins in a loop that only another thread can end.
     Spinning,
-    /// It has ended, with this status of `wait`.
+    /// The thread has ended, with this status of `wait`.
     Gone(i32),
 }
 
@@ -66,8 +66,8 @@ impl Tracer {
         self.alive.insert(tid);
     }
 
-    /// Waits for a thread's next stop. Other threads may end meanwhile, and Linux reports the end of a
-    /// process's first thread only after they are reaped.
+    /// Waits for a thread's next stop. Other threads may end meanwhile, and Linux reports the end
+    /// of a process's first thread only after they are reaped.
     pub(super) fn wait_for(&mut self, tid: Pid) -> Stop {
         if let Some(stop) = self.unseen.remove(&tid) {
             return stop;
@@ -94,8 +94,8 @@ impl Tracer {
         stop
     }
 
-    /// Waits for the next stop of a thread that is not its process's first, and does not replace the program.
-    /// Linux then need not look at all the others.
+    /// Waits for the next stop of a thread that is not its process's first, and does not replace
+    /// the program. Linux then need not look at all the others.
     pub(super) fn wait_only_for(&mut self, tid: Pid) -> Stop {
         self.watchdog.waits_for(Some(tid));
         let stop = self.alive.contains(&tid).then(|| self.next_stop(Some(tid))).flatten();
@@ -168,8 +168,8 @@ fn is_first_of_its_process(thread: Pid) -> bool {
         .is_ok_and(|status| status.contains(&format!("\nTgid:\t{thread}\n")))
 }
 
-/// Keeps the calling thread and its children on one processor. They take turns anyway, and a turn costs several
-/// times as much if it wakes another processor.
+/// Keeps the calling thread and its children on one processor. They take turns anyway, and a turn
+/// costs several times as much if it wakes another processor.
 fn keep_to_one_processor() -> Option<usize> {
     let allowed = sched_getaffinity(Pid::from_raw(0)).ok()?;
     let current = sched_getcpu().ok();

@@ -1,15 +1,15 @@
 //! Gives a program the simulation's clock without a stop for each reading.
 //!
-//! Programs read the clock through the vDSO, and two thirds of their calls would be such readings. So each
-//! function of the vDSO jumps to code of ours, in pages that all processes of a run share with the tracer. Only one
-//! thread runs at a time, and before it does, the tracer writes that thread's time there. Each reading adds a
-//! nanosecond. After a number of readings the code makes the real system call, so that time passes for a thread
-//! that spins on the clock.
+//! Programs read the clock through the vDSO, and two thirds of their calls would be such readings.
+//! So each function of the vDSO jumps to code of ours, in pages that all processes of a run share
+//! with the tracer. Only one thread runs at a time, and before it does, the tracer writes that
+//! thread's time there. Each reading adds a nanosecond. After a number of readings the code makes
+//! the real system call, so that time passes for a thread that spins on the clock.
 //!
 //! | offset | contents |
 //! | --- | --- |
 //! | 0 | the code |
-//! | 4096 | the monotonic time; what the real-time clock is ahead of it; how many readings are left |
+//! | 4096 | the monotonic time; the real-time clock's offset; the number of readings left |
 //! | 8192 | arguments of the calls that the tracer makes a thread carry out |
 
 use std::fs::File;
@@ -25,7 +25,8 @@ use syscalls::Sysno;
 
 use super::{Memory, Tracee, Tracer};
 
-/// The most readings between two stops. A stop takes longer than they add, on the slowest clock too.
+/// The maximum number of readings between two stops. A stop takes longer than they add, on the
+/// slowest clock too.
 pub(crate) const MAX_CLOCK_READS: u64 = 400;
 
 const CLOCK_OFFSET: u64 = 4096;
@@ -119,8 +120,9 @@ impl SharedPages {
         self.0.write_all_at(words.as_flattened(), CLOCK_OFFSET).expect("the pages are in memory");
     }
 
-    /// Prepares a thread whose `execve` has just loaded a program: its vDSO, its time stamp counter, and the
-    /// random bytes with which it seeds its hash tables. Returns the address of the scratch memory.
+    /// Prepares a thread whose `execve` has just loaded a program: its vDSO, its time stamp
+    /// counter, and the random bytes with which it seeds its hash tables. Returns the address of
+    /// the scratch memory.
     pub(crate) fn install(
         &self,
         tracee: &mut Tracee,
@@ -172,7 +174,8 @@ impl SharedPages {
     }
 }
 
-/// A value of the auxiliary vector, which lies on a new stack behind the arguments and the environment.
+/// A value of the auxiliary vector, which lies on a new stack after the arguments and the
+/// environment.
 fn auxiliary_value(memory: Memory, stack: u64, kind: u64) -> nix::Result<u64> {
     let [arguments] = memory.read_words(stack)?;
     let mut at = stack + 8 * (arguments + 2);

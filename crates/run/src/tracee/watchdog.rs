@@ -1,5 +1,5 @@
-//! Interrupts a thread that does not come back, and kills it in the end. Only real time can tell that, so this is the
-//! one part of a run that looks at it.
+//! Interrupts a thread that does not reach its next stop, and finally kills it. This is the only
+//! part of a run that reads real time.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -11,9 +11,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
-/// A thread is interrupted after it has computed for this long, and again whenever that time has doubled.
+/// A thread is interrupted after it has computed for this long, and again whenever that time has
+/// doubled.
 const FIRST_INTERRUPTION: Duration = Duration::from_millis(30);
-/// How many looks in a row may find a thread asleep in Linux: half a minute.
+/// How many checks in a row may find a thread asleep in Linux: half a minute.
 const MAX_LOOKS_ASLEEP: u32 = 300;
 /// The unit of times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
@@ -70,7 +71,7 @@ impl Watchdog {
                     false if looks_asleep > MAX_LOOKS_ASLEEP => Stuck::Asleep,
                     false => continue,
                 };
-                // While the tracer waits for the thread, the id is no other one's.
+                // While the tracer waits for the thread, its id cannot be reused.
                 if watched.wait.load(Relaxed) == wait && watched.stuck.set(stuck).is_ok() {
                     let _ = kill(thread, Signal::SIGKILL);
                 }

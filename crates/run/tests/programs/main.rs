@@ -1,4 +1,5 @@
-//! Runs real programs under the supervisor. This executable is both the tests and most of the programs.
+//! Runs real programs under the supervisor. This executable is both the tests and most of the
+//! programs.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,

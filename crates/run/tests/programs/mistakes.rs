@@ -1,4 +1,5 @@
-//! Each kind of fault shows a mistake that is planted in a store, and none shows in the sound store.
+//! Each kind of fault shows a mistake that is planted in a store, and none shows in the sound
+//! store.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

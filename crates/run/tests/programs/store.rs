@@ -1,7 +1,7 @@
 //! A store of registers on a primary and a backup, with one mistake by choice, and its client.
 //!
-//! The primary takes all writes. It saves the new state, has the backup save it, and only then answers. Both answer
-//! reads, from their files.
+//! The primary takes all writes. It saves the new state, has the backup save it, and only then
+//! answers. Both answer reads, from their files.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -26,7 +26,7 @@ struct Store {
     mistake: &'static str,
     is_primary: bool,
     backup: Option<BufReader<TcpStream>>,
-    /// What one of the mistakes has not written yet.
+    /// The state that one of the mistakes has not written yet.
     unwritten: Option<State>,
 }
 

@@ -1,4 +1,5 @@
-//! A database in memory keeps the level that it implements, and a run names the anomaly by which it breaks the next.
+//! A database in memory keeps the level that it implements, and a run names the anomaly by which it
+//! breaks the next.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -64,8 +65,8 @@ fn transactions_with_write_skew_shrink_and_replay() {
     }
 }
 
-/// Works on a snapshot, and commits unless another transaction has changed a key that it writes. With the
-/// isolation `serial`, the keys that it reads count too.
+/// Works on a snapshot, and commits unless another transaction has changed a key that it writes.
+/// With the isolation `serial`, the keys that it reads count too.
 fn execute(texts: &Mutex<BTreeMap<String, String>>, isolation: &str, ops: &[Value]) -> Value {
     let key = |op: &Value| op["key"].as_str().unwrap().to_owned();
     let snapshot = texts.lock().unwrap().clone();

@@ -8,7 +8,8 @@ use super::state::MOST_SERVERS;
 /// A set of servers, a bit for each.
 pub type Servers = u8;
 
-/// The voters of a group. A quorum is a majority of them, and in a joint group also one of the old voters.
+/// The voters of a group. A quorum is a majority of them, and in a joint group also one of the old
+/// voters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Group {
     /// The voters, in a joint group the new ones.
@@ -17,7 +18,7 @@ pub struct Group {
     pub outgoing: Servers,
 }
 
-/// A change of the group that leaders may propose: from the one number to the other.
+/// A change of the group that leaders may propose, as the numbers of the old and the new group.
 pub type Change = (u8, u8);
 
 impl Group {
@@ -46,7 +47,7 @@ impl Group {
             && (!self.is_joint() || has_majority(self.outgoing, servers))
     }
 
-    /// The minimal quorums with a server: without any other one of their members, they are no quorum.
+    /// The minimal quorums that include `server`: none of their other members can be left out.
     pub(super) fn quorums_with(self, server: usize) -> Vec<Servers> {
         let own = 1 << server;
         let spares_nobody = |quorum: Servers| {
@@ -81,7 +82,8 @@ pub(super) fn members(servers: Servers) -> impl Iterator<Item = usize> {
     (0..Servers::BITS as usize).filter(move |server| servers >> server & 1 == 1)
 }
 
-/// Runs of neighbouring servers that belong to the same groups in the same way, and so are interchangeable.
+/// Runs of neighbouring servers that belong to the same groups in the same way, and so are
+/// interchangeable.
 pub(crate) fn interchangeable_runs(groups: &[Group], servers: usize) -> Vec<Range<usize>> {
     let roles = |server: usize| -> Vec<(bool, bool)> {
         let has = |servers: Servers| servers >> server & 1 == 1;

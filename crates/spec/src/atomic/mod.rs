@@ -1,13 +1,16 @@
-//! The specification with atomic steps: an election, a replicated entry and a commit are one step each.
+//! The specification with atomic steps: an election, a replicated entry and a commit are one step
+//! each.
 //!
-//! As long as the group stays the same, this covers all behaviours. Take a server that votes, or acknowledges
-//! an entry, in one term and then enters a later term. Its later messages carry the later term, so that their
-//! receivers take no further part in the earlier one. So the server could as well have entered the later term
-//! after the election or the commit that counted its answer, and the model has that order. For the same
-//! reason no server times out in vain, and none stops: a server that does less does not allow the others to
-//! do more. The module [`messages`](crate::messages) has the network and the disk.
+//! As long as the group stays the same, this covers all behaviours. Take a server that votes, or
+//! acknowledges an entry, in one term and then enters a later term. Its later messages carry the
+//! later term, so that their receivers take no further part in the earlier one. So the server could
+//! as well have entered the later term after the election or the commit that counted its answer,
+//! and the model has that order. For the same reason no server times out in vain, and none stops: a
+//! server that does less does not allow the others to do more. The module
+//! [`messages`](crate::messages) has the network and the disk.
 //!
-//! A server knows the commit index at once. So it can propose a change earlier than a real one, never later.
+//! A server knows the commit index at once. So it can propose a change earlier than a real one,
+//! never later.
 
 mod group;
 mod properties;
@@ -79,8 +82,8 @@ impl Mistake {
 }
 
 impl Atomic {
-    /// A model. All servers start in the first of `groups`. A change of more than one voter has to go through
-    /// a joint group, unless that is the mistake to look for.
+    /// A model. All servers start in the first of `groups`. A change of more than one voter has to
+    /// go through a joint group, unless that is the mistake to look for.
     ///
     /// # Panics
     /// If the model is larger than a state can hold.
@@ -123,8 +126,8 @@ impl Atomic {
         model
     }
 
-    /// The kinds of steps, in the order of [`Step::mark`], each with whether a search has to reach it: a
-    /// model without steps would keep every property.
+    /// The kinds of steps, in the order of [`Step::mark`], each with whether a search has to reach
+    /// it: a model without steps would keep every property.
     #[must_use]
     pub fn marks(&self) -> [(&'static str, bool); 9] {
         let has_joint_group = self.groups.iter().any(|group| group.is_joint());
@@ -161,7 +164,8 @@ impl Atomic {
         State::default()
     }
 
-    /// The same state for all that differ only by a permutation of interchangeable servers.
+    /// The representative of all states that differ only by a permutation of interchangeable
+    /// servers.
     #[must_use]
     pub fn canonical(&self, mut state: State) -> State {
         for run in &self.interchangeable {

@@ -39,8 +39,8 @@ fn one_pending_configuration(model: &Atomic, state: &State) -> bool {
     servers.iter().all(|server| server.log.pending_changes(state.committed) <= 1)
 }
 
-/// Every quorum of a server's group includes a server with the same committed entries. So no quorum can elect
-/// a leader that lacks them.
+/// Every quorum of a server's group includes a server with the same committed entries. So no quorum
+/// can elect a leader that lacks them.
 fn quorum_log(model: &Atomic, state: &State) -> bool {
     let servers = &state.servers[..model.servers()];
     let has = |server: &Server| server.log.common(state.committed);

@@ -1,15 +1,16 @@
-//! A state of the atomic specification: the durable state of each server, and the history of commits.
+//! A state of the atomic specification: the durable state of each server, and the history of
+//! commits.
 //!
-//! It fits in a few words, so that a search copies, compares and hashes it fast. An entry has no data, only
-//! the term of its leader and the new group, if it changes the group.
+//! It fits in a few words, so that a search copies, compares and hashes it fast. An entry has no
+//! data, only the term of its leader and the new group, if it changes the group.
 
 use std::fmt;
 
-/// The most servers that a state holds.
+/// The maximum number of servers that a state holds.
 pub const MOST_SERVERS: usize = 5;
 /// The last term that a state holds; the first is 1.
 pub const LAST_TERM: u8 = 4;
-/// The most entries that a log holds.
+/// The maximum number of entries that a log holds.
 pub const LONGEST_LOG: usize = 3;
 
 const ENTRY_BITS: u32 = 5;
@@ -34,7 +35,7 @@ impl Log {
         self.0
     }
 
-    /// The log that was this number.
+    /// The inverse of [`bits`](Self::bits).
     pub(crate) fn from_bits(bits: u16) -> Log {
         Log(bits)
     }
@@ -45,13 +46,13 @@ impl Log {
         (u16::BITS - self.0.leading_zeros()).div_ceil(ENTRY_BITS) as usize
     }
 
-    /// Whether there is none.
+    /// Whether the log has no entries.
     #[must_use]
     pub fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// The entry at a position, from 0; it has to be there.
+    /// The entry at a position, from 0, which must exist.
     #[must_use]
     pub fn entry(self, at: usize) -> Entry {
         let bits = (self.0 >> (at as u32 * ENTRY_BITS) & ENTRY) as u8;
@@ -69,7 +70,7 @@ impl Log {
         if self.is_empty() { 0 } else { self.entry(self.len() - 1).term }
     }
 
-    /// The log with another entry.
+    /// The log with `entry` appended.
     #[must_use]
     pub fn and(self, entry: Entry) -> Log {
         debug_assert!(self.len() < LONGEST_LOG && entry.term > 0);
@@ -83,7 +84,7 @@ impl Log {
         Log(self.0 & ((1 << (length as u32 * ENTRY_BITS)) - 1))
     }
 
-    /// How many entries the two have in common from the first one on.
+    /// The length of the common prefix.
     #[must_use]
     pub fn common(self, other: Log) -> usize {
         let same = ((self.0 ^ other.0).trailing_zeros() / ENTRY_BITS) as usize;
@@ -111,8 +112,8 @@ impl Log {
         rest.filter(|entry| entry.brings != 0).count()
     }
 
-    /// The group of its latest change, and the position of that entry; the first group and no position if
-    /// there was no change.
+    /// The group of its latest change, and the position of that entry; the first group and no
+    /// position if there was no change.
     #[must_use]
     pub fn group(self) -> (u8, Option<usize>) {
         let changes = (0..self.len()).rev().map(|at| (self.entry(at).brings, Some(at)));
@@ -121,7 +122,7 @@ impl Log {
 }
 
 impl fmt::Display for Log {
-    /// The terms of its entries, a change with its group behind an arrow: `[1 2→g1]`.
+    /// The terms of its entries, a change with its group after an arrow: `[1 2→g1]`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("[")?;
         for (at, entry) in self.entries().enumerate() {
@@ -177,7 +178,7 @@ mod bits {
     pub(super) const VOTED: u32 = 19;
     pub(super) const LEADS: u32 = 20;
     pub(super) const GROUP: u32 = 21;
-    /// In the last word, behind the committed log.
+    /// In the last word, after the committed log.
     pub(super) const COMMITTED_IN: u32 = 16;
     pub(super) const HAD_LEADER: u32 = 25;
     pub(super) const SECOND_LEADER: u32 = 29;

@@ -39,7 +39,7 @@ pub enum Step {
         /// The follower.
         follower: u8,
     },
-    /// The same, and it truncates its own entries from there on.
+    /// Like `Replicate`, but the follower truncates its own entries from there on.
     Overwrite {
         /// The leader.
         leader: u8,
@@ -60,7 +60,7 @@ pub enum Step {
         /// How many entries are committed now.
         length: u8,
     },
-    /// The same, and the leader steps down, since the committed group does not include it.
+    /// Like `Commit`, and the leader steps down, since the committed group does not include it.
     Leave {
         /// The leader.
         leader: u8,
@@ -191,8 +191,8 @@ impl Atomic {
         }
     }
 
-    /// Whether a leader may change the group now: the last change has to be committed, and, for a change
-    /// without a joint group, an entry of the leader's own term as well.
+    /// Whether a leader may change the group now: the last change has to be committed, and, for a
+    /// change without a joint group, an entry of the leader's own term as well.
     fn may_change(&self, state: &State, leader: &Server, to: u8) -> bool {
         let committed = leader.log.common(state.committed);
         let is_settled = leader.log.group().1.is_none_or(|at| at < committed);

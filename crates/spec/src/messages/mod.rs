@@ -1,12 +1,14 @@
-//! The specification message by message: servers that ask for votes, vote, append, acknowledge and commit, a
-//! network that loses, repeats and reorders messages, slow disks, and crashes.
+//! The specification message by message: servers that ask for votes, vote, append, acknowledge and
+//! commit, a network that loses, repeats and reorders messages, slow disks, and crashes.
 //!
-//! In a step, one server handles one message or none. Before it answers, it writes the state that the answer
-//! depends on. So a crash in the middle of a step equals a crash before it. Only a leader sends its entries
-//! before it has written them itself. The rules are those of the Raft paper and of Ongaro's dissertation.
+//! In a step, one server handles one message or none. Before it answers, it writes the state that
+//! the answer depends on. So a crash in the middle of a step equals a crash before it. Only a
+//! leader sends its entries before it has written them itself. The rules are those of the Raft
+//! paper and of Ongaro's dissertation.
 //!
-//! A server may stand for election at any time. So the steps cover PreVote, which only makes fewer servers
-//! stand. Servers outside the group, like learners, receive the log as well, and count in no quorum.
+//! A server may stand for election at any time. So the steps cover PreVote, which only makes fewer
+//! servers stand. Servers outside the group, like learners, receive the log as well, and count in
+//! no quorum.
 
 mod properties;
 mod state;
@@ -53,7 +55,7 @@ pub enum Mistake {
     CommitsOlderTerm,
     /// A leader counts itself before its entries are on its disk.
     CountsUnsynced,
-    /// A follower truncates its log behind the entries of a message, even of an old one.
+    /// A follower truncates its log after the entries of a message, even of an old one.
     TruncatesAlways,
     /// A follower takes over a commit index without checking that its entries are the leader's.
     CommitsUnmatched,
@@ -80,11 +82,11 @@ impl Mistake {
 }
 
 impl Messages {
-    /// The most crashes that a state counts.
+    /// The maximum number of crashes that a state counts.
     pub const MOST_CRASHES: u8 = 3;
 
-    /// A model. All servers start in the first of `groups`. A change of more than one voter has to go through
-    /// a joint group.
+    /// A model. All servers start in the first of `groups`. A change of more than one voter has to
+    /// go through a joint group.
     ///
     /// # Panics
     /// If the model is larger than a state can hold.
@@ -135,7 +137,8 @@ impl Messages {
         State::default()
     }
 
-    /// The packed state, the same for all that differ only by a permutation of interchangeable servers.
+    /// The packed state, the same for all that differ only by a permutation of interchangeable
+    /// servers.
     #[must_use]
     pub fn canonical(&self, state: &State) -> Packed {
         // The part of a server's state that names no server, and so does not depend on their order.
@@ -155,7 +158,8 @@ impl Messages {
         if same.windows(2).all(|pair| pair[0] != pair[1]) {
             return state.in_order(&order).pack();
         }
-        // Servers with equal keys are tried in every order; the least packed state represents all of them.
+        // Servers with equal keys are tried in every order; the least packed state represents all
+        // of them.
         let mut least = None;
         arrange(&mut order, &same, 0, &mut |order| {
             let packed = state.in_order(order).pack();
@@ -164,8 +168,8 @@ impl Messages {
         least.expect("there is one order at least")
     }
 
-    /// The kinds of steps, in the order of [`Step::mark`], each with whether a search has to reach it: a
-    /// model without steps would keep every property.
+    /// The kinds of steps, in the order of [`Step::mark`], each with whether a search has to reach
+    /// it: a model without steps would keep every property.
     #[must_use]
     pub fn marks(&self) -> [(&'static str, bool); 14] {
         let has_joint_group = self.groups.iter().any(|group| group.is_joint());

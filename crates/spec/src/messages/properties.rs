@@ -45,8 +45,8 @@ fn one_pending_configuration(model: &Messages, state: &State) -> bool {
     servers.iter().all(|server| server.log.pending_changes(state.committed) <= 1)
 }
 
-/// Every quorum of a server's group includes a server whose disk has the same committed entries. So no quorum
-/// can elect a leader that lacks them, whichever servers crash.
+/// Every quorum of a server's group includes a server whose disk has the same committed entries. So
+/// no quorum can elect a leader that lacks them, whichever servers crash.
 fn committed_is_durable(model: &Messages, state: &State) -> bool {
     servers(model, state).iter().filter(|server| server.commit > 0).all(|server| {
         let lacks = |other: usize| {

@@ -55,13 +55,14 @@ impl Cells {
     }
 }
 
-/// Every message that was ever sent. It may arrive never, once or many times, at any later time: so loss,
-/// repetition and reordering need no steps of their own. If later messages include the contents of earlier
-/// ones, only the last is stored, since its receiver may as well have received the others.
+/// Every message that was ever sent. It may arrive never, once or many times, at any later time: so
+/// loss, repetition and reordering need no steps of their own. If later messages include the
+/// contents of earlier ones, only the last is stored, since its receiver may as well have received
+/// the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sent {
-    /// The requests for votes, each with the end of the candidate's log: 0 for no request, otherwise
-    /// 1 + 4 * the last term of its [`Log`] + the log's length.
+    /// The requests for votes, each with the end of the candidate's log: 0 for no request,
+    /// otherwise 1 + 4 * the last term of its [`Log`] + the log's length.
     pub asked: Cells,
     /// The candidates that a server voted for, a bit for each.
     pub voted: Cells,
@@ -185,7 +186,7 @@ impl Writer {
     }
 }
 
-/// Reads them in the same order.
+/// Reads numbers in the order in which [`BitWriter`] has put them.
 struct Reader {
     words: [u32; WORDS],
     at: usize,

@@ -6,8 +6,8 @@ use super::state::{Read, Role, Server, State};
 use super::{Messages, Mistake};
 use crate::atomic::{Entry, Group, Log, Servers};
 
-/// A step. A server writes the state that its answer depends on before it answers, so that a crash in between
-/// equals a crash before the step.
+/// A step. A server writes the state that its answer depends on before it answers, so that a crash
+/// in between equals a crash before the step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Step {
     /// A server asks for votes in the next term.
@@ -288,8 +288,8 @@ impl Messages {
         }
     }
 
-    /// Whether a leader may change the group now: it has to know that the last change is committed, and, for
-    /// a change without a joint group, an entry of its own term as well.
+    /// Whether a leader may change the group now: it has to know that the last change is committed,
+    /// and, for a change without a joint group, an entry of its own term as well.
     fn may_change(&self, leader: &Server, to: u8) -> bool {
         let (from, at) = leader.log.group();
         let is_settled = at.is_none_or(|at| at < usize::from(leader.commit));

@@ -34,9 +34,9 @@ pub enum Body {
         /// The end of its log.
         end: End,
     },
-    /// An answer to that.
+    /// The answer to a request for a vote.
     Vote {
-        /// Whether it is a vote.
+        /// Whether the vote is granted.
         granted: bool,
     },
     /// A leader's entries.

@@ -1,14 +1,14 @@
 //! Checks whether the trace of a run is a behaviour of the protocol.
 //!
-//! A trace shows each event of each server: the message that arrived, the server's state afterwards, and the
-//! messages that it sent. Every event has to be one or a few of the steps of [`messages`](crate::messages),
-//! with logs and terms of any length: for instance, a server enters a later term and then handles the
-//! message. A server may leave out any step, since messages may be lost. The first event that no step
-//! explains is the [`Divergence`].
+//! A trace shows each event of each server: the message that arrived, the server's state
+//! afterwards, and the messages that it sent. Every event has to be one or a few of the steps of
+//! [`messages`](crate::messages), with logs and terms of any length: for instance, a server enters
+//! a later term and then handles the message. A server may leave out any step, since messages may
+//! be lost. The first event that no step explains is the [`Divergence`].
 //!
-//! A message promises the state that it depends on: after a crash, a server may have lost only state that it
-//! had told nobody. The specification does not cover disks that lose durable data: a server with such a disk
-//! may start in any state that could be true.
+//! A message promises the state that it depends on: after a crash, a server may have lost only
+//! state that none of its messages depended on. The specification does not cover disks that lose
+//! durable data: a server with such a disk may start in any state that could be true.
 
 mod message;
 mod server;
@@ -49,7 +49,7 @@ pub enum Event {
     Other,
 }
 
-/// Why a trace is no behaviour of the specification.
+/// Why a trace is not a behaviour of the specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Divergence {
     /// The server's action.
@@ -80,8 +80,9 @@ pub struct Run {
 }
 
 impl Run {
-    /// Checks an event. `after` is the server's state after it, with the group in force then; a server that
-    /// does not run has neither. `sent` has the messages that it sent, each with the receiver.
+    /// Checks an event. `after` is the server's state after it, with the group in force then; a
+    /// server that does not run has neither. `sent` has the messages that it sent, each with the
+    /// receiver.
     ///
     /// # Errors
     /// If the specification does not allow the event. The run then continues as if it did.

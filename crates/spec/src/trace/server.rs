@@ -22,7 +22,8 @@ pub trait Group {
     fn has_quorum(&self, agrees: &dyn Fn(ServerId) -> bool) -> bool;
 }
 
-/// The voters of a group. A quorum is a majority of them, and in a joint group also one of the old voters.
+/// The voters of a group. A quorum is a majority of them, and in a joint group also one of the old
+/// voters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Voters {
     /// The voters, in a joint group the new ones.
@@ -66,8 +67,8 @@ pub(super) struct Server {
     pub(super) log: Vec<u64>,
     /// The number of its entries that were compared with the committed log.
     pub(super) agreed: usize,
-    /// Its earlier logs since its disk last had the whole log. After a crash, it may have one of them, or a
-    /// prefix.
+    /// Its earlier logs since its disk last had the whole log. After a crash, it may have one of
+    /// them, or a prefix.
     former: Vec<Vec<u64>>,
     /// Its logs before that. Damage to its disk may bring one of them back, or a prefix.
     buried: Vec<Vec<u64>>,
@@ -79,16 +80,19 @@ pub(super) struct Server {
     same: u64,
     /// The highest commit index that it received from that leader.
     heard: u64,
-    /// By term, the index up to which it has acknowledged the leader's log. It survives crashes, because a
-    /// crash may take the server back into an earlier term: the server loses a term that is not yet on its
-    /// disk, such as one in which it only began to stand for election.
+    /// By term, the index up to which it has acknowledged the leader's log. It survives crashes,
+    /// because a crash may take the server back into an earlier term: the server loses a term that
+    /// is not yet on its disk, such as one in which it only began to stand for election.
     accepted: BTreeMap<u64, u64>,
-    /// The snapshots that a leader has sent it, by their last entries. One may replace its log at any time.
+    /// The snapshots that a leader has sent it, by their last entries. One may replace its log at
+    /// any time.
     offered: BTreeSet<End>,
-    /// The last index of a snapshot that has replaced the log and may not be on the disk yet. Until the
-    /// server acknowledges it, or has written later entries, a crash may bring its former log back.
+    /// The last index of a snapshot that has replaced the log and may not be on the disk yet. Until
+    /// the server acknowledges it, or has written later entries, a crash may bring its former log
+    /// back.
     replacing: u64,
-    /// The state that it has told others: a term, the vote in it, and the end of its entries.
+    /// The state that its messages have promised: a term, the vote in it, and the end of its
+    /// entries.
     promised: (u64, Option<ServerId>, End),
 }
 
@@ -115,8 +119,8 @@ fn has(log: &[u64], end: End) -> bool {
 }
 
 impl Server {
-    /// A server at its first event. The check trusts its log: the entries are committed, or all founders have
-    /// them.
+    /// A server at its first event. The check trusts its log: the entries are committed, or all
+    /// founders have them.
     pub(super) fn first_seen(shown: &Shown, committed: &[u64]) -> Server {
         let Shown { end, .. } = *shown;
         let mut log = committed[..committed.len().min(end.index as usize)].to_vec();
@@ -203,7 +207,8 @@ impl Server {
         result
     }
 
-    /// Checks a change of the term: to that of the message, or to the next one, to stand for election.
+    /// Checks a change of the term: to that of the message, or to the next one, to stand for
+    /// election.
     fn enter(
         &mut self,
         id: ServerId,
@@ -415,8 +420,8 @@ impl Server {
         }
         let accepted = self.accepted.get(&after.term).copied().unwrap_or_default();
         let known = self.heard.min(self.same.max(accepted));
-        // A snapshot has only committed entries, whichever server leads once all of it has arrived. If the
-        // log has them by then, it stays.
+        // A snapshot has only committed entries, whichever server leads once all of it has arrived.
+        // If the log has them by then, it stays.
         let is_offered = end_at(&self.log, commit).is_some_and(|end| self.offered.contains(&end));
         if commit > before && (commit <= known || is_offered) {
             return Ok(());
@@ -424,7 +429,7 @@ impl Server {
         diverges(did(), format!("Learn, up to {known}"))
     }
 
-    /// Records the state that it has told others, and must not lose.
+    /// Records the state that these messages promise, which the server must not lose.
     pub(super) fn promise(&mut self, sent: &[(ServerId, Message)]) {
         for (_, Message { term, body }) in sent {
             if *term > self.promised.0 {

@@ -17,12 +17,12 @@ use super::disks::lock;
 #[derive(Clone)]
 pub struct Client {
     number: u32,
-    /// Its node in the trace, behind the servers.
+    /// The client's node number in the trace. Servers come first.
     node: u32,
     seen: Seen,
 }
 
-/// The record of all clients, and of other events.
+/// The history and the trace of a run, shared by all clients and disks.
 #[derive(Clone)]
 pub(crate) struct Seen(Arc<Mutex<Written>>);
 

@@ -46,7 +46,7 @@ pub(crate) enum Opened {
     File(DiskPath),
     /// A directory.
     Directory(DiskPath),
-    /// The file has lost its name, and goes when its last user closes it.
+    /// The file was unlinked. Its contents live until it is closed.
     Unnamed(Vec<u8>),
 }
 
@@ -105,7 +105,7 @@ impl Disk {
         self.note_step(Kind::Boot { incarnation: self.starts, name: None }, Vec::new);
     }
 
-    /// Cuts the machine's power: chance keeps some of what was not synced.
+    /// Cuts the machine's power: a random half of the unsynced changes survives.
     pub(crate) fn power_loss(&mut self) {
         let before = self.log.as_ref().map(|_| self.contents.clone());
         let chance = &mut self.chance;
@@ -235,7 +235,7 @@ impl Disk {
         self.contents.remove(file).map_err(error)
     }
 
-    /// A file without a name stays open for those who have opened it.
+    /// Keeps a file that is about to be unlinked usable through its open handles.
     fn lose_name(&mut self, file: &DiskPath) -> io::Result<()> {
         let is_it = |opened: &Opened| matches!(opened, Opened::File(path) if path == file);
         if !self.open.values().any(is_it) {

@@ -1,7 +1,8 @@
-//! Notices that a run has reached past the simulation, as far as Linux shows it in `/proc`.
+//! Detects real I/O and real sleeps that bypass the simulation, as far as Linux shows them in
+//! `/proc`.
 //!
-//! A run has a thread of its own, so the kernel's counts for that thread are the run's. Elsewhere
-//! nothing is noticed.
+//! A run has a thread of its own, so the kernel's counts for that thread are the run's. On other
+//! systems nothing is detected.
 #![expect(clippy::disallowed_methods, reason = "it asks the kernel what a run really did")]
 
 use std::collections::BTreeSet;
@@ -40,7 +41,7 @@ impl Escapes {
         Escapes { sockets: sockets(), busy: busy(), watch: Stopwatch::start(), io: io() }
     }
 
-    /// The warnings about the run, whose processes have to be still there.
+    /// Returns the warnings about the run. Call it while the run's processes are still alive.
     pub(super) fn end(self) -> Vec<&'static str> {
         let (io, took) = (self.io.zip(io()), self.watch.elapsed());
         let uses_files = io.is_some_and(|((reads, written), (reads_now, written_now))| {

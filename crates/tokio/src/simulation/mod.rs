@@ -10,15 +10,15 @@
 //! ```
 //!
 //! Each seed has faults of its own, which strike the servers and are over in the last third of a
-//! run: dead processes, losses of power that take what was not synced, pauses, partitions, slow
+//! run: dead processes, losses of power that discard unsynced data, pauses, partitions, slow
 //! networks and disks. A seed fails if a server or a client panics, if no store could give the
-//! clients' history, or if two runs of it differ. The fuzzer then shrinks it, writes it down with a
-//! page that shows the run, and ends the test with the command that replays it, as
+//! clients' history, or if two runs of it differ. The fuzzer then shrinks it, saves it with a page
+//! that shows the run, and ends the test with the command that replays it, as
 //! [`quorate_engine::fuzz`] does for every system.
 //!
 //! The simulation leaves out what madsim cannot do: clocks that differ from machine to machine, and
-//! delays of single links. It [warns](Simulation::warnings) where it notices that a program reaches past
-//! it.
+//! delays of single links. It [warns](Simulation::warnings) where it notices that a program reaches
+//! past it.
 
 mod client;
 pub(crate) mod disks;
@@ -131,15 +131,15 @@ impl Simulation {
         self.weigh(kind, 0)
     }
 
-    /// Makes the faults of a kind `weight` times as many.
+    /// Multiplies the frequency of a kind of fault by `weight`.
     #[must_use]
     pub fn weigh(mut self, kind: FaultKind, weight: u32) -> Simulation {
         self.faults.weights.push((kind, weight));
         self
     }
 
-    /// Scales the faults to the time after which the program gives a server up, such as its election
-    /// timeout. Otherwise that is taken to be a thirtieth of a run.
+    /// Scales the faults to the time after which the program gives a server up, such as its
+    /// election timeout. Otherwise that is taken to be a thirtieth of a run.
     #[must_use]
     pub fn time_unit(mut self, unit: Duration) -> Simulation {
         self.faults.unit = Some(nanos(unit));
@@ -168,8 +168,8 @@ impl Simulation {
     }
 
     /// The ways in which the runs so far have reached past the simulation: real files, real sockets
-    /// that stay open, and blocking in real time, all on Linux only; and servers that never wrote to their
-    /// simulated disks. Each is printed when it is first noticed.
+    /// that stay open, and blocking in real time, all on Linux only; and servers that never wrote
+    /// to their simulated disks. Each is printed when it is first noticed.
     #[must_use]
     pub fn warnings(&self) -> Vec<&'static str> {
         lock(&self.warnings).iter().copied().collect()
@@ -183,13 +183,14 @@ impl Simulation {
 
     fn warn(&self, warning: &'static str) {
         if lock(&self.warnings).insert(warning) {
-            // This goes past a test's harness, which would hide what a passing test says.
+            // Bypass the test harness, which would hide the output of a passing test.
             let _ = writeln!(io::stderr(), "warning: quorate-tokio: {warning}");
         }
     }
 
-    /// Returns the outcome of a run, and the ways in which it seems to have reached past the simulation.
-    /// madsim does not show its messages, so every fault that began counts as one that took effect.
+    /// Returns the outcome of a run, and the ways in which it seems to have reached past the
+    /// simulation. madsim does not show its messages, so every fault that began counts as one that
+    /// took effect.
     #[expect(clippy::disallowed_methods, reason = "a run has a thread of its own")]
     fn run_once(&self, plan: &Plan, options: RunOptions) -> (campaign::Outcome, Vec<&'static str>) {
         if let Some(fault) = plan.faults.iter().find(|fault| !faults::can_strike(&fault.fault)) {
@@ -291,8 +292,8 @@ impl Subject for Simulation {
         let (outcome, mut noticed) = self.run_once(plan, options);
         noticed.retain(|warning| !lock(&self.warnings).contains(warning));
         if !noticed.is_empty() {
-            // The allocator reads some files once in a process, and a loaded machine may stall a thread.
-            // What the program itself does shows in a second run as well.
+            // The allocator reads some files once in a process, and a loaded machine may stall a
+            // thread. What the program itself does shows in a second run as well.
             let again = self.run_once(plan, RunOptions::default()).1;
             noticed.into_iter().filter(|it| again.contains(it)).for_each(|it| self.warn(it));
         }

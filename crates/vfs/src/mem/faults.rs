@@ -13,27 +13,26 @@ use crate::{DiskError, DiskPath};
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum DiskFailure {
-    /// An operation that changes the disk, but for a sync, fails; what it should have done is done
-    /// in part.
+    /// A change other than a sync fails, and may take effect in part.
     Operation {
-        /// How many such operations still succeed before.
+        /// The number of such operations that succeed first.
         after: u32,
-        /// Bit `i % 64` says whether the `i`-th sector of a write is written all the same; the
-        /// lowest one whether an operation that is no write takes effect.
+        /// Bit `i % 64` says whether the `i`-th sector of a write is written anyway. For other
+        /// operations, the lowest bit says whether they take effect.
         spared: u64,
     },
-    /// A sync fails, and the operating system forgets what it could not write: each dirty sector
-    /// is as before or as after, for programs as well as on the medium, and clean. A second sync
-    /// would succeed and prove nothing.
+    /// A sync fails, and the operating system drops the pages that it could not write. Each dirty
+    /// sector becomes clean, with either its old or its new content, in the cache as on the medium.
+    /// A second sync would succeed and prove nothing.
     Sync {
-        /// Bit `i % 64` says whether the `i`-th thing that was not synced is there all the same.
+        /// Bit `i % 64` says whether the `i`-th unsynced change survives.
         spared: u64,
     },
-    /// A read in a directory gives what stands elsewhere in the same file.
+    /// A read of a file in `dir` returns bytes from another offset of that file.
     MisdirectedRead {
         /// The directory.
         dir: DiskPath,
-        /// What the other place is derived from.
+        /// A random number that selects the wrong offset.
         place: u64,
     },
     /// A sync of a file fails as on Linux's ext4: each dirty sector is clean and reads as written,
@@ -45,7 +44,7 @@ pub enum DiskFailure {
     },
 }
 
-/// How often armed failures have struck.
+/// The numbers of injected faults that took effect, by kind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Struck {
     /// Operations that failed.
@@ -54,7 +53,7 @@ pub struct Struck {
     pub syncs: u64,
     /// Operations for which there was no space.
     pub no_space: u64,
-    /// Reads that returned bytes of another place.
+    /// Reads that returned bytes from the wrong offset.
     pub misdirected_reads: u64,
 }
 
@@ -68,7 +67,7 @@ pub(super) struct Faults {
 }
 
 impl Faults {
-    /// Whether an operation that changes the disk fails now, and what it does nevertheless.
+    /// Returns the `spared` bits if the current change has to fail.
     pub(super) fn fails(&mut self) -> Option<u64> {
         let operation = |failure: &DiskFailure| matches!(failure, DiskFailure::Operation { .. });
         let position = self.armed.iter().position(operation)?;
@@ -85,7 +84,7 @@ impl Faults {
         Some(spared)
     }
 
-    /// Whether a sync fails now, and what reaches the medium nevertheless.
+    /// Returns the `spared` bits if the current sync has to fail.
     pub(super) fn sync_fails(&mut self) -> Option<u64> {
         let position =
             self.armed.iter().position(|failure| matches!(failure, DiskFailure::Sync { .. }))?;
@@ -118,8 +117,8 @@ impl Faults {
         Err(DiskError::NoSpace { path: path.clone() })
     }
 
-    /// The wrong bytes that a read returns, if it is misdirected. `elsewhere` reads as much at
-    /// another place, derived from a number.
+    /// The wrong bytes that a read returns, if it is misdirected. `elsewhere` reads as many bytes
+    /// at an offset that it derives from its argument.
     pub(super) fn misdirect(
         &mut self,
         file: &DiskPath,
@@ -133,7 +132,7 @@ impl Faults {
             unreachable!("it was looked for")
         };
         let wrong = elsewhere(*place);
-        // The same bytes elsewhere would be no fault; it stays armed.
+        // Equal bytes would not be a fault, so the failure stays armed.
         if wrong == *right {
             return None;
         }
@@ -155,12 +154,13 @@ impl MemDisk {
         self.faults.get_mut().armed.push(failure);
     }
 
-    /// Takes back all failures that have not struck.
+    /// Cancels all failures that have not struck.
     pub fn disarm(&mut self) {
         self.faults.get_mut().armed.clear();
     }
 
-    /// Takes back the misdirected reads that have not struck, so that a check can read the disk.
+    /// Removes and returns the misdirected reads that have not struck, so that a check can read the
+    /// disk.
     pub fn disarm_reads(&mut self) -> Vec<DiskFailure> {
         let is_read =
             |failure: &mut DiskFailure| matches!(failure, DiskFailure::MisdirectedRead { .. });
@@ -177,8 +177,8 @@ impl MemDisk {
         std::mem::take(&mut self.faults.get_mut().struck)
     }
 
-    /// Up to which offset a file has durable content that was ever written; 0 also for a file that
-    /// does not exist, or whose name is not durable.
+    /// The end offset of a file's durable data; 0 if the file does not exist or its name is not
+    /// durable.
     #[must_use]
     pub fn durable_end(&self, file: &DiskPath) -> u64 {
         let id = self.durable.files.get(file);
@@ -190,7 +190,7 @@ impl MemDisk {
     /// lost.
     ///
     /// # Panics
-    /// If the byte lies at or behind the file's [durable end](Self::durable_end).
+    /// If the byte lies at or after the file's [durable end](Self::durable_end).
     pub fn flip_bit(&mut self, file: &DiskPath, bit: u64) -> bool {
         assert!(bit / 8 < self.durable_end(file), "bit {bit} of {file} is not on the medium");
         let id = self.durable.files[file];

@@ -1,4 +1,4 @@
-//! One file of a simulated disk: its content as seen, and what a loss of power would undo.
+//! One file of a simulated disk: its cached content, and the changes that a power loss would undo.
 
 use std::collections::BTreeMap;
 
@@ -9,26 +9,25 @@ use crate::SECTOR_BYTES;
 
 const SECTOR: usize = SECTOR_BYTES as usize;
 
-/// A file's content. Everything is kept as programs see it; of a sector that was written since the
-/// last sync, the content before is kept beside it, so that writing and syncing cost what the
-/// bytes written cost, however large the file is.
+/// A file's content, as programs see it. Each dirty sector's durable content is kept beside it, so
+/// that the cost of writes and syncs depends on the bytes written and not on the file's size.
 #[derive(Debug, Clone, Default)]
 pub struct MemFile {
-    /// The content up to some offset, from which on the file is zero.
+    /// A prefix of the content. The rest of the file is zero.
     data: Vec<u8>,
     /// The length, at least that of `data`.
     len: u64,
     /// The length after a loss of power that spares nothing.
     durable_len: u64,
-    /// The least length since the last sync.
+    /// The minimum length since the last sync.
     shortest_len: u64,
     /// The sectors written since the last sync, ascending.
     dirty: Vec<DirtySector>,
-    /// The contents that they had.
+    /// The durable contents of the dirty sectors.
     before: Vec<u8>,
-    /// The first and the last sector of each write since the last sync that has several.
+    /// The first and last sector of each multi-sector write since the last sync.
     writes: Vec<(u64, u64)>,
-    /// The bytes in which bits have rotted since they were written, each with what it was.
+    /// The bytes in which bits have rotted since they were written, each with its original value.
     rotten: Vec<(usize, u8)>,
     /// The durable content of sectors that a failed sync has left clean without writing them.
     stale: BTreeMap<usize, Vec<u8>>,
@@ -37,7 +36,7 @@ pub struct MemFile {
 #[derive(Debug, Clone, Copy)]
 struct DirtySector {
     sector: u64,
-    /// Where in `before` its durable content is; none if that is zero.
+    /// The slot in `before` with the sector's durable content; `None` if that is all zeros.
     before: Option<u32>,
 }
 
@@ -55,24 +54,24 @@ impl MemFile {
         self.durable_len
     }
 
-    /// The least length that it has had since its last sync.
+    /// The file's minimum length since its last sync.
     #[must_use]
     pub fn shortest_len(&self) -> u64 {
         self.shortest_len
     }
 
-    /// The sectors that were written since its last sync, in the order in which faults ask for them.
+    /// The dirty sectors, in the order in which faults call `keep` for them.
     pub fn unsynced_sectors(&self) -> impl Iterator<Item = u64> {
         self.dirty.iter().map(|dirty| dirty.sector)
     }
 
-    /// The offset from which on it is zero.
+    /// The offset from which the file is all zeros.
     #[must_use]
     pub fn data_end(&self) -> u64 {
         self.data.len() as u64
     }
 
-    /// Whether all of it is synced.
+    /// Whether the whole file is synced.
     #[must_use]
     pub fn is_clean(&self) -> bool {
         self.dirty.is_empty() && self.stale.is_empty() && self.len == self.durable_len
@@ -105,7 +104,7 @@ impl MemFile {
         Bytes::from(bytes)
     }
 
-    /// Writes, and lengthens it if need be.
+    /// Writes `data` at `offset`, extending the file if necessary.
     ///
     /// # Panics
     /// If the offset does not fit into memory.
@@ -128,10 +127,10 @@ impl MemFile {
         self.len = self.len.max(end as u64);
     }
 
-    /// Lengthens it with zeros, or cuts it off.
+    /// Extends the file with zeros, or truncates it.
     pub fn set_len(&mut self, len: u64) {
         if len < self.data_end() {
-            // What is cut off reads as zero if the file grows again.
+            // Truncated bytes read as zero if the file grows again.
             let len = len as usize;
             self.mark_dirty(len / SECTOR, (self.data.len() - 1) / SECTOR);
             self.data.truncate(len);
@@ -147,8 +146,8 @@ impl MemFile {
         self.writes.clear();
     }
 
-    /// A sync that fails: each dirty sector is as before or as after, and clean. The length is kept
-    /// in memory, and so still to be synced.
+    /// Simulates a failed sync: each dirty sector becomes clean, with its old or its new content. A
+    /// changed length stays unsynced.
     pub fn fail_sync(&mut self, keep: &mut impl FnMut(Unsynced) -> bool) {
         for DirtySector { sector, before } in std::mem::take(&mut self.dirty) {
             if !keep(Unsynced::Sector) {
@@ -178,7 +177,7 @@ impl MemFile {
         self.writes.clear();
     }
 
-    /// A write of which only the sectors are written for which `keep` returns true.
+    /// Writes only the sectors for which `keep` returns true.
     pub(super) fn write_some(&mut self, offset: u64, data: &[u8], keep: impl Fn(u64) -> bool) {
         let mut at = 0;
         let mut sector = 0;
@@ -192,7 +191,7 @@ impl MemFile {
         }
     }
 
-    /// Up to where there is durable content.
+    /// The end offset of the durable data.
     pub(super) fn durable_end(&self) -> u64 {
         self.durable_len.min(self.data_end())
     }
@@ -217,15 +216,15 @@ impl MemFile {
         true
     }
 
-    /// The bytes that are not what was written, since bits of them have rotted.
+    /// The offsets of the bytes that bit rot has changed.
     pub(super) fn rotten_bytes(&self) -> impl Iterator<Item = u64> {
         let is_there =
             |(byte, was): &&(usize, u8)| self.data.get(*byte).is_some_and(|now| now != was);
         self.rotten.iter().filter(is_there).map(|(byte, _)| *byte as u64)
     }
 
-    /// Undoes the sectors and the length that were not synced, unless `keep` says so. Returns how
-    /// many writes it has torn.
+    /// Undoes the sectors and the length that were not synced, unless `keep` returns true. Returns
+    /// how many writes it has torn.
     pub fn power_loss(&mut self, keep: &mut impl FnMut(Unsynced) -> bool) -> u64 {
         let mut lost = Vec::new();
         for DirtySector { sector, before } in std::mem::take(&mut self.dirty) {

@@ -1,7 +1,7 @@
 //! A simulated disk in memory, with a page cache that a loss of power takes away.
 //!
-//! Owns what the disk holds and which of that is durable. The caller decides what a loss of power
-//! spares, and when something fails.
+//! Owns the disk's cached and durable contents. The caller decides what a loss of power spares, and
+//! when something fails.
 
 mod faults;
 mod file;
@@ -21,7 +21,7 @@ use super::{Disk, DiskError, DiskPath, ReadDisk, SECTOR_BYTES};
 
 pub use self::faults::{DiskFailure, Struck};
 
-/// Something that was not synced and may be lost: one unit of [`MemDisk::power_loss`].
+/// An unsynced change that may be lost: one unit of [`MemDisk::power_loss`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Unsynced {
@@ -36,22 +36,21 @@ pub enum Unsynced {
 /// The effects of a loss of power.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct PowerLoss {
-    /// How many sectors, lengths and names that had not been synced are there all the same.
+    /// The number of unsynced sectors, lengths and names that survived.
     pub kept: u64,
-    /// How many of them are as they were before.
+    /// The number of those that were rolled back.
     pub lost: u64,
-    /// How many names of files and directories are not as programs saw them: gone, there again, or
-    /// another file's.
+    /// The number of directory entries that vanished, reappeared or now name another file.
     pub names_lost: u64,
-    /// How many writes are there in part: of what they wrote, some sectors are new and some are old.
+    /// The number of writes of which only some sectors survived.
     pub torn_writes: u64,
 }
 
 /// A disk in memory that distinguishes durable content from cached content.
 ///
-/// A process that dies takes nothing with it: what it wrote stays. [`power_loss`](Self::power_loss)
-/// takes what was not synced, as far as its caller decides. The preallocated rest of a file costs
-/// no memory. A clone is an independent disk of the same content.
+/// Writes survive the death of a process. [`power_loss`](Self::power_loss) discards unsynced
+/// changes, as far as its caller decides. The preallocated rest of a file costs no memory. A clone
+/// is an independent disk of the same content.
 #[derive(Debug, Clone, Default)]
 pub struct MemDisk {
     /// The names as programs see them.
@@ -60,10 +59,10 @@ pub struct MemDisk {
     durable: Names,
     /// The changes that turn `durable` into `cached`, in order.
     unsynced: Vec<NameChange>,
-    /// The files that either of them names.
+    /// The files that `cached` or `durable` names.
     files: BTreeMap<FileId, MemFile>,
     next_file: FileId,
-    /// In a cell, since a read may be the one that goes wrong.
+    /// In a cell, since a read through `&self` may consume a fault.
     faults: RefCell<Faults>,
 }
 
@@ -74,8 +73,8 @@ impl MemDisk {
         MemDisk::default()
     }
 
-    /// Cuts the power: for each thing that was not synced, in a fixed order, `keep` says whether it
-    /// reached the medium all the same. Everything that is left afterwards is durable.
+    /// Cuts the power: for each unsynced change, in a fixed order, `keep` says whether it reached
+    /// the medium all the same. Everything that is left afterwards is durable.
     pub fn power_loss(&mut self, mut keep: impl FnMut(Unsynced) -> bool) -> PowerLoss {
         let mut loss = PowerLoss::default();
         let mut decide = |unit| {
@@ -116,8 +115,8 @@ impl MemDisk {
         self.unsynced.is_empty() && self.files.values().all(MemFile::is_clean)
     }
 
-    /// Whether all names below a directory are durable, and all that was ever done to those files of
-    /// them that matter.
+    /// Whether all names below `dir` are durable, and all changes to the files there that `matters`
+    /// selects.
     #[must_use]
     pub fn is_clean_below(&self, dir: &str, matters: impl Fn(&DiskPath) -> bool) -> bool {
         if self.is_clean() {
@@ -128,8 +127,8 @@ impl MemDisk {
         !changed && files.all(|(file, id)| !matters(file) || self.files[id].is_clean())
     }
 
-    /// How many bytes of a file a loss of power could take, in whole sectors; 0 also for a file
-    /// that does not exist.
+    /// How many bytes of a file a loss of power could roll back, in whole sectors; 0 also for a
+    /// file that does not exist.
     #[must_use]
     pub fn dirty_bytes(&self, file: &DiskPath) -> u64 {
         let id = self.cached.files.get(file);
@@ -152,8 +151,8 @@ impl MemDisk {
         Ok(self.files.get_mut(id).expect("a named file is held until no name is left"))
     }
 
-    /// Changes a name, unless the disk fails: then it is changed or not, and the caller gets the
-    /// error.
+    /// Applies a change to the namespace. If a fault strikes, returns an error, and the change may
+    /// or may not take effect.
     fn change_names_or_fail(
         &mut self,
         change: NameChange,
@@ -165,7 +164,7 @@ impl MemDisk {
             change.apply(&mut self.cached);
             self.unsynced.push(change);
         } else {
-            // A file that was to be created has no name.
+            // Drop the file of a creation that did not take effect.
             self.drop_unnamed();
         }
         error.map_or(Ok(()), Err)
@@ -180,8 +179,8 @@ impl MemDisk {
         });
     }
 
-    /// A sync of a directory that fails: each change of a name in it is done or not, and not
-    /// pending any more.
+    /// Simulates a failed sync of a directory: each pending change in it becomes durable or is
+    /// dropped.
     fn fail_sync_dir(&mut self, dir: &DiskPath, mut keep: impl FnMut(Unsynced) -> bool) {
         let durable = &mut self.durable;
         self.unsynced.retain(|change| {
@@ -204,7 +203,7 @@ impl MemDisk {
     }
 }
 
-/// Answers from bits, one after the other, and from the first again.
+/// A `keep` function that returns one bit after another, and wraps around.
 fn from_bits(bits: u64) -> impl FnMut(Unsynced) -> bool {
     let mut asked = 0_u32;
     move |_| {
@@ -239,7 +238,8 @@ impl ReadDisk for MemDisk {
         let held = self.file(file)?;
         let right = held.read(offset, len);
         let elsewhere = |place: u64| {
-            // At least one byte away, and as much as was asked for where the file has that much.
+            // Read at least one byte away, at an offset that still leaves the full length if
+            // possible.
             let places = held.len().saturating_sub(right.len() as u64).max(1);
             held.read((offset + 1 + place % places) % (places + 1), right.len())
         };

@@ -1,10 +1,10 @@
-//! Which names a simulated disk has, and the changes to them that are not durable yet.
+//! The directory entries of a simulated disk, and their changes that are not durable yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::DiskPath;
 
-/// A file whatever it is called.
+/// Identifies a file across renames, like an inode number.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FileId(u64);
 
@@ -37,7 +37,7 @@ impl Names {
         self.files.keys().filter(move |file| file.is_in(dir))
     }
 
-    /// How many names the others have, lack, or give to another file.
+    /// The number of names that `others` adds, lacks, or gives to another file.
     pub(super) fn differences(&self, others: &Names) -> u64 {
         let other = |(file, id): &(&DiskPath, &FileId)| others.files.get(*file) != Some(*id);
         let changed = self.files.iter().filter(other).count();
@@ -45,9 +45,9 @@ impl Names {
         (changed + added + self.dirs.symmetric_difference(&others.dirs).count()) as u64
     }
 
-    /// Forgets what is in directories that do not exist.
+    /// Removes entries whose parent directory does not exist.
     pub(super) fn drop_unreachable(&mut self) {
-        // Ascending order has every directory after the one that it is in.
+        // In ascending order every directory comes after its parent.
         for dir in self.dirs.clone() {
             if !self.has_parent_of(&dir) {
                 self.dirs.remove(&dir);
@@ -58,8 +58,8 @@ impl Names {
     }
 }
 
-/// A change of one directory. Each names its file, so that it stays meaningful when another, on
-/// which it built, is lost.
+/// A change of one directory. It carries its file's id, so that it still applies if an earlier
+/// change is lost.
 #[derive(Debug, Clone)]
 pub(super) enum NameChange {
     CreateDir { dir: DiskPath },

@@ -203,7 +203,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 proptest! {
-    /// Against a file kept twice over: as it is seen, and as it was at the last sync.
+    /// Compares with a model that keeps a file twice: as programs see it, and as of the last sync.
     #[test]
     fn a_loss_of_power_that_spares_nothing_restores_the_last_sync(
         steps in prop::collection::vec(step(), 1..40),

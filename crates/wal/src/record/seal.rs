@@ -8,16 +8,16 @@
 //! ```
 //!
 //! All numbers are little-endian. `checksum` is over the batch's frames, `own check` over the seal
-//! itself: so a seal can be trusted even if its batch is damaged. Both cover the place, so that a
-//! copy of a log, stored as a client's value in this one, does not pass for a batch.
+//! itself: so a seal can be trusted even if its batch is damaged. Both cover the position, so that
+//! a copy of a log, stored as a client's value in this one, does not pass for a batch.
 //!
 //! `zeros` is the number of sectors that the batch itself fills with zeros: a value may well have
 //! some. If more sectors are zero, the others were lost in writing; if not, the batch was written
 //! as a whole.
 //!
-//! Nothing behind the last batch confirms its seal. But a seal is short, and its own check is a
+//! Nothing after the last batch confirms its seal. But a seal is short, and its own check is a
 //! CRC: no two single bits change that check alike. So the changed check tells which bit has
-//! flipped, and the seal can be [corrected](mend).
+//! flipped, and the seal can be [corrected](correct_bit_flip).
 
 use bytes::BytesMut;
 use quorate_proto::raftpb::HardState;
@@ -26,10 +26,10 @@ use super::{LENGTH_BYTES, Record, RecordType, frame_len, parse, record_len};
 use crate::disk::SECTOR_BYTES;
 
 const MAGIC: &[u8; 4] = b"seal";
-/// Where the statement begins, behind what is said of the batch itself.
+/// The offset of the statement, after the fields that describe the batch.
 const STATEMENT_AT: usize = 16;
 const STATEMENT_BYTES: usize = 5 * 8 + 1;
-/// What the seal's own check covers, which comes last.
+/// The bytes that the seal's own check covers. The check follows them.
 const SEALED_BYTES: usize = STATEMENT_AT + STATEMENT_BYTES;
 const DATA_BYTES: usize = SEALED_BYTES + 4;
 /// Type, checksum, key and length of the data, and the data: with the longest checksum.
@@ -42,13 +42,13 @@ pub(crate) const MAX_FRAME_BYTES: usize =
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Statement {
     pub(crate) hard_state: HardState,
-    /// The index of the last entry that the log holds or, if there is none, of what came before.
+    /// The index of the last entry; for an empty log, the index before its start.
     pub(crate) last_index: u64,
     /// The highest index that was perhaps acknowledged before the log was damaged; 0 if nothing
     /// is in doubt.
     pub(crate) doubtful_up_to: u64,
-    /// Whether the log begins with this batch: the segments before are those of a damaged one,
-    /// which this one has replaced.
+    /// Whether the log begins with this batch. Earlier segments then belong to a damaged log that
+    /// this one replaces.
     pub(crate) begins_log: bool,
 }
 
@@ -64,7 +64,7 @@ impl Statement {
         bytes
     }
 
-    /// None if the last byte is none that is written.
+    /// Returns `None` if the flag in the last byte is invalid.
     fn decode(bytes: &[u8; STATEMENT_BYTES]) -> Option<Statement> {
         let (numbers, begins_log) = bytes.as_chunks::<8>();
         let number = |at: usize| u64::from_le_bytes(numbers[at]);
@@ -93,12 +93,12 @@ pub(crate) struct Seal {
     pub(crate) statement: Statement,
 }
 
-/// A place in a log.
+/// A byte position in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Place {
-    /// The segment's.
+    /// The segment's sequence number.
     pub(crate) sequence: u64,
-    /// In the segment, in bytes.
+    /// The byte offset in the segment.
     pub(crate) offset: u64,
 }
 
@@ -110,9 +110,9 @@ impl Place {
     }
 }
 
-/// The checksum of a seal's data before it, for a seal whose frame is at `at`.
+/// The seal's own checksum, over its position `at`, the chain's value and its data.
 fn own_check(at: Place, chain: u32, data: &[u8]) -> u32 {
-    // In one piece, since the checksum of a short piece costs little more than none.
+    // One call for all three, since the fixed cost dominates for short data.
     let mut checked = [0; Place::BYTES + 4 + SEALED_BYTES];
     checked[..Place::BYTES].copy_from_slice(&at.to_bytes());
     checked[Place::BYTES..][..4].copy_from_slice(&chain.to_le_bytes());
@@ -120,24 +120,24 @@ fn own_check(at: Place, chain: u32, data: &[u8]) -> u32 {
     crc32c::crc32c(&checked)
 }
 
-/// What a batch needs to be sealed.
+/// The running summary of a batch, from which its seal is made.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Batch {
-    /// Where it begins.
+    /// The position of the first frame.
     pub(crate) start: Place,
-    /// Bytes.
+    /// The length in bytes.
     pub(crate) len: u64,
-    /// Of its frames as raw bytes, and of its place.
+    /// Covers the position and the raw bytes of the frames.
     pub(crate) checksum: u32,
-    /// How many sectors are zero from where the batch comes into them to their end. The one in
-    /// which its seal begins is none of them: the seal proves that it was written.
+    /// The number of sectors in which the batch's bytes are all zero. The sector in which the seal
+    /// begins does not count: the seal proves that it was written.
     pub(crate) zero_sectors: u32,
     /// Whether the batch is zero so far in the sector in which it ends.
     ends_in_zeros: bool,
 }
 
 impl Batch {
-    /// One without frames yet.
+    /// An empty batch.
     pub(crate) fn beginning_at(start: Place) -> Batch {
         Batch {
             start,
@@ -154,7 +154,7 @@ impl Batch {
         batch
     }
 
-    /// Takes more frames in.
+    /// Adds frames to the batch.
     pub(crate) fn extend(&mut self, frames: &[u8]) {
         self.checksum = crc32c::crc32c_append(self.checksum, frames);
         let mut rest = frames;
@@ -172,7 +172,7 @@ impl Batch {
     }
 }
 
-/// Ends a batch, behind whose records the chain has the value `chain`.
+/// Appends the seal of `batch`. `chain` is the chain's value after the batch's records.
 pub(crate) fn put(buffer: &mut BytesMut, chain: u32, batch: Batch, statement: &Statement) {
     let batch_len = u32::try_from(batch.len).expect("a batch is far below 4 GiB");
     let at = Place { offset: batch.start.offset + batch.len, ..batch.start };
@@ -187,7 +187,7 @@ pub(crate) fn put(buffer: &mut BytesMut, chain: u32, batch: Batch, statement: &S
     super::put_frame(buffer, RecordType::Checksum, chain, &data, &[]);
 }
 
-/// The seal that a checksum record is whose frame is at `at`, if it is one that can be believed.
+/// Decodes the checksum record at `at` as a seal; `None` if it is not a valid one.
 pub(crate) fn read(record: &Record, bytes: &[u8], at: Place) -> Option<Seal> {
     let data: &[u8; DATA_BYTES] = bytes[record.data.clone()?].try_into().ok()?;
     let (sealed, check) = data.split_at(SEALED_BYTES);
@@ -209,13 +209,13 @@ pub(crate) fn read(record: &Record, bytes: &[u8], at: Place) -> Option<Seal> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Framed {
     pub(crate) seal: Seal,
-    /// The chain's value there.
+    /// The chain's value at the seal.
     pub(crate) chain: u32,
     /// Bytes of the frame.
     pub(crate) len: usize,
 }
 
-/// The seal whose frame `bytes` begin with, at a place, if it is one that can be believed.
+/// Parses a valid seal from the start of `bytes`, which lie at position `at`.
 fn framed(bytes: &[u8], at: Place) -> Option<Framed> {
     let field = u64::from_le_bytes(*bytes.first_chunk()?);
     let record_len = record_len(field).filter(|len| *len <= MAX_RECORD_BYTES)?;
@@ -229,15 +229,15 @@ fn framed(bytes: &[u8], at: Place) -> Option<Framed> {
     Some(Framed { seal, chain, len })
 }
 
-/// A bit that has flipped: in which byte, and what that was.
+/// A flipped bit: its byte, and that byte's original value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Flip {
-    /// From the beginning of what was looked at, in bytes.
+    /// The offset in the examined bytes.
     pub(crate) byte: usize,
     pub(crate) was: u8,
 }
 
-/// The seal whose frame `bytes` begin with, at a place, but for a single bit; and which one.
+/// Parses a seal with one flipped bit from the start of `bytes`, which lie at position `at`.
 pub(crate) fn mend(bytes: &[u8], at: Place) -> Option<(Framed, Flip)> {
     let mut frame = bytes[..bytes.len().min(MAX_FRAME_BYTES)].to_vec();
     (0..frame.len() * 8).find_map(|bit| {
@@ -251,13 +251,13 @@ pub(crate) fn mend(bytes: &[u8], at: Place) -> Option<(Framed, Flip)> {
     })
 }
 
-/// Whether what lies behind a frame's record is zero.
+/// Whether a frame's padding is zero.
 fn is_padded(frame: &[u8]) -> bool {
     let record = frame.first_chunk().and_then(|field| record_len(u64::from_le_bytes(*field)));
     record.is_some_and(|len| frame[LENGTH_BYTES + len..].iter().all(|byte| *byte == 0))
 }
 
-/// A seal that was found by looking for one.
+/// A seal that [`find`] has located.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Found {
     pub(crate) seal: Seal,
@@ -266,15 +266,15 @@ pub(crate) struct Found {
     /// Where its frame begins, and ends.
     pub(crate) at: u64,
     pub(crate) end: u64,
-    /// The chain's value there.
+    /// The chain's value at the seal.
     pub(crate) chain: u32,
-    /// Whether its batch is what was sealed.
+    /// Whether the batch matches the seal's checksum.
     pub(crate) is_intact: bool,
     /// Whether more sectors of its batch are zero than were when it was sealed.
     pub(crate) lacks_sectors: bool,
 }
 
-/// The first seal in a segment's `bytes` at or behind `from` that can be believed.
+/// The first valid seal at or after `from` in a segment's `bytes`.
 pub(crate) fn find(bytes: &[u8], sequence: u64, from: u64) -> Option<Found> {
     let from = (from as usize).next_multiple_of(LENGTH_BYTES);
     (from..bytes.len()).step_by(LENGTH_BYTES).find_map(|at| {

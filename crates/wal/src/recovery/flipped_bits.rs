@@ -18,7 +18,7 @@ use crate::recovery::{Contents, FlippedBit};
 use crate::segment::SegmentName;
 use crate::writer::Wal;
 
-/// No header of ours is longer with its seal.
+/// An upper bound for a header that we write, with its seal.
 const LONGEST_HEADER_BYTES: u64 = 8 << 10;
 
 impl Wal {
@@ -57,8 +57,8 @@ fn flipped_in(damage: &Damage, disk: &dyn ReadDisk) -> Option<FlippedBit> {
     flipped_in_batch(&damage.segment, damage.start..damage.end, disk)
 }
 
-/// The bit in which a batch differs from what was sealed, if it is one. The range begins with it, and
-/// has its seal.
+/// Finds the single bit in which a batch differs from its seal's checksum. `range` begins with the
+/// batch and includes the seal.
 fn flipped_in_batch(
     segment: &DiskPath,
     range: Range<u64>,

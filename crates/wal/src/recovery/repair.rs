@@ -16,7 +16,7 @@ use crate::recovery::{Contents, Kept, Recovered, Remainder, Side, SnapshotId, To
 use crate::segment::{self, SegmentName};
 use crate::writer::{Wal, WalOptions};
 
-/// How much of a log is copied at once, in bytes of entries.
+/// The payload bytes that are copied in one batch.
 const COPIED_BYTES: usize = 4 << 20;
 /// How often the last batch is read before the disk counts as failing.
 const MAX_READS: u32 = 3;
@@ -60,11 +60,11 @@ impl Contents {
         }
         wal.opened_in = wal.latest_term();
         if let Some(torn) = &torn {
-            // Later frames must not be followed by pieces of these.
+            // No remains of the torn frames may follow future frames.
             disk.write(&file, torn.offset, &vec![0; torn.bytes as usize])?;
         }
-        // What a process wrote before it died may be in the page cache only: of the earlier segments
-        // that is a bit which was set right.
+        // Writes of a process that died may be in the page cache only. In earlier segments such a
+        // write can only be a corrected bit.
         rewrite_last_batch(disk, &file, &end)?;
         for segment in &wal.earlier {
             disk.sync(&segment.path(&wal.dir))?;
@@ -96,7 +96,7 @@ impl Contents {
         })
     }
 
-    /// Replaces a damaged log by what is kept of it.
+    /// Replaces a damaged log by its usable part.
     pub(super) fn replace(
         mut self,
         disk: &mut dyn Disk,
@@ -117,8 +117,8 @@ impl Contents {
         )
     }
 
-    /// Replaces a log by something else: in a segment that says of itself that the log begins with
-    /// it. Its name is what makes it so; only then are the others set aside.
+    /// Replaces the log by one new segment, whose seal has `begins_log` set. Renaming that segment
+    /// commits the replacement; only then are the old segments set aside.
     pub(super) fn replace_with(
         self,
         disk: &mut dyn Disk,
@@ -128,14 +128,14 @@ impl Contents {
         let Remainder { snapshot, entries, hard_state, doubtful_up_to } = remainder;
         let Contents { dir, segments, replaced, damage, flipped, metadata, .. } = self;
         let last = *segments.last().expect("a log has a segment");
-        // Also behind a segment that was being created, and had no entry yet.
+        // Also skip the number of a half-created segment.
         let half_created = self.half_created.iter().count() as u64;
         let name =
             SegmentName { sequence: last.sequence + half_created + 1, first_index: snapshot.index };
         remove_temporaries(disk, &dir)?;
         let mut wal = Wal {
             metadata: metadata.clone(),
-            // Everything goes into one segment, so that one name makes it count.
+            // Everything goes into one segment, so that one rename commits it.
             segment_bytes: u64::MAX,
             earlier: Default::default(),
             segment: name,
@@ -176,9 +176,9 @@ impl Contents {
     }
 }
 
-/// Writes the last batch again, with the same bytes. If its sync has failed, the page cache may show
-/// it as written, and no sync would ever bring it to the medium. Each earlier batch was durable
-/// before the next one was written.
+/// Writes the last batch again, with the same bytes. If its sync has failed, the page cache may
+/// show it as written, and no sync would ever bring it to the medium. Each earlier batch was
+/// durable before the next one was written.
 fn rewrite_last_batch(disk: &mut dyn Disk, file: &DiskPath, end: &Ending) -> Result<(), DiskError> {
     let last = if end.unsealed.len > 0 { Some(end.unsealed) } else { end.sealed };
     let Some(Batch { start, len, checksum, .. }) = last else { return Ok(()) };
@@ -194,7 +194,7 @@ fn rewrite_last_batch(disk: &mut dyn Disk, file: &DiskPath, end: &Ending) -> Res
     Err(DiskError::Io { path: file.clone(), operation: "read the file", message })
 }
 
-/// Writes a log's only segment, and gives it its name. Durable on return.
+/// Writes a log's only segment, and renames it to its final name. Durable on return.
 fn copy(
     disk: &mut dyn Disk,
     wal: &mut Wal,
@@ -228,8 +228,7 @@ fn copy(
     Ok(())
 }
 
-/// Renames segments that do not count any more. Durable on return, with all that was removed
-/// before.
+/// Renames obsolete segments. On return the renames and all earlier removals are durable.
 fn set_aside(
     disk: &mut dyn Disk,
     dir: &DiskPath,

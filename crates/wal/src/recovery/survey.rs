@@ -1,7 +1,7 @@
 //! Reads all of a log, also past damage.
 //!
-//! Owns the way through the segments: it [replays](crate::replay) the records, and where frames end
-//! the [recovery table](crate::verdict) decides how to continue. Changes nothing.
+//! Walks through the segments and [replays](crate::replay) the records, and where frames end the
+//! [recovery table](crate::verdict) decides how to continue. Changes nothing.
 
 use quorate_proto::walpb;
 
@@ -24,7 +24,7 @@ pub(super) struct Ending {
     pub(super) chain: Option<u32>,
     /// The records that no seal covers.
     pub(super) unsealed: Batch,
-    /// The batch before those.
+    /// The last sealed batch.
     pub(super) sealed: Option<Batch>,
 }
 
@@ -34,17 +34,17 @@ pub(super) struct Survey<'a> {
     dir: DiskPath,
     segments: Vec<SegmentName>,
     replaced: Vec<SegmentName>,
-    /// Since the last damage.
+    /// The replay since the last damage.
     replay: Replay,
-    /// Up to the first damage.
+    /// The replay up to the first damage.
     before: Option<Replay>,
-    /// The snapshots noted between the first damage and the last.
+    /// The snapshots recorded between the first damage and the last.
     between: Vec<walpb::Snapshot>,
     damage: Vec<Damage>,
     flipped: Vec<FlippedBit>,
 }
 
-/// Where the log ends, and what lies behind its end.
+/// Where the log ends, and what lies after its end.
 struct LogEnd {
     ending: Ending,
     torn: Option<TornTail>,
@@ -53,7 +53,7 @@ struct LogEnd {
 
 /// Where frames end, and what was found there.
 struct Stop<'a> {
-    /// Which segment it is.
+    /// The index in `segments`.
     place: usize,
     file: &'a DiskPath,
     scan: &'a Scan<'a>,
@@ -62,13 +62,13 @@ struct Stop<'a> {
     seal: Option<NextSeal>,
 }
 
-/// The first seal where frames end, or behind.
+/// The first seal at or after the end of the frames.
 #[derive(Debug, Clone, Copy)]
 struct NextSeal {
-    /// Which segment it is in.
+    /// The index in `segments` of the seal's segment.
     place: usize,
     found: Found,
-    /// Whether its batch begins behind the place: or there, if it is the chain to it that is
+    /// Whether the seal's batch begins after the stop, or at the stop if only the chain to it is
     /// broken.
     is_later: bool,
 }
@@ -107,8 +107,8 @@ impl<'a> Survey<'a> {
     pub(super) fn finish(mut self) -> Result<Contents, WalError> {
         let LogEnd { ending, torn, half_created } = self.walk()?;
         let file = self.file(self.segments.len() - 1);
-        // Not at each seal: where segments were released, a snapshot may be the first to tell what
-        // the log held.
+        // Checked only at the end: after segments were released, a snapshot record may be the first
+        // to reveal which entries the log held.
         if self.before.is_none() && !self.replay.agrees {
             return Err(corrupt(&file, ending.at, Corruption::Statement));
         }
@@ -128,7 +128,7 @@ impl<'a> Survey<'a> {
         first.finish();
         let mut noted = first.snapshots.clone();
         if self.before.is_some() {
-            // What the very first segment begins with is known also where its header is lost.
+            // Segment 0 always begins with the empty snapshot, even if its header is lost.
             if self.segments[0].sequence == 0 && noted.is_empty() {
                 noted.push(walpb::Snapshot::default());
             }
@@ -151,8 +151,7 @@ impl<'a> Survey<'a> {
         })
     }
 
-    /// Goes through the segments, from each place where frames end to the place where reading
-    /// continues.
+    /// Replays the segments in order. Wherever frames end, the recovery table decides how to go on.
     fn walk(&mut self) -> Result<LogEnd, WalError> {
         let (mut place, mut resume) = (0, None);
         let mut previous: Option<Ending> = None;
@@ -236,7 +235,7 @@ impl<'a> Survey<'a> {
         self.replay.count_held().map_err(|(at, found)| corrupt(file, at, found))
     }
 
-    /// Gathers the evidence at the place where frames end, and looks up the decision.
+    /// Gathers the evidence where frames end, and looks up the decision.
     fn judge<'s>(
         &self,
         place: usize,
@@ -269,7 +268,7 @@ impl<'a> Survey<'a> {
         let tear = match followed || rest == Rest::Zeros {
             true => Tear::RuledOut,
             false => {
-                // A wrong length must not make the zeros behind the log part of the batch.
+                // A wrong length must not make the zeros after the log part of the batch.
                 let limit = seal.map(|next| next.found.at);
                 scan.reader.tear(scan.at, scan.chain, bad.as_ref(), limit)?
             }
@@ -278,7 +277,7 @@ impl<'a> Survey<'a> {
         Ok((Stop { place, file, scan, bad, rest, seal }, row))
     }
 
-    /// Whether etcd wrote more records behind the place where a scan stopped. A batch that reaches
+    /// Whether etcd wrote more records after the offset where a scan stopped. A batch that reaches
     /// back to its segment's header without a seal is etcd's: we seal headers.
     fn was_continued_by_etcd(&self, place: usize, scan: &Scan<'_>) -> Result<bool, DiskError> {
         if scan.header < HEADER.len() || scan.batch.start.offset > 0 {
@@ -305,7 +304,7 @@ impl<'a> Survey<'a> {
         Ok(None)
     }
 
-    /// Records the damage between a place where frames end and the place where reading continues.
+    /// Records the damage between `stop` and the offset where reading resumes.
     fn pass_damage(
         &mut self,
         stop: &Stop<'_>,
@@ -323,7 +322,7 @@ impl<'a> Survey<'a> {
         let first = self.replay.last_known() + 1;
         let lost = (first <= statement.last_index).then_some((first, statement.last_index));
         match previous.filter(|_| stop.scan.at == 0 && next.place == stop.place && resumed == 0) {
-            // The segment is whole: it is the one before that lost its end.
+            // This segment is intact; the previous one has lost its end.
             Some(ending) => {
                 let segment = self.file(stop.place - 1);
                 let end = self.disk.len(&segment)?.max(ending.at);
@@ -352,7 +351,7 @@ impl<'a> Survey<'a> {
         Ok(())
     }
 
-    /// Segments, and the beginning of one, in which no seal was found.
+    /// Records as damage the segments, and the start of segment `next`, that have no seal.
     fn note_unread(
         &mut self,
         from: usize,
@@ -371,7 +370,7 @@ impl<'a> Survey<'a> {
         Ok(())
     }
 
-    /// Begins to replay anew behind damage.
+    /// Starts a new replay after damage.
     fn enter(&mut self, statement: &Statement) {
         let metadata = self.replay.metadata.clone();
         let behind = Replay::behind_damage(metadata, statement);
@@ -388,7 +387,7 @@ impl<'a> Survey<'a> {
 }
 
 impl Stop<'_> {
-    /// What is wrong, in words.
+    /// The corruption to report.
     fn finding(&self) -> Corruption {
         let here = self.seal.filter(|seal| seal.place == self.place);
         match (&self.bad, here) {
@@ -412,8 +411,8 @@ pub(super) fn names(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Vec<SegmentNa
     Ok(names)
 }
 
-/// Which segment the log begins with: the first, or one that has replaced those before it and says
-/// so in its header.
+/// The index of the segment that the log begins with: the first, or one that has replaced those
+/// before it and says so in its header.
 fn begins_at(
     disk: &dyn ReadDisk,
     dir: &DiskPath,
@@ -424,7 +423,7 @@ fn begins_at(
         let mut scan = Scan::open(disk, &file, *name, None)?;
         let seal = loop {
             match scan.next()? {
-                // No header of ours has that many records, so that etcd's need not be read.
+                // Our headers are shorter, so this segment is etcd's and has no seal to look for.
                 Item::Record { .. } if scan.header > 2 * HEADER.len() => break None,
                 Item::Record { .. } => {}
                 Item::Seal(seal) => break Some(seal.statement),

@@ -228,7 +228,7 @@ fn snapshots_that_the_log_does_not_know_do_not_displace_older_ones() {
     for index in 1..=5 {
         save(&mut disk, &snapshot(1, index, "state"));
     }
-    // The log ends behind 3: the others were written shortly before two crashes.
+    // The log ends after 3: the others were written shortly before two crashes.
     let ops = remove_ops(&disk, &dir(), SnapshotId { term: 1, index: 3 }, 2);
     DiskOp::execute_all(&ops.expect("a healthy disk"), &mut disk).expect("a healthy disk");
     let left = disk.list(&dir()).expect("the directory");

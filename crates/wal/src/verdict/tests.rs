@@ -23,12 +23,12 @@ fn everything() -> Vec<Evidence> {
     all
 }
 
-/// Whether what is at this place, or was, is known to have been durable.
+/// Whether the bytes at this offset are known to have been durable.
 fn was_durable(evidence: &Evidence) -> bool {
     evidence.followed || matches!(evidence.witness, Witness::Later | Witness::Unsealed)
 }
 
-/// Whether it can have been durable.
+/// Whether these bytes may have been durable.
 fn may_have_been_durable(evidence: &Evidence) -> bool {
     let no_loss = evidence.tear == Tear::RuledOut || evidence.witness == Witness::OwnOfWhole;
     let written_as_a_whole = evidence.rest == Rest::Data && no_loss;
@@ -67,8 +67,8 @@ fn damage_is_passed_only_if_a_seal_says_what_was_in_it() {
         let says = matches!(evidence.witness, Witness::Own | Witness::OwnOfWhole | Witness::Later);
         match judge(&evidence).decision {
             Decision::Damaged => assert!(says, "{evidence:?}"),
-            // Refused is only what cannot be passed. The one header there is cannot: whose log it
-            // is stands nowhere else.
+            // Recovery refuses only damage that it cannot skip. That includes the only header,
+            // since nothing else identifies the log's owner.
             Decision::Refuse => assert!(
                 !says || (evidence.place == Place::FirstHeader && !evidence.followed),
                 "{evidence:?}"

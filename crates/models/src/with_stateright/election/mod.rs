@@ -1,10 +1,10 @@
 //! Leader election of Raft in the abstract (dissertation, chapter 3.4 and 3.6.1).
 //!
-//! The model has terms and votes that are durable only once a write completes, overlapping writes (a disk
-//! completes them in order), answers that wait for their write, crashes that lose everything that is not
-//! durable, logs of different length and age, and a network that loses, repeats and reorders messages. It has
-//! no log replication (logs never change), no PreVote and no clocks (an election may time out at any time).
-//! It uses no code of the core.
+//! The model has terms and votes that are durable only once a write completes, overlapping writes
+//! (a disk completes them in order), answers that wait for their write, crashes that lose
+//! everything that is not durable, logs of different length and age, and a network that loses,
+//! repeats and reorders messages. It has no log replication (logs never change), no PreVote and no
+//! clocks (an election may time out at any time). It uses no code of the core.
 //!
 //! The space is finite: elections happen in a few terms only, and the number of crashes is limited.
 
@@ -102,10 +102,10 @@ impl Mistake {
 pub(crate) enum Action {
     /// The server's election timer fires.
     Timeout(ServerId),
-    /// The server's oldest write completes, and what waited for it is sent.
+    /// The server's oldest write completes, and the messages that waited for it are sent.
     Persist(ServerId),
-    /// The server loses everything that is not durable, and restarts. A longer outage needs no step of its
-    /// own: it is the same as a server that no message reaches.
+    /// The server loses everything that is not durable, and restarts. A longer outage needs no step
+    /// of its own: it is the same as a server that no message reaches.
     Crash(ServerId),
     /// A copy of a message reaches its receiver.
     Deliver(Message),
@@ -146,8 +146,8 @@ impl Model for Election {
         LogShape::ALL.iter().map(|&logs| State::new(self.servers, logs)).collect()
     }
 
-    /// Lists only actions that change the state. Stateright rebuilds paths by index, so each listed action
-    /// has to be enabled; a step that changes nothing adds nothing to the space.
+    /// Lists only actions that change the state. Stateright rebuilds paths by index, so each listed
+    /// action has to be enabled; a step that changes nothing adds nothing to the space.
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         let mut push = |action| {
             if self.step(state, action).is_some() {

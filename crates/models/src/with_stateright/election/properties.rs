@@ -28,8 +28,8 @@ pub(super) fn properties() -> Vec<Property<Election>> {
     ]
 }
 
-/// All servers that ever led in `term`. A leader sends heartbeats when it is elected, and the network keeps
-/// them.
+/// All servers that ever led in `term`. A leader sends heartbeats when it is elected, and the
+/// network keeps them.
 fn leaders(model: &Election, state: &State, term: Term) -> impl Iterator<Item = ServerId> {
     let network = state.network;
     model.server_ids().filter(move |&id| network.has(MessageKind::Heartbeat, term, id, id))
@@ -88,8 +88,8 @@ fn leader_has_quorum(model: &Election, state: &State) -> bool {
     })
 }
 
-/// Each leader's log is at least as recent as those of a majority. So it has all entries that earlier leaders
-/// may have committed (LeaderCompleteness depends on this).
+/// Each leader's log is at least as recent as those of a majority. So it has all entries that
+/// earlier leaders may have committed (LeaderCompleteness depends on this).
 fn leader_is_up_to_date(model: &Election, state: &State) -> bool {
     model.terms().all(|term| {
         leaders(model, state, term).all(|leader| {
@@ -138,7 +138,8 @@ fn voter_refuses_rival(_: &Election, state: &State) -> bool {
     })
 }
 
-/// A voter of the candidate's term that has not voted has to refuse the candidate, only because of its log.
+/// A voter of the candidate's term that has not voted has to refuse the candidate, only because of
+/// its log.
 fn stale_log_refused(model: &Election, state: &State) -> bool {
     state.network.sent(MessageKind::Request).any(|request| {
         model.server_ids().any(|voter| {

@@ -1,9 +1,9 @@
 //! The state of the election model, kept small: it is cloned and hashed millions of times.
 
-/// Most servers that a state can hold.
+/// The maximum number of servers that a state can hold.
 pub(crate) const MAX_SERVERS: usize = 5;
 
-/// Most terms in which a state can hold messages.
+/// The maximum number of terms in which a state can hold messages.
 const MAX_TERMS: u8 = 4;
 
 /// The term that every server has persisted at the start: the youngest term of any log. Elections
@@ -128,8 +128,8 @@ impl Server {
         self.writing[0]
     }
 
-    /// Takes over `next` in `role` and begins to write it; false, with nothing changed, if two
-    /// writes are under way already.
+    /// Takes `role` and the hard state `next`, and begins to write that; false, with nothing
+    /// changed, if two writes are under way already.
     pub(crate) fn turn(&mut self, role: Role, next: HardState) -> bool {
         let Some(free) = self.writing.iter_mut().find(|write| write.is_none()) else {
             return false;
@@ -190,9 +190,9 @@ pub(crate) struct Message {
     pub(crate) to: ServerId,
 }
 
-/// Every message that was ever sent. The network may deliver it never, once or many times, at any later time.
-/// So loss, duplication and reordering need no steps of their own, and the properties can use the messages as
-/// a history.
+/// Every message that was ever sent. The network may deliver it never, once or many times, at any
+/// later time. So loss, duplication and reordering need no steps of their own, and the properties
+/// can use the messages as a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Network {
     /// A bit for (term, from, to), by kind.
@@ -287,8 +287,8 @@ impl State {
         self.hard_state_fell_back |= term_fell || vote_changed;
     }
 
-    /// The servers that voted for `candidate` in `term`: those that sent a vote, and itself once it has
-    /// asked.
+    /// The servers that voted for `candidate` in `term`: those that sent a vote, and itself once it
+    /// has asked.
     pub(crate) fn voters(&self, term: Term, candidate: ServerId) -> ServerSet {
         let granted = self
             .network

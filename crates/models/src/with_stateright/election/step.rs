@@ -33,9 +33,9 @@ impl Election {
         Some(next)
     }
 
-    /// The oldest write completes. If it has a vote for another server, the voter now sends it; if it has a
-    /// vote for itself, the candidate counts it and asks the others. A server that has entered a later term
-    /// meanwhile does so as well, because its vote in the older term is valid.
+    /// The oldest write completes. If it has a vote for another server, the voter now sends it; if
+    /// it has a vote for itself, the candidate counts it and asks the others. A server that has
+    /// entered a later term meanwhile does so as well, because its vote in the older term is valid.
     fn persist(&self, state: &State, id: ServerId) -> Option<State> {
         let written = state.server(id).oldest_write()?;
         let mut next = state.clone();
@@ -100,9 +100,9 @@ impl Election {
         if term > current.term {
             return turned(state, id, Role::Follower, HardState { term, vote: None });
         }
-        // The server has granted this vote already, or refuses it within the same term. A refusal would tell
-        // the candidate nothing, and each additional message doubles the space, so the server does not
-        // answer.
+        // The server has granted this vote already, or refuses it within the same term. A refusal
+        // would tell the candidate nothing, and each additional message doubles the space, so the
+        // server does not answer.
         None
     }
 
@@ -187,8 +187,8 @@ fn turned(state: &State, id: ServerId, role: Role, hard_state: HardState) -> Opt
     next.server_mut(id).turn(role, hard_state).then_some(next)
 }
 
-/// `state` after `id` sent its later term to `sender`. That term has to be durable: until then the server
-/// does not answer, and the refused message may arrive again.
+/// `state` after `id` sent its later term to `sender`. That term has to be durable: until then the
+/// server does not answer, and the refused message may arrive again.
 fn refused(state: &State, id: ServerId, sender: ServerId) -> Option<State> {
     let server = state.server(id);
     let term = server.durable.term;

@@ -1,4 +1,5 @@
-//! Complete searches of the election model with their counts, and mistakes that the search has to find.
+//! Complete searches of the election model with their counts, and mistakes that the search has to
+//! find.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
@@ -12,8 +13,8 @@ use crate::report::{Expectation, Outcome, Report, Verdict};
 use crate::with_stateright::search::search_until;
 use crate::{RunOptions, run};
 
-/// Size of the default space: three servers, two terms, one crash. Only a change of the protocol may change
-/// these numbers.
+/// Size of the default space: three servers, two terms, one crash. Only a change of the protocol
+/// may change these numbers.
 const DEFAULT_STATES: u64 = 821_057;
 const DEFAULT_UNIQUE_STATES: u64 = 210_927;
 const DEFAULT_DEPTH: u64 = 22;

@@ -164,7 +164,7 @@ impl Run {
         self.node(id).map(|_| id)
     }
 
-    /// The same, which has to be up.
+    /// Like `member`, for a member that has to be up.
     fn running(&mut self, words: &mut Words<'_>) -> Result<NodeId, String> {
         let id = words.node()?;
         self.must_be_up(id).map(|()| id)
@@ -501,7 +501,7 @@ impl Run {
         Ok(())
     }
 
-    /// `done nX`: what all these events have led to is carried out.
+    /// `done nX`: the driver carries out the effects of all these events.
     fn done(&mut self, words: &mut Words<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         if self.group.node(id).gathers == 0 {

@@ -9,7 +9,7 @@ pub(super) struct Selection {
     only: Option<End>,
     kind: Option<String>,
     link: Option<(Option<NodeId>, Option<NodeId>)>,
-    /// All that is not delayed.
+    /// Selects all messages that are not delayed.
     all: bool,
 }
 

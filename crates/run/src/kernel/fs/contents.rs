@@ -1,4 +1,5 @@
-//! The bytes of a file: the model of `quorate-vfs`, and a copy in Linux once a program maps the file.
+//! The bytes of a file: the model of `quorate-vfs`, and a copy in Linux once a program maps the
+//! file.
 
 use std::fs::File;
 use std::io;
@@ -48,7 +49,7 @@ impl Contents {
         self.copy.iter().for_each(|copy| copy.set_len(len).expect(IN_MEMORY));
     }
 
-    /// The file that programs map. `name` tells it from others in their memory maps.
+    /// The file that programs map. `name` distinguishes it from others in their memory maps.
     pub(super) fn copy_for_mapping(
         &mut self,
         name: &str,
@@ -67,12 +68,12 @@ impl Contents {
         self.model.sync();
     }
 
-    /// Saves the memory for undoing changes, of a file that no fault strikes.
+    /// Frees the undo data of a file that no fault can strike.
     pub(super) fn forget_history(&mut self) {
         self.model.sync();
     }
 
-    /// The bytes up to where the rest is zero.
+    /// The contents without the unwritten tail of zeros.
     pub(super) fn written(&mut self) -> Vec<u8> {
         self.update_model();
         self.model.read(0, self.model.data_end() as usize).into()
@@ -100,7 +101,7 @@ impl Contents {
         update().expect(IN_MEMORY);
     }
 
-    /// Takes what programs have stored through their mappings for writes.
+    /// Applies the changes that programs made through their mappings to the model, as writes.
     fn update_model(&mut self) {
         let Some(copy) = self.copy.as_ref().filter(|_| self.is_mapped_for_writing) else { return };
         let mut offset = 0;

@@ -60,7 +60,7 @@ impl Kernel {
         Ok(bytes)
     }
 
-    /// Lets the read of a machine's disk with this number fail, counted from 1.
+    /// Makes the `number`-th next read of a machine's disk fail, counted from 1.
     pub(crate) fn fail_read(&mut self, node: NodeId, number: u32) {
         self.machine(node).reads_until_error = number;
     }
@@ -119,8 +119,9 @@ impl Kernel {
         if failure.is_none()
             && let Some(errno) = self.failure_of(node, inode, Space::Needed)
         {
-            // Linux tells of a write that fails half way by a short count, and by an error at the next one.
-            // It gets its pages and blocks one by one, so it never gives up within a sector.
+            // Linux reports a write that fails half way by a short count, and by an error at the
+            // next one. It gets its pages and blocks one by one, so it never gives up within a
+            // sector.
             let machine = self.machine(node);
             let end = offset + machine.disk_chance.below(2 * bytes.len() as u64);
             let done = (end - end % SECTOR_BYTES).saturating_sub(offset) as usize;
@@ -149,7 +150,7 @@ impl Kernel {
         Ok(len)
     }
 
-    /// Tells of an operation if it concerns the disk, and returns its failure.
+    /// Records an operation if it concerns the disk, and returns its failure.
     pub(super) fn note_operation(
         &mut self,
         node: NodeId,

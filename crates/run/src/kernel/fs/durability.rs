@@ -1,4 +1,4 @@
-//! Syncs, the faults of a disk, and what a loss of power leaves.
+//! Syncs, the faults of a disk, and the effects of a power loss.
 
 use std::io;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
@@ -18,10 +18,10 @@ use crate::kernel::{Kernel, Moment};
 use crate::settings::FileSystem;
 use crate::trace::shown_path;
 
-/// A sync covers what was written before it began. Of later writes it mostly covers some too, but programs
-/// must not count on that: so this many of a million syncs take effect at their start.
+/// A sync covers what was written before it began. Of later writes it mostly covers some too, but
+/// programs must not count on that: so this many of a million syncs take effect at their start.
 const EARLY_SYNC_PPM: u32 = 250_000;
-/// A sync's note of how far it is, while its caller waits.
+/// The stages of a sync while its caller waits.
 const EARLY: u64 = 0;
 const LATE: u64 = 1;
 const DONE: u64 = 2;
@@ -107,8 +107,8 @@ impl Kernel {
         self.block(call, &[], OnSignal::Ignore)
     }
 
-    /// Returns whether that has worked. After a failure some of the data is not on the disk and never will be,
-    /// though the cache may still show it.
+    /// Returns whether the sync succeeded. After a failure some of the data is not on the disk and
+    /// never will be, though the cache may still show it.
     fn make_durable(&mut self, node: NodeId, inode: &InodeRef) -> bool {
         let fails = self.strikes(&Fault::SyncError { node });
         let machine = &mut self.machines[node.index()];
@@ -135,7 +135,7 @@ impl Kernel {
         Ok(0)
     }
 
-    /// Makes all on a machine's disk durable, as Linux does by itself after a while.
+    /// Makes all data on a machine's disk durable, as Linux does by itself after a while.
     pub(crate) fn write_back(&mut self, node: NodeId) {
         let tree = &mut self.machine(node).tree;
         tree.sync_all_names();
@@ -193,7 +193,8 @@ impl Kernel {
     }
 }
 
-/// Undoes some of what a file has not synced, and adds that to `lost`. Returns how many writes are torn.
+/// Rolls back some of a file's unsynced changes, and adds them to `lost`. Returns the number of
+/// torn writes.
 fn lose_data(
     file: &mut MemFile,
     file_system: FileSystem,
@@ -217,7 +218,7 @@ fn lose_data(
             file.sync();
         }
     }
-    // A file that was cut off and written anew may keep the cut alone.
+    // A file that was truncated and rewritten may keep only the truncation.
     if shortest < len.min(durable_len) && chance.chance(333_333) {
         file.set_len(shortest);
         file.sync();

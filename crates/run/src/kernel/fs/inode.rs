@@ -21,7 +21,8 @@ pub(in crate::kernel) struct Inode {
     pub(super) links: u32,
     /// In nanoseconds of the machine's real-time clock.
     pub(super) modified: u64,
-    /// Whether it lies in the data directory. All else is never slow, never fails, and goes with the power.
+    /// Whether the inode is in the data directory. Other inodes are never slow, never fail, and
+    /// vanish at a power loss.
     pub(super) is_on_disk: bool,
     pub(super) kind: InodeKind,
 }
@@ -74,7 +75,7 @@ impl Inode {
         }
     }
 
-    /// The bits of a mode that tell its type.
+    /// The file type bits of the mode.
     pub(super) fn format(&self) -> u32 {
         match self.kind {
             InodeKind::File(_) => libc::S_IFREG,

@@ -37,7 +37,7 @@ impl Kernel {
             _ => return fail(Errno::ENODEV),
         };
         let path = self.write_scratch(call, &path)?;
-        // A mapping that does not store now can never be changed to one that does, since nobody would notice.
+        // A read-only mapping must never become writable, since its writes would go unnoticed.
         let access = if stores { libc::O_RDWR } else { libc::O_RDONLY };
         let copy = self.execute(call, Sysno::open, &[path, access as u64])?;
         let mapped =

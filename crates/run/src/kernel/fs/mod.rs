@@ -1,5 +1,5 @@
-//! Files. Each machine has its data directory and its temporary folders in the supervisor's memory, and sees the
-//! rest of the host's files without being able to change them.
+//! Files. Each machine has its data directory and its temporary folders in the supervisor's memory,
+//! and sees the rest of the host's files without being able to change them.
 
 mod contents;
 mod data;

@@ -1,4 +1,4 @@
-//! Creating, renaming and removing names.
+//! Creating, renaming and removing directory entries.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
@@ -31,7 +31,7 @@ impl Entry {
 }
 
 impl Target {
-    /// The simulated name, which nothing has yet.
+    /// The simulated entry, which must not exist yet.
     fn into_new(self) -> Answer<Entry> {
         match self {
             Target::Entry(entry) if entry.node.is_none() => Ok(entry),
@@ -43,7 +43,7 @@ impl Target {
         }
     }
 
-    /// The simulated name, and what has it.
+    /// The simulated entry, which must exist, and its inode.
     fn into_existing(self, verb: &str) -> Answer<(Entry, InodeRef)> {
         match self {
             Target::Entry(entry) => Ok(entry.inode().cloned().map(|inode| (entry, inode))?),
@@ -57,7 +57,8 @@ impl Target {
 }
 
 impl Kernel {
-    /// Changes names, unless a fault lets that fail. `from` is the old name of what is renamed.
+    /// Changes directory entries, unless a fault makes that fail. `from` is the old name in a
+    /// rename.
     fn change_names(
         &mut self,
         call: Call,
@@ -185,7 +186,7 @@ impl Kernel {
     }
 }
 
-/// Checks that an inode may lose its name to a call that is meant for directories, or for other files.
+/// Checks that a call for directories, or for other files, may unlink this inode.
 fn check_replacement(inode: &InodeRef, is_for_directories: bool) -> Answer<()> {
     match (inode.borrow().entries(), is_for_directories) {
         (Some(_), false) => fail(Errno::EISDIR),

@@ -1,4 +1,4 @@
-//! Finds what a path means: a file of the host, or a simulated one.
+//! Resolves a path to a file of the host or to a simulated one.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
@@ -32,13 +32,13 @@ pub(in crate::kernel) enum Target {
 
 #[derive(Debug)]
 pub(in crate::kernel) struct HostPath {
-    /// An absolute path by which the supervisor finds it.
+    /// An absolute path by which the supervisor finds the file.
     pub(in crate::kernel) path: PathBuf,
     /// Whether Linux would find it by the program's own arguments.
     pub(super) is_as_given: bool,
 }
 
-/// A name in the simulation, whether something has it or not.
+/// A simulated directory entry, existing or not.
 #[derive(Debug)]
 pub(in crate::kernel) struct Entry {
     pub(in crate::kernel) path: PathBuf,
@@ -48,7 +48,7 @@ pub(in crate::kernel) struct Entry {
 }
 
 impl Follow {
-    /// By the flags of a call whose name ends in `at`.
+    /// Decodes the flags of an `*at` call.
     pub(super) fn of(flags: u64) -> Follow {
         if has(flags, libc::AT_SYMLINK_NOFOLLOW) { Follow::No } else { Follow::Yes }
     }
@@ -226,7 +226,8 @@ impl Kernel {
         Tree::covers(path) && !self.config.host_entries.iter().any(|entry| path.starts_with(entry))
     }
 
-    /// The address of a path by which Linux finds a file of the host. `given` is that of the program's own.
+    /// The address of a path by which Linux finds a file of the host. `given` is that of the
+    /// program's own.
     pub(in crate::kernel) fn host_argument(
         &mut self,
         call: Call,

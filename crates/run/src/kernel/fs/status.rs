@@ -1,4 +1,4 @@
-//! What a program learns about a file: `stat` and its relatives.
+//! File metadata: `stat` and its relatives.
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
@@ -19,16 +19,16 @@ use crate::kernel::time::{nanoseconds, time_fields};
 const DISK: u64 = 0xf001;
 const MEMORY: u64 = 0xf002;
 const BLOCK_BYTES: u64 = 4096;
-/// The size that every file system says that it has: 64 GiB.
+/// The size that every file system reports: 64 GiB.
 const BLOCKS: u64 = 1 << 24;
 
-/// What a call changes about an inode.
+/// The attribute of an inode that a call changes.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::kernel) enum Attribute {
     Mode(u32),
     /// The address of two `timespec`, or null for the present.
     Times(u64),
-    /// Something that is not kept.
+    /// An attribute that is not simulated.
     Other,
 }
 

@@ -1,6 +1,7 @@
 //! The files that describe a machine: `/proc`, `/sys`, `/dev`, and those for looking up names.
 //!
-//! The host's own would differ from run to run. Most are simply not there, as programs expect of containers.
+//! The host's own would differ from run to run. Most are simply not there, as programs expect of
+//! containers.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -14,7 +15,7 @@ use crate::kernel::descriptors::FileKind;
 use crate::kernel::system::{KERNEL_RELEASE, MEMORY_BYTES, TICK};
 use crate::kernel::time::SECOND;
 
-/// What the files of `/proc` say that a process uses.
+/// The memory use that `/proc` reports for every process.
 const USED_PAGES: u64 = 8192;
 
 impl Kernel {
@@ -99,7 +100,7 @@ impl Kernel {
         Some(text + "\n")
     }
 
-    /// What has these names below `/proc/self`.
+    /// Resolves these path components below `/proc/self`.
     fn of_process(&self, call: Call, names: &[&str], follow: Follow) -> Answer<Target> {
         let (id, process) = (call.process.0, &self.processes[call.process]);
         let on_host = self.host_proc(call.thread).join(names.join("/"));
@@ -127,7 +128,8 @@ impl Kernel {
             }
             ["stat"] => {
                 let real = std::fs::read_to_string(&on_host).unwrap_or_default();
-                // Of the real fields only the start of the stack is needed, and it is the same each time.
+                // Of the real fields only the start of the stack is needed, and it is the same each
+                // time.
                 let stack = real.rsplit(' ').nth(24).unwrap_or("0");
                 let (ticks, threads) =
                     (self.processor_time(call.process) / TICK, process.threads.len());

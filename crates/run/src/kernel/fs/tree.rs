@@ -18,11 +18,12 @@ pub(in crate::kernel) struct Tree {
     pub(super) root: InodeRef,
     file_system: FileSystem,
     last_number: u64,
-    /// The changes on the disk that are not durable, the oldest first. Each is kept or lost as a whole.
+    /// The changes on the disk that are not durable, the oldest first. Each is kept or lost as a
+    /// whole.
     unsynced: Vec<(Vec<Edit>, DiskOperation)>,
 }
 
-/// What a change does to one name.
+/// The effect of a change on one directory entry.
 #[derive(Debug)]
 pub(super) struct Edit {
     directory: InodeRef,
@@ -122,7 +123,7 @@ impl Tree {
         path.starts_with(disk) || TEMPORARY_FOLDERS.iter().any(|folder| path.starts_with(folder))
     }
 
-    /// What has this absolute path without links and dots.
+    /// The inode at an absolute path without links and dots.
     pub(super) fn get(&self, path: &Path) -> Option<InodeRef> {
         let step = |directory: InodeRef, name| directory.borrow().entries()?.get(name).cloned();
         path.iter().skip(1).try_fold(Rc::clone(&self.root), step)

@@ -17,7 +17,8 @@ const MAX_ADDRESS_BYTES: u32 = 128;
 pub(in crate::kernel) enum Address {
     Internet(SocketAddrV4),
     Path(PathBuf),
-    /// The name of a Unix socket that is no file, with its first zero. A socket without a name has an empty one.
+    /// The name of a Unix socket that is no file, with its first zero. A socket without a name has
+    /// an empty one.
     Abstract(Vec<u8>),
 }
 
@@ -64,7 +65,7 @@ impl Address {
         }
     }
 
-    /// Whether a socket that is bound to this address gets what is sent to the other one.
+    /// Whether a socket that is bound to this address receives packets for `other`.
     pub(super) fn covers(&self, other: &Address) -> bool {
         match (self.internet(), other.internet()) {
             (Some(own), Some(other)) => {
@@ -75,7 +76,8 @@ impl Address {
     }
 }
 
-/// Writes a value as far as the length at `len_at` allows, and its whole length there. A null address is skipped.
+/// Writes a value as far as the length at `len_at` allows, and its whole length there. A null
+/// address is skipped.
 pub(super) fn write_sized(memory: Memory, address: u64, len_at: u64, bytes: &[u8]) -> Answer {
     if address != 0 {
         let room = memory.read_u32(len_at)? as usize;

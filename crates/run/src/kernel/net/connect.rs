@@ -14,12 +14,12 @@ use crate::kernel::fs::{Follow, Target};
 use crate::kernel::scheduler::{OnSignal, WaitKey};
 use crate::kernel::{Kernel, Notice};
 
-/// The ports that a socket gets which names none.
+/// The range of ephemeral ports.
 const FIRST_FREE_PORT: u16 = 32_768;
 const FREE_PORTS: u16 = 28_232;
 
 impl Kernel {
-    /// The socket of a machine that gets what is sent to an address.
+    /// The socket of a machine that receives packets for an address.
     pub(super) fn bound_to(
         &self,
         node: NodeId,
@@ -154,7 +154,8 @@ impl Kernel {
         Ok(descriptor)
     }
 
-    /// The address to which a program's words lead, and its machine. An internet socket gets an address for the way.
+    /// Resolves the address that a program passed, and its machine. Binds an internet socket if
+    /// necessary.
     pub(super) fn destination(
         &mut self,
         call: Call,

@@ -15,7 +15,7 @@ use crate::kernel::io::Buffers;
 use crate::kernel::{Kernel, Moment};
 
 const MAX_UDP_BYTES: usize = 65_507;
-/// A socket drops what arrives while this many datagrams wait in it.
+/// A socket drops new datagrams while this many datagrams wait in it.
 const MAX_WAITING: usize = 256;
 
 #[derive(Clone, Debug)]

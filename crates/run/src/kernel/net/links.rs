@@ -42,7 +42,7 @@ impl Kernel {
         &mut self.link_between(from, to).chance
     }
 
-    /// What chance and faults do to the next packet on a link.
+    /// Draws the outcome of the next packet on a link, given the active faults.
     pub(super) fn fate(&mut self, from: NodeId, to: NodeId) -> Fate {
         if from == to {
             let mut fate = Fate::default();
@@ -73,7 +73,7 @@ impl Kernel {
         !is_blocked && self.machine(to).has_power
     }
 
-    /// Tells of a packet for another machine, and returns its number on the link.
+    /// Traces a packet for another machine, and returns its number on the link.
     pub(super) fn note_sent(
         &mut self,
         from: NodeId,
@@ -92,7 +92,7 @@ impl Kernel {
         number
     }
 
-    /// Tells whether a packet has arrived.
+    /// Traces the arrival or the loss of a packet.
     pub(super) fn note_arrival(
         &mut self,
         from: NodeId,

@@ -21,7 +21,8 @@ use super::descriptors::FileId;
 
 #[derive(Debug)]
 pub(super) enum Event {
-    /// A connection's oldest segment may arrive. The number tells the last such event from earlier ones.
+    /// A connection's oldest segment may arrive. The number distinguishes the last such event from
+    /// earlier ones.
     Segment(FileId, u64),
     /// A machine has answered that it does not know a connection.
     Reset {

@@ -1,4 +1,4 @@
-//! Options of sockets, and what `ioctl` tells about them and about the machine's interfaces.
+//! Socket options, and the `ioctl` queries about sockets and network interfaces.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 

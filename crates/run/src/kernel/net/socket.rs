@@ -12,7 +12,7 @@ use crate::kernel::Kernel;
 use crate::kernel::call::{Answer, Call, fail, require};
 use crate::kernel::descriptors::{FileId, FileKind};
 
-/// What a waiter may have to know when a connection ends.
+/// The events to signal when a connection ends.
 pub(super) const ALL_EVENTS: i32 = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLHUP | EPOLLERR;
 
 #[derive(Debug)]
@@ -29,7 +29,7 @@ pub(in crate::kernel) struct Socket {
     pub(super) backlog: VecDeque<FileId>,
     pub(super) is_read_shut: bool,
     pub(super) is_write_shut: bool,
-    /// The next call reports it.
+    /// The pending error, which the next call reports.
     pub(super) error: Option<Errno>,
     /// By level and name.
     pub(super) options: BTreeMap<(i32, i32), Vec<u8>>,
@@ -82,7 +82,7 @@ impl Socket {
         matches!(self.protocol, Protocol::PipeReader | Protocol::PipeWriter)
     }
 
-    /// Its own address, or what stands for none.
+    /// The local address, or the unspecified one.
     pub(super) fn name(&self) -> Address {
         let none =
             if self.protocol.is_internet() { Address::ANY } else { Address::Abstract(Vec::new()) };
@@ -115,7 +115,7 @@ impl Kernel {
         self.add_file(node, FileKind::Socket(Box::new(socket)), access)
     }
 
-    /// `None` if it is gone.
+    /// `None` if the socket no longer exists.
     pub(super) fn find_socket(&self, id: FileId) -> Option<&Socket> {
         match &self.files.get(&id)?.kind {
             FileKind::Socket(socket) => Some(socket),

@@ -14,7 +14,7 @@ use crate::kernel::{Kernel, Moment};
 
 pub(in crate::kernel) const PIPE_BYTES: usize = 64 << 10;
 
-/// What a call has received.
+/// The result of a receive call.
 #[derive(Debug, Default)]
 pub(in crate::kernel) struct Received {
     pub(in crate::kernel) len: u64,

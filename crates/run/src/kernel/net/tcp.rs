@@ -1,8 +1,9 @@
-//! TCP, as far as programs can tell it.
+//! TCP, as far as programs can observe it.
 //!
-//! Each end of a connection has a queue of segments, which arrive in order. One that is lost or blocked holds up the
-//! others, and is tried again after a time that doubles. A machine that does not know the connection answers with a
-//! reset. One without power does not answer, so the other end notices only when it sends.
+//! Each end of a connection has a queue of segments, which arrive in order. One that is lost or
+//! blocked holds up the others, and is tried again after a time that doubles. A machine that does
+//! not know the connection answers with a reset. One without power does not answer, so the other
+//! end notices only when it sends.
 
 use std::collections::VecDeque;
 
@@ -31,23 +32,23 @@ const DATA_TIMEOUT: Nanos = Nanos::from_secs(925);
 /// How many segments arrive while no acknowledgement gets back.
 const MAX_UNACKNOWLEDGED: u32 = 10;
 
-/// What one end of a connection has sent and the other has not got.
+/// The segments that one end of a connection has sent and the other has not received.
 #[derive(Debug, Default)]
 pub(super) struct Flow {
     to: NodeId,
     segments: VecDeque<Segment>,
     pub(super) bytes: usize,
-    /// Counts the events that were queued for it. Only the last one is wanted.
+    /// Counts the events queued for this flow. Only the last one is valid.
     attempt: u64,
     /// Since when the oldest segment fails to arrive, and how long the last wait was.
     stuck: Option<(WorldTime, Nanos)>,
     unacknowledged: u32,
-    /// Whether the other end has no space, and has to say when it has.
+    /// Whether the sender waits for the receiver's window to open.
     waits_for_space: bool,
     keeps_alive: bool,
     /// Whether it has been idle for its first interval, after which the probes begin.
     has_waited: bool,
-    /// Whether `connect` has yet to tell that the connection stands.
+    /// Whether `connect` has yet to report that the connection is established.
     pub(super) is_news: bool,
 }
 
@@ -82,7 +83,7 @@ impl Socket {
         format!("port {} to {}, {what}", port(&self.local), port(&self.remote))
     }
 
-    /// How long it tries to get a segment across.
+    /// How long the socket retransmits a segment before it gives up.
     fn patience(&self, payload: &Payload) -> Nanos {
         let option = |name| {
             self.number_option(libc::IPPROTO_TCP, name).filter(|value| *value > 0).map(u64::from)
@@ -149,7 +150,7 @@ impl Kernel {
         self.queue_network_event(at, event);
     }
 
-    /// Lets those of a connection's segments arrive whose time has come.
+    /// Delivers a connection's segments that are due.
     pub(super) fn transmit(&mut self, id: FileId, attempt: u64) {
         if self.find_socket(id).is_none_or(|socket| socket.flow.attempt != attempt) {
             return;
@@ -316,7 +317,8 @@ impl Kernel {
         })
     }
 
-    /// Resets the connections between a machine and others at both ends, as a middlebox does. Returns their number.
+    /// Resets the connections between a machine and others at both ends, as a middlebox does.
+    /// Returns their number.
     pub(crate) fn reset_connections(&mut self, node: NodeId) -> usize {
         let ends = self.connections(|own, socket| {
             socket.state == State::Connected

@@ -1,8 +1,8 @@
 //! Makes a thread run the handler of a signal.
 //!
-//! Linux builds the handler's frame. ptrace can pass on only some signals without unsafe code, so one signal that
-//! no program uses stands in for all: it gets the action of the signal that is meant, and before the handler's first
-//! instruction its arguments are corrected.
+//! Linux builds the handler's frame. ptrace can pass on only some signals without unsafe code, so
+//! one signal that no program uses stands in for all: it gets the action of the signal that is
+//! meant, and before the handler's first instruction its arguments are corrected.
 
 use nix::libc;
 use nix::sys::signal::Signal;
@@ -16,7 +16,8 @@ use crate::kernel::{ExitStatus, Kernel};
 use crate::tracee::Stop;
 
 const STAND_IN: Signal = Signal::SIGSTKFLT;
-/// Without a handler these do nothing. A process has no terminal here, so none of them stops it.
+/// Without a handler these signals do nothing. A process has no terminal here, so none of them
+/// stops it.
 const HARMLESS: u64 = bit(libc::SIGCHLD)
     | bit(libc::SIGCONT)
     | bit(libc::SIGSTOP)
@@ -46,7 +47,8 @@ impl Kernel {
         }
     }
 
-    /// Ends a call that would wait, if there is a signal for its thread. Returns whether the thread is out of it.
+    /// Ends a call that would wait, if there is a signal for its thread. Returns whether the thread
+    /// is out of it.
     pub(in crate::kernel) fn interrupt_call(&mut self, id: ThreadId, on_signal: OnSignal) -> bool {
         if !self.has_pending_signals(id) {
             return false;
@@ -100,7 +102,8 @@ impl Kernel {
         None
     }
 
-    /// Leaves the thread before the first instruction of the handler. `mask` is what the thread blocks meanwhile.
+    /// Leaves the thread before the first instruction of the handler. `mask` is what the thread
+    /// blocks meanwhile.
     fn enter_handler(&mut self, id: ThreadId, info: SignalInfo, mask: u64) {
         let stand_in = STAND_IN as i32;
         let is_blocked = self.mask(id) & bit(stand_in) != 0;

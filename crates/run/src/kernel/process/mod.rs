@@ -40,7 +40,8 @@ pub(super) struct Process {
     pub(super) group: u32,
     pub(super) session: u32,
     pub(super) threads: Vec<ThreadId>,
-    /// Its simulated files. Linux knows each of these numbers as a placeholder, and has the host's files itself.
+    /// Its simulated files. Linux knows each of these numbers as a placeholder, and has the host's
+    /// files itself.
     pub(super) descriptors: BTreeMap<u32, FileId>,
     pub(super) directory: PathBuf,
     /// Whether Linux has the same working directory for it.
@@ -58,7 +59,7 @@ pub(super) struct Process {
     pub(super) is_stopped: bool,
     /// The processor time of the threads that have ended.
     pub(super) used: Nanos,
-    /// How it has ended, while its parent has not asked.
+    /// The exit status, until the parent reaps the process.
     pub(super) status: Option<ExitStatus>,
 }
 
@@ -67,15 +68,16 @@ pub(super) struct Thread {
     pub(super) tracee: Tracee,
     pub(super) process: ProcessId,
     pub(super) node: NodeId,
-    /// Set while it stands at a system call that is not answered.
+    /// Set while the thread is stopped at an unanswered system call.
     pub(super) call: Option<Progress>,
     pub(super) wait: Wait,
     pub(super) pending: Vec<SignalInfo>,
     /// The signal that its last instruction has caused.
     pub(super) fault_signal: Option<Signal>,
-    /// The futex that tells others of its end.
+    /// The futex that is woken when the thread exits.
     pub(super) clear_at_exit: u64,
-    /// Whether it has ended. Linux keeps a process's first thread until all have, and so does the kernel.
+    /// Whether it has ended. Linux keeps a process's first thread until all have, and so does the
+    /// kernel.
     pub(super) has_exited: bool,
     pub(super) used: Nanos,
 }

@@ -1,7 +1,7 @@
 //! Sending signals, and the calls that wait for them.
 //!
-//! A signal is pending here, never in Linux. Linux keeps each thread's mask, since the return from a handler
-//! changes it without a stop.
+//! A signal is pending here, never in Linux. Linux keeps each thread's mask, since the return from
+//! a handler changes it without a stop.
 
 use nix::errno::Errno;
 use nix::libc;
@@ -85,7 +85,7 @@ impl Process {
         self.actions.get(&signal).copied().unwrap_or_default()
     }
 
-    /// Whether it has said that it will not wait for its children.
+    /// Whether the process has declared that it will not wait for its children.
     pub(super) fn reaps_by_itself(&self) -> bool {
         let action = self.action(libc::SIGCHLD);
         action.is_ignored() || has(action.flags, libc::SA_NOCLDWAIT)
@@ -143,7 +143,8 @@ impl Kernel {
         pending.fold(0, |set, info| set | bit(info.signal))
     }
 
-    /// Takes the first pending signal of the thread that is in `own`, or else of its process that is in `shared`.
+    /// Takes the first pending signal of the thread that is in `own`, or else of its process that
+    /// is in `shared`.
     pub(super) fn take_signal(
         &mut self,
         id: ThreadId,
@@ -265,7 +266,7 @@ impl Kernel {
         Ok(descriptor)
     }
 
-    /// What a `signalfd` gives next.
+    /// The next record of a `signalfd`.
     pub(in crate::kernel) fn read_signal(&mut self, call: Call, set: u64) -> Option<Vec<u8>> {
         self.take_signal(call.thread, set, set).map(SignalInfo::encode_for_file)
     }

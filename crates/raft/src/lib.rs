@@ -86,23 +86,19 @@
 //! which section numbers are quoted as §5.2 and so on; Ongaro's dissertation (2014), quoted as
 //! *dissertation 6.4*.
 
-mod change;
 mod configuration;
-mod election;
-mod io;
-mod list;
+mod leader_state;
 mod log;
 mod membership;
 mod message;
 mod outbox;
+mod pending_writes;
 mod progress;
+mod protocol;
 pub mod quorum;
 mod raft;
-mod read;
-mod replication;
 mod restored;
-mod snapshot;
-mod transfer;
+mod small_list;
 mod types;
 mod view;
 mod votes;
@@ -110,7 +106,6 @@ mod votes;
 pub use configuration::{
     Change, ChangeError, Configuration, MembershipChange, Snapshot, Transition,
 };
-pub use list::List;
 pub use log::Log;
 pub use membership::Membership;
 pub use message::{
@@ -119,5 +114,6 @@ pub use message::{
 pub use progress::{Inflight, Progress, ProgressState, Window};
 pub use raft::Raft;
 pub use restored::{InvalidState, Options, Restored};
+pub use small_list::List;
 pub use types::{HardState, IoId, LogIndex, NodeId, ReadId, Round, Term};
 pub use view::{ProtocolView, Role};

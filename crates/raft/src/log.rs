@@ -6,8 +6,8 @@
 
 use std::collections::VecDeque;
 
-use crate::list::List;
 use crate::message::EntryMeta;
+use crate::small_list::List;
 use crate::types::{LogIndex, Term};
 
 /// Entries `first_index()..=last_index()`, by term and size, and index and term of the entry

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::configuration::{ChangeError, MembershipChange, Snapshot};
-use crate::list::List;
+use crate::small_list::List;
 use crate::types::{HardState, IoId, LogIndex, NodeId, ReadId, Round, Term};
 
 /// Term and size of an entry. The driver keeps its payload.

@@ -8,8 +8,8 @@
 use std::collections::VecDeque;
 
 use crate::configuration::Snapshot;
-use crate::io::{Io, Need};
 use crate::message::{AppendOutcome, Body, Effect, EntryRange, Message, TimerKind};
+use crate::pending_writes::{Io, Need};
 use crate::types::{HardState, IoId, LogIndex};
 
 /// The effects that were not handed out yet. The common kinds have queues of their own: most of the

@@ -1,15 +1,14 @@
 //! The state machine: its state, its two methods `handle` and `poll`, and the order of its effects.
 
 use crate::configuration::{Configuration, Snapshot};
-use crate::io::{Io, Need};
+use crate::leader_state::Leadership;
 use crate::log::Log;
 use crate::membership::Membership;
 use crate::message::{Body, DropReason, Effect, EntryMeta, EntryRange, Event, Message, TimerKind};
 use crate::outbox::{Outbox, Write};
-use crate::progress::{Progress, Window};
-use crate::read::Reads;
+use crate::pending_writes::{Io, Need};
+use crate::progress::Window;
 use crate::restored::{InvalidState, Options, Restored};
-use crate::transfer::Transfer;
 use crate::types::{HardState, LogIndex, NodeId, Term};
 use crate::view::{ProtocolView, Role};
 use crate::votes::Votes;
@@ -58,17 +57,6 @@ pub(crate) enum RoleState {
     PreCandidate { votes: Votes },
     Candidate { votes: Votes },
     Leader(Box<Leadership>),
-}
-
-/// The state that only a leader has.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Leadership {
-    /// The other members, in ascending order.
-    pub(crate) progress: Vec<Progress>,
-    pub(crate) reads: Reads,
-    pub(crate) transfer: Transfer,
-    /// Payload bytes of the entries after the commit index.
-    pub(crate) uncommitted_bytes: u64,
 }
 
 /// Changes by a batch of events, gathered so that one write covers everything that the messages of
@@ -191,7 +179,32 @@ impl Raft {
     // Most callers read one or two fields: inlined, the others cost nothing.
     #[inline(always)]
     pub fn view(&self) -> ProtocolView<'_> {
-        ProtocolView::of(self)
+        let leadership = match &self.role {
+            RoleState::Leader(leadership) => Some(leadership),
+            _ => None,
+        };
+        ProtocolView {
+            id: self.id,
+            term: self.term,
+            vote: self.vote,
+            role: self.role(),
+            leader: self.leader(),
+            leader_silent: self.leader_silent,
+            log: &self.log,
+            membership: &self.membership,
+            configuration: self.membership.current(),
+            snapshot: &self.snapshot,
+            commit: self.commit,
+            abstains: self.abstains(),
+            applying: self.applying,
+            durable: self.io.hard_state(),
+            durable_index: self.io.index(),
+            progress: leadership.map_or(&[], |leadership| &leadership.progress),
+            transfer: leadership.and_then(|leadership| leadership.transfer.to()),
+            lease_forfeited: leadership
+                .is_some_and(|leadership| leadership.transfer.forfeits_lease()),
+            pending_reads: leadership.map_or(0, |leadership| leadership.reads.len()),
+        }
     }
 
     /// This member.

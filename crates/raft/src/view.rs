@@ -4,7 +4,6 @@ use crate::configuration::{Configuration, Snapshot};
 use crate::log::Log;
 use crate::membership::Membership;
 use crate::progress::Progress;
-use crate::raft::{Raft, RoleState};
 use crate::types::{HardState, LogIndex, NodeId, Term};
 
 /// The role of a member in its term.
@@ -20,8 +19,9 @@ pub enum Role {
     Leader,
 }
 
-/// A member's protocol state: for invariants and traces. A model checker's key is the [`Raft`]
-/// itself, which has more: votes received, writes under way, effects that wait.
+/// A member's protocol state: for invariants and traces. A model checker's key is the
+/// [`Raft`](crate::Raft) itself, which has more: votes received, writes under way, effects that
+/// wait.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ProtocolView<'a> {
     /// The member.
@@ -64,36 +64,4 @@ pub struct ProtocolView<'a> {
     pub lease_forfeited: bool,
     /// As a leader: reads that wait to be confirmed.
     pub pending_reads: usize,
-}
-
-impl<'a> ProtocolView<'a> {
-    #[inline(always)]
-    pub(crate) fn of(raft: &'a Raft) -> ProtocolView<'a> {
-        let leadership = match &raft.role {
-            RoleState::Leader(leadership) => Some(leadership),
-            _ => None,
-        };
-        ProtocolView {
-            id: raft.id,
-            term: raft.term,
-            vote: raft.vote,
-            role: raft.role(),
-            leader: raft.leader(),
-            leader_silent: raft.leader_silent,
-            log: &raft.log,
-            membership: &raft.membership,
-            configuration: raft.membership.current(),
-            snapshot: &raft.snapshot,
-            commit: raft.commit,
-            abstains: raft.abstains(),
-            applying: raft.applying,
-            durable: raft.io.hard_state(),
-            durable_index: raft.io.index(),
-            progress: leadership.map_or(&[], |leadership| &leadership.progress),
-            transfer: leadership.and_then(|leadership| leadership.transfer.to()),
-            lease_forfeited: leadership
-                .is_some_and(|leadership| leadership.transfer.forfeits_lease()),
-            pending_reads: leadership.map_or(0, |leadership| leadership.reads.len()),
-        }
-    }
 }

@@ -2,7 +2,7 @@
 //! the core promises.
 
 use super::disk::{Disk, Write, entries_in};
-use super::group::Group;
+use super::harness::Group;
 use super::narration;
 use quorate_raft::{
     AppendOutcome, Body, Effect, EntryRange, Event, IoId, Message, NodeId, Raft, Snapshot,

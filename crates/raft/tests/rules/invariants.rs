@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use super::group::Group;
+use super::harness::Group;
 use quorate_raft::{
     Configuration, EntryMeta, HardState, LogIndex, MembershipChange, NodeId, ReadId, Role, Term,
 };

@@ -1,6 +1,6 @@
 //! Reads under a lease, and the loyalty of followers on which leases rest (dissertation 6.4).
 
-use super::group::{ELECTION, Group, N1, N2, N3, from, is_heartbeat, to};
+use super::harness::{ELECTION, Group, N1, N2, N3, from, is_heartbeat, to};
 use quorate_raft::{Body, Event, LogIndex, Message, Options, ReadId, Round, Term, TimerKind};
 
 fn leases() -> Options {
@@ -119,7 +119,7 @@ fn a_follower_stays_loyal_in_a_later_term() {
         group.deliver(Message { from: N3, to: N2, term: Term(term), body });
         group.persist(N2);
         let answers = group.take_where(from(N2));
-        let answer = answers.first().and_then(super::group::vote_reply);
+        let answer = answers.first().and_then(super::harness::vote_reply);
         assert_eq!(answer, granted, "in term {term}: it ignores requests of a later term");
     }
     assert_eq!(group.view(N2).term, Term(5));

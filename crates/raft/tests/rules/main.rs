@@ -1,23 +1,23 @@
 //! Tests of a whole group.
 //!
-//! `group` is the harness of all of them, and leaves every choice to the test; `driver` keeps the
+//! `harness` runs the group in all of them, and leaves every choice to the test; `driver` keeps the
 //! contract of the crate's documentation. `scripts` plays the narrated scripts of `testdata/`,
-//! which are the readable specification of the protocol. `exploration` makes random walks.
+//! which are the readable specification of the protocol. `random_walks` draws random steps.
 //! `invariants` checks every step of both.
 //!
 //! The other tests are for what a script cannot show: `edge_cases` has tables, panics and broken
 //! contracts, `event_batches` batches of events in the middle of effects, `lease` drivers that are
 //! wrong about a lease, and `restore` states without a group.
 
-mod cases;
 mod disk;
 mod driver;
-mod exploration;
-mod group;
+mod edge_cases;
+mod event_batches;
+mod harness;
 mod invariants;
 mod lease;
 mod narration;
+mod random_walks;
 mod restore;
 mod scripts;
-mod together;
-mod walk;
+mod walk_steps;

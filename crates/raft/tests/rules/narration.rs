@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::disk::Write;
-use super::group::Group;
+use super::harness::Group;
 use quorate_raft::{
     AppendOutcome, Body, Configuration, EntryMeta, EntryRange, HardState, IoId, Log, LogIndex,
     MembershipChange, Message, NodeId, Progress, ProgressState, ReadId, Role, Round, Term,

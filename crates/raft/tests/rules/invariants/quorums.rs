@@ -1,7 +1,7 @@
 //! The invariants of several members: which of them could be elected, and by which voters.
 
 use super::Invariants;
-use crate::group::Group;
+use crate::harness::Group;
 use quorate_raft::{Configuration, EntryMeta, NodeId, Role, Term};
 
 /// A member as an election sees it.

@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use super::selection::link;
-use super::words::{Words, node, number};
+use super::command_parser::{Words, node, number};
+use super::message_selection::link;
 use crate::disk::Disk;
-use crate::group::{Group, Node};
+use crate::harness::{Group, Node};
 use crate::invariants::Invariants;
 use crate::narration::{Narration, Payload};
 use quorate_raft::{

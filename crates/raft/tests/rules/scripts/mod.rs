@@ -5,12 +5,12 @@
 //! writes down what happens now, to be reviewed as any other change. `testdata/README.md` has the
 //! commands.
 
+mod command_parser;
 mod commands;
+mod message_selection;
 mod network;
 mod script;
-mod selection;
-mod views;
-mod words;
+mod show_state;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,8 @@
 //! The commands for the network: which messages arrive, and which links work.
 
+use super::command_parser::Words;
 use super::commands::Run;
-use super::selection::{Selection, link};
-use super::words::Words;
+use super::message_selection::{Selection, link};
 use quorate_raft::{Message, NodeId};
 
 /// More deliveries than any script needs: a group that goes on for so long never comes to rest.

@@ -1,6 +1,6 @@
 //! The steps of a random walk, and the progress that a group has to make after it.
 
-use super::group::{DRIFT, ELECTION, Group};
+use super::harness::{DRIFT, ELECTION, Group};
 use super::invariants::{Invariants, Marks};
 use quorate_raft::{
     Body, Change, Event, MembershipChange, Message, NodeId, Options, ReadId, Role, Term, TimerKind,

@@ -5,48 +5,11 @@
 //! the leader gives up its lease when it sends the request, for the rest of its term: it does not
 //! know when the request arrives.
 
-use crate::io::Need;
+use crate::leader_state::UnderWay;
 use crate::message::Body;
+use crate::pending_writes::Need;
 use crate::raft::{Raft, RoleState};
 use crate::types::NodeId;
-
-/// A leader's transfer, if one is under way.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Transfer {
-    under_way: Option<UnderWay>,
-    /// The leader has asked a successor to stand in this term.
-    asked: bool,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct UnderWay {
-    to: NodeId,
-    /// The leader has asked the successor to stand.
-    asked: bool,
-    /// The leader has checked its quorum since the transfer began.
-    ticked: bool,
-}
-
-impl Transfer {
-    pub(crate) fn to(&self) -> Option<NodeId> {
-        self.under_way.as_ref().map(|under_way| under_way.to)
-    }
-
-    /// Whether the leader has no lease for the rest of its term.
-    pub(crate) fn forfeits_lease(&self) -> bool {
-        self.asked
-    }
-
-    /// An election timeout has passed: gives up a transfer that is older than that.
-    pub(crate) fn tick(&mut self) {
-        self.under_way.take_if(|under_way| std::mem::replace(&mut under_way.ticked, true));
-    }
-
-    /// The successor is no longer a voter.
-    pub(crate) fn abort(&mut self) {
-        self.under_way = None;
-    }
-}
 
 impl Raft {
     pub(crate) fn handle_transfer(&mut self, to: NodeId) {

@@ -1,10 +1,11 @@
 //! Log replication and commitment (§5.3, §5.4.2).
 
 use crate::configuration::MembershipChange;
-use crate::io::Need;
+use crate::leader_state::Leadership;
 use crate::message::{AppendOutcome, Body, DropReason, EntryMeta, TimerKind};
+use crate::pending_writes::Need;
 use crate::progress::Progress;
-use crate::raft::{Leadership, Raft, RoleState};
+use crate::raft::{Raft, RoleState};
 use crate::types::{LogIndex, NodeId, Term};
 
 impl Raft {

@@ -17,13 +17,12 @@
 //! part again.
 
 use crate::configuration::Configuration;
-use crate::io::Need;
+use crate::leader_state::{Leadership, Reads, Transfer};
 use crate::message::{AppendOutcome, Body, EntryMeta, TimerKind};
+use crate::pending_writes::Need;
 use crate::progress::Progress;
 use crate::quorum::VoteResult;
-use crate::raft::{Leadership, Raft, RoleState};
-use crate::read::Reads;
-use crate::transfer::Transfer;
+use crate::raft::{Raft, RoleState};
 use crate::types::{LogIndex, NodeId, Term};
 use crate::votes::Votes;
 

@@ -5,8 +5,8 @@
 //! commits it, which need not be the leader that entered it.
 
 use crate::configuration::{ChangeError, MembershipChange};
-use crate::io::Need;
 use crate::message::{Body, DropReason, EntryMeta};
+use crate::pending_writes::Need;
 use crate::progress::Progress;
 use crate::raft::{Raft, RoleState};
 use crate::types::NodeId;

@@ -1,8 +1,8 @@
 //! The commands that show the state of the group.
 
+use super::command_parser::Words;
 use super::commands::Run;
-use super::words::Words;
-use crate::group::Group;
+use crate::harness::Group;
 use crate::narration;
 use quorate_raft::{LogIndex, NodeId, Role};
 

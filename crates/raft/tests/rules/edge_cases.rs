@@ -2,7 +2,7 @@
 //! break their contract, and panics.
 
 use super::disk::Disk;
-use super::group::{Group, N1, N2, N3, N4, append, to, vote_reply};
+use super::harness::{Group, N1, N2, N3, N4, append, to, vote_reply};
 use quorate_raft::{
     AppendOutcome, Body, Change, Event, IoId, LogIndex, Options, Role, Term, Transition,
 };

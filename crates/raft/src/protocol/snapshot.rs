@@ -1,8 +1,8 @@
 //! Log compaction, and snapshots for followers that need entries which are compacted (§7).
 
 use crate::configuration::Snapshot;
-use crate::io::Need;
 use crate::message::{AppendOutcome, Body};
+use crate::pending_writes::Need;
 use crate::raft::{Raft, RoleState};
 use crate::types::{LogIndex, NodeId};
 

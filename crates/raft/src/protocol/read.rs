@@ -13,37 +13,11 @@
 //! *begins*, not when the answers arrive: an answer does not say when its sender received the
 //! heartbeat.
 
-use crate::io::Need;
+use crate::leader_state::{Leadership, Reads, Request};
 use crate::message::{Body, Effect};
-use crate::raft::{Leadership, Raft, RoleState};
-use crate::types::{LogIndex, NodeId, ReadId, Round};
-
-/// The reads that a leader is working on.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Reads {
-    /// The latest confirmation round that was begun. Rounds count within a term, from 1.
-    pub(crate) round: u64,
-    /// The latest round that a quorum has confirmed.
-    pub(crate) confirmed: u64,
-    /// Reads for the next round, which begins once an entry of this term is committed and no round
-    /// for earlier reads is under way.
-    waiting: Vec<Request>,
-    /// Reads that wait until a quorum confirms their round; rounds in ascending order.
-    confirming: Vec<(u64, LogIndex, Request)>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Request {
-    id: ReadId,
-    from: NodeId,
-}
-
-impl Reads {
-    /// Reads that are not answered yet.
-    pub(crate) fn len(&self) -> usize {
-        self.waiting.len() + self.confirming.len()
-    }
-}
+use crate::pending_writes::Need;
+use crate::raft::{Raft, RoleState};
+use crate::types::{NodeId, ReadId, Round};
 
 impl Raft {
     pub(crate) fn handle_read(&mut self, id: ReadId) {

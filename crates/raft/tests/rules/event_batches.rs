@@ -1,6 +1,6 @@
 //! Batches: a driver handles several events before it asks for effects.
 
-use super::group::{Group, N1, N2, N3, append, from, is_append};
+use super::harness::{Group, N1, N2, N3, append, from, is_append};
 use quorate_raft::{
     AppendOutcome, Body, Effect, EntryRange, Event, LogIndex, Message, Options, Role, Term,
 };

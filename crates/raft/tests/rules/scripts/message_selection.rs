@@ -1,6 +1,6 @@
 //! The selection of messages in a command.
 
-use super::words::{Words, node};
+use super::command_parser::{Words, node};
 use crate::narration::{KINDS, kind};
 use quorate_raft::{Message, NodeId};
 

@@ -1,0 +1,8 @@
+//! The rules of the protocol, as methods of [`Raft`](crate::Raft): one file for each subject.
+
+mod conf_change;
+mod election;
+mod leader_transfer;
+mod read;
+mod replication;
+mod snapshot;

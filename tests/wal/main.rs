@@ -1,18 +1,18 @@
 //! The log through its public interface: its format, its recovery, its refusals.
 
+mod bit_flips;
 mod crash;
 mod crash_points;
 mod damage;
-mod doubt;
-mod etcd;
-mod etcd_image;
+mod etcd_reader;
 mod failed_sync;
-mod flips;
 mod format;
 mod lifecycle;
+mod lost_entries;
 mod scrub;
 mod snapshots;
 mod start_over;
+mod written_by_etcd;
 
 use bytes::Bytes;
 use quorate_proto::raftpb::{Entry, HardState};

@@ -11,7 +11,7 @@
 )]
 
 mod overlay;
-mod shared;
+mod shared_mem_disk;
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -26,7 +26,7 @@ use rustix::fs::{FallocateFlags, FlockOperation};
 use rustix::io::Errno;
 
 pub use overlay::Overlay;
-pub use shared::SharedDisk;
+pub use shared_mem_disk::SharedDisk;
 
 /// The limits of the two caches of open files: for writing, and for reading.
 const OPEN_FILES: usize = 64;

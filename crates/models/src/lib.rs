@@ -20,14 +20,14 @@
 //! ```
 
 mod atomic;
+mod configurations;
 mod core;
-mod groups;
 mod interner;
 mod messages;
 mod parameter;
 mod registry;
 mod report;
-mod request;
+mod run_options;
 mod search;
 #[cfg(feature = "stateright")]
 mod with_stateright;
@@ -35,4 +35,4 @@ mod with_stateright;
 pub use parameter::{Bounds, Parameter, Sizes};
 pub use registry::{Error, ModelInfo, explore, registry, replay, run};
 pub use report::{Expectation, Outcome, PropertyReport, Replay, Report, Trail, Verdict};
-pub use request::{Planted, RunOptions};
+pub use run_options::{Planted, RunOptions};

@@ -7,7 +7,7 @@ use crate::core::messages::Core;
 use crate::core::rounds::Rounds;
 use crate::parameter::{Bounds, Parameter, Sizes};
 use crate::report::{Replay, Report};
-use crate::request::{Planted, Request, RunOptions};
+use crate::run_options::{Planted, Request, RunOptions};
 use crate::search::{self, Model};
 #[cfg(feature = "stateright")]
 use crate::with_stateright::{self, election};

@@ -18,16 +18,16 @@
     allow(dead_code, unused_imports)
 )]
 
+mod campaign;
 mod cluster;
-mod finding;
+mod early_exit;
+mod placeholders;
 mod plan;
 mod settings;
-mod subject;
-mod template;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod kernel;
-#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "elsewhere.rs")]
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod simulation;
 mod trace;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -18,23 +18,23 @@
 
 #[cfg(any(test, feature = "conformance"))]
 pub mod conformance;
-#[cfg(any(test, feature = "conformance"))]
-mod cut_off;
 mod error;
+#[cfg(any(test, feature = "conformance"))]
+mod failing_disk;
 mod mem;
 mod op;
 mod path;
-mod view;
+mod read_wrapper;
 
 use bytes::Bytes;
 
-#[cfg(any(test, feature = "conformance"))]
-pub use cut_off::CutOff;
 pub use error::DiskError;
+#[cfg(any(test, feature = "conformance"))]
+pub use failing_disk::CutOff;
 pub use mem::{DiskFailure, MemDisk, MemFile, PowerLoss, Struck, Unsynced};
 pub use op::DiskOp;
 pub use path::DiskPath;
-pub use view::DiskView;
+pub use read_wrapper::DiskView;
 
 /// The unit in which a disk writes: at a loss of power a sector has either its old or its new
 /// content. Disks with larger sectors also guarantee this for 512 bytes.

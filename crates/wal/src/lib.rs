@@ -10,7 +10,7 @@
 //! | `record`, `segment`, [`snap`] | the formats of records, seals, segments and snapshot files |
 //! | `writer`, `entry_range` | appending, and which entries the log holds |
 //! | `reader`, `scan` | reading a segment by frames, and by batches |
-//! | `recovery` | opening a log: replay, the decision table, repair |
+//! | `recovery`, `recovery_table`, `replay` | opening a log after a crash or damage |
 //! | `scrub`, [`inspect`], [`bit_flip`] | finding rot, listing records, locating a flipped bit |
 //!
 //! ```
@@ -35,24 +35,27 @@
 //! # Ok::<(), quorate_wal::WalError>(())
 //! ```
 
+pub mod bit_flip;
+mod deprecated;
+mod entry_range;
 mod error;
-mod extent;
-pub mod flip;
 pub mod inspect;
 mod reader;
 mod record;
 mod recovery;
+mod recovery_table;
 mod replay;
 mod scan;
 mod scrub;
 mod segment;
 pub mod snap;
-mod verdict;
 mod writer;
 
 /// The seam to durable storage, and the simulated disk.
 pub use quorate_vfs as disk;
 
+#[allow(deprecated, reason = "released names")]
+pub use deprecated::flip;
 pub use error::{Corruption, Damage, WalError};
 pub use recovery::{Contents, FlippedBit, Outlook, Recovered, TornTail};
 pub use scrub::{LogScrubber, Rot, RotKind};

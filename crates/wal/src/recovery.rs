@@ -4,8 +4,8 @@
 //! and [`repair`] makes all changes to the disk.
 
 mod flipped_bits;
+mod read_segments;
 mod repair;
-mod survey;
 
 use bytes::Bytes;
 use quorate_proto::raftpb::{ConfState, Entry, HardState};
@@ -17,7 +17,7 @@ use crate::replay::Replay;
 use crate::segment::SegmentName;
 use crate::snap::SnapshotId;
 use crate::writer::{Wal, WalOptions};
-use survey::{Ending, Survey};
+use read_segments::{Ending, Survey};
 
 /// A log as it was read, with the snapshots from which it can be [opened](Contents::open) and its
 /// [damage](Contents::damage). Reading has changed nothing on the disk, and nothing must change

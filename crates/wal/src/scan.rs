@@ -1,8 +1,8 @@
 //! Reads a segment batch by batch, up to where its frames end.
 //!
 //! Owns where batches begin and end, and whether a seal is that of its batch. The
-//! [replay](crate::replay) decides which records count, and the [recovery table](crate::verdict)
-//! what it means that the frames end.
+//! [replay](crate::replay) decides which records count, and the [recovery
+//! table](crate::recovery_table) what it means that the frames end.
 
 use std::ops::Range;
 

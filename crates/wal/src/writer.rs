@@ -12,8 +12,8 @@ use quorate_proto::raftpb::{Entry, HardState};
 use quorate_proto::walpb;
 
 use crate::disk::{Disk, DiskOp, DiskPath, ReadDisk, SECTOR_BYTES};
+use crate::entry_range::Extent;
 use crate::error::WalError;
-use crate::extent::Extent;
 use crate::record::seal::{self, Batch, Place, Statement};
 use crate::record::{self, Fields, RecordType};
 use crate::segment::{self, SegmentName};

@@ -3,9 +3,9 @@
 
 use quorate_spec::atomic::{ALWAYS, Atomic, Mistake, Packed, State, Step};
 
-use crate::groups::Groups;
+use crate::configurations::Groups;
 use crate::parameter::Parameter;
-use crate::request::Request;
+use crate::run_options::Request;
 use crate::search::Model;
 
 /// The model of this request.

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::report::{Outcome, Verdict};
-use crate::request::RunOptions;
+use crate::run_options::RunOptions;
 use crate::{registry, run};
 
 fn options(sizes: &[(Parameter, u8)]) -> RunOptions {

@@ -10,8 +10,8 @@ use quorate_raft::{
 
 use quorate_spec::atomic::{Group, Servers};
 
-use super::entries::{CHANGE_BYTES, Entries};
-use crate::groups::{Groups, Roster};
+use super::packed_log::{CHANGE_BYTES, Entries};
+use crate::configurations::{Groups, Roster};
 
 /// A member between two events.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

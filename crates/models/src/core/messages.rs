@@ -12,13 +12,13 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use quorate_raft::Options;
 
-use super::facts::{self, Facts, History};
+use super::intern_tables::{Address, Event, Tables};
 use super::member::LocalEvent;
-use super::tables::{Address, Event, Tables};
+use super::properties::{self, Facts, History};
 use super::{MOST_MEMBERS, Scenario, describe};
-use crate::groups::Groups;
+use crate::configurations::Groups;
 use crate::parameter::Parameter;
-use crate::request::Request;
+use crate::run_options::Request;
 use crate::search::Model;
 
 /// Walks clear the tables once they hold this many sets of messages, a few hundred megabytes.
@@ -191,7 +191,7 @@ impl Model for Core {
 
     fn violations(&self, state: &State) -> u32 {
         let tables = self.tables();
-        facts::violations(
+        properties::violations(
             &self.scenario.always,
             &self.facts(&tables, state),
             tables.histories.get(state.history),
@@ -207,7 +207,7 @@ impl Model for Core {
         let at = usize::from(step.member);
         let facts = |state: &State| &tables.facts[state.members[at] as usize];
         let crashes = step.event == Event::Local(LocalEvent::Crash);
-        facts::mark(facts(before), facts(after), crashes)
+        properties::mark(facts(before), facts(after), crashes)
     }
 
     fn preface(&self) -> String {

@@ -5,24 +5,24 @@
 //! ever sent, in any order. In [`rounds`], an election is one step, and so is an exchange between a
 //! leader and one follower.
 
-mod entries;
-mod facts;
+mod describe_messages;
+mod intern_tables;
 mod member;
 pub(crate) mod messages;
-mod narrate;
+mod packed_log;
+mod properties;
 pub(crate) mod rounds;
-mod tables;
 #[cfg(test)]
 mod tests;
 
 use quorate_raft::{NodeId, Options};
 use quorate_spec::atomic::Servers;
 
-use crate::groups::Groups;
+use crate::configurations::Groups;
 use crate::parameter::Parameter;
-use crate::request::Request;
-use facts::{Always, Budget, Facts};
+use crate::run_options::Request;
 use member::{Envelope, Environment, Member};
+use properties::{Always, Budget, Facts};
 
 /// The maximum number of members that a state holds.
 const MOST_MEMBERS: usize = 5;
@@ -61,7 +61,7 @@ impl Scenario {
                 has_slow_disks: may_be_slow && budget.crashes > 0,
                 options,
             },
-            always: facts::always(&budget),
+            always: properties::always(&budget),
         }
     }
 
@@ -89,7 +89,7 @@ impl Scenario {
     }
 
     fn marks(&self) -> Vec<(&'static str, bool)> {
-        facts::marks(&self.budget, &self.environment.groups)
+        properties::marks(&self.budget, &self.environment.groups)
     }
 
     fn preface(&self) -> String {

@@ -14,15 +14,15 @@ use quorate_raft::{
 };
 use quorate_spec::atomic::Servers;
 
-use super::entries::Entries;
-use super::facts::{self, Facts, History};
+use super::intern_tables::place;
 use super::member::{Envelope, Environment, LocalEvent, Member};
-use super::tables::place;
+use super::packed_log::Entries;
+use super::properties::{self, Facts, History};
 use super::{MOST_MEMBERS, Scenario, describe};
-use crate::groups::Groups;
+use crate::configurations::Groups;
 use crate::interner::{FoldMap, Interner};
 use crate::parameter::Parameter;
-use crate::request::Request;
+use crate::run_options::Request;
 use crate::search::Model;
 
 /// A group of the shipped core.
@@ -447,7 +447,7 @@ impl Model for Rounds {
 
     fn violations(&self, state: &State) -> u32 {
         let tables = self.tables();
-        facts::violations(
+        properties::violations(
             &self.scenario.always,
             &self.facts(&tables, state),
             tables.histories.get(state.history),
@@ -463,7 +463,7 @@ impl Model for Rounds {
         let (is, was) = (self.facts(&tables, after), self.facts(&tables, before));
         let crashes = matches!(step, Step::Local { event: LocalEvent::Crash, .. });
         let pairs = was.into_iter().zip(is);
-        pairs.fold(0, |all, (was, is)| all | facts::mark(was, is, crashes))
+        pairs.fold(0, |all, (was, is)| all | properties::mark(was, is, crashes))
     }
 
     fn preface(&self) -> String {

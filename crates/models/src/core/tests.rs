@@ -6,8 +6,8 @@ use rand_chacha::ChaCha8Rng;
 use super::rounds::Rounds;
 use crate::parameter::Parameter;
 use crate::report::{Expectation, Outcome, Verdict};
-use crate::request::{Request, RunOptions};
 use crate::run;
+use crate::run_options::{Request, RunOptions};
 
 fn options(sizes: &[(Parameter, u8)]) -> RunOptions {
     RunOptions { sizes: sizes.iter().copied().collect(), ..RunOptions::default() }

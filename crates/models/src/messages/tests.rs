@@ -3,7 +3,7 @@
 use super::*;
 use crate::interner::Interner;
 use crate::report::{Outcome, Verdict};
-use crate::request::RunOptions;
+use crate::run_options::RunOptions;
 use crate::{registry, run, search};
 
 fn options(sizes: &[(Parameter, u8)]) -> RunOptions {

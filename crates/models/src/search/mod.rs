@@ -6,14 +6,14 @@
 //! servers, and it has no random walks that keep their first discovery. Tests compare the numbers
 //! of states that both searches find.
 
-mod breadth;
-mod walk;
+mod breadth_first;
+mod random_walk;
 
 use std::fmt::Debug;
 use std::hash::Hash;
 
 use crate::report::{Expectation, PropertyReport, Replay, Report, Trail, Verdict};
-use crate::request::{Request, RunOptions};
+use crate::run_options::{Request, RunOptions};
 
 /// A model for these searches. The Explorer hands it from thread to thread.
 pub(crate) trait Model: Sized + Send + Sync + 'static {
@@ -70,8 +70,8 @@ pub(crate) trait Model: Sized + Send + Sync + 'static {
 /// limit of `options` ends it.
 pub(crate) fn run<M: Model>(request: &Request, model: M, options: &RunOptions) -> Report {
     match options.walk {
-        Some(seed) => walk::run(request, model, seed, options),
-        None => breadth::run(request, &model, options),
+        Some(seed) => random_walk::run(request, model, seed, options),
+        None => breadth_first::run(request, &model, options),
     }
 }
 

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
 use crate::report::{Expectation, PropertyReport, Replay, Report, Trail, Verdict};
-use crate::request::{Request, RunOptions};
+use crate::run_options::{Request, RunOptions};
 
 /// A model that can describe its steps in sentences.
 pub(crate) trait Narrate: Model {

@@ -5,7 +5,7 @@ use stateright::{Checker, Model as _};
 use super::explorer::Explored;
 use crate::core::messages::Core;
 use crate::parameter::Parameter;
-use crate::request::{Request, RunOptions};
+use crate::run_options::{Request, RunOptions};
 use crate::search::{self, Model};
 use crate::{atomic, messages};
 

@@ -1,9 +1,9 @@
 //! The cluster file: which programs run, and what may happen to them. `docs/testing/any-program.md`
 //! describes it.
 
-mod check;
-mod draw;
 mod file;
+mod generate_plan;
+mod validate;
 
 use std::path::{Path, PathBuf};
 

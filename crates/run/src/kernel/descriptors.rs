@@ -10,12 +10,12 @@ use quorate_engine::NodeId;
 use syscalls::Sysno;
 
 use super::Kernel;
-use super::call::{Answer, Call, NoResult, fail, has, require};
 use super::epoll::{Epoll, Watcher};
 use super::fs::{LockOwner, OpenInode};
 use super::jobs::Output;
 use super::net::Socket;
 use super::process::{ProcessId, ThreadId};
+use super::syscall_result::{Answer, Call, NoResult, fail, has, require};
 use super::timers::TimerId;
 
 /// The flags that stay with an open file.

@@ -6,10 +6,10 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::Kernel;
-use super::call::{Answer, Call, fail, require};
 use super::descriptors::{FileId, FileKind};
 use super::poll::{ALWAYS_TOLD, with_synonyms};
 use super::scheduler::WaitKey;
+use super::syscall_result::{Answer, Call, fail, require};
 
 /// An `epoll_event` is packed.
 const EVENT_BYTES: usize = 12;

@@ -4,9 +4,9 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::Kernel;
-use super::call::{Answer, Call, fail, has, require, unsupported};
 use super::process::{ProcessId, ThreadId};
 use super::scheduler::{OnSignal, WaitKey};
+use super::syscall_result::{Answer, Call, fail, has, require, unsupported};
 use super::time::{ClockKind, read_timespec};
 
 /// A waiter's `done` value once it is woken. Until then the value is its bit set, which is never

@@ -4,8 +4,8 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::Kernel;
-use super::call::{Answer, Call, fail, require};
 use super::descriptors::{FileId, FileKind};
+use super::syscall_result::{Answer, Call, fail, require};
 use crate::tracee::Memory;
 
 const MAX_PARTS: u64 = 1024;

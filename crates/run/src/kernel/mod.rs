@@ -5,13 +5,13 @@
 //! function of the [`Config`], the programs, and what the caller does between two calls of
 //! [`Kernel::run_until`].
 
-mod call;
 mod config;
 mod descriptors;
 mod epoll;
 mod faults;
 mod fs;
 mod futex;
+mod id_map;
 mod io;
 mod jobs;
 mod machine;
@@ -20,9 +20,9 @@ mod notice;
 mod poll;
 mod process;
 mod scheduler;
+mod syscall_result;
 mod syscalls;
-mod system;
-mod table;
+mod system_info;
 mod time;
 mod timers;
 
@@ -33,13 +33,13 @@ use quorate_engine::{EventQueue, NodeId, TraceHash, WorldTime};
 pub(crate) use self::config::{Config, MachineConfig};
 use self::descriptors::{FileId, OpenFile};
 use self::faults::ActiveFault;
+use self::id_map::Table;
 use self::jobs::Job;
 pub(crate) use self::jobs::{ExitStatus, JobId};
 use self::machine::Machine;
 pub(crate) use self::notice::{Notice, OutputStream, Refusal};
 use self::process::{Process, ProcessId, Thread, ThreadId};
 use self::scheduler::Scheduler;
-use self::table::Table;
 use self::timers::{Timer, TimerId};
 use crate::settings::Moment;
 use crate::trace::Trace;

@@ -4,9 +4,9 @@ use nix::errno::Errno;
 use nix::libc::{self, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLPRI};
 
 use super::Kernel;
-use super::call::{Answer, Call, require};
 use super::descriptors::{FileId, FileKind};
 use super::scheduler::{OnSignal, WaitKey};
+use super::syscall_result::{Answer, Call, require};
 use super::time::{nanoseconds, time_fields};
 
 /// The events that are reported even if they were not requested.

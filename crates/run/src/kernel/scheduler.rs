@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 use nix::errno::Errno;
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
-use super::call::{Answer, Call, NoResult};
 use super::descriptors::FileId;
 use super::process::{ProcessId, ThreadId};
+use super::syscall_result::{Answer, Call, NoResult};
 use super::time::Deadline;
 use super::{Event, ExitStatus, Kernel, Notice, Refusal};
 use crate::tracee::{MAX_CLOCK_READS, Stop, Stuck};

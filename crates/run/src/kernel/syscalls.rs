@@ -6,11 +6,11 @@ use rustix::process::{getgid, getuid};
 use syscalls::Sysno;
 
 use super::Kernel;
-use super::call::{Answer, Call, NoResult, fail, unsupported};
 use super::fs::Attribute;
 use super::io::{Buffers, explicit};
 use super::poll::milliseconds;
 use super::process::Recipient;
+use super::syscall_result::{Answer, Call, NoResult, fail, unsupported};
 use super::time::read_timespec;
 
 /// The working directory, in the place of a descriptor.

@@ -5,10 +5,10 @@ use nix::libc;
 use quorate_engine::{LocalTime, Nanos, WorldTime};
 
 use super::Kernel;
-use super::call::{Answer, Call, fail, has};
 use super::machine::Machine;
 use super::process::ProcessId;
 use super::scheduler::OnSignal;
+use super::syscall_result::{Answer, Call, fail, has};
 use crate::tracee::Memory;
 
 pub(super) const SECOND: u64 = 1_000_000_000;

@@ -4,9 +4,9 @@ use nix::errno::Errno;
 use nix::libc;
 use quorate_engine::NodeId;
 
-use super::call::{Answer, Call, fail, has};
 use super::descriptors::{FileId, FileKind};
 use super::process::{ProcessId, Recipient, SignalInfo, ThreadId};
+use super::syscall_result::{Answer, Call, fail, has};
 use super::time::{ClockKind, Deadline, SECOND, nanoseconds, time_fields};
 use super::{Event, Kernel};
 

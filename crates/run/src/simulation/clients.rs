@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use super::jobs::Role;
 use super::{Due, Phase, Simulation, Step};
-use crate::finding::{Finding, LastLines, QUOTED_CHARACTERS};
+use crate::early_exit::{Finding, LastLines, QUOTED_CHARACTERS};
 use crate::kernel::{ExitStatus, JobId};
 use crate::plan::{Plan, Protocol};
 

@@ -8,10 +8,10 @@ use quorate_engine::trace::{Kind, Output};
 
 use super::{Phase, Simulation, Step};
 use crate::TEMPORARY_FOLDERS;
-use crate::finding::{Finding, LastLines};
+use crate::early_exit::{Finding, LastLines};
 use crate::kernel::{ExitStatus, JobId, OutputStream};
+use crate::placeholders::{Machine, Values};
 use crate::plan::Plan;
-use crate::template::{Machine, Values};
 use crate::tracee::Program;
 
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.

@@ -26,7 +26,7 @@ use self::history::HistoryLines;
 use self::jobs::{Job, Role};
 use self::nodes::Node;
 use self::workload::Workload;
-use crate::finding::Finding;
+use crate::early_exit::Finding;
 use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
 use crate::plan::Plan;
 

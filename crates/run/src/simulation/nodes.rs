@@ -7,7 +7,7 @@ use regex_lite::Regex;
 use super::actions::StepId;
 use super::jobs::{Job, Role};
 use super::{Due, Phase, Simulation, Step};
-use crate::finding::Finding;
+use crate::early_exit::Finding;
 use crate::kernel::{ExitStatus, JobId};
 use crate::plan::NodePlan;
 use crate::settings::FileSystem;

@@ -11,7 +11,7 @@
 
 mod bad_input;
 mod linux;
-mod mistakes;
+mod planted_mistakes;
 mod probes;
 mod procedures;
 mod store;
@@ -37,7 +37,7 @@ fn main() {
             let forbidden = quorate_run::check_machine().err();
             forbidden.iter().for_each(|reason| eprintln!("these tests did not run: {reason}"));
             let tests = [
-                mistakes::tests(),
+                planted_mistakes::tests(),
                 linux::tests(),
                 procedures::tests(),
                 transactions::tests(),

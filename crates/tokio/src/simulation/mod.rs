@@ -21,8 +21,8 @@
 //! past it.
 
 mod client;
+mod detect_real_io;
 pub(crate) mod disks;
-mod escapes;
 mod faults;
 
 use std::collections::BTreeSet;
@@ -42,8 +42,8 @@ use quorate_engine::history::Model;
 use quorate_engine::{Nanos, NoiseSeed, Seed, WorldTime, fuzz, panics};
 
 pub use self::client::Client;
+use self::detect_real_io::Escapes;
 use self::disks::{Disks, lock};
-use self::escapes::Escapes;
 use self::faults::Machines;
 pub use quorate_engine::fuzz::FaultKind;
 /// The code of the clients, and the model that judges their history.
@@ -177,7 +177,7 @@ impl Simulation {
 
     fn warn_without_files(&self) {
         if !self.faults.diskless && !self.has_files.load(Relaxed) {
-            self.warn(escapes::NO_FILES);
+            self.warn(detect_real_io::NO_FILES);
         }
     }
 

@@ -3,9 +3,9 @@
 //! Owns the disk's cached and durable contents. The caller decides what a loss of power spares, and
 //! when something fails.
 
+mod directories;
 mod faults;
 mod file;
-mod names;
 #[cfg(test)]
 mod tests;
 
@@ -14,9 +14,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use self::directories::{FileId, NameChange, Names};
 use self::faults::{Faults, io_error};
 pub use self::file::MemFile;
-use self::names::{FileId, NameChange, Names};
 use super::{Disk, DiskError, DiskPath, ReadDisk, SECTOR_BYTES};
 
 pub use self::faults::{DiskFailure, Struck};

@@ -3,17 +3,17 @@
 //!
 //! Owns the search for such bits. A member with peers gets the lost entries from them, which is
 //! certain. A single member has only the corrected bytes, which are wrong with the small
-//! probability that the module [`flip`] states.
+//! probability that the module [`bit_flip`] states.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 
+use crate::bit_flip;
 use crate::disk::{DiskPath, DiskView, ReadDisk};
 use crate::error::{Damage, WalError};
-use crate::flip;
 use crate::record::seal::{self, Batch, Place};
-use crate::recovery::survey::{self, Survey};
+use crate::recovery::read_segments::{self, Survey};
 use crate::recovery::{Contents, FlippedBit};
 use crate::segment::SegmentName;
 use crate::writer::Wal;
@@ -45,7 +45,7 @@ impl Wal {
 
 /// Reads a log whose first header is damaged in a single bit. `None` if it is damaged in more.
 pub(super) fn read_past_header(disk: &dyn ReadDisk, dir: &DiskPath) -> Option<Contents> {
-    let first = survey::names(disk, dir).ok()?.first()?.path(dir);
+    let first = read_segments::names(disk, dir).ok()?.first()?.path(dir);
     let bit = flipped_in_batch(&first, 0..LONGEST_HEADER_BYTES, disk)?;
     let seen = Corrected { disk, flipped: std::slice::from_ref(&bit) };
     let mut contents = Survey::of(&seen, dir).ok()?.finish().ok()?;
@@ -73,7 +73,7 @@ fn flipped_in_batch(
     }
     let batch = &bytes[found.start as usize..found.at as usize];
     let read = Batch::of(Place { sequence, offset: found.start }, batch);
-    let (byte, mask) = flip::find(batch.len(), read.checksum ^ found.seal.checksum)?;
+    let (byte, mask) = bit_flip::find(batch.len(), read.checksum ^ found.seal.checksum)?;
     Some(FlippedBit { segment, offset: found.start + byte as u64, was: batch[byte] ^ mask })
 }
 

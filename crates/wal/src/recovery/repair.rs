@@ -8,10 +8,10 @@ use quorate_proto::raftpb::Entry;
 use quorate_proto::walpb;
 
 use crate::disk::{Disk, DiskError, DiskOp, DiskPath};
+use crate::entry_range::Extent;
 use crate::error::WalError;
-use crate::extent::Extent;
 use crate::record::seal::{Batch, Statement};
-use crate::recovery::survey::Ending;
+use crate::recovery::read_segments::Ending;
 use crate::recovery::{Contents, Kept, Recovered, Remainder, Side, SnapshotId, TornTail};
 use crate::segment::{self, SegmentName};
 use crate::writer::{Wal, WalOptions};

@@ -23,7 +23,7 @@ use stateright::{Model, Property};
 use super::search;
 use crate::parameter::Parameter;
 use crate::report::{Replay, Report};
-use crate::request::{Request, RunOptions};
+use crate::run_options::{Request, RunOptions};
 use state::{FIRST_TERM, LogShape, Message, MessageKind, ServerId, State, Term};
 
 /// Searches the model's space.

@@ -11,8 +11,8 @@ use quorate_vfs::{MemFile, SECTOR_BYTES};
 
 use super::inode::{InodeKind, InodeRef};
 use crate::DATA_DIRECTORY;
-use crate::kernel::call::{Answer, Call, fail};
 use crate::kernel::scheduler::OnSignal;
+use crate::kernel::syscall_result::{Answer, Call, fail};
 use crate::kernel::time::Deadline;
 use crate::kernel::{Kernel, Moment};
 use crate::settings::FileSystem;

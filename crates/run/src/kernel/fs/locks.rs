@@ -6,10 +6,10 @@ use nix::errno::Errno;
 use nix::libc;
 
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call, fail};
 use crate::kernel::descriptors::{FileId, FileKind};
 use crate::kernel::process::ProcessId;
 use crate::kernel::scheduler::{OnSignal, WaitKey};
+use crate::kernel::syscall_result::{Answer, Call, fail};
 
 #[derive(Clone, Debug)]
 pub(in crate::kernel) struct Lock {

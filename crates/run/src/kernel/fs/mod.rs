@@ -2,20 +2,20 @@
 //! and sees the rest of the host's files without being able to change them.
 
 mod contents;
-mod data;
+mod dir_entries;
 mod durability;
 mod inode;
 mod locks;
-mod mapping;
-mod names;
+mod mmap;
 mod open;
 mod paths;
-mod status;
-mod synthetic;
+mod pseudo_files;
+mod read_write;
+mod stat;
 mod tree;
 
 pub(super) use self::inode::{Device, OpenInode};
 pub(super) use self::locks::{Lock, LockOwner};
 pub(super) use self::paths::{Follow, Target};
-pub(super) use self::status::Attribute;
+pub(super) use self::stat::Attribute;
 pub(super) use self::tree::Tree;

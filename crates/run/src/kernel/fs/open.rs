@@ -13,8 +13,8 @@ use super::contents::Contents;
 use super::inode::{Inode, InodeKind, OpenInode};
 use super::paths::{Follow, HostPath, Target, errno_of};
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call, NoResult, fail, has, require, unsupported};
 use crate::kernel::descriptors::FileKind;
+use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, has, require, unsupported};
 
 /// The bit that `O_TMPFILE` has beside `O_DIRECTORY`.
 const UNNAMED: i32 = libc::O_TMPFILE & !libc::O_DIRECTORY;

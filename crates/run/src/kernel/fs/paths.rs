@@ -10,8 +10,8 @@ use nix::libc;
 use super::inode::{InodeKind, InodeRef};
 use super::tree::Tree;
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call, NoResult, fail, has, require};
 use crate::kernel::descriptors::{FileId, FileKind};
+use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, has, require};
 
 const MAX_LINKS: u32 = 40;
 

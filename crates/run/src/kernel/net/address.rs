@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use nix::errno::Errno;
 use nix::libc;
 
-use crate::kernel::call::{Answer, fail, require};
+use crate::kernel::syscall_result::{Answer, fail, require};
 use crate::tracee::Memory;
 
 const MAX_ADDRESS_BYTES: u32 = 128;

@@ -8,10 +8,10 @@ use quorate_engine::NodeId;
 
 use super::address::{Address, write_sized};
 use super::socket::{Protocol, State};
-use crate::kernel::call::{Answer, Call, fail, require};
 use crate::kernel::descriptors::FileId;
 use crate::kernel::fs::{Follow, Target};
 use crate::kernel::scheduler::{OnSignal, WaitKey};
+use crate::kernel::syscall_result::{Answer, Call, fail, require};
 use crate::kernel::{Kernel, Notice};
 
 /// The range of ephemeral ports.

@@ -9,9 +9,9 @@ use super::address::Address;
 use super::links::describe;
 use super::socket::Protocol;
 use super::stream::Received;
-use crate::kernel::call::{Answer, Call, fail, has, require};
 use crate::kernel::descriptors::FileId;
 use crate::kernel::io::Buffers;
+use crate::kernel::syscall_result::{Answer, Call, fail, has, require};
 use crate::kernel::{Kernel, Moment};
 
 const MAX_UDP_BYTES: usize = 65_507;

@@ -10,8 +10,8 @@ use super::address::Address;
 use super::socket::{Protocol, Socket, State};
 use super::tcp::BUFFER_BYTES;
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call, fail, require};
 use crate::kernel::descriptors::FileId;
+use crate::kernel::syscall_result::{Answer, Call, fail, require};
 use crate::kernel::time::nanoseconds;
 
 const MAX_OPTION_BYTES: u32 = 1024;

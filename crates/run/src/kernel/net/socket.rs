@@ -9,8 +9,8 @@ use quorate_engine::NodeId;
 use super::address::Address;
 use super::tcp::Flow;
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call, fail, require};
 use crate::kernel::descriptors::{FileId, FileKind};
+use crate::kernel::syscall_result::{Answer, Call, fail, require};
 
 /// The events to signal when a connection ends.
 pub(super) const ALL_EVENTS: i32 = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLHUP | EPOLLERR;

@@ -6,10 +6,10 @@ use nix::libc;
 use super::address::Address;
 use super::socket::{Protocol, Socket, State};
 use super::tcp::BUFFER_BYTES;
-use crate::kernel::call::{Answer, Call, NoResult, fail, has, require, unsupported};
 use crate::kernel::descriptors::FileId;
 use crate::kernel::io::Buffers;
 use crate::kernel::process::{Recipient, SignalInfo};
+use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, has, require, unsupported};
 use crate::kernel::{Kernel, Moment};
 
 pub(in crate::kernel) const PIPE_BYTES: usize = 64 << 10;

@@ -5,8 +5,8 @@ use nix::libc;
 use syscalls::Sysno;
 
 use super::{Process, ProcessId, Recipient, SignalInfo, Thread, ThreadId};
-use crate::kernel::call::{Answer, Call, NoResult, fail, has, require};
 use crate::kernel::scheduler::{OnSignal, WaitKey};
+use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, has, require};
 use crate::kernel::{ExitStatus, Kernel};
 
 impl Kernel {

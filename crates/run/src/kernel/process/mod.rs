@@ -1,7 +1,7 @@
 //! Processes and threads, with ids of the simulation.
 
-mod delivery;
 mod exit;
+mod signal_delivery;
 mod signals;
 mod spawn;
 
@@ -13,9 +13,9 @@ use quorate_engine::{Nanos, NodeId};
 use syscalls::Sysno;
 
 pub(super) use self::signals::{Recipient, SignalAction, SignalInfo};
-use super::call::{Answer, Call, linux_answer};
 use super::descriptors::FileId;
 use super::scheduler::{Progress, Wait};
+use super::syscall_result::{Answer, Call, linux_answer};
 use super::timers::TimerId;
 use super::{ExitStatus, JobId, Kernel};
 use crate::tracee::Tracee;

@@ -7,9 +7,9 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::{Process, ProcessId, ThreadId};
-use crate::kernel::call::{Answer, Call, NoResult, fail, has, require};
 use crate::kernel::descriptors::{FileKind, OpenFile};
 use crate::kernel::scheduler::OnSignal;
+use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, has, require};
 use crate::kernel::time::read_timespec;
 use crate::kernel::{ExitStatus, Kernel};
 

@@ -6,9 +6,9 @@ use syscalls::Sysno;
 
 use super::{Process, ProcessId, ThreadId};
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call, NoResult, fail, has, linux_answer, unsupported};
 use crate::kernel::fs::{Follow, Target};
 use crate::kernel::scheduler::{OnSignal, WaitKey};
+use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, has, linux_answer, unsupported};
 use crate::tracee::Stop;
 
 /// The flags that the kernel carries out itself, since they concern ids and waiting.

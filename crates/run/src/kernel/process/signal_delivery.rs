@@ -10,8 +10,8 @@ use syscalls::Sysno;
 
 use super::ThreadId;
 use super::signals::{SignalInfo, bit};
-use crate::kernel::call::has;
 use crate::kernel::scheduler::OnSignal;
+use crate::kernel::syscall_result::has;
 use crate::kernel::{ExitStatus, Kernel};
 use crate::tracee::Stop;
 

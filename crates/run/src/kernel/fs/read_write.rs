@@ -9,9 +9,9 @@ use quorate_vfs::SECTOR_BYTES;
 use super::durability::Space;
 use super::inode::{Device, InodeKind, InodeRef, OpenInode};
 use super::paths::{Follow, Target};
-use crate::kernel::call::{Answer, Call, NoResult, fail, require};
 use crate::kernel::descriptors::{FileId, FileKind};
 use crate::kernel::io::Buffers;
+use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, require};
 use crate::kernel::{Kernel, Moment};
 use crate::trace::shown_path;
 

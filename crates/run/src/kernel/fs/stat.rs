@@ -11,8 +11,8 @@ use rustix::process::{getgid, getuid};
 use super::inode::InodeKind;
 use super::paths::{Follow, Target, errno_of};
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call, fail, has, require};
 use crate::kernel::descriptors::FileKind;
+use crate::kernel::syscall_result::{Answer, Call, fail, has, require};
 use crate::kernel::time::{nanoseconds, time_fields};
 
 /// The devices that `stat` names for simulated files.

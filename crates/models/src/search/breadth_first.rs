@@ -5,7 +5,7 @@ use std::hash::Hash;
 use super::{Found, Model, bits, is_stopped};
 use crate::interner::Interner;
 use crate::report::{Report, Trail};
-use crate::request::{Request, RunOptions};
+use crate::run_options::{Request, RunOptions};
 
 pub(super) fn run<M: Model>(request: &Request, model: &M, options: &RunOptions) -> Report {
     let initial = model.initial();

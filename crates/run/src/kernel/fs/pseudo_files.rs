@@ -10,9 +10,9 @@ use super::contents::Contents;
 use super::inode::{Device, Inode, InodeKind};
 use super::paths::{Entry, Follow, HostPath, Target};
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call};
 use crate::kernel::descriptors::FileKind;
-use crate::kernel::system::{KERNEL_RELEASE, MEMORY_BYTES, TICK};
+use crate::kernel::syscall_result::{Answer, Call};
+use crate::kernel::system_info::{KERNEL_RELEASE, MEMORY_BYTES, TICK};
 use crate::kernel::time::SECOND;
 
 /// The memory use that `/proc` reports for every process.

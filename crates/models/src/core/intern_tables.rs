@@ -2,9 +2,9 @@
 
 use quorate_raft::NodeId;
 
-use super::facts::{Facts, History};
 use super::member::{Envelope, Environment, LocalEvent, Member};
-use crate::groups::Groups;
+use super::properties::{Facts, History};
+use crate::configurations::Groups;
 use crate::interner::{FoldMap, Interner};
 
 /// An event at a member.

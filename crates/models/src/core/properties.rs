@@ -4,10 +4,10 @@
 use quorate_raft::Role;
 
 use super::MOST_MEMBERS;
-use super::entries::Entries;
+use super::intern_tables::place;
 use super::member::{LocalEvent, Member, group_of};
-use super::tables::place;
-use crate::groups::{Groups, Roster};
+use super::packed_log::Entries;
+use crate::configurations::{Groups, Roster};
 
 /// The last term that [`History`] can store.
 const LAST_TERM: usize = 15;

@@ -4,9 +4,9 @@ use nix::libc;
 
 use super::address::{Address, write_sized};
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call, unsupported};
 use crate::kernel::descriptors::FileId;
 use crate::kernel::io::Buffers;
+use crate::kernel::syscall_result::{Answer, Call, unsupported};
 
 /// Offsets in a `msghdr`, and in an `mmsghdr` that begins with one.
 const NAME_LEN: u64 = 8;

@@ -13,7 +13,7 @@ use super::durability::Space;
 use super::inode::{InodeKind, InodeRef};
 use super::paths::{Entry, Follow, Target, errno_of};
 use super::tree::Edit;
-use crate::kernel::call::{Answer, Call, fail, has, require};
+use crate::kernel::syscall_result::{Answer, Call, fail, has, require};
 use crate::kernel::{Kernel, Moment};
 use crate::trace::shown_path;
 

@@ -7,7 +7,7 @@ use syscalls::Sysno;
 use super::inode::{Device, InodeKind};
 use super::paths::errno_of;
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call, fail, has, require};
+use crate::kernel::syscall_result::{Answer, Call, fail, has, require};
 use crate::tracee::SharedPages;
 
 /// In a memory map, the number of a simulated file's inode follows this.

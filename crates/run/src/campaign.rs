@@ -15,7 +15,7 @@ use quorate_engine::{
 };
 use quorate_history::Model;
 
-use crate::finding::NODE_ENDED;
+use crate::early_exit::NODE_ENDED;
 use crate::simulation::{Options, simulate};
 use crate::{Cluster, Plan};
 

@@ -5,7 +5,7 @@ use nix::libc;
 use syscalls::Sysno;
 
 use super::Kernel;
-use super::call::{Answer, Call, NoResult, fail, require, unsupported};
+use super::syscall_result::{Answer, Call, NoResult, fail, require, unsupported};
 use super::time::{SECOND, time_fields};
 
 /// The memory that each machine reports.

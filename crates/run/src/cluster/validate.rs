@@ -9,8 +9,8 @@ use quorate_engine::quantity::Choices;
 use quorate_history::{Model, closest};
 
 use super::file::{ClusterFile, RESET, RESTART, StepSpec, output_pattern};
+use crate::placeholders::{Machine, NAMES, Values, is_name};
 use crate::plan::Protocol;
-use crate::template::{Machine, NAMES, Values, is_name};
 
 /// Each role's machines have their addresses in one block of 256.
 const MAX_MACHINES: u32 = 250;

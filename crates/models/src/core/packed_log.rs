@@ -6,7 +6,7 @@ use std::fmt;
 use quorate_raft::{Log, LogIndex};
 use quorate_spec::atomic::Group;
 
-use crate::groups::{Groups, Roster};
+use crate::configurations::{Groups, Roster};
 
 /// An entry that changes the group has a payload of this many bytes plus the number of the new
 /// group.

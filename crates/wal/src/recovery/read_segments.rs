@@ -1,7 +1,7 @@
 //! Reads all of a log, also past damage.
 //!
 //! Walks through the segments and [replays](crate::replay) the records, and where frames end the
-//! [recovery table](crate::verdict) decides how to continue. Changes nothing.
+//! [recovery table](crate::recovery_table) decides how to continue. Changes nothing.
 
 use quorate_proto::walpb;
 
@@ -10,10 +10,10 @@ use crate::error::{Corruption, Damage, WalError, corrupt};
 use crate::reader::Reader;
 use crate::record::seal::{Batch, Found, Statement};
 use crate::recovery::{Contents, FlippedBit, TornTail};
+use crate::recovery_table::{self, Decision, Evidence, Place, Rest, Row, Tear, Witness};
 use crate::replay::{Misfit, Replay};
 use crate::scan::{HEADER, Item, Resume, Scan};
 use crate::segment::SegmentName;
-use crate::verdict::{self, Decision, Evidence, Place, Rest, Row, Tear, Witness};
 use crate::writer::Wal;
 
 /// Where a segment's frames end.
@@ -273,7 +273,8 @@ impl<'a> Survey<'a> {
                 scan.reader.tear(scan.at, scan.chain, bad.as_ref(), limit)?
             }
         };
-        let row = verdict::judge(&Evidence { place: in_segment, followed, rest, witness, tear });
+        let row =
+            recovery_table::judge(&Evidence { place: in_segment, followed, rest, witness, tear });
         Ok((Stop { place, file, scan, bad, rest, seal }, row))
     }
 

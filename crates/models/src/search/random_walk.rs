@@ -11,7 +11,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::{Found, Model, bits, is_stopped};
 use crate::report::{Report, Trail};
-use crate::request::{Request, RunOptions};
+use crate::run_options::{Request, RunOptions};
 
 /// The maximum number of steps in one walk.
 const LONGEST_WALK: usize = 200;

@@ -7,14 +7,14 @@ use super::*;
 use quorate_vfs::CutOff;
 use quorate_wal::{Contents, SnapshotId};
 
-const LAST: u64 = 14;
+const LAST_INDEX: u64 = 14;
 const SNAPSHOT: SnapshotId = SnapshotId { term: 1, index: 6 };
 
 /// Fourteen entries of two terms, some replaced, in three segments or more; a snapshot of the
 /// sixth is recorded in the second.
 fn written() -> MemDisk {
     let (mut disk, mut wal) = created(WalOptions { segment_bytes: 1024 });
-    for index in 1..=LAST {
+    for index in 1..=LAST_INDEX {
         let term = if index > 9 { 2 } else { 1 };
         if index == 8 {
             wal.append_snapshot(&walpb::Snapshot { index: 6, term: 1, conf_state: None });
@@ -37,7 +37,7 @@ struct Outcomes {
     doubtful: u32,
     harmless: u32,
     cut_off: u32,
-    set_right: u32,
+    corrected: u32,
 }
 
 /// Opens from a snapshot and judges: nothing that was acknowledged may be missed unnoticed.
@@ -51,11 +51,11 @@ fn judge(
     let is_damaged = !contents.damage().is_empty();
     let outlook = contents.preview_open(start).expect("it continues that");
     if outlook.loses {
-        let refused = Wal::read(disk, &dir()).expect("as before").open(disk, start, SMALL);
-        assert!(matches!(refused, Err(WalError::Damaged { doubtful_up_to: LAST, .. })));
-        let recovered = contents.open_damaged(disk, start, SMALL).expect("a healthy disk");
+        let refused = Wal::read(disk, &dir()).expect("as before").open(disk, start, SMALL_SEGMENTS);
+        assert!(matches!(refused, Err(WalError::Damaged { doubtful_up_to: LAST_INDEX, .. })));
+        let recovered = contents.open_damaged(disk, start, SMALL_SEGMENTS).expect("a healthy disk");
         let kept = recovered.entries.len();
-        assert_eq!(recovered.doubtful_up_to, LAST);
+        assert_eq!(recovered.doubtful_up_to, LAST_INDEX);
         let HardState { term, vote, commit } = recovered.hard_state;
         assert_eq!((term, vote), (2, 2), "the last vote is known all the same");
         // The committed entries are right. Later ones may have been replaced.
@@ -70,7 +70,7 @@ fn judge(
         outcomes.doubtful += 1;
         return;
     }
-    let recovered = contents.open(disk, start, SMALL).expect("nothing is lost");
+    let recovered = contents.open(disk, start, SMALL_SEGMENTS).expect("nothing is lost");
     assert!(
         recovered.entries == whole.entries,
         "{} of {} entries, {:?}, {:?}",
@@ -81,13 +81,13 @@ fn judge(
     );
     assert_eq!(recovered.hard_state, whole.hard_state);
     assert_eq!(recovered.doubtful_up_to, 0);
-    let is_set_right = !is_damaged && !recovered.flipped.is_empty();
-    assert!(is_damaged || is_set_right || recovered.repaired.is_some(), "it was noticed");
+    let is_corrected = !is_damaged && !recovered.flipped.is_empty();
+    assert!(is_damaged || is_corrected || recovered.repaired.is_some(), "it was noticed");
     let again = Wal::read(disk, &dir()).expect("opened");
     assert!(again.damage().is_empty() && again.torn_tail().is_none() && again.flipped().is_empty());
     outcomes.harmless += u32::from(is_damaged);
-    outcomes.set_right += u32::from(is_set_right);
-    outcomes.cut_off += u32::from(!is_damaged && !is_set_right);
+    outcomes.corrected += u32::from(is_corrected);
+    outcomes.cut_off += u32::from(!is_damaged && !is_corrected);
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn every_flipped_bit_is_repaired_or_harmless_and_none_costs_a_member() {
     let files = segments(&whole);
     let [all, behind] = [SnapshotId::BEGINNING, SNAPSHOT].map(|start| {
         let contents = Wal::read(&whole, &dir()).expect("a whole log");
-        contents.open(&mut whole.clone(), start, SMALL).expect("a whole log")
+        contents.open(&mut whole.clone(), start, SMALL_SEGMENTS).expect("a whole log")
     });
     let (mut from_beginning, mut from_snapshot) = (Outcomes::default(), Outcomes::default());
     let (mut bits, mut seals) = (0, 0);
@@ -123,17 +123,17 @@ fn every_flipped_bit_is_repaired_or_harmless_and_none_costs_a_member() {
         }
     }
     for outcomes in [&from_beginning, &from_snapshot] {
-        let Outcomes { doubtful, harmless, cut_off, set_right } = *outcomes;
-        assert_eq!(doubtful + harmless + cut_off + set_right, bits);
+        let Outcomes { doubtful, harmless, cut_off, corrected } = *outcomes;
+        assert_eq!(doubtful + harmless + cut_off + corrected, bits);
         assert!(doubtful > 1000 && harmless > 100 && cut_off > 20, "{outcomes:?}");
-        assert_eq!(set_right, seals * 80 * 8, "all bits of all seals");
+        assert_eq!(corrected, seals * 80 * 8, "all bits of all seals");
     }
     assert!(from_snapshot.harmless > from_beginning.harmless, "what the snapshot covers");
 }
 
 #[test]
 fn no_flipped_bit_in_a_last_batch_with_sectors_of_zeros_passes_for_a_loss_of_power() {
-    let (mut doubtful, mut set_right, mut zeros) = (0, 0, 0);
+    let (mut doubtful, mut corrected, mut zeros) = (0, 0, 0);
     for shift in [0, 3, 5] {
         let (mut disk, mut wal) = created(WalOptions { segment_bytes: 1 << 14 });
         let file = segments(&disk)[0].clone();
@@ -153,13 +153,13 @@ fn no_flipped_bit_in_a_last_batch_with_sectors_of_zeros_passes_for_a_loss_of_pow
             let contents = Wal::read(&disk, &dir());
             let contents = contents.unwrap_or_else(|error| panic!("bit {bit} at {at}: {error}"));
             assert_eq!(contents.torn_tail(), None, "bit {bit} at {at}");
-            let recovered = contents.open_damaged(&mut disk, SnapshotId::BEGINNING, SMALL);
+            let recovered = contents.open_damaged(&mut disk, SnapshotId::BEGINNING, SMALL_SEGMENTS);
             let recovered = recovered.expect("a healthy disk");
             if bit / 8 >= data.len() - 80 {
                 assert_eq!(recovered.entries.len(), 4, "bit {bit} at {at}");
                 assert_eq!((recovered.doubtful_up_to, recovered.flipped.len()), (0, 1));
                 assert_eq!(recovered.hard_state, state(2, 3, 1));
-                set_right += 1;
+                corrected += 1;
                 continue;
             }
             assert_eq!(recovered.entries.len(), 1, "bit {bit} at {at}");
@@ -170,7 +170,7 @@ fn no_flipped_bit_in_a_last_batch_with_sectors_of_zeros_passes_for_a_loss_of_pow
         }
     }
     assert!(doubtful > 70_000 && zeros > 50_000, "{doubtful} {zeros}");
-    assert_eq!(set_right, 3 * 80 * 8, "the seals");
+    assert_eq!(corrected, 3 * 80 * 8, "the seals");
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn correcting_a_bit_may_be_interrupted_at_any_moment() {
             let mut disk = whole.clone();
             disk.flip_bit(&file, bit);
             let mut failing = CutOff { disk, changes_left };
-            let is_opened = Wal::open(&mut failing, &dir(), SMALL).is_ok();
+            let is_opened = Wal::open(&mut failing, &dir(), SMALL_SEGMENTS).is_ok();
             // The process alone died, or the machine lost its power.
             let process_died = failing.disk.clone();
             let mut power_lost = failing.disk;
@@ -208,7 +208,7 @@ fn correcting_a_bit_may_be_interrupted_at_any_moment() {
 
 #[test]
 fn the_metadata_survives_any_flipped_bit_of_the_only_header() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     let file = segments(&disk)[0].clone();
     let header = disk.data_end(&file).expect("a segment") as usize;
     save(&mut disk, &mut wal, Some(state(1, 1, 0)), &[entry(1, 1, "a")]);
@@ -239,7 +239,7 @@ fn a_single_member_recovers_from_every_flipped_bit() {
             overwrite(&mut disk, file, bit / 8, &[image[bit / 8] ^ 1 << (bit % 8)]);
             let contents = Wal::read_alone(&disk, &dir()).expect("it has later seals");
             assert_eq!((contents.damage(), contents.flipped().len()), (&[][..], 1), "bit {bit}");
-            let recovered = contents.open(&mut disk, SnapshotId::BEGINNING, SMALL);
+            let recovered = contents.open(&mut disk, SnapshotId::BEGINNING, SMALL_SEGMENTS);
             let recovered = recovered.expect("nothing is lost");
             assert!(recovered.entries == all.entries && recovered.doubtful_up_to == 0);
             assert_eq!(content(&disk, file), image, "bit {bit} is set right");
@@ -273,7 +273,7 @@ fn a_single_member_recovers_from_a_flipped_bit_in_a_segment_that_is_read_in_piec
 }
 
 /// Puts zeros, noise, or what belongs elsewhere into some sectors.
-fn rot_sectors(disk: &mut MemDisk, draws: &mut Draws, files: &[DiskPath], last_batch: u64) {
+fn rot_sectors(disk: &mut MemDisk, draws: &mut SplitMix, files: &[DiskPath], last_batch: u64) {
     for _ in 0..=draws.below(3) {
         let place = draws.below(files.len() as u64) as usize;
         let file = &files[place];
@@ -314,11 +314,11 @@ fn rotten_and_misdirected_sectors_before_the_last_batch_never_go_unnoticed() {
     };
     let [all, behind] = [SnapshotId::BEGINNING, SNAPSHOT].map(|start| {
         let contents = Wal::read(&whole, &dir()).expect("a whole log");
-        contents.open(&mut whole.clone(), start, SMALL).expect("a whole log")
+        contents.open(&mut whole.clone(), start, SMALL_SEGMENTS).expect("a whole log")
     });
     let (mut outcomes, mut same) = (Outcomes::default(), 0);
     for seed in 0..4000 {
-        let mut draws = Draws(seed);
+        let mut draws = SplitMix(seed);
         let mut disk = whole.clone();
         rot_sectors(&mut disk, &mut draws, &files, last_batch);
         if files.iter().all(|file| content(&disk, file) == content(&whole, file)) {
@@ -335,7 +335,7 @@ fn rotten_and_misdirected_sectors_before_the_last_batch_never_go_unnoticed() {
         };
         judge(contents, &mut disk, start, expected, &mut outcomes);
     }
-    let Outcomes { doubtful, harmless, cut_off, set_right } = outcomes;
-    assert_eq!((cut_off, set_right), (0, 0));
+    let Outcomes { doubtful, harmless, cut_off, corrected } = outcomes;
+    assert_eq!((cut_off, corrected), (0, 0));
     assert!(same < 400 && doubtful > 2000 && harmless > 100, "{same} {outcomes:?}");
 }

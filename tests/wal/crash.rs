@@ -8,26 +8,30 @@ use quorate_vfs::CutOff;
 
 /// The content of a log.
 #[derive(Debug, Clone, PartialEq, Default)]
-struct Said {
+struct LogContents {
     hard_state: HardState,
     entries: Vec<Entry>,
 }
 
-impl Said {
+impl LogContents {
     fn append(&mut self, entry: &Entry) {
         self.entries.truncate(entry.index as usize - 1);
         self.entries.push(entry.clone());
     }
 }
 
-impl From<Recovered> for Said {
-    fn from(recovered: Recovered) -> Said {
-        Said { hard_state: recovered.hard_state, entries: recovered.entries }
+impl From<Recovered> for LogContents {
+    fn from(recovered: Recovered) -> LogContents {
+        LogContents { hard_state: recovered.hard_state, entries: recovered.entries }
     }
 }
 
 /// A batch of random shape on top of `said`.
-fn random_batch(draws: &mut Draws, said: &Said, term: u64) -> (Option<HardState>, Vec<Entry>) {
+fn random_batch(
+    draws: &mut SplitMix,
+    said: &LogContents,
+    term: u64,
+) -> (Option<HardState>, Vec<Entry>) {
     let len = said.entries.len() as u64;
     let back = if draws.below(4) == 0 { draws.below(4) } else { 0 };
     let first = (len + 1).saturating_sub(back).max(1);
@@ -47,7 +51,11 @@ fn random_batch(draws: &mut Draws, said: &Said, term: u64) -> (Option<HardState>
 }
 
 /// The contents that a power loss during this batch may leave: each prefix of the batch.
-fn prefixes(said: &Said, hard_state: Option<HardState>, entries: &[Entry]) -> Vec<Said> {
+fn prefixes(
+    said: &LogContents,
+    hard_state: Option<HardState>,
+    entries: &[Entry],
+) -> Vec<LogContents> {
     let mut all = vec![said.clone()];
     let mut now = said.clone();
     for entry in entries {
@@ -62,7 +70,7 @@ fn prefixes(said: &Said, hard_state: Option<HardState>, entries: &[Entry]) -> Ve
 }
 
 /// Cuts the power, opens, checks, and sees that the log can be appended to and opened again.
-fn check_after_power_loss(disk: &MemDisk, draws: &mut Draws, allowed: &[Said]) -> bool {
+fn check_after_power_loss(disk: &MemDisk, draws: &mut SplitMix, allowed: &[LogContents]) -> bool {
     let mut disk = disk.clone();
     let mercy = draws.below(4);
     disk.power_loss(|_| match mercy {
@@ -74,14 +82,14 @@ fn check_after_power_loss(disk: &MemDisk, draws: &mut Draws, allowed: &[Said]) -
     let torn = recovered.repaired.is_some();
     assert!(disk.is_clean(), "what was recovered is durable");
     let mut wal = open(&mut disk).expect("opens again").wal;
-    let mut said = Said::from(recovered);
+    let mut said = LogContents::from(recovered);
     assert!(allowed.contains(&said), "recovered {said:?}, which is none of {allowed:?}");
     let next = entry(said.entries.len() as u64 + 1, 1000, "next");
     save(&mut disk, &mut wal, None, std::slice::from_ref(&next));
     said.append(&next);
     let recovered = open(&mut disk).expect("a valid log");
     assert_eq!(recovered.repaired, None);
-    assert_eq!(Said::from(recovered), said);
+    assert_eq!(LogContents::from(recovered), said);
     torn
 }
 
@@ -90,9 +98,9 @@ fn synced_records_survive_a_loss_of_power_after_every_operation() {
     let mut torn = 0;
     let mut cuts = 0;
     for seed in 0..40 {
-        let mut draws = Draws(seed);
-        let (mut disk, mut wal) = created(SMALL);
-        let mut said = Said::default();
+        let mut draws = SplitMix(seed);
+        let (mut disk, mut wal) = created(SMALL_SEGMENTS);
+        let mut said = LogContents::default();
         for term in 1..=12 {
             let (hard_state, entries) = random_batch(&mut draws, &said, term);
             let mut allowed = prefixes(&said, hard_state, &entries);
@@ -117,10 +125,10 @@ fn synced_records_survive_a_loss_of_power_after_every_operation() {
 fn a_loss_of_power_during_creation_leaves_no_log_or_an_empty_one() {
     let (mut none, mut empty) = (0, 0);
     for seed in 0..40 {
-        let mut draws = Draws(seed);
+        let mut draws = SplitMix(seed);
         for changes_left in 0.. {
             let mut cut = CutOff { disk: MemDisk::new(), changes_left };
-            let created = Wal::create(&mut cut, &dir(), Bytes::new(), SMALL);
+            let created = Wal::create(&mut cut, &dir(), Bytes::new(), SMALL_SEGMENTS);
             let mut disk = cut.disk;
             disk.power_loss(|_| draws.below(2) == 0);
             if Wal::exists(&disk, &dir()).expect("a healthy disk") {
@@ -128,7 +136,7 @@ fn a_loss_of_power_during_creation_leaves_no_log_or_an_empty_one() {
                 empty += 1;
             } else {
                 assert!(created.is_err(), "a log that was created is durable");
-                Wal::create(&mut disk, &dir(), Bytes::new(), SMALL).expect("starts again");
+                Wal::create(&mut disk, &dir(), Bytes::new(), SMALL_SEGMENTS).expect("starts again");
                 none += 1;
             }
             if created.is_ok() {
@@ -144,7 +152,7 @@ fn a_loss_of_power_during_a_repair_is_recovered_from() {
     let (whole, file, start, end) = with_a_long_last_batch();
     let mut interrupted = 0;
     for seed in 0..300 {
-        let mut draws = Draws(seed);
+        let mut draws = SplitMix(seed);
         let mut disk = whole.clone();
         for at in (start.next_multiple_of(512)..end).step_by(512) {
             if draws.below(2) == 0 {
@@ -154,7 +162,7 @@ fn a_loss_of_power_during_a_repair_is_recovered_from() {
         let expected = open(&mut disk.clone()).expect("a torn log").entries;
         for changes_left in 0.. {
             let mut cut = CutOff { disk: disk.clone(), changes_left };
-            let opened = Wal::open(&mut cut, &dir(), SMALL);
+            let opened = Wal::open(&mut cut, &dir(), SMALL_SEGMENTS);
             cut.disk.power_loss(|_| draws.below(2) == 0);
             interrupted += u32::from(opened.is_err());
             assert_eq!(open(&mut cut.disk).expect("a torn log").entries, expected);
@@ -168,7 +176,7 @@ fn a_loss_of_power_during_a_repair_is_recovered_from() {
 
 #[test]
 fn a_process_that_dies_before_its_sync_loses_nothing_that_was_written() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     save(&mut disk, &mut wal, None, &[entry(1, 1, "a")]);
     wal.append(None, [entry(2, 1, "b")]);
     let ops = wal.take_ops();

@@ -5,12 +5,12 @@ use quorate_proto::raftpb::{Snapshot, SnapshotMetadata};
 use quorate_proto::walpb;
 
 use super::*;
-use quorate_wal::inspect::{self, What};
+use quorate_wal::inspect::{self, ItemKind};
 use quorate_wal::{SnapshotId, snap};
 
 /// How much of the unsynced data a loss of power spares.
 #[derive(Debug, Clone, Copy)]
-enum Spares {
+enum LossPolicy {
     Nothing,
     Everything,
     /// Every second change, from the first or the second on.
@@ -19,27 +19,29 @@ enum Spares {
     Random(u64),
 }
 
-const POLICIES: [Spares; 8] = [
-    Spares::Nothing,
-    Spares::Everything,
-    Spares::Alternating(false),
-    Spares::Alternating(true),
-    Spares::Random(1),
-    Spares::Random(2),
-    Spares::Random(3),
-    Spares::Random(4),
+const POLICIES: [LossPolicy; 8] = [
+    LossPolicy::Nothing,
+    LossPolicy::Everything,
+    LossPolicy::Alternating(false),
+    LossPolicy::Alternating(true),
+    LossPolicy::Random(1),
+    LossPolicy::Random(2),
+    LossPolicy::Random(3),
+    LossPolicy::Random(4),
 ];
 
-impl Spares {
+impl LossPolicy {
     fn cut_power(self, disk: &mut MemDisk, salt: u64) {
-        let (mut count, mut draws) = (0_u64, Draws(salt));
+        let (mut count, mut draws) = (0_u64, SplitMix(salt));
         disk.power_loss(|_| {
             count += 1;
             match self {
-                Spares::Nothing => false,
-                Spares::Everything => true,
-                Spares::Alternating(first) => first == (count % 2 == 1),
-                Spares::Random(seed) => (draws.next() ^ seed.rotate_left(40)).count_ones() % 2 == 1,
+                LossPolicy::Nothing => false,
+                LossPolicy::Everything => true,
+                LossPolicy::Alternating(first) => first == (count % 2 == 1),
+                LossPolicy::Random(seed) => {
+                    (draws.next() ^ seed.rotate_left(40)).count_ones() % 2 == 1
+                }
             }
         });
     }
@@ -47,19 +49,19 @@ impl Spares {
 
 /// A member's expected state: all entries since the beginning, and its newest snapshot.
 #[derive(Debug, Clone, Default, PartialEq)]
-struct Known {
+struct ExpectedState {
     hard_state: HardState,
     entries: Vec<Entry>,
     snapshot: u64,
 }
 
 /// A member's directory, as the member keeps it.
-struct Life {
+struct MemberDirectory {
     disk: MemDisk,
     wal: Wal,
     snapshots: DiskPath,
     /// The part that is durable for certain.
-    acknowledged: Known,
+    acknowledged: ExpectedState,
     /// The snapshots that have a file, oldest first.
     files: Vec<u64>,
     operations: u32,
@@ -74,7 +76,7 @@ fn flip_in_last_seal(disk: &mut MemDisk, salt: u64) {
     let mut last = None;
     for segment in &segments {
         let shown = inspect::segment(disk, segment, None, |found| {
-            if let What::Seal(_) = found.what {
+            if let ItemKind::Seal(_) = found.what {
                 last = Some((segment.file.clone(), found.offset));
             }
         });
@@ -85,16 +87,16 @@ fn flip_in_last_seal(disk: &mut MemDisk, salt: u64) {
     disk.flip_bit(&file, offset * 8 + bit);
 }
 
-fn snapshot_of(known: &Known, index: u64) -> (Snapshot, walpb::Snapshot) {
+fn snapshot_of(known: &ExpectedState, index: u64) -> (Snapshot, walpb::Snapshot) {
     let term = known.entries[index as usize - 1].term;
     let metadata = SnapshotMetadata { index, term, ..SnapshotMetadata::default() };
     let data = Some(Bytes::from(vec![index as u8 | 1; 700]));
     (Snapshot { data, metadata }, walpb::Snapshot { index, term, conf_state: None })
 }
 
-impl Life {
+impl MemberDirectory {
     /// Carries operations out, and cuts the power before each of them and after the last.
-    fn carry_out(&mut self, ops: &[DiskOp], allowed: &[Known]) {
+    fn carry_out(&mut self, ops: &[DiskOp], allowed: &[ExpectedState]) {
         for op in ops {
             self.cut_power_everywhere(allowed);
             op.execute(&mut self.disk).expect("a healthy disk");
@@ -105,14 +107,14 @@ impl Life {
         self.cut_power_everywhere(std::slice::from_ref(done));
     }
 
-    fn cut_power_everywhere(&mut self, allowed: &[Known]) {
+    fn cut_power_everywhere(&mut self, allowed: &[ExpectedState]) {
         for policy in POLICIES {
             let mut disk = self.disk.clone();
             policy.cut_power(&mut disk, u64::from(self.operations));
             let known = self.recover(&mut disk.clone(), allowed);
             self.unacknowledged_kept += u32::from(known != self.acknowledged);
             // Also with a flipped bit in the last seal.
-            if matches!(policy, Spares::Nothing | Spares::Random(1)) {
+            if matches!(policy, LossPolicy::Nothing | LossPolicy::Random(1)) {
                 flip_in_last_seal(&mut disk, u64::from(self.operations));
                 assert_eq!(self.recover(&mut disk, allowed), known);
                 self.flipped += 1;
@@ -121,7 +123,7 @@ impl Life {
     }
 
     /// Starts as a member does, and compares with the allowed states.
-    fn recover(&mut self, disk: &mut MemDisk, allowed: &[Known]) -> Known {
+    fn recover(&mut self, disk: &mut MemDisk, allowed: &[ExpectedState]) -> ExpectedState {
         let contents = Wal::read(disk, &dir()).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(contents.damage(), []);
         let loaded = snap::load_newest(disk, &self.snapshots, |id| contents.continues(id));
@@ -131,10 +133,11 @@ impl Life {
         let start = SnapshotId { term: metadata.term, index: metadata.index };
         assert!(start.index >= self.acknowledged.snapshot, "an acknowledged snapshot is lost");
         snap::prepare(disk, &self.snapshots).expect("a healthy disk");
-        let recovered = contents.open(disk, start, SMALL).expect("it continues that snapshot");
+        let recovered =
+            contents.open(disk, start, SMALL_SEGMENTS).expect("it continues that snapshot");
         assert!(disk.is_clean(), "what was recovered is durable");
         self.torn += u32::from(recovered.repaired.is_some());
-        let fits = |known: &&Known| {
+        let fits = |known: &&ExpectedState| {
             known.snapshot == start.index
                 && known.entries[start.index as usize..] == recovered.entries[..]
                 && known.hard_state == recovered.hard_state
@@ -144,7 +147,7 @@ impl Life {
     }
 
     /// One batch: entries, perhaps in place of others, then a hard state.
-    fn append(&mut self, draws: &mut Draws, term: u64) {
+    fn append(&mut self, draws: &mut SplitMix, term: u64) {
         let known = &self.acknowledged;
         let last = known.entries.len() as u64;
         let back = if draws.below(5) == 0 { draws.below(4) } else { 0 };
@@ -182,7 +185,7 @@ impl Life {
         let mut ops = snap::write_ops(&self.snapshots, &file);
         self.wal.append_snapshot(&note);
         ops.extend(self.wal.take_ops());
-        let with = Known { snapshot: index, ..self.acknowledged.clone() };
+        let with = ExpectedState { snapshot: index, ..self.acknowledged.clone() };
         self.carry_out(&ops, &[self.acknowledged.clone(), with]);
         self.files.push(index);
         if let [.., kept, _] = self.files[..] {
@@ -206,21 +209,21 @@ impl Life {
             index => SnapshotId { term: known.entries[index as usize - 1].term, index },
         };
         let contents = Wal::read(&self.disk, &dir()).expect("a whole log");
-        self.wal = contents.open(&mut self.disk, start, SMALL).expect("a whole log").wal;
+        self.wal = contents.open(&mut self.disk, start, SMALL_SEGMENTS).expect("a whole log").wal;
     }
 }
 
 #[test]
 fn a_loss_of_power_after_any_disk_operation_keeps_exactly_the_acknowledged_entries() {
-    let mut draws = Draws(4);
-    let (mut disk, wal) = created(SMALL);
+    let mut draws = SplitMix(4);
+    let (mut disk, wal) = created(SMALL_SEGMENTS);
     let snapshots = DiskPath::new("snap").expect("a valid name");
     snap::prepare(&mut disk, &snapshots).expect("a healthy disk");
-    let mut life = Life {
+    let mut life = MemberDirectory {
         disk,
         wal,
         snapshots,
-        acknowledged: Known::default(),
+        acknowledged: ExpectedState::default(),
         files: Vec::new(),
         operations: 0,
         torn: 0,
@@ -236,7 +239,9 @@ fn a_loss_of_power_after_any_disk_operation_keeps_exactly_the_acknowledged_entri
             life.restart();
         }
     }
-    let Life { operations, torn, unacknowledged_kept, flipped, acknowledged, files, .. } = life;
+    let MemberDirectory {
+        operations, torn, unacknowledged_kept, flipped, acknowledged, files, ..
+    } = life;
     assert!(operations > 600, "{operations} operations");
     assert!(torn > 100, "{torn} torn tails");
     assert!(flipped > 1000, "{flipped} flipped bits");

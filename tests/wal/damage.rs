@@ -54,8 +54,8 @@ fn a_refused_log_and_the_files_beside_it_stay_unchanged() {
     };
     let last = files.last().expect("segments");
     let end = 1 + content(&whole, last).iter().rposition(|byte| *byte != 0).expect("a log");
-    type Harm<'a> = &'a dyn Fn(&mut MemDisk);
-    let harms: [(&str, Harm<'_>); 4] = [
+    type Corrupter<'a> = &'a dyn Fn(&mut MemDisk);
+    let harms: [(&str, Corrupter<'_>); 4] = [
         ("damaged", &|disk| flip(disk, &files[1], 700)),
         ("missing", &|disk| disk.remove(&files[2]).expect("a segment")),
         ("corrupt", &|disk| [20, 28].iter().for_each(|back| flip(disk, last, end - back))),
@@ -72,12 +72,12 @@ fn a_refused_log_and_the_files_beside_it_stay_unchanged() {
         harm(&mut disk);
         disk.sync_dir(&dir()).expect("the directory");
         // A process that died may have left this in the page cache.
-        disk.write(last, end as u64 + 4096, &[0]).expect("room");
+        disk.write(last, end as u64 + 4096, &[0]).expect("free space");
         let before = disk.clone();
         let refused = open(&mut disk).expect_err(says).to_string();
         assert!(refused.contains(says), "{refused:?} does not say {says:?}");
         assert_untouched(&disk, &before);
-        let refused = Wal::create(&mut disk, &dir(), Bytes::new(), SMALL).expect_err(says);
+        let refused = Wal::create(&mut disk, &dir(), Bytes::new(), SMALL_SEGMENTS).expect_err(says);
         assert_eq!(refused, WalError::AlreadyExists { dir: dir() });
         assert_untouched(&disk, &before);
     }
@@ -193,7 +193,7 @@ fn a_value_that_is_a_copy_of_the_log_is_not_taken_for_later_batches() {
 }
 
 fn with_segments() -> (MemDisk, Vec<DiskPath>) {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     for index in 1..=40 {
         let entry = entry(index, 1, vec![index as u8; 200]);
         save(&mut disk, &mut wal, Some(state(1, 1, index)), &[entry]);
@@ -250,8 +250,8 @@ fn a_missing_segment_is_named() {
 fn a_segment_of_another_log_is_refused() {
     let (mut disk, _) = with_segments();
     let mut other = MemDisk::new();
-    let mut wal =
-        Wal::create(&mut other, &dir(), Bytes::from_static(b"else"), SMALL).expect("an empty disk");
+    let mut wal = Wal::create(&mut other, &dir(), Bytes::from_static(b"else"), SMALL_SEGMENTS)
+        .expect("an empty disk");
     for index in 1..=40 {
         let entry = entry(index, 1, vec![index as u8; 200]);
         save(&mut other, &mut wal, Some(state(1, 1, index)), &[entry]);

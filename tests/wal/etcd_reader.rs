@@ -94,7 +94,7 @@ fn from_the_segment_of(disk: &MemDisk, index: u64) -> Vec<DiskPath> {
 
 #[test]
 fn etcd_reads_what_we_write() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     let mut expected = Vec::new();
     for index in 1..60_u64 {
         let entry = entry(index, index / 10 + 1, vec![index as u8; index as usize * 5]);
@@ -119,7 +119,7 @@ fn etcd_reads_what_we_write() {
 fn etcd_reads_what_we_write_behind_a_snapshot() {
     let conf_state = Some(ConfState { voters: vec![1, 2], ..ConfState::default() });
     let noted = |index, term| Snapshot { index, term, conf_state: conf_state.clone() };
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     let entries: Vec<_> = (1..=60).map(|index| entry(index, 3, vec![1; 90])).collect();
     for entry in &entries {
         let hard_state = Some(state(3, 2, entry.index));

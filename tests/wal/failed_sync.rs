@@ -12,7 +12,7 @@ fn large_entry(index: u64) -> Entry {
 fn a_batch_whose_sync_has_failed_is_durable_once_the_log_is_opened() {
     // The failing batch is the first of a segment in some cases, and a later one in others.
     for (failing, spared) in (1..=8).flat_map(|failing| (0..8).map(move |bits| (failing, bits))) {
-        let (mut disk, mut wal) = created(SMALL);
+        let (mut disk, mut wal) = created(SMALL_SEGMENTS);
         for index in 1..failing {
             save(&mut disk, &mut wal, Some(state(1, 1, index)), &[large_entry(index)]);
         }
@@ -45,13 +45,13 @@ fn a_batch_whose_sync_has_failed_is_durable_once_the_log_is_opened() {
 #[test]
 fn a_misdirected_read_is_never_written_back() {
     for place in 0..20 {
-        let (mut disk, mut wal) = created(SMALL);
+        let (mut disk, mut wal) = created(SMALL_SEGMENTS);
         save(&mut disk, &mut wal, Some(state(1, 1, 1)), &[large_entry(1)]);
         let before = content(&disk, &segments(&disk)[0]);
         let contents = Wal::read(&disk, &dir()).expect("a whole log");
         disk.arm(DiskFailure::MisdirectedRead { dir: dir(), place: place * 97 });
         contents
-            .open(&mut disk, quorate_wal::SnapshotId::BEGINNING, SMALL)
+            .open(&mut disk, quorate_wal::SnapshotId::BEGINNING, SMALL_SEGMENTS)
             .expect("it reads again");
         assert_eq!(disk.take_struck().misdirected_reads, 1);
         assert_eq!(content(&disk, &segments(&disk)[0]), before);

@@ -50,7 +50,8 @@ fn metadata() -> Bytes {
 #[test]
 fn a_log_has_its_known_bytes() {
     let mut disk = MemDisk::new();
-    let mut wal = Wal::create(&mut disk, &dir(), metadata(), SMALL).expect("an empty disk");
+    let mut wal =
+        Wal::create(&mut disk, &dir(), metadata(), SMALL_SEGMENTS).expect("an empty disk");
     save(&mut disk, &mut wal, Some(state(1, 1, 1)), &entries());
 
     let files = segments(&disk);
@@ -101,7 +102,7 @@ fn a_log_as_etcd_writes_it_is_read_and_goes_on() {
     disk.create_dir(&dir()).expect("an empty disk");
     let file = dir().join("0000000000000000-0000000000000000.wal");
     disk.create(&file).expect("an empty directory");
-    disk.set_len(&file, 4096).expect("room");
+    disk.set_len(&file, 4096).expect("free space");
     overwrite(&mut disk, &file, 0, &image);
 
     let recovered = open(&mut disk).expect("a valid log");
@@ -121,7 +122,7 @@ fn a_log_as_etcd_writes_it_is_read_and_goes_on() {
 
 #[test]
 fn appending_nothing_writes_nothing() {
-    let (_, mut wal) = created(SMALL);
+    let (_, mut wal) = created(SMALL_SEGMENTS);
     wal.append(None, &[] as &[Entry]);
     assert!(!wal.has_pending());
     assert_eq!(wal.take_ops(), []);
@@ -129,7 +130,7 @@ fn appending_nothing_writes_nothing() {
 
 #[test]
 fn a_group_is_one_write_and_one_sync() {
-    let (_, mut wal) = created(SMALL);
+    let (_, mut wal) = created(SMALL_SEGMENTS);
     for index in 1..=64 {
         wal.append(Some(state(1, 1, index - 1)), [entry(index, 1, "value")]);
     }

@@ -7,10 +7,10 @@ use quorate_vfs::DiskError;
 
 #[test]
 fn a_log_is_created_once() {
-    let (mut disk, _) = created(SMALL);
+    let (mut disk, _) = created(SMALL_SEGMENTS);
     assert!(Wal::exists(&disk, &dir()).expect("a healthy disk"));
     assert_eq!(
-        Wal::create(&mut disk, &dir(), Bytes::new(), SMALL).map(|_| ()),
+        Wal::create(&mut disk, &dir(), Bytes::new(), SMALL_SEGMENTS).map(|_| ()),
         Err(WalError::AlreadyExists { dir: dir() })
     );
 }
@@ -27,7 +27,7 @@ fn no_log_is_not_an_empty_log() {
 
 #[test]
 fn a_log_without_records_opens_empty() {
-    let (mut disk, _) = created(SMALL);
+    let (mut disk, _) = created(SMALL_SEGMENTS);
     let recovered = open(&mut disk).expect("a valid log");
     assert_eq!(recovered.entries, []);
     assert_eq!(recovered.hard_state, HardState::default());
@@ -37,7 +37,7 @@ fn a_log_without_records_opens_empty() {
 
 #[test]
 fn the_chain_goes_on_across_reopening_and_segments() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     let mut expected = Vec::new();
     for index in 1..=200 {
         let entry = entry(index, 1, vec![index as u8; 100]);
@@ -60,7 +60,7 @@ fn the_chain_goes_on_across_reopening_and_segments() {
 
 #[test]
 fn a_segment_is_named_for_the_first_entry_that_may_be_in_it() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     save(&mut disk, &mut wal, None, &[entry(1, 1, vec![1; 3000])]);
     save(&mut disk, &mut wal, None, &[entry(2, 1, "a")]);
     assert_eq!(segments(&disk)[1].name(), "0000000000000001-0000000000000002.wal");
@@ -80,7 +80,7 @@ fn smaller_segments_than_before_leave_no_unused_space() {
 
 #[test]
 fn an_entry_replaces_its_index_and_all_behind_it() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     let old: Vec<_> = (1..=10).map(|index| entry(index, 1, "old")).collect();
     save(&mut disk, &mut wal, None, &old);
     save(&mut disk, &mut wal, None, &[entry(4, 2, "new")]);
@@ -94,7 +94,7 @@ fn an_entry_replaces_its_index_and_all_behind_it() {
 #[test]
 #[should_panic(expected = "does not follow")]
 fn a_gap_between_entries_is_a_mistake_of_the_caller() {
-    let (_, mut wal) = created(SMALL);
+    let (_, mut wal) = created(SMALL_SEGMENTS);
     wal.append(None, [entry(2, 1, "too far")]);
 }
 
@@ -105,18 +105,18 @@ fn an_interrupted_creation_is_no_log_and_starts_again() {
     let left = dir().join("0000000000000000-0000000000000000.wal.tmp");
     disk.create(&left).expect("an empty directory");
     assert!(!Wal::exists(&disk, &dir()).expect("a healthy disk"));
-    Wal::create(&mut disk, &dir(), Bytes::new(), SMALL).expect("no log");
+    Wal::create(&mut disk, &dir(), Bytes::new(), SMALL_SEGMENTS).expect("no log");
     assert_eq!(segments(&disk).len(), 1);
 }
 
 #[test]
 fn a_disk_error_while_opening_is_returned() {
     let mut disk = MemDisk::new();
-    let (left, _) = created(SMALL);
+    let (left, _) = created(SMALL_SEGMENTS);
     drop(left);
     disk.create(&dir()).expect("an empty disk");
     assert!(matches!(
-        Wal::create(&mut disk, &dir(), Bytes::new(), SMALL),
+        Wal::create(&mut disk, &dir(), Bytes::new(), SMALL_SEGMENTS),
         Err(WalError::Disk(DiskError::AlreadyExists { .. }))
     ));
 }

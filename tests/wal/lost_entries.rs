@@ -10,12 +10,12 @@ use quorate_vfs::CutOff;
 use quorate_wal::{Contents, SnapshotId};
 
 /// Where each batch of one entry begins: segment and byte.
-type Places = Vec<(DiskPath, u64)>;
+type BatchOffsets = Vec<(DiskPath, u64)>;
 
 /// Twenty-four entries in several segments, a batch each; all but the last of term 1.
-fn written() -> (MemDisk, Places) {
-    let (mut disk, mut wal) = created(SMALL);
-    let mut places = Vec::new();
+fn written() -> (MemDisk, BatchOffsets) {
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
+    let mut offsets = Vec::new();
     for index in 1..=24 {
         let term = 1 + u64::from(index == 24);
         let new = entry(index, term, vec![index as u8; 180]);
@@ -24,16 +24,16 @@ fn written() -> (MemDisk, Places) {
         let [.., DiskOp::Write { file, offset, .. }, DiskOp::Sync { .. }] = &ops[..] else {
             panic!("{ops:?}");
         };
-        places.push((file.clone(), *offset));
+        offsets.push((file.clone(), *offset));
         DiskOp::execute_all(&ops, &mut disk).expect("a healthy disk");
     }
     assert!(segments(&disk).len() >= 4);
-    (disk, places)
+    (disk, offsets)
 }
 
 /// Flips a bit in the payload of an entry of [`written`].
-fn rot(disk: &mut MemDisk, places: &Places, index: usize) {
-    let (file, offset) = &places[index - 1];
+fn rot(disk: &mut MemDisk, offsets: &BatchOffsets, index: usize) {
+    let (file, offset) = &offsets[index - 1];
     let at = *offset as usize + 100;
     let flipped = content(disk, file)[at] ^ 4;
     overwrite(disk, file, at, &[flipped]);
@@ -44,7 +44,7 @@ fn read(disk: &MemDisk) -> Contents {
 }
 
 fn open_damaged(disk: &mut MemDisk, start: SnapshotId) -> Recovered {
-    let opened = read(disk).open_damaged(disk, start, SMALL);
+    let opened = read(disk).open_damaged(disk, start, SMALL_SEGMENTS);
     opened.unwrap_or_else(|error| panic!("{error}"))
 }
 
@@ -59,14 +59,14 @@ fn all(range: RangeInclusive<u64>) -> Vec<u64> {
 #[test]
 fn damage_in_the_middle_is_reported_with_its_place_and_the_lost_entries() {
     for index in 1..24 {
-        let (mut disk, places) = written();
-        rot(&mut disk, &places, index);
-        let (file, offset) = &places[index - 1];
+        let (mut disk, offsets) = written();
+        rot(&mut disk, &offsets, index);
+        let (file, offset) = &offsets[index - 1];
         let contents = read(&disk);
         let [damage] = contents.damage() else { panic!("{:?}", contents.damage()) };
         assert_eq!((&damage.segment, damage.start, damage.found_at), (file, *offset, *offset));
         assert_eq!(damage.lost, Some((index as u64, index as u64)));
-        if let Some((_, next)) = places.get(index).filter(|(next, _)| next == file) {
+        if let Some((_, next)) = offsets.get(index).filter(|(next, _)| next == file) {
             assert_eq!(damage.end, *next);
         }
         assert_eq!(contents.doubtful_up_to(SnapshotId::BEGINNING), 24);
@@ -86,8 +86,8 @@ fn damage_in_the_middle_is_reported_with_its_place_and_the_lost_entries() {
 #[test]
 fn entries_before_the_damage_stay_and_the_vote_behind_it_is_not_forgotten() {
     for index in 1..24 {
-        let (mut disk, places) = written();
-        rot(&mut disk, &places, index);
+        let (mut disk, offsets) = written();
+        rot(&mut disk, &offsets, index);
         let damaged: Vec<_> =
             segments(&disk).iter().map(|file| (file.clone(), content(&disk, file))).collect();
         let recovered = open_damaged(&mut disk, SnapshotId::BEGINNING);
@@ -112,8 +112,8 @@ fn entries_before_the_damage_stay_and_the_vote_behind_it_is_not_forgotten() {
 
 #[test]
 fn the_doubt_outlives_restarts_and_segments_until_the_member_has_caught_up() {
-    let (mut disk, places) = written();
-    rot(&mut disk, &places, 10);
+    let (mut disk, offsets) = written();
+    rot(&mut disk, &offsets, 10);
     let mut wal = open_damaged(&mut disk, SnapshotId::BEGINNING).wal;
     for index in 10..=40 {
         assert_eq!(wal.doubtful_up_to(), 24);
@@ -135,15 +135,15 @@ fn the_doubt_outlives_restarts_and_segments_until_the_member_has_caught_up() {
 #[test]
 #[should_panic(expected = "the log ends with entry 9, but 24 is in doubt")]
 fn a_log_that_ends_before_the_doubtful_index_has_not_caught_up() {
-    let (mut disk, places) = written();
-    rot(&mut disk, &places, 10);
+    let (mut disk, offsets) = written();
+    rot(&mut disk, &offsets, 10);
     open_damaged(&mut disk, SnapshotId::BEGINNING).wal.caught_up();
 }
 
 #[test]
 fn an_entry_of_a_later_term_shows_that_nothing_behind_it_was_committed() {
-    let (mut disk, places) = written();
-    rot(&mut disk, &places, 10);
+    let (mut disk, offsets) = written();
+    rot(&mut disk, &offsets, 10);
     let mut wal = open_damaged(&mut disk, SnapshotId::BEGINNING).wal;
     // A leader that this member did not elect had no more than eleven entries.
     save(&mut disk, &mut wal, Some(state(3, 0, 9)), &[entry(10, 2, "a"), entry(11, 3, "b")]);
@@ -156,8 +156,8 @@ fn an_entry_of_a_later_term_shows_that_nothing_behind_it_was_committed() {
 #[test]
 #[should_panic(expected = "the log ends with entry 11, but 24 is in doubt")]
 fn an_entry_of_the_term_that_the_log_had_reached_shows_nothing() {
-    let (mut disk, places) = written();
-    rot(&mut disk, &places, 10);
+    let (mut disk, offsets) = written();
+    rot(&mut disk, &offsets, 10);
     let mut wal = open_damaged(&mut disk, SnapshotId::BEGINNING).wal;
     save(&mut disk, &mut wal, Some(state(3, 0, 9)), &[entry(10, 2, "a"), entry(11, 2, "b")]);
     wal.caught_up();
@@ -165,8 +165,8 @@ fn an_entry_of_the_term_that_the_log_had_reached_shows_nothing() {
 
 #[test]
 fn damage_found_before_the_member_has_caught_up_does_not_lower_the_doubt() {
-    let (mut disk, places) = written();
-    rot(&mut disk, &places, 4);
+    let (mut disk, offsets) = written();
+    rot(&mut disk, &offsets, 4);
     let mut wal = open_damaged(&mut disk, SnapshotId::BEGINNING).wal;
     let file = segments(&disk)[0].clone();
     let mut ends = vec![];
@@ -203,9 +203,9 @@ fn snapshot(index: u64) -> (walpb::Snapshot, SnapshotId) {
 }
 
 /// As [`written`], with a snapshot of entry 12 recorded after entry 14.
-fn written_with_snapshot() -> (MemDisk, Places) {
-    let (mut disk, mut wal) = created(SMALL);
-    let mut places = Vec::new();
+fn written_with_snapshot() -> (MemDisk, BatchOffsets) {
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
+    let mut offsets = Vec::new();
     for index in 1..=24 {
         wal.append(Some(state(1, 1, index - 1)), [entry(index, 1, vec![index as u8; 180])]);
         if index == 14 {
@@ -215,17 +215,17 @@ fn written_with_snapshot() -> (MemDisk, Places) {
         let [.., DiskOp::Write { file, offset, .. }, DiskOp::Sync { .. }] = &ops[..] else {
             panic!("{ops:?}");
         };
-        places.push((file.clone(), *offset));
+        offsets.push((file.clone(), *offset));
         DiskOp::execute_all(&ops, &mut disk).expect("a healthy disk");
     }
-    (disk, places)
+    (disk, offsets)
 }
 
 #[test]
 fn damage_to_what_only_older_snapshots_need_is_harmless() {
     for index in 1..=24 {
-        let (mut disk, places) = written_with_snapshot();
-        rot(&mut disk, &places, index);
+        let (mut disk, offsets) = written_with_snapshot();
+        rot(&mut disk, &offsets, index);
         let (noted, start) = snapshot(12);
         let contents = read(&disk);
         if index == 14 {
@@ -237,7 +237,7 @@ fn damage_to_what_only_older_snapshots_need_is_harmless() {
         assert_eq!(contents.doubtful_up_to(start), lost);
         assert_eq!(contents.doubtful_up_to(SnapshotId::BEGINNING), 24);
         assert_eq!(contents.damage().len(), 1);
-        let opened = contents.open(&mut disk, start, SMALL);
+        let opened = contents.open(&mut disk, start, SMALL_SEGMENTS);
         if lost > 0 {
             assert!(matches!(opened, Err(WalError::Damaged { doubtful_up_to: 24, .. })));
             continue;
@@ -259,7 +259,8 @@ fn damage_to_what_only_older_snapshots_need_is_harmless() {
         assert_eq!(contents.damage(), []);
         assert!(!contents.continues(SnapshotId::BEGINNING));
         for (start, first) in [(start, 13), (snapshot(30).1, 31)] {
-            let recovered = read(&disk).open(&mut disk.clone(), start, SMALL).expect("was noted");
+            let recovered =
+                read(&disk).open(&mut disk.clone(), start, SMALL_SEGMENTS).expect("was noted");
             assert_eq!(indices(&recovered), all(first..=40));
         }
     }
@@ -267,11 +268,11 @@ fn damage_to_what_only_older_snapshots_need_is_harmless() {
 
 #[test]
 fn a_snapshot_behind_the_damage_opens_even_if_nothing_follows_it_without_a_gap() {
-    let (mut disk, places) = written_with_snapshot();
+    let (mut disk, offsets) = written_with_snapshot();
     // Entries 10 and 16 are lost: after the snapshot of entry 12 only 13 to 15 are whole, but on
     // neither end of the log.
-    rot(&mut disk, &places, 10);
-    rot(&mut disk, &places, 16);
+    rot(&mut disk, &offsets, 10);
+    rot(&mut disk, &offsets, 16);
     let contents = read(&disk);
     assert_eq!(contents.damage().len(), 2);
     assert_eq!(contents.damage()[1].lost, Some((16, 16)));
@@ -280,7 +281,7 @@ fn a_snapshot_behind_the_damage_opens_even_if_nothing_follows_it_without_a_gap()
     assert_eq!((recovered.doubtful_up_to, recovered.hard_state), (24, state(1, 1, 12)));
     let mut wal = recovered.wal;
     save(&mut disk, &mut wal, None, &[entry(13, 3, "again")]);
-    let recovered = read(&disk).open(&mut disk, snapshot(12).1, SMALL).expect("was noted");
+    let recovered = read(&disk).open(&mut disk, snapshot(12).1, SMALL_SEGMENTS).expect("was noted");
     assert_eq!((indices(&recovered), recovered.doubtful_up_to), (vec![13], 24));
 }
 
@@ -311,8 +312,8 @@ fn a_whole_segment_that_is_rotten_is_passed_from_header_to_header() {
 
 #[test]
 fn the_last_batch_is_in_doubt_if_its_seal_can_be_read_and_else_refused() {
-    let (whole, places) = written();
-    let (file, start) = places.last().expect("batches");
+    let (whole, offsets) = written();
+    let (file, start) = offsets.last().expect("batches");
     let end = whole.data_end(file).expect("a segment");
     let (mut doubtful, mut refused) = (0, 0);
     // One flipped bit in a seal can be located, but two cannot.
@@ -345,8 +346,8 @@ fn the_last_batch_is_in_doubt_if_its_seal_can_be_read_and_else_refused() {
 
 #[test]
 fn a_torn_tail_behind_damage_is_left_behind() {
-    let (mut disk, places) = written();
-    rot(&mut disk, &places, 12);
+    let (mut disk, offsets) = written();
+    rot(&mut disk, &offsets, 12);
     let mut wal = {
         // Written before the damage came.
         let (mut whole, _) = written();
@@ -356,7 +357,7 @@ fn a_torn_tail_behind_damage_is_left_behind() {
     for op in wal.take_ops() {
         match op {
             DiskOp::Write { file, offset, data } if data.len() > 1000 => {
-                disk.write(&file, offset, &data[..600]).expect("room");
+                disk.write(&file, offset, &data[..600]).expect("free space");
                 break;
             }
             op => op.execute(&mut disk).expect("a healthy disk"),
@@ -389,15 +390,16 @@ fn a_segment_of_an_older_life_is_not_taken_for_what_came_later() {
 
 #[test]
 fn a_loss_of_power_at_any_step_of_the_repair_leaves_the_same_log() {
-    let (mut damaged, places) = written();
-    rot(&mut damaged, &places, 9);
+    let (mut damaged, offsets) = written();
+    rot(&mut damaged, &offsets, 9);
     let expected = open_damaged(&mut damaged.clone(), SnapshotId::BEGINNING);
     let (mut interrupted, mut resumed) = (0, 0);
     for seed in 0..200 {
-        let mut draws = Draws(seed);
+        let mut draws = SplitMix(seed);
         for changes_left in 0.. {
             let mut cut = CutOff { disk: damaged.clone(), changes_left };
-            let opened = read(&damaged).open_damaged(&mut cut, SnapshotId::BEGINNING, SMALL);
+            let opened =
+                read(&damaged).open_damaged(&mut cut, SnapshotId::BEGINNING, SMALL_SEGMENTS);
             let mut disk = cut.disk;
             disk.power_loss(|_| match seed {
                 0 => false,
@@ -409,8 +411,9 @@ fn a_loss_of_power_at_any_step_of_the_repair_leaves_the_same_log() {
             let again = contents.damage().is_empty();
             resumed += u32::from(again && opened.is_err());
             assert!(again || opened.is_err(), "what was reported done is done");
-            let recovered =
-                contents.open_damaged(&mut disk, SnapshotId::BEGINNING, SMALL).expect("opens");
+            let recovered = contents
+                .open_damaged(&mut disk, SnapshotId::BEGINNING, SMALL_SEGMENTS)
+                .expect("opens");
             assert_eq!(recovered.entries, expected.entries);
             assert_eq!(recovered.hard_state, expected.hard_state);
             assert_eq!(recovered.doubtful_up_to, 24);

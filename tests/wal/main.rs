@@ -21,7 +21,7 @@ use quorate_vfs::{Disk, DiskOp, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::{Recovered, Wal, WalError, WalOptions};
 
 /// Small segments, so that a test sees many of them.
-const SMALL: WalOptions = WalOptions { segment_bytes: 2048 };
+const SMALL_SEGMENTS: WalOptions = WalOptions { segment_bytes: 2048 };
 
 fn dir() -> DiskPath {
     DiskPath::new("wal").expect("a valid name")
@@ -49,7 +49,7 @@ fn save(disk: &mut MemDisk, wal: &mut Wal, hard_state: Option<HardState>, entrie
 }
 
 fn open(disk: &mut MemDisk) -> Result<Recovered, WalError> {
-    Wal::open(disk, &dir(), SMALL)
+    Wal::open(disk, &dir(), SMALL_SEGMENTS)
 }
 
 /// The segments' files in order.
@@ -66,14 +66,14 @@ fn content(disk: &MemDisk, file: &DiskPath) -> Vec<u8> {
 
 /// Puts durable bytes there, as damage would.
 fn overwrite(disk: &mut MemDisk, file: &DiskPath, offset: usize, data: &[u8]) {
-    disk.write(file, offset as u64, data).expect("room");
+    disk.write(file, offset as u64, data).expect("free space");
     disk.sync(file).expect("the file is there");
 }
 
 /// Numbers that look random, the same ones each time.
-struct Draws(u64);
+struct SplitMix(u64);
 
-impl Draws {
+impl SplitMix {
     fn next(&mut self) -> u64 {
         // SplitMix64.
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);

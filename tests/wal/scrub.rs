@@ -30,7 +30,7 @@ fn look(wal: &Wal, disk: &MemDisk) -> Vec<Rot> {
 
 #[test]
 fn a_sound_log_is_sound_at_each_of_its_ends() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     for index in 1..=60 {
         save(&mut disk, &mut wal, None, &[entry(index, 1, vec![0; 100])]);
         let (mut scrubber, end) = (LogScrubber::default(), wal.end());
@@ -104,7 +104,8 @@ fn a_damaged_log_goes_on_in_a_new_segment_until_snapshots_make_the_old_ones_supe
     assert!(after.iter().all(|file| !before.contains(file)), "{after:?}");
     assert_eq!(look(&wal, &disk), []);
     let start = quorate_wal::SnapshotId { term: 1, index: 13 };
-    let recovered = Wal::read(&disk, &dir()).expect("it is sound").open(&mut disk, start, SMALL);
+    let recovered =
+        Wal::read(&disk, &dir()).expect("it is sound").open(&mut disk, start, SMALL_SEGMENTS);
     let recovered = recovered.expect("it continues the older snapshot");
     assert_eq!((recovered.entries.len(), recovered.hard_state), (1, state(1, 1, 14)));
 }

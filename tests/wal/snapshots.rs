@@ -34,7 +34,7 @@ fn read(disk: &MemDisk) -> quorate_wal::Contents {
 }
 
 fn open_from(disk: &mut MemDisk, start: SnapshotId) -> Result<Recovered, WalError> {
-    read(disk).open(disk, start, SMALL)
+    read(disk).open(disk, start, SMALL_SEGMENTS)
 }
 
 fn listed(disk: &MemDisk) -> Vec<(u64, u64)> {
@@ -51,7 +51,7 @@ fn entries(term: u64, indices: std::ops::RangeInclusive<u64>) -> Vec<Entry> {
 
 #[test]
 fn a_log_opens_behind_any_snapshot_of_it() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     save(&mut disk, &mut wal, Some(state(1, 1, 4)), &entries(1, 1..=5));
     save_snapshot(&mut disk, &mut wal, (1, 2), None, &[]);
     save_snapshot(&mut disk, &mut wal, (1, 4), Some(state(2, 1, 6)), &entries(2, 6..=7));
@@ -72,7 +72,7 @@ fn a_log_opens_behind_any_snapshot_of_it() {
 
 #[test]
 fn a_leaders_snapshot_beyond_the_end_leaves_no_gap() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     save(&mut disk, &mut wal, Some(state(1, 1, 3)), &entries(1, 1..=5));
     save_snapshot(&mut disk, &mut wal, (4, 100), Some(state(4, 0, 100)), &entries(4, 101..=102));
     assert_eq!(wal.last_index(), 102);
@@ -87,7 +87,7 @@ fn a_leaders_snapshot_beyond_the_end_leaves_no_gap() {
 
 #[test]
 fn a_leaders_snapshot_that_conflicts_leaves_nothing_of_the_log() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     save(&mut disk, &mut wal, Some(state(1, 1, 3)), &entries(1, 1..=20));
     save_snapshot(&mut disk, &mut wal, (4, 10), Some(state(4, 0, 10)), &[]);
     assert_eq!(wal.last_index(), 10);
@@ -105,13 +105,13 @@ fn a_leaders_snapshot_that_conflicts_leaves_nothing_of_the_log() {
 
 #[test]
 fn a_snapshot_that_the_log_does_not_know_is_refused_and_nothing_changed() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     save(&mut disk, &mut wal, None, &entries(2, 1..=5));
     save_snapshot(&mut disk, &mut wal, (2, 3), None, &entries(2, 6..=6));
     // A torn batch, which opening would repair.
     wal.append(None, [entry(7, 2, vec![2; 2000])]);
     let DiskOp::Write { file, offset, data } = &wal.take_ops()[0] else { panic!("no cut") };
-    disk.write(file, *offset, &data[..1024]).expect("room");
+    disk.write(file, *offset, &data[..1024]).expect("free space");
     let before = content(&disk, file);
     for unknown in [id(2, 4), id(3, 3), id(2, 6), id(2, 100), id(0, 3)] {
         assert!(!read(&disk).continues(unknown));
@@ -125,7 +125,7 @@ fn a_snapshot_that_the_log_does_not_know_is_refused_and_nothing_changed() {
 
 #[test]
 fn released_segments_go_and_the_log_opens_behind_every_snapshot_kept() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     let mut seen_most = 0;
     for round in 1..=40 {
         let last = round * 10;
@@ -159,7 +159,7 @@ fn released_segments_go_and_the_log_opens_behind_every_snapshot_kept() {
 
 #[test]
 fn nothing_is_removed_that_an_open_needs() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     for index in 1..=100 {
         save(&mut disk, &mut wal, Some(state(1, 1, index)), &entries(1, index..=index));
     }
@@ -180,7 +180,7 @@ fn nothing_is_removed_that_an_open_needs() {
 
 #[test]
 fn segments_go_one_by_one_and_only_once_the_snapshot_is_durable() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     for index in 1..=100 {
         save(&mut disk, &mut wal, None, &entries(1, index..=index));
     }
@@ -209,13 +209,13 @@ fn a_snapshot_whose_hard_state_was_torn_off_raises_the_one_before() {
     wal.append(Some(state(6, 2, 51)), [long]);
     let ops = wal.take_ops();
     let DiskOp::Write { file, offset, data } = &ops[0] else { panic!("{ops:?}") };
-    disk.write(file, *offset, &data[..700]).expect("room");
+    disk.write(file, *offset, &data[..700]).expect("free space");
     let recovered = open_from(&mut disk, id(5, 50)).expect("it was noted");
     assert!(recovered.repaired.is_some());
     assert_eq!(recovered.hard_state, state(5, 0, 50), "neither a vote nor a commit index is old");
     assert_eq!(indices(&recovered), [0; 0]);
 
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     save(&mut disk, &mut wal, Some(state(5, 2, 1)), &entries(5, 1..=2));
     save_snapshot(&mut disk, &mut wal, (5, 2), None, &[]);
     let recovered = open_from(&mut disk, id(5, 2)).expect("it was noted");
@@ -225,7 +225,7 @@ fn a_snapshot_whose_hard_state_was_torn_off_raises_the_one_before() {
 #[test]
 #[should_panic(expected = "not to be released")]
 fn releasing_what_no_snapshot_covers_is_a_mistake() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     save(&mut disk, &mut wal, None, &entries(1, 1..=5));
     save_snapshot(&mut disk, &mut wal, (1, 3), None, &[]);
     wal.release_to(4);
@@ -234,7 +234,7 @@ fn releasing_what_no_snapshot_covers_is_a_mistake() {
 #[test]
 #[should_panic(expected = "is older than that at 3")]
 fn a_snapshot_older_than_the_last_is_a_mistake() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     save(&mut disk, &mut wal, None, &entries(1, 1..=5));
     save_snapshot(&mut disk, &mut wal, (1, 3), None, &[]);
     wal.append_snapshot(&noted(1, 2));
@@ -243,7 +243,7 @@ fn a_snapshot_older_than_the_last_is_a_mistake() {
 #[test]
 #[should_panic(expected = "does not follow the snapshot at entry 3")]
 fn replacing_what_a_snapshot_covers_is_a_mistake_also_after_a_restart() {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     save(&mut disk, &mut wal, None, &entries(1, 1..=5));
     save_snapshot(&mut disk, &mut wal, (1, 3), None, &[]);
     let mut wal = open_from(&mut disk, id(1, 3)).expect("it was noted").wal;

@@ -14,7 +14,7 @@ fn members() -> Option<ConfState> {
 /// Entries up to 24, and a snapshot of entry 12. Segments that only its beginning needs are
 /// released.
 fn shortened() -> (MemDisk, Wal) {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     for index in 1..=24 {
         wal.append(Some(state(2, 3, index - 1)), [entry(index, 2, vec![index as u8; 180])]);
         if index == 14 {
@@ -32,7 +32,7 @@ fn read(disk: &MemDisk) -> Contents {
 }
 
 fn start_over(disk: &mut MemDisk) -> Recovered {
-    let opened = read(disk).start_over(disk, members(), SMALL);
+    let opened = read(disk).start_over(disk, members(), SMALL_SEGMENTS);
     opened.unwrap_or_else(|error| panic!("{error}"))
 }
 
@@ -91,7 +91,7 @@ fn entries_from_the_leader_end_the_doubt_of_a_new_log() {
     wal.append(Some(state(5, 0, 40)), [entry(41, 5, "next")]);
     DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("a healthy disk");
     let start = SnapshotId { term: 5, index: 40 };
-    let recovered = read(&disk).open(&mut disk, start, SMALL).expect("it was noted");
+    let recovered = read(&disk).open(&mut disk, start, SMALL_SEGMENTS).expect("it was noted");
     assert_eq!((recovered.entries.len(), recovered.doubtful_up_to), (1, 24));
 }
 
@@ -136,10 +136,10 @@ fn a_loss_of_power_at_any_step_leaves_the_old_log_or_the_new_one() {
     for old in [&mut whole, &mut damaged] {
         let held = segments(old).len();
         for seed in 0..100 {
-            let mut draws = Draws(seed);
+            let mut draws = SplitMix(seed);
             for changes_left in 0.. {
                 let mut cut = CutOff { disk: old.clone(), changes_left };
-                let begun = read(old).start_over(&mut cut, members(), SMALL);
+                let begun = read(old).start_over(&mut cut, members(), SMALL_SEGMENTS);
                 let mut disk = cut.disk;
                 disk.power_loss(|_| match seed {
                     0 => false,
@@ -152,8 +152,8 @@ fn a_loss_of_power_at_any_step_leaves_the_old_log_or_the_new_one() {
                 assert!(is_new || begun.is_err(), "what was reported done is done");
                 resumed += u32::from(is_new && begun.is_err());
                 let recovered = match is_new {
-                    true => contents.open(&mut disk, SnapshotId::BEGINNING, SMALL),
-                    false => contents.start_over(&mut disk, members(), SMALL),
+                    true => contents.open(&mut disk, SnapshotId::BEGINNING, SMALL_SEGMENTS),
+                    false => contents.start_over(&mut disk, members(), SMALL_SEGMENTS),
                 };
                 let recovered = recovered.expect("a healthy disk");
                 assert_begun_anew(&recovered, state(2, 3, 0), 24);

@@ -17,7 +17,7 @@ const SNAPSHOT: &[u8] =
 const ETCD_SEGMENT_BYTES: u64 = 64_000_000;
 const MEMBER: u64 = 0x2e12_59d4_15f2_a040;
 const CLUSTER: u64 = 0x0482_76a8_f75b_6a87;
-const NOTED: SnapshotId = SnapshotId { term: 2, index: 9 };
+const SNAPSHOT_ID: SnapshotId = SnapshotId { term: 2, index: 9 };
 
 /// The files as etcd left them.
 fn image() -> MemDisk {
@@ -31,7 +31,7 @@ fn image() -> MemDisk {
         let file = dir.join(name);
         disk.create(&file).expect("an empty directory");
         overwrite(&mut disk, &file, 0, content);
-        disk.set_len(&file, len).expect("room");
+        disk.set_len(&file, len).expect("free space");
         disk.sync_dir(&dir).expect("the directory");
     }
     // The file that etcd has prepared for its next segment.
@@ -88,7 +88,8 @@ fn a_log_of_real_etcd_opens_behind_its_snapshot_and_goes_on() {
     let snapshot = loaded.snapshot.expect("etcd's snapshot is intact");
     assert_eq!((snapshot.metadata.term, snapshot.metadata.index), (2, 9));
     assert_eq!(snapshot.metadata.conf_state.voters, [MEMBER]);
-    let recovered = contents.open(&mut disk, NOTED, SMALL).expect("etcd's log continues it");
+    let recovered =
+        contents.open(&mut disk, SNAPSHOT_ID, SMALL_SEGMENTS).expect("etcd's log continues it");
     assert_eq!(recovered.repaired, None);
     assert_eq!(recovered.entries.first().map(|entry| entry.index), Some(10));
     assert_eq!(recovered.entries.len(), 8);
@@ -101,9 +102,9 @@ fn a_log_of_real_etcd_opens_behind_its_snapshot_and_goes_on() {
     }
     assert!(segments(&disk).len() > 2);
     assert_eq!(content(&disk, &segments(&disk)[0])[..LOG.len()], *LOG);
-    for (start, first) in [(SnapshotId::BEGINNING, 1), (NOTED, 10)] {
+    for (start, first) in [(SnapshotId::BEGINNING, 1), (SNAPSHOT_ID, 10)] {
         let contents = Wal::read(&disk, &dir()).expect("a whole log");
-        let recovered = contents.open(&mut disk, start, SMALL).expect("both are noted");
+        let recovered = contents.open(&mut disk, start, SMALL_SEGMENTS).expect("both are noted");
         let indices: Vec<_> = recovered.entries.iter().map(|entry| entry.index).collect();
         assert_eq!(indices, (first..=60).collect::<Vec<_>>());
         assert_eq!(recovered.hard_state, state(3, MEMBER, 60));

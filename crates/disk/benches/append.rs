@@ -77,7 +77,7 @@ impl Pair {
             std::fs::remove_file(self.folder.path().join("bare")).expect("it is there");
             (self.bare, self.offset) = (segment(&self.folder), 0);
         }
-        self.bare.write_all_at(&self.bytes, self.offset).expect("room");
+        self.bare.write_all_at(&self.bytes, self.offset).expect("free space");
         self.bare.sync_data().expect("a healthy disk");
         self.offset += len;
     }
@@ -85,9 +85,9 @@ impl Pair {
 
 fn segment(folder: &TempDir) -> File {
     let file = folder.path().join("bare");
-    let bare = OpenOptions::new().write(true).create_new(true).open(file).expect("room");
+    let bare = OpenOptions::new().write(true).create_new(true).open(file).expect("free space");
     let len = WalOptions::default().segment_bytes;
-    rustix::fs::fallocate(&bare, rustix::fs::FallocateFlags::empty(), 0, len).expect("room");
+    rustix::fs::fallocate(&bare, rustix::fs::FallocateFlags::empty(), 0, len).expect("free space");
     bare.sync_all().expect("a healthy disk");
     bare
 }

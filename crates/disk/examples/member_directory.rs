@@ -38,7 +38,7 @@ fn main() -> Done {
 }
 
 /// A member's directory that is being written.
-struct Life {
+struct MemberDirectory {
     disk: FsDisk,
     wal: Wal,
     term: u64,
@@ -57,14 +57,14 @@ fn configuration() -> ConfState {
     ConfState { voters: vec![MEMBER.node_id, 2, 3], ..ConfState::default() }
 }
 
-impl Life {
-    fn begin(root: &Path) -> Result<Life, Box<dyn Error>> {
+impl MemberDirectory {
+    fn begin(root: &Path) -> Result<MemberDirectory, Box<dyn Error>> {
         let mut disk = FsDisk::open(root)?;
         disk.create_dir(&DiskPath::new("member")?)?;
         snap::prepare(&mut disk, &snap_dir()?)?;
         let metadata = Bytes::from(MEMBER.encode_to_vec());
         let wal = Wal::create(&mut disk, &wal_dir()?, metadata, OPTIONS)?;
-        Ok(Life { disk, wal, term: 1, newest: SnapshotId::BEGINNING })
+        Ok(MemberDirectory { disk, wal, term: 1, newest: SnapshotId::BEGINNING })
     }
 
     fn sync(&mut self) -> Done {
@@ -102,7 +102,7 @@ impl Life {
 
     /// The report of etcd's reader.
     fn finish(self, name: &str, root: &Path) -> Done {
-        let Life { disk, newest, .. } = self;
+        let MemberDirectory { disk, newest, .. } = self;
         drop(disk);
         let disk = FsDisk::open(root)?;
         let contents = Wal::read(&disk, &wal_dir()?)?;
@@ -120,7 +120,7 @@ impl Life {
 
 /// Several segments, terms, and entries that another leader's replaced.
 fn plain(root: &Path) -> Done {
-    let mut life = Life::begin(root)?;
+    let mut life = MemberDirectory::begin(root)?;
     for term in 1..=4 {
         life.term = term;
         life.write(90)?;
@@ -134,7 +134,7 @@ fn plain(root: &Path) -> Done {
 
 /// Snapshots of this log, after which it releases segments.
 fn with_snapshots(root: &Path) -> Done {
-    let mut life = Life::begin(root)?;
+    let mut life = MemberDirectory::begin(root)?;
     let mut older = 0;
     for _ in 0..6 {
         life.write(100)?;
@@ -150,7 +150,7 @@ fn with_snapshots(root: &Path) -> Done {
 
 /// A snapshot that came from a leader in place of the log.
 fn from_a_leader(root: &Path) -> Done {
-    let mut life = Life::begin(root)?;
+    let mut life = MemberDirectory::begin(root)?;
     life.write(50)?;
     life.term = 9;
     life.wal.append(Some(HardState { term: 9, vote: 0, commit: 40 }), [] as [Entry; 0]);
@@ -161,7 +161,7 @@ fn from_a_leader(root: &Path) -> Done {
 
 /// A log that was damaged in the middle, repaired, and appended to.
 fn repaired(root: &Path) -> Done {
-    let mut life = Life::begin(root)?;
+    let mut life = MemberDirectory::begin(root)?;
     life.write(60)?;
     life.snapshot(40, 1)?;
     life.write(200)?;
@@ -204,7 +204,7 @@ fn continued(root: &Path) -> Done {
     // Preallocated as etcd does, but small, so that a few writes fill it.
     disk.set_len(&file, OPTIONS.segment_bytes)?;
     let wal = Wal::read(&disk, &wal_dir()?)?.open(&mut disk, newest, OPTIONS)?.wal;
-    let mut life = Life { disk, wal, term: 3, newest };
+    let mut life = MemberDirectory { disk, wal, term: 3, newest };
     life.write(250)?;
     life.finish("continued", root)
 }

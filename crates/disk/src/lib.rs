@@ -29,11 +29,11 @@ pub use overlay::Overlay;
 pub use shared_mem_disk::SharedDisk;
 
 /// The limits of the two caches of open files: for writing, and for reading.
-const OPEN_FILES: usize = 64;
-const READ_FILES: usize = 256;
+const MAX_WRITE_HANDLES: usize = 64;
+const MAX_READ_HANDLES: usize = 256;
 
 /// Reads up to this size do not look up the file's length first.
-const SMALL_READ: usize = 64 << 10;
+const SMALL_READ_BYTES: usize = 64 << 10;
 
 /// Why a folder cannot serve as a disk.
 #[derive(Debug, thiserror::Error)]
@@ -198,7 +198,7 @@ impl FsDisk {
             return Ok(Arc::clone(file));
         }
         let file = Arc::new(File::open(self.real(path))?);
-        if read.len() >= READ_FILES {
+        if read.len() >= MAX_READ_HANDLES {
             read.pop_first();
         }
         read.insert(path.clone(), Arc::clone(&file));
@@ -228,7 +228,7 @@ impl FsDisk {
     }
 
     fn keep_open(&mut self, path: &DiskPath, file: File) -> &File {
-        if self.open.len() >= OPEN_FILES {
+        if self.open.len() >= MAX_WRITE_HANDLES {
             self.open.pop_first();
         }
         self.open.insert(path.clone(), file);
@@ -341,7 +341,7 @@ impl ReadDisk for FsDisk {
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
         self.reading(file, "read the file", |real| {
             let mut len = len;
-            if len > SMALL_READ {
+            if len > SMALL_READ_BYTES {
                 let left = real.metadata()?.len().saturating_sub(offset);
                 len = len.min(usize::try_from(left).unwrap_or(usize::MAX));
             }

@@ -33,7 +33,7 @@ impl<D: ReadDisk> Overlay<D> {
     }
 
     /// The disk that has the present content of a file.
-    fn of(&self, file: &DiskPath) -> &dyn ReadDisk {
+    fn layer_of(&self, file: &DiskPath) -> &dyn ReadDisk {
         if self.is_changed(file) || !self.is_below(file) { &self.changed } else { &self.below }
     }
 
@@ -49,7 +49,7 @@ impl<D: ReadDisk> Overlay<D> {
     }
 
     /// Copies a file into memory, if it is only on the disk below.
-    fn take(&mut self, file: &DiskPath) -> Result<(), DiskError> {
+    fn copy_up(&mut self, file: &DiskPath) -> Result<(), DiskError> {
         if let Some(dir) = file.parent_dir() {
             self.open_dir(&dir)?;
         }
@@ -80,15 +80,15 @@ impl<D: ReadDisk> ReadDisk for Overlay<D> {
     }
 
     fn len(&self, file: &DiskPath) -> Result<u64, DiskError> {
-        self.of(file).len(file)
+        self.layer_of(file).len(file)
     }
 
     fn data_end(&self, file: &DiskPath) -> Result<u64, DiskError> {
-        self.of(file).data_end(file)
+        self.layer_of(file).data_end(file)
     }
 
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        self.of(file).read(file, offset, len)
+        self.layer_of(file).read(file, offset, len)
     }
 }
 
@@ -107,17 +107,17 @@ impl<D: ReadDisk> Disk for Overlay<D> {
         if self.is_below(file) || self.below.list(file).is_ok() {
             return Err(DiskError::AlreadyExists { path: file.clone() });
         }
-        self.take(file)?;
+        self.copy_up(file)?;
         self.changed.create(file)
     }
 
     fn set_len(&mut self, file: &DiskPath, len: u64) -> Result<(), DiskError> {
-        self.take(file)?;
+        self.copy_up(file)?;
         self.changed.set_len(file, len)
     }
 
     fn write(&mut self, file: &DiskPath, offset: u64, data: &[u8]) -> Result<(), DiskError> {
-        self.take(file)?;
+        self.copy_up(file)?;
         self.changed.write(file, offset, data)
     }
 
@@ -130,14 +130,14 @@ impl<D: ReadDisk> Disk for Overlay<D> {
     }
 
     fn rename(&mut self, from: &DiskPath, to: &DiskPath) -> Result<(), DiskError> {
-        self.take(from)?;
+        self.copy_up(from)?;
         self.changed.rename(from, to)?;
         self.covered.insert(to.clone());
         Ok(())
     }
 
     fn remove(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        self.take(file)?;
+        self.copy_up(file)?;
         self.changed.remove(file)
     }
 }

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::*;
 
-const SMALL: WalOptions = WalOptions { segment_bytes: 4096 };
+const SMALL_SEGMENTS: WalOptions = WalOptions { segment_bytes: 4096 };
 
 fn path(name: &str) -> DiskPath {
     DiskPath::new(name).expect("a valid name")
@@ -110,10 +110,10 @@ fn a_reader_follows_renames_although_it_keeps_files_open() {
     let read = |name: &str| reader.as_ref().read(&path(name), 0, 9);
     for (name, data) in [("a", b"one"), ("b", b"two")] {
         disk.create(&path(name)).expect("a new name");
-        disk.write(&path(name), 0, data).expect("room");
+        disk.write(&path(name), 0, data).expect("free space");
         assert_eq!(read(name).expect("it is there"), &data[..]);
     }
-    disk.write(&path("a"), 0, b"six").expect("room");
+    disk.write(&path("a"), 0, b"six").expect("free space");
     assert_eq!(read("a").expect("it is there"), &b"six"[..], "what is written later is read");
     disk.rename(&path("a"), &path("b")).expect("both are there");
     assert_eq!(read("b").expect("it is there"), &b"six"[..]);
@@ -130,7 +130,7 @@ fn looking_at_a_folder_creates_nothing() {
     let root = folder.path().join("a");
     assert!(matches!(ReadOnlyDisk::open(&root), Err(OpenError::Io { .. })));
     assert!(!root.exists());
-    std::fs::write(&root, b"").expect("room");
+    std::fs::write(&root, b"").expect("free space");
     assert!(matches!(ReadOnlyDisk::open(&root), Err(OpenError::Io { .. })));
 }
 
@@ -138,7 +138,7 @@ fn looking_at_a_folder_creates_nothing() {
 fn a_root_that_is_a_file_is_refused() {
     let folder = folder();
     let file = folder.path().join("f");
-    std::fs::write(&file, b"").expect("room");
+    std::fs::write(&file, b"").expect("free space");
     for root in [&file, &file.join("below")] {
         let error = FsDisk::open(root).expect_err("there is a file in the way");
         assert!(matches!(error, OpenError::NotADirectory { .. }), "{error}");
@@ -160,17 +160,17 @@ fn folders_and_foreign_names_are_not_listed_as_files() {
 fn more_files_than_are_kept_open_are_all_written_to() {
     let folder = folder();
     let mut disk = disk(&folder);
-    let names: Vec<_> = (0..OPEN_FILES * 2).map(|n| path(&format!("{n:03}"))).collect();
+    let names: Vec<_> = (0..MAX_WRITE_HANDLES * 2).map(|n| path(&format!("{n:03}"))).collect();
     for name in &names {
         disk.create(name).expect("a free name");
     }
     for round in 0..3 {
         for name in &names {
-            disk.write(name, round, b"x").expect("room");
+            disk.write(name, round, b"x").expect("free space");
             disk.sync(name).expect("the file is there");
         }
     }
-    assert!(disk.open.len() <= OPEN_FILES);
+    assert!(disk.open.len() <= MAX_WRITE_HANDLES);
     for name in &names {
         assert_eq!(disk.read(name, 0, 10), Ok(Bytes::from_static(b"xxx")));
     }
@@ -182,7 +182,7 @@ fn preallocated_space_is_really_allocated() {
     let folder = folder();
     let mut disk = disk(&folder);
     disk.create(&path("f")).expect("an empty disk");
-    disk.set_len(&path("f"), 1 << 20).expect("room");
+    disk.set_len(&path("f"), 1 << 20).expect("free space");
     let real = std::fs::metadata(folder.path().join("f")).expect("it is there");
     assert_eq!(real.len(), 1 << 20);
     assert!(real.blocks() * 512 >= 1 << 20, "{} blocks", real.blocks());
@@ -197,14 +197,15 @@ fn a_log_grows_over_segments_and_reopenings() {
     for round in 0..4_u64 {
         let mut disk = disk(&folder);
         let mut wal = if created {
-            let recovered = Wal::open(&mut disk, &path("wal"), SMALL).expect("a valid log");
+            let recovered =
+                Wal::open(&mut disk, &path("wal"), SMALL_SEGMENTS).expect("a valid log");
             assert_eq!(recovered.entries, expected);
             assert_eq!(recovered.hard_state.commit, round * 10);
             assert_eq!(recovered.repaired, None);
             recovered.wal
         } else {
             created = true;
-            Wal::create(&mut disk, &path("wal"), Bytes::from_static(b"me"), SMALL)
+            Wal::create(&mut disk, &path("wal"), Bytes::from_static(b"me"), SMALL_SEGMENTS)
                 .expect("an empty disk")
         };
         for index in round * 10 + 1..=round * 10 + 10 {
@@ -220,7 +221,8 @@ fn a_log_grows_over_segments_and_reopenings() {
 /// One batch of two entries after two others; the file, and where the batch begins and ends.
 fn last_batch(folder: &Path) -> (PathBuf, u64, u64) {
     let mut disk = FsDisk::open(folder).expect("nobody else has it");
-    let mut wal = Wal::create(&mut disk, &path("wal"), Bytes::new(), SMALL).expect("an empty disk");
+    let mut wal =
+        Wal::create(&mut disk, &path("wal"), Bytes::new(), SMALL_SEGMENTS).expect("an empty disk");
     wal.append(None, [entry(1), entry(2)]);
     DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("a healthy disk");
     wal.append(None, [entry(3), entry(4)]);
@@ -241,8 +243,8 @@ fn a_torn_batch_is_repaired_and_damage_refused() {
         let first = if at_end { start.next_multiple_of(512) } else { 512 };
         let lost = if at_end { end - first } else { 512 };
         let real = OpenOptions::new().write(true).open(&file).expect("the segment");
-        real.write_all_at(&vec![0; lost as usize], first).expect("room");
-        let opened = Wal::open(&mut disk(&folder), &path("wal"), SMALL);
+        real.write_all_at(&vec![0; lost as usize], first).expect("free space");
+        let opened = Wal::open(&mut disk(&folder), &path("wal"), SMALL_SEGMENTS);
         if repaired {
             let recovered = opened.expect("a torn log");
             assert!((2..4).contains(&recovered.entries.len()));
@@ -263,7 +265,7 @@ fn a_member_starts_from_its_newest_snapshot_and_what_the_log_has_behind_it() {
     let mut disk_now = disk(&folder);
     let (wal_dir, snap_dir) = (path("wal"), path("snap"));
     snap::prepare(&mut disk_now, &snap_dir).expect("an empty disk");
-    let mut wal = Wal::create(&mut disk_now, &wal_dir, Bytes::from_static(b"me"), SMALL)
+    let mut wal = Wal::create(&mut disk_now, &wal_dir, Bytes::from_static(b"me"), SMALL_SEGMENTS)
         .expect("an empty disk");
     for index in 1..=60 {
         wal.append(Some(HardState { term: 1, vote: 1, commit: index }), [entry(index)]);
@@ -296,7 +298,8 @@ fn a_member_starts_from_its_newest_snapshot_and_what_the_log_has_behind_it() {
     let snapshot = loaded.snapshot.expect("one is there");
     assert_eq!(snapshot.data, Some(Bytes::from(vec![55; 5000])));
     let start = SnapshotId { index: 55, term: 1 };
-    let recovered = contents.open(&mut disk_now, start, SMALL).expect("the log continues it");
+    let recovered =
+        contents.open(&mut disk_now, start, SMALL_SEGMENTS).expect("the log continues it");
     assert_eq!(recovered.entries, (56..=60).map(entry).collect::<Vec<_>>());
 }
 

@@ -27,18 +27,18 @@ impl<T: Eq + Hash> Interner<T> {
 
     /// The number of a value, and whether it is new.
     pub(crate) fn add(&mut self, value: T) -> (u32, bool) {
-        let place = self.slot(&value);
-        if self.table[place] != EMPTY {
-            return (self.table[place], false);
+        let slot = self.slot(&value);
+        if self.table[slot] != EMPTY {
+            return (self.table[slot], false);
         }
         let number = u32::try_from(self.len()).expect("four billion values do not fit in memory");
-        self.table[place] = number;
+        self.table[slot] = number;
         self.values.push(value);
         if self.len() * 2 > self.table.len() {
             self.table = vec![EMPTY; self.table.len() * 2];
             for number in 0..self.values.len() {
-                let place = self.slot(&self.values[number]);
-                self.table[place] = number as u32;
+                let slot = self.slot(&self.values[number]);
+                self.table[slot] = number as u32;
             }
         }
         (number, true)
@@ -47,11 +47,11 @@ impl<T: Eq + Hash> Interner<T> {
     /// The slot of a value, or the free slot where it belongs.
     fn slot(&self, value: &T) -> usize {
         let mask = self.table.len() - 1;
-        let mut place = Fold.hash_one(value) as usize & mask;
-        while self.table[place] != EMPTY && self.values[self.table[place] as usize] != *value {
-            place = (place + 1) & mask;
+        let mut slot = Fold.hash_one(value) as usize & mask;
+        while self.table[slot] != EMPTY && self.values[self.table[slot] as usize] != *value {
+            slot = (slot + 1) & mask;
         }
-        place
+        slot
     }
 }
 
@@ -67,18 +67,18 @@ pub(crate) type FoldMap<K, V> = std::collections::HashMap<K, V, Fold>;
 pub(crate) struct Fold;
 
 impl BuildHasher for Fold {
-    type Hasher = Folding;
+    type Hasher = FoldHasher;
 
-    fn build_hasher(&self) -> Folding {
-        Folding(0)
+    fn build_hasher(&self) -> FoldHasher {
+        FoldHasher(0)
     }
 }
 
 /// Hashes eight bytes at a time by a folded multiplication.
 #[derive(Debug)]
-pub(crate) struct Folding(u64);
+pub(crate) struct FoldHasher(u64);
 
-impl Hasher for Folding {
+impl Hasher for FoldHasher {
     fn finish(&self) -> u64 {
         self.0
     }

@@ -16,17 +16,17 @@ const MAX_ENTRIES: u64 = 1 << 20;
 
 /// Three members, of which member 1 leads.
 #[derive(Clone)]
-struct Pump {
+struct Cluster {
     members: Vec<Raft>,
     network: VecDeque<Message>,
     reads: u64,
     answered: u64,
 }
 
-impl Pump {
-    fn new() -> Pump {
+impl Cluster {
+    fn new() -> Cluster {
         let members = (1..=3).map(|id| member(id, Log::new())).collect();
-        let mut pump = Pump { members, network: VecDeque::new(), reads: 0, answered: 0 };
+        let mut pump = Cluster { members, network: VecDeque::new(), reads: 0, answered: 0 };
         for id in [3, 2, 1] {
             pump.step(NodeId(id), Event::Timer(TimerKind::Election));
         }
@@ -98,7 +98,7 @@ fn member(id: u64, log: Log) -> Raft {
 }
 
 fn proposals(criterion: &mut Criterion) {
-    let fresh = Pump::new();
+    let fresh = Cluster::new();
     let mut group = criterion.benchmark_group("propose");
     for batch in [1, 64] {
         let sizes = vec![100; batch];
@@ -117,7 +117,7 @@ fn proposals(criterion: &mut Criterion) {
 }
 
 fn heartbeats(criterion: &mut Criterion) {
-    let mut pump = Pump::new();
+    let mut pump = Cluster::new();
     criterion.bench_function("heartbeat/three_members", |bencher| {
         bencher.iter(|| pump.step(NodeId(1), Event::Timer(TimerKind::Heartbeat)));
     });

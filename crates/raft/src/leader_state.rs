@@ -23,13 +23,13 @@ pub(crate) struct Reads {
     pub(crate) confirmed: u64,
     /// Reads for the next round, which begins once an entry of this term is committed and no round
     /// for earlier reads is under way.
-    pub(crate) waiting: Vec<Request>,
+    pub(crate) waiting: Vec<ReadRequest>,
     /// Reads that wait until a quorum confirms their round; rounds in ascending order.
-    pub(crate) confirming: Vec<(u64, LogIndex, Request)>,
+    pub(crate) confirming: Vec<(u64, LogIndex, ReadRequest)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Request {
+pub(crate) struct ReadRequest {
     pub(crate) id: ReadId,
     pub(crate) from: NodeId,
 }
@@ -44,13 +44,13 @@ impl Reads {
 /// A leader's transfer, if one is under way.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Transfer {
-    pub(crate) under_way: Option<UnderWay>,
+    pub(crate) active: Option<ActiveTransfer>,
     /// The leader has asked a successor to stand in this term.
     pub(crate) asked: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct UnderWay {
+pub(crate) struct ActiveTransfer {
     pub(crate) to: NodeId,
     /// The leader has asked the successor to stand.
     pub(crate) asked: bool,
@@ -60,7 +60,7 @@ pub(crate) struct UnderWay {
 
 impl Transfer {
     pub(crate) fn to(&self) -> Option<NodeId> {
-        self.under_way.as_ref().map(|under_way| under_way.to)
+        self.active.as_ref().map(|active| active.to)
     }
 
     /// Whether the leader has no lease for the rest of its term.
@@ -70,11 +70,11 @@ impl Transfer {
 
     /// An election timeout has passed: gives up a transfer that is older than that.
     pub(crate) fn tick(&mut self) {
-        self.under_way.take_if(|under_way| std::mem::replace(&mut under_way.ticked, true));
+        self.active.take_if(|active| std::mem::replace(&mut active.ticked, true));
     }
 
     /// The successor is no longer a voter.
     pub(crate) fn abort(&mut self) {
-        self.under_way = None;
+        self.active = None;
     }
 }

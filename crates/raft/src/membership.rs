@@ -11,11 +11,11 @@ pub struct Membership {
     /// The configuration before any change that the log still has.
     base: (LogIndex, Configuration),
     /// The changes in the log, in order, each with the configuration after it.
-    changes: Vec<Changed>,
+    changes: Vec<ConfigurationEntry>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Changed {
+struct ConfigurationEntry {
     index: LogIndex,
     change: MembershipChange,
     configuration: Configuration,
@@ -81,7 +81,7 @@ impl Membership {
     pub fn append(&mut self, index: LogIndex, change: MembershipChange) -> Result<(), ChangeError> {
         assert!(index > self.current_index(), "changes are appended in order");
         let configuration = self.current().changed_by(&change)?;
-        self.changes.push(Changed { index, change, configuration });
+        self.changes.push(ConfigurationEntry { index, change, configuration });
         Ok(())
     }
 

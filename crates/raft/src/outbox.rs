@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use crate::configuration::Snapshot;
 use crate::message::{AppendOutcome, Body, Effect, EntryRange, Message, TimerKind};
-use crate::pending_writes::{Io, Need};
+use crate::pending_writes::{Need, PendingWrites};
 use crate::types::{HardState, IoId, LogIndex};
 
 /// The effects that were not handed out yet. The common kinds have queues of their own: most of the
@@ -99,7 +99,7 @@ impl Outbox {
     }
 
     /// Removes the next effect. `io` tracks all writes that were handed out or wait here.
-    pub(crate) fn pop(&mut self, io: &Io) -> Option<Effect> {
+    pub(crate) fn pop(&mut self, io: &PendingWrites) -> Option<Effect> {
         if !self.others.is_empty() {
             return self.others.pop_front();
         }

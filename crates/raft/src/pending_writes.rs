@@ -21,9 +21,9 @@ pub(crate) enum Need {
 
 /// The writes under way, in the order in which they become durable.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Io {
+pub(crate) struct PendingWrites {
     issued: u64,
-    pending: VecDeque<Write>,
+    pending: VecDeque<IssuedWrite>,
     /// The hard state on disk.
     hard_state: HardState,
     /// Up to here the log on disk equals the log in memory.
@@ -31,7 +31,7 @@ pub(crate) struct Io {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Write {
+struct IssuedWrite {
     id: IoId,
     /// The hard state on disk once this is durable.
     hard_state: HardState,
@@ -39,17 +39,17 @@ struct Write {
     index: LogIndex,
 }
 
-impl Io {
+impl PendingWrites {
     /// The state of a member that starts: all of it was read from the disk, so it is durable.
-    pub(crate) fn restored(hard_state: HardState, last_index: LogIndex) -> Io {
-        Io { issued: 0, pending: VecDeque::new(), hard_state, index: last_index }
+    pub(crate) fn restored(hard_state: HardState, last_index: LogIndex) -> PendingWrites {
+        PendingWrites { issued: 0, pending: VecDeque::new(), hard_state, index: last_index }
     }
 
     /// Issues a write, after which `hard_state` and the log up to `last_index` are on disk.
     pub(crate) fn issue(&mut self, hard_state: HardState, last_index: LogIndex) -> IoId {
         self.issued += 1;
         let id = IoId { sequence: self.issued, term: hard_state.term, index: last_index };
-        self.pending.push_back(Write { id, hard_state, index: last_index });
+        self.pending.push_back(IssuedWrite { id, hard_state, index: last_index });
         id
     }
 
@@ -65,7 +65,7 @@ impl Io {
     /// If no such write was issued.
     pub(crate) fn persisted(&mut self, id: IoId) -> bool {
         assert!(id.sequence <= self.issued, "write {id:?} is durable but was never issued");
-        let mut news = false;
+        let mut advanced = false;
         while self.pending.front().is_some_and(|write| write.id.sequence <= id.sequence) {
             let write = self.pending.pop_front().expect("there is a front");
             assert!(
@@ -75,9 +75,9 @@ impl Io {
             );
             self.hard_state = write.hard_state;
             self.index = self.index.max(write.index);
-            news = true;
+            advanced = true;
         }
-        news
+        advanced
     }
 
     /// The log was truncated after `last`: later entries no longer count as durable, neither now
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn a_write_makes_all_before_it_durable() {
-        let mut io = Io::restored(hard_state(1, None), LogIndex(3));
+        let mut io = PendingWrites::restored(hard_state(1, None), LogIndex(3));
         let _first = io.issue(hard_state(1, None), LogIndex(4));
         let second = io.issue(hard_state(2, Some(2)), LogIndex(4));
         let third = io.issue(hard_state(2, Some(2)), LogIndex(6));
@@ -152,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_late_completion_does_not_make_replacing_entries_durable() {
-        let mut io = Io::restored(hard_state(1, None), LogIndex(2));
+        let mut io = PendingWrites::restored(hard_state(1, None), LogIndex(2));
         let old = io.issue(hard_state(1, None), LogIndex(9));
         io.truncated_after(LogIndex(5));
         let new = io.issue(hard_state(2, None), LogIndex(7));
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn truncated_entries_are_no_longer_durable() {
-        let mut io = Io::restored(hard_state(1, None), LogIndex(9));
+        let mut io = PendingWrites::restored(hard_state(1, None), LogIndex(9));
         io.truncated_after(LogIndex(4));
         assert_eq!(io.index(), LogIndex(4));
     }
@@ -205,7 +205,7 @@ mod tests {
         Truncate { by: u64 },
         EnterTerm,
         Vote,
-        Write,
+        IssuedWrite,
         Done { writes: usize },
         TakeBack,
     }
@@ -216,7 +216,7 @@ mod tests {
             2 => (1u64..5).prop_map(|by| Step::Truncate { by }),
             1 => Just(Step::EnterTerm),
             1 => Just(Step::Vote),
-            5 => Just(Step::Write),
+            5 => Just(Step::IssuedWrite),
             3 => (1usize..3).prop_map(|writes| Step::Done { writes }),
             1 => Just(Step::TakeBack),
         ]
@@ -227,7 +227,7 @@ mod tests {
         fn a_message_waits_for_the_first_write_that_covers_its_need(
             steps in prop::collection::vec(any_step(), 0..40), first_entries in 0u64..4,
         ) {
-            let mut io = Io::restored(HardState::default(), LogIndex(first_entries));
+            let mut io = PendingWrites::restored(HardState::default(), LogIndex(first_entries));
             let mut naive = Naive { log: (0..first_entries).collect(), ..Naive::default() };
             naive.next_name = first_entries;
             let none = IoId { sequence: 0, term: Term(0), index: LogIndex::ZERO };
@@ -248,7 +248,7 @@ mod tests {
                         naive.hard_state.vote = None;
                     }
                     Step::Vote => naive.hard_state.vote = Some(NodeId(1)),
-                    Step::Write => {
+                    Step::IssuedWrite => {
                         let id = io.issue(naive.hard_state, LogIndex(naive.log.len() as u64));
                         naive.disks.push((id, naive.hard_state, naive.log.clone()));
                     }

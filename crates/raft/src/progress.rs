@@ -163,7 +163,7 @@ impl Progress {
     /// The follower holds everything up to `matched`. `base` is the last entry that the leader's
     /// log no longer has. Returns whether the match index advanced.
     pub fn accepted(&mut self, matched: LogIndex, base: LogIndex) -> bool {
-        let news = matched > self.matched;
+        let advanced = matched > self.matched;
         self.matched = self.matched.max(matched);
         self.next = self.next.max(matched.next());
         match &mut self.state {
@@ -179,7 +179,7 @@ impl Progress {
             ProgressState::Replicate { inflight } => inflight.arrived(matched),
         }
         assert!(self.matched < self.next, "match {} is not below next {}", self.matched, self.next);
-        news
+        advanced
     }
 
     /// The follower refused `previous`; the logs agree at `agreement` at most. Returns false for a
@@ -247,13 +247,13 @@ impl Progress {
     }
 
     /// The old name of [`Progress::entries_lost`].
-    #[deprecated(note = "it is called `entries_lost`")]
+    #[deprecated(note = "use `entries_lost`")]
     pub fn lost(&mut self, committed: LogIndex, doubtful: LogIndex) {
         self.entries_lost(committed, doubtful);
     }
 
     /// The old name of [`Progress::heartbeat_answered`].
-    #[deprecated(note = "it is called `heartbeat_answered`")]
+    #[deprecated(note = "use `heartbeat_answered`")]
     pub fn heard(&mut self, window: Window) {
         self.heartbeat_answered(window);
     }

@@ -6,7 +6,7 @@ use crate::log::Log;
 use crate::membership::Membership;
 use crate::message::{Body, DropReason, Effect, EntryMeta, EntryRange, Event, Message, TimerKind};
 use crate::outbox::{Outbox, Write};
-use crate::pending_writes::{Io, Need};
+use crate::pending_writes::{Need, PendingWrites};
 use crate::progress::Window;
 use crate::restored::{InvalidState, Options, Restored};
 use crate::types::{HardState, LogIndex, NodeId, Term};
@@ -32,7 +32,7 @@ pub struct Raft {
     pub(crate) commit: LogIndex,
     /// The last entry that was handed out to be applied: at most `commit`, and durable here.
     pub(crate) applying: LogIndex,
-    pub(crate) io: Io,
+    pub(crate) io: PendingWrites,
     /// The member abstains from elections until it knows that this index is committed, or until its
     /// log has an entry of a later term than this one.
     pub(crate) doubtful: (LogIndex, Term),
@@ -48,7 +48,7 @@ pub struct Raft {
     /// The member has handled events since it last handed out effects.
     handled: bool,
     /// Changes by these events that are not written or sent yet.
-    pending: Pending,
+    pending: UnflushedChanges,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -62,7 +62,7 @@ pub(crate) enum RoleState {
 /// Changes by a batch of events, gathered so that one write covers everything that the messages of
 /// the batch rest on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Pending {
+struct UnflushedChanges {
     hard_state: bool,
     snapshot: bool,
     first_new_entry: Option<LogIndex>,
@@ -103,7 +103,7 @@ impl Raft {
             role: RoleState::Follower { leader: None },
             commit,
             applying: snapshot.index,
-            io: Io::restored(hard_state, log.last_index()),
+            io: PendingWrites::restored(hard_state, log.last_index()),
             doubtful: (doubtful, hard_state.term.max(log.last_term())),
             membership,
             snapshot,
@@ -113,7 +113,7 @@ impl Raft {
             log,
             outbox: Outbox::default(),
             handled: false,
-            pending: Pending::default(),
+            pending: UnflushedChanges::default(),
         };
         if raft.log.last_term() > raft.term {
             raft.enter_term(raft.log.last_term());
@@ -339,9 +339,9 @@ impl Raft {
             return;
         }
         let hard_state = HardState { term: self.term, vote: self.vote, commit: self.commit };
-        let news = hard_state != self.io.issued_hard_state();
+        let differs = hard_state != self.io.issued_hard_state();
         let id = self.io.issue(hard_state, self.log.last_index());
-        let hard_state = news.then_some(hard_state);
+        let hard_state = differs.then_some(hard_state);
         self.outbox.write(Write { id, snapshot, entries, hard_state });
     }
 

@@ -7,18 +7,18 @@ use quorate_engine::campaign::{Failure, FailureKind};
 use regex_lite::Regex;
 
 pub(crate) const NODE_ENDED: &str = "NodeEnded";
-/// How much of a program's output a finding quotes.
+/// How much of a program's output a message quotes.
 const QUOTED_LINES: usize = 8;
 pub(crate) const QUOTED_CHARACTERS: usize = 300;
 
 /// Matches the fatal-error messages of common languages. Stack frames are indented.
-static ALARM: LazyLock<Regex> = LazyLock::new(|| {
+static FATAL_ERROR_PATTERN: LazyLock<Regex> = LazyLock::new(|| {
     let pattern = r#"^(panic: |[\w.]*(Error|Exception)\b)|^\S.*(panicked at|\b(?i:fatal|assertion)\b|"level":"panic")"#;
     Regex::new(pattern).expect("the pattern is valid")
 });
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Finding {
+pub(crate) enum EarlyExit {
     NodeEnded(String),
     NotReady(String),
     NoRecovery(String),
@@ -28,30 +28,30 @@ pub(crate) enum Finding {
     CannotRun(String),
 }
 
-impl Finding {
+impl EarlyExit {
     /// The error is why the plan cannot be run.
     pub(crate) fn into_failure(self) -> Result<Failure, String> {
         let (kind, violation, statement, message) = match self {
-            Finding::NodeEnded(text) => (
+            EarlyExit::NodeEnded(text) => (
                 FailureKind::Panic,
                 NODE_ENDED,
                 "a node ends by itself only if its disk has failed",
                 text,
             ),
-            Finding::NotReady(text) => {
+            EarlyExit::NotReady(text) => {
                 (FailureKind::Liveness, "NotReady", "without faults all nodes get ready", text)
             }
-            Finding::NoRecovery(text) => (
+            EarlyExit::NoRecovery(text) => (
                 FailureKind::Liveness,
                 "NoRecovery",
                 "after the faults all clients get answers",
                 text,
             ),
-            Finding::CheckFailed(text) => {
+            EarlyExit::CheckFailed(text) => {
                 (FailureKind::Invariant, "CheckFailed", "the cluster's own check succeeds", text)
             }
-            Finding::Storm(text) => return Ok(Failure::of_storm(text)),
-            Finding::CannotRun(text) => return Err(text),
+            EarlyExit::Storm(text) => return Ok(Failure::of_storm(text)),
+            EarlyExit::CannotRun(text) => return Err(text),
         };
         Ok(Failure::new(kind, violation, statement, message))
     }
@@ -62,7 +62,7 @@ impl Finding {
 pub(crate) struct LastLines {
     lines: VecDeque<String>,
     /// The last line that looks like a fatal error.
-    alarm: Option<String>,
+    fatal_error: Option<String>,
 }
 
 impl LastLines {
@@ -72,8 +72,8 @@ impl LastLines {
             .take(QUOTED_CHARACTERS)
             .map(|it| if it.is_control() { ' ' } else { it })
             .collect();
-        if ALARM.is_match(&line) {
-            self.alarm = Some(line.clone());
+        if FATAL_ERROR_PATTERN.is_match(&line) {
+            self.fatal_error = Some(line.clone());
         }
         if self.lines.len() == QUOTED_LINES {
             self.lines.pop_front();
@@ -87,7 +87,7 @@ impl LastLines {
 
     /// The line that best says why the program has ended.
     pub(crate) fn reason(&self) -> Option<&str> {
-        self.alarm.as_deref().or(self.lines.back().map(String::as_str))
+        self.fatal_error.as_deref().or(self.lines.back().map(String::as_str))
     }
 
     /// Further lines for a message about the program.

@@ -8,7 +8,7 @@ use std::net::Ipv4Addr;
 
 use crate::DATA_DIRECTORY;
 
-const EACH: &str = "each:";
+const EACH_PREFIX: &str = "each:";
 /// The names that every command may use.
 pub(crate) const NAMES: [&str; 9] =
     ["id", "name", "address", "addresses", "count", "data", "start", "seed", "quorate"];
@@ -73,7 +73,7 @@ impl Values<'_> {
     }
 
     fn value(self, name: &str) -> Result<String, String> {
-        if let Some(template) = name.strip_prefix(EACH) {
+        if let Some(template) = name.strip_prefix(EACH_PREFIX) {
             let each = (0..self.count)
                 .map(|id| Values { machine: Machine::Node(id), ..self }.expand(template));
             return Ok(each.collect::<Result<Vec<_>, _>>()?.join(","));
@@ -100,7 +100,7 @@ pub(crate) fn is_name(text: &str) -> bool {
 }
 
 fn is_placeholder(inside: &str) -> bool {
-    is_name(inside) || inside.starts_with(EACH)
+    is_name(inside) || inside.starts_with(EACH_PREFIX)
 }
 
 /// The text up to the brace that closes the one before `after`.

@@ -14,7 +14,7 @@ use std::task::{Context, Poll};
 use madsim_tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 use quorate_engine::vfs::{Disk as _, DiskPath, ReadDisk as _};
 
-use crate::simulation::disks::{Disks, Opened, SharedDisk, error, lock};
+use crate::simulation::disks::{Disks, OpenFile, SharedDisk, error, lock};
 
 /// An open file or directory, as `tokio::fs::File`.
 pub struct File {
@@ -141,7 +141,7 @@ impl OpenOptions {
             if writes {
                 return Err(io::Error::from(io::ErrorKind::IsADirectory));
             }
-            Opened::Directory(path)
+            OpenFile::Directory(path)
         } else {
             let contents = &mut lock(&disk).contents;
             match contents.len(&path) {
@@ -155,7 +155,7 @@ impl OpenOptions {
                 }
                 Err(missing) => return Err(error(missing)),
             }
-            Opened::File(path)
+            OpenFile::File(path)
         };
         let id = lock(&disk).open(opened);
         Ok(File { disk, id, position: 0, options: *self })
@@ -199,7 +199,7 @@ impl File {
     /// # Errors
     /// If the disk fails.
     pub async fn sync_all(&self) -> io::Result<()> {
-        let takes = lock(&self.disk).sync_takes();
+        let takes = lock(&self.disk).sync_latency();
         crate::time::sleep(takes).await;
         lock(&self.disk).sync(self.id)
     }
@@ -226,7 +226,7 @@ impl File {
     /// If its process is dead.
     pub async fn metadata(&self) -> io::Result<Metadata> {
         let disk = lock(&self.disk);
-        let is_dir = matches!(disk.opened(self.id)?, Opened::Directory(_));
+        let is_dir = matches!(disk.opened(self.id)?, OpenFile::Directory(_));
         Ok(Metadata { len: disk.len(self.id)?, is_dir })
     }
 

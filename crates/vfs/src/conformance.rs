@@ -43,7 +43,7 @@ fn is_not_found<T: std::fmt::Debug>(result: Result<T, DiskError>) -> bool {
 fn create(disk: &mut dyn Disk, name: &str, content: &[u8]) -> DiskPath {
     let file = path(name);
     disk.create(&file).expect("a free name");
-    disk.write(&file, 0, content).expect("room");
+    disk.write(&file, 0, content).expect("free space");
     file
 }
 
@@ -58,10 +58,10 @@ fn an_empty_disk(disk: &mut dyn Disk) {
 
 fn write_and_read(disk: &mut dyn Disk) {
     let file = create(disk, "f", b"hello world");
-    disk.write(&file, 6, b"there").expect("room");
+    disk.write(&file, 6, b"there").expect("free space");
     assert_eq!(content(disk, &file), b"hello there");
     disk.sync(&file).expect("the file is there");
-    disk.write(&file, 20, b"!").expect("room");
+    disk.write(&file, 20, b"!").expect("free space");
     assert_eq!(content(disk, &file), b"hello there\0\0\0\0\0\0\0\0\0!");
     disk.write(&file, 3, b"").expect("nothing to do");
     assert_eq!(disk.len(&file), Ok(21));
@@ -79,14 +79,14 @@ fn reading_across_the_end(disk: &mut dyn Disk) {
 
 fn lengths(disk: &mut dyn Disk) {
     let file = create(disk, "f", b"abcdef");
-    disk.set_len(&file, 10_000).expect("room");
+    disk.set_len(&file, 10_000).expect("free space");
     assert_eq!(disk.len(&file), Ok(10_000));
     let data_end = disk.data_end(&file).expect("the file is there");
     assert!((6..=10_000).contains(&data_end));
     assert_eq!(content(disk, &file)[6..], [0; 9994]);
     disk.set_len(&file, 3).expect("the file is there");
     assert_eq!(content(disk, &file), b"abc");
-    disk.set_len(&file, 6).expect("room");
+    disk.set_len(&file, 6).expect("free space");
     assert_eq!(content(disk, &file), b"abc\0\0\0", "what was cut off is gone");
 }
 
@@ -94,10 +94,10 @@ fn space_given_in_advance(disk: &mut dyn Disk) {
     // Like a segment: preallocated, written from the start, and truncated when it is full.
     let file = path("f");
     disk.create(&file).expect("a free name");
-    disk.set_len(&file, 1 << 20).expect("room");
+    disk.set_len(&file, 1 << 20).expect("free space");
     disk.sync(&file).expect("the file is there");
-    disk.write(&file, 0, b"header").expect("room");
-    disk.write(&file, 4096, b"batch").expect("room");
+    disk.write(&file, 0, b"header").expect("free space");
+    disk.write(&file, 4096, b"batch").expect("free space");
     disk.sync(&file).expect("the file is there");
     assert_eq!(disk.len(&file), Ok(1 << 20), "writing within it changes no length");
     let whole = content(disk, &file);
@@ -164,7 +164,7 @@ fn rename(disk: &mut dyn Disk) {
     let (old, new) = (create(disk, "old", b"abc"), path("new"));
     disk.rename(&old, &new).expect("the file is there");
     assert!(is_not_found(disk.len(&old)));
-    disk.write(&new, 3, b"d").expect("room");
+    disk.write(&new, 3, b"d").expect("free space");
     disk.sync(&new).expect("the file is there");
     assert_eq!(content(disk, &new), b"abcd");
 
@@ -191,10 +191,10 @@ fn a_replaced_file(disk: &mut dyn Disk) {
     // A disk that keeps files open must not go on writing to one that was unlinked.
     let (first, second) = (create(disk, "first", b"1"), create(disk, "second", b"2"));
     disk.rename(&second, &first).expect("the file is there");
-    disk.write(&first, 1, b"!").expect("room");
+    disk.write(&first, 1, b"!").expect("free space");
     assert_eq!(content(disk, &first), b"2!");
     disk.remove(&first).expect("the file is there");
     create(disk, "first", b"new");
-    disk.write(&first, 0, b"N").expect("room");
+    disk.write(&first, 0, b"N").expect("free space");
     assert_eq!(content(disk, &first), b"New");
 }

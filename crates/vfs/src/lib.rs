@@ -31,7 +31,7 @@ use bytes::Bytes;
 pub use error::DiskError;
 #[cfg(any(test, feature = "conformance"))]
 pub use failing_disk::CutOff;
-pub use mem::{DiskFailure, MemDisk, MemFile, PowerLoss, Struck, Unsynced};
+pub use mem::{DiskFailure, FaultCounts, MemDisk, MemFile, PowerLoss, Unsynced};
 pub use op::DiskOp;
 pub use path::DiskPath;
 pub use read_wrapper::DiskView;
@@ -129,3 +129,7 @@ pub trait Disk: ReadDisk {
     /// [`DiskError::NotFound`] if there is no such file.
     fn remove(&mut self, file: &DiskPath) -> Result<(), DiskError>;
 }
+
+/// The old name of [`FaultCounts`].
+#[deprecated(note = "use `FaultCounts`")]
+pub type Struck = FaultCounts;

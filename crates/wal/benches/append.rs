@@ -71,7 +71,7 @@ fn write_and_sync(criterion: &mut Criterion) {
             let data = vec![7; len as usize];
             let mut offset = 0;
             bencher.iter(|| {
-                disk.write(&file, offset, &data).expect("room");
+                disk.write(&file, offset, &data).expect("free space");
                 disk.sync(&file).expect("the file is there");
                 offset = (offset + len) % LOG_BYTES;
             });

@@ -7,11 +7,11 @@
 /// CRC-32C's polynomial, its lowest power in the highest bit.
 const POLYNOMIAL: u32 = 0x82f6_3b78;
 /// Longer data is not searched.
-const LONGEST_BYTES: usize = 4 << 10;
+const MAX_SEARCH_BYTES: usize = 4 << 10;
 
 /// Returns `bytes` with one bit flipped back, if that makes them match `checksum`.
 #[must_use]
-pub fn set_right(bytes: &[u8], checksum: u32) -> Option<Vec<u8>> {
+pub fn correct(bytes: &[u8], checksum: u32) -> Option<Vec<u8>> {
     let (byte, mask) = find(bytes.len(), crc32c::crc32c(bytes) ^ checksum)?;
     let mut right = bytes.to_vec();
     right[byte] ^= mask;
@@ -21,7 +21,7 @@ pub fn set_right(bytes: &[u8], checksum: u32) -> Option<Vec<u8>> {
 /// Finds the bit whose flip makes this difference to the checksum of `len` bytes: its byte, and the
 /// mask in it. No two bits make the same difference.
 pub(crate) fn find(len: usize, difference: u32) -> Option<(usize, u8)> {
-    if len > LONGEST_BYTES {
+    if len > MAX_SEARCH_BYTES {
         return None;
     }
     // The checksum difference for the last bit, then for the one before it, and so on.
@@ -43,17 +43,17 @@ mod tests {
     fn every_single_flipped_bit_is_found_and_two_are_never_taken_for_one() {
         let bytes: Vec<u8> = (0..200_u32).map(|at| (at * at % 251) as u8).collect();
         let checksum = crc32c::crc32c(&bytes);
-        assert_eq!(set_right(&bytes, checksum), None, "nothing has flipped");
+        assert_eq!(correct(&bytes, checksum), None, "nothing has flipped");
         for bit in 0..bytes.len() * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            assert_eq!(set_right(&flipped, checksum).as_ref(), Some(&bytes), "bit {bit}");
+            assert_eq!(correct(&flipped, checksum).as_ref(), Some(&bytes), "bit {bit}");
             let other = (bit * 7 + 1) % (bytes.len() * 8);
             flipped[other / 8] ^= 1 << (other % 8);
             if other != bit {
-                assert_eq!(set_right(&flipped, checksum), None, "bits {bit} and {other}");
+                assert_eq!(correct(&flipped, checksum), None, "bits {bit} and {other}");
             }
         }
-        assert_eq!(set_right(&[0; LONGEST_BYTES + 1], 1), None);
+        assert_eq!(correct(&[0; MAX_SEARCH_BYTES + 1], 1), None);
     }
 }

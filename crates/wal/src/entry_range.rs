@@ -14,7 +14,7 @@ struct Run {
 
 /// The entries that a log holds, as indices and terms.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Extent {
+pub(crate) struct EntryRange {
     /// The index before the first entry held.
     floor: u64,
     /// The index of the last entry held; `floor` if there is none.
@@ -35,16 +35,16 @@ pub(crate) enum SnapshotFit {
     ReplacesLog,
 }
 
-impl Extent {
-    /// The extent of a log that is known from `first_index` on.
-    pub(crate) fn beginning_at(first_index: u64) -> Extent {
+impl EntryRange {
+    /// The range of a log that is known from `first_index` on.
+    pub(crate) fn beginning_at(first_index: u64) -> EntryRange {
         let floor = first_index.saturating_sub(1);
-        Extent { floor, last: floor, runs: Vec::new(), snapshot: (0, 0) }
+        EntryRange { floor, last: floor, runs: Vec::new(), snapshot: (0, 0) }
     }
 
-    /// The extent of a log that is unknown up to its next record.
-    pub(crate) fn unknown() -> Extent {
-        Extent::beginning_at(u64::MAX)
+    /// The range of a log that is unknown up to its next record.
+    pub(crate) fn unknown() -> EntryRange {
+        EntryRange::beginning_at(u64::MAX)
     }
 
     /// Whether it is still unknown which entries the log holds.
@@ -80,8 +80,8 @@ impl Extent {
         self.snapshot = (index, term);
         if fits {
             // No snapshot will be of an earlier entry.
-            let behind = self.runs.partition_point(|run| run.first <= index);
-            self.runs.drain(..behind.saturating_sub(1));
+            let after = self.runs.partition_point(|run| run.first <= index);
+            self.runs.drain(..after.saturating_sub(1));
             return SnapshotFit::OfThisLog;
         }
         self.runs.clear();
@@ -92,8 +92,8 @@ impl Extent {
     /// The term of the entry at `index`; `None` if it is not known.
     pub(crate) fn term(&self, index: u64) -> Option<u64> {
         if self.floor < index && index <= self.last {
-            let behind = self.runs.partition_point(|run| run.first <= index);
-            return behind.checked_sub(1).map(|at| self.runs[at].term);
+            let after = self.runs.partition_point(|run| run.first <= index);
+            return after.checked_sub(1).map(|at| self.runs[at].term);
         }
         (index == self.snapshot.0 && index > 0).then_some(self.snapshot.1)
     }
@@ -118,56 +118,56 @@ impl Extent {
 mod tests {
     use super::*;
 
-    fn with_terms(terms: &[u64]) -> Extent {
-        let mut extent = Extent::beginning_at(1);
+    fn with_terms(terms: &[u64]) -> EntryRange {
+        let mut range = EntryRange::beginning_at(1);
         for (index, term) in (1..).zip(terms) {
-            extent.append(index, *term).expect("no gap");
+            range.append(index, *term).expect("no gap");
         }
-        extent
+        range
     }
 
     #[test]
     fn terms_are_those_of_the_entries_appended_last() {
-        let mut extent = with_terms(&[1, 1, 2, 2, 3]);
-        extent.append(4, 5).expect("no gap");
-        let terms: Vec<_> = (0..=6).map(|index| extent.term(index)).collect();
+        let mut range = with_terms(&[1, 1, 2, 2, 3]);
+        range.append(4, 5).expect("no gap");
+        let terms: Vec<_> = (0..=6).map(|index| range.term(index)).collect();
         assert_eq!(terms, [None, Some(1), Some(1), Some(2), Some(5), None, None]);
-        assert_eq!(extent.append(6, 5), Err(5));
-        assert_eq!(extent.last(), 4);
+        assert_eq!(range.append(6, 5), Err(5));
+        assert_eq!(range.last(), 4);
     }
 
     #[test]
     fn a_snapshot_of_an_entry_that_is_there_keeps_those_behind_it() {
         for (index, term) in [(0, 0), (1, 1), (3, 2), (4, 2), (5, 3)] {
-            let mut extent = with_terms(&[1, 1, 2, 2, 3]);
-            assert_eq!(extent.snapshot(index, term), SnapshotFit::OfThisLog, "{index}");
-            assert_eq!((extent.floor(), extent.last()), (0, 5), "{index}");
-            assert_eq!(extent.term(5), Some(3));
+            let mut range = with_terms(&[1, 1, 2, 2, 3]);
+            assert_eq!(range.snapshot(index, term), SnapshotFit::OfThisLog, "{index}");
+            assert_eq!((range.floor(), range.last()), (0, 5), "{index}");
+            assert_eq!(range.term(5), Some(3));
         }
     }
 
     #[test]
     fn a_snapshot_of_any_other_entry_replaces_the_log() {
         for (index, term) in [(1, 2), (3, 3), (5, 4), (6, 3), (100, 9)] {
-            let mut extent = with_terms(&[1, 1, 2, 2, 3]);
-            assert_eq!(extent.snapshot(index, term), SnapshotFit::ReplacesLog, "{index}");
-            assert_eq!((extent.floor(), extent.last()), (index, index));
-            assert_eq!(extent.append(index + 2, 9), Err(index + 1));
-            extent.append(index + 1, 9).expect("follows");
+            let mut range = with_terms(&[1, 1, 2, 2, 3]);
+            assert_eq!(range.snapshot(index, term), SnapshotFit::ReplacesLog, "{index}");
+            assert_eq!((range.floor(), range.last()), (index, index));
+            assert_eq!(range.append(index + 2, 9), Err(index + 1));
+            range.append(index + 1, 9).expect("follows");
             // The same snapshot, recorded again, now belongs to this log.
-            assert_eq!(extent.snapshot(index, term), SnapshotFit::OfThisLog);
-            assert_eq!(extent.last(), index + 1);
+            assert_eq!(range.snapshot(index, term), SnapshotFit::OfThisLog);
+            assert_eq!(range.last(), index + 1);
         }
     }
 
     #[test]
     fn in_a_log_without_its_beginning_an_earlier_snapshot_replaces_nothing() {
-        let mut extent = Extent::beginning_at(11);
-        extent.append(11, 3).expect("no gap");
-        assert_eq!(extent.snapshot(5, 2), SnapshotFit::OfThisLog);
-        assert_eq!((extent.floor(), extent.last()), (10, 11));
+        let mut range = EntryRange::beginning_at(11);
+        range.append(11, 3).expect("no gap");
+        assert_eq!(range.snapshot(5, 2), SnapshotFit::OfThisLog);
+        assert_eq!((range.floor(), range.last()), (10, 11));
         // An entry before the known ones makes the log known from there on.
-        extent.append(8, 4).expect("no gap");
-        assert_eq!((extent.floor(), extent.last()), (7, 8));
+        range.append(8, 4).expect("no gap");
+        assert_eq!((range.floor(), range.last()), (7, 8));
     }
 }

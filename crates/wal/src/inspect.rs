@@ -30,17 +30,17 @@ pub struct Segment {
 
 /// An item of a segment, with its offset.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Found {
+pub struct SegmentItem {
     /// The byte offset in the file.
     pub offset: u64,
     /// The kind and contents.
-    pub what: What,
+    pub what: ItemKind,
 }
 
-/// The kind and contents of an [`Item`].
+/// The kind and contents of a [`SegmentItem`].
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
-pub enum What {
+pub enum ItemKind {
     /// The value of the checksum chain, with which each segment begins.
     Chain(u32),
     /// The metadata that identifies the log's owner.
@@ -129,7 +129,7 @@ pub fn segment(
     disk: &dyn ReadDisk,
     segment: &Segment,
     chain: Option<u32>,
-    mut show: impl FnMut(Found),
+    mut show: impl FnMut(SegmentItem),
 ) -> Result<Option<u32>, WalError> {
     let name = SegmentName { sequence: segment.sequence, first_index: segment.first_index };
     let mut scan = Scan::open(disk, &segment.file, name, chain)?;
@@ -138,13 +138,13 @@ pub fn segment(
         let bad = match scan.next()? {
             Item::Record { kind, data, .. } => {
                 let chain = scan.chain.unwrap_or_default();
-                show(Found { offset, what: decode(kind, scan.data(data), chain) });
+                show(SegmentItem { offset, what: decode(kind, scan.data(data), chain) });
                 continue;
             }
             Item::Seal(seal) => {
-                show(Found { offset, what: What::Seal(shown_seal(&seal)) });
+                show(SegmentItem { offset, what: ItemKind::Seal(public_seal(&seal)) });
                 for (offset, _) in scan.flipped.drain(..) {
-                    show(Found { offset, what: What::FlippedBit });
+                    show(SegmentItem { offset, what: ItemKind::FlippedBit });
                 }
                 continue;
             }
@@ -152,7 +152,7 @@ pub fn segment(
         };
         let header = scan.header < HEADER.len();
         if bad.is_none() && scan.reader.zero_from(offset)? && !header {
-            show(Found { offset, what: What::End });
+            show(SegmentItem { offset, what: ItemKind::End });
             return Ok(scan.chain);
         }
         let found = bad.unwrap_or(match header {
@@ -161,23 +161,26 @@ pub fn segment(
         });
         let Some(next) = scan.reader.find_seal(offset)? else {
             let end = scan.reader.end_of_data(offset)?;
-            show(Found { offset, what: What::Unreadable { end, found } });
+            show(SegmentItem { offset, what: ItemKind::Unreadable { end, found } });
             return Ok(None);
         };
         let ahead = next.start > offset || (next.start == offset && scan.chain.is_some());
         let resume = Resume::from(&next, ahead);
         let end = if resume.chain.is_some() { next.at } else { next.start };
         if end > offset || resume.chain.is_none() {
-            show(Found { offset, what: What::Unreadable { end, found } });
+            show(SegmentItem { offset, what: ItemKind::Unreadable { end, found } });
         }
         if resume.chain.is_some() {
-            show(Found { offset: next.at, what: What::SealOfDamaged(shown_seal(&next.seal)) });
+            show(SegmentItem {
+                offset: next.at,
+                what: ItemKind::SealOfDamaged(public_seal(&next.seal)),
+            });
         }
         scan.resume(&resume);
     }
 }
 
-fn shown_seal(seal: &crate::record::seal::Seal) -> Seal {
+fn public_seal(seal: &crate::record::seal::Seal) -> Seal {
     let crate::record::seal::Seal { batch_len: batch_bytes, zero_sectors, statement, .. } = *seal;
     let statement = Statement {
         hard_state: statement.hard_state,
@@ -188,25 +191,35 @@ fn shown_seal(seal: &crate::record::seal::Seal) -> Seal {
     Seal { batch_bytes, zero_sectors, statement }
 }
 
-fn decode(kind: RecordType, data: Bytes, chain: u32) -> What {
+fn decode(kind: RecordType, data: Bytes, chain: u32) -> ItemKind {
     fn decoded<M: Message + Default>(
         data: Bytes,
         expected: &'static str,
-        what: impl FnOnce(M) -> What,
-    ) -> What {
+        what: impl FnOnce(M) -> ItemKind,
+    ) -> ItemKind {
         M::decode(data).map_or_else(
-            |error| What::Undecodable(Corruption::Content { expected, message: error.to_string() }),
+            |error| {
+                ItemKind::Undecodable(Corruption::Content { expected, message: error.to_string() })
+            },
             what,
         )
     }
     match kind {
-        RecordType::Checksum => What::Chain(chain),
-        RecordType::Metadata => What::Metadata(data),
-        RecordType::Entry => decoded(data, "an entry", What::Entry),
-        RecordType::State => decoded(data, "a hard state", What::HardState),
-        RecordType::Snapshot => decoded(data, "a snapshot", What::Snapshot),
+        RecordType::Checksum => ItemKind::Chain(chain),
+        RecordType::Metadata => ItemKind::Metadata(data),
+        RecordType::Entry => decoded(data, "an entry", ItemKind::Entry),
+        RecordType::State => decoded(data, "a hard state", ItemKind::HardState),
+        RecordType::Snapshot => decoded(data, "a snapshot", ItemKind::Snapshot),
     }
 }
+
+/// The old name of [`SegmentItem`].
+#[deprecated(note = "use `SegmentItem`")]
+pub type Found = SegmentItem;
+
+/// The old name of [`ItemKind`].
+#[deprecated(note = "use `ItemKind`")]
+pub use ItemKind as What;
 
 #[cfg(test)]
 mod tests;

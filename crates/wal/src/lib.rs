@@ -55,9 +55,9 @@ mod writer;
 pub use quorate_vfs as disk;
 
 #[allow(deprecated, reason = "released names")]
-pub use deprecated::flip;
+pub use deprecated::{Outlook, flip};
 pub use error::{Corruption, Damage, WalError};
-pub use recovery::{Contents, FlippedBit, Outlook, Recovered, TornTail};
+pub use recovery::{Contents, FlippedBit, OpenPreview, Recovered, TornTail};
 pub use scrub::{LogScrubber, Rot, RotKind};
 pub use snap::SnapshotId;
 pub use writer::{LogEnd, Wal, WalOptions};

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use crate::disk::{DiskError, DiskPath, ReadDisk, SECTOR_BYTES};
 use crate::error::Corruption;
-use crate::record::seal::{self, Found, Place};
+use crate::record::seal::{self, LocatedSeal, LogPosition};
 use crate::record::{self, LENGTH_BYTES, Record, RecordType};
 use crate::recovery_table::{Rest, Tear};
 use crate::segment::SegmentName;
@@ -19,7 +19,7 @@ const CHUNK_BYTES: u64 = 256 << 10;
 
 /// A hard state's frame: three ten-byte varints with their keys, the record around them, its length
 /// field, and padding.
-const LONGEST_STATE_FRAME_BYTES: usize = 56;
+const MAX_STATE_FRAME_BYTES: usize = 56;
 
 /// A segment's file.
 pub(crate) struct Reader<'a> {
@@ -32,10 +32,10 @@ pub(crate) struct Reader<'a> {
     /// The offset from which the file is all zeros.
     data_end: u64,
     /// The size of a read.
-    pub(crate) at_once: u64,
+    pub(crate) chunk_bytes: u64,
     /// The bytes that were read last, and their offset.
-    piece: Bytes,
-    piece_at: u64,
+    chunk: Bytes,
+    chunk_at: u64,
 }
 
 /// The content at one offset of a segment.
@@ -65,35 +65,35 @@ impl<'a> Reader<'a> {
             sequence: name.sequence,
             len: disk.len(file)?,
             data_end: disk.data_end(file)?,
-            at_once: CHUNK_BYTES,
-            piece: Bytes::new(),
-            piece_at: 0,
+            chunk_bytes: CHUNK_BYTES,
+            chunk: Bytes::new(),
+            chunk_at: 0,
         })
     }
 
     /// Up to `len` bytes at `at`, fewer only where the file ends.
     pub(crate) fn bytes(&mut self, at: u64, len: u64) -> Result<&[u8], DiskError> {
-        let place = self.hold(at, len)?;
-        Ok(&self.piece[place])
+        let range = self.load(at, len)?;
+        Ok(&self.chunk[range])
     }
 
     /// Reads these bytes unless the chunk has them, and returns their range in the chunk.
-    fn hold(&mut self, at: u64, len: u64) -> Result<Range<usize>, DiskError> {
+    fn load(&mut self, at: u64, len: u64) -> Result<Range<usize>, DiskError> {
         let len = len.min(self.len.saturating_sub(at));
-        let held = self.piece_at + self.piece.len() as u64;
-        if at < self.piece_at || at + len > held {
-            let ahead = self.data_end.saturating_sub(at).min(self.at_once);
-            self.piece = self.disk.read(self.file, at, len.max(ahead) as usize)?;
-            self.piece_at = at;
+        let held = self.chunk_at + self.chunk.len() as u64;
+        if at < self.chunk_at || at + len > held {
+            let ahead = self.data_end.saturating_sub(at).min(self.chunk_bytes);
+            self.chunk = self.disk.read(self.file, at, len.max(ahead) as usize)?;
+            self.chunk_at = at;
         }
-        let start = (at - self.piece_at) as usize;
-        let end = self.piece.len().min(start + len as usize);
+        let start = (at - self.chunk_at) as usize;
+        let end = self.chunk.len().min(start + len as usize);
         Ok(start..end)
     }
 
     /// The part of the file that was read last.
-    pub(crate) fn piece(&self) -> &Bytes {
-        &self.piece
+    pub(crate) fn chunk(&self) -> &Bytes {
+        &self.chunk
     }
 
     /// The file's length.
@@ -121,8 +121,8 @@ impl<'a> Reader<'a> {
         if self.len - at < frame_len as u64 {
             return Ok(Frame::Bad(Corruption::Truncated { len: len as u64 }));
         }
-        let place = self.hold(at, frame_len as u64)?;
-        let (bytes, padding) = self.piece[place.clone()][LENGTH_BYTES..].split_at(len);
+        let range = self.load(at, frame_len as u64)?;
+        let (bytes, padding) = self.chunk[range.clone()][LENGTH_BYTES..].split_at(len);
         let Some(record) = record::parse(bytes).filter(|record| record.len == len) else {
             return Ok(Frame::Bad(Corruption::Record));
         };
@@ -135,7 +135,7 @@ impl<'a> Reader<'a> {
         }
         Ok(match RecordType::from_number(record.kind) {
             None => Frame::Bad(Corruption::UnknownType(record.kind)),
-            Some(kind) => Frame::Record { kind, record, frame: place },
+            Some(kind) => Frame::Record { kind, record, frame: range },
         })
     }
 
@@ -158,9 +158,9 @@ impl<'a> Reader<'a> {
         limit: Option<u64>,
     ) -> Result<Tear, DiskError> {
         let data = self.data()?;
-        let place = at as usize;
-        let field = length_field(&data, place);
-        if let Some(record) = self.intact_record(&data, place, chain) {
+        let position = at as usize;
+        let field = length_field(&data, position);
+        if let Some(record) = self.intact_record(&data, position, chain) {
             // A lost sector can erase the length field of an intact record only if the sector ends
             // between the two.
             let lost = field == 0 && (at + LENGTH_BYTES as u64).is_multiple_of(SECTOR_BYTES);
@@ -170,7 +170,7 @@ impl<'a> Reader<'a> {
         }
         // A lone set bit is not a frame, but a flip in unwritten space. (It could also be a length
         // field at the end of a sector; then the rest of that write was lost.)
-        if limit.is_none() && is_one_bit(&data[place.min(data.len())..]) {
+        if limit.is_none() && is_one_bit(&data[position.min(data.len())..]) {
             return Ok(Tear::Explains);
         }
         // A truncated file has lost its end: nothing else cuts within a frame.
@@ -184,7 +184,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The first valid seal at or after `from`.
-    pub(crate) fn find_seal(&self, from: u64) -> Result<Option<Found>, DiskError> {
+    pub(crate) fn find_seal(&self, from: u64) -> Result<Option<LocatedSeal>, DiskError> {
         Ok(seal::find(&self.data()?, self.sequence, from))
     }
 
@@ -193,18 +193,18 @@ impl<'a> Reader<'a> {
     /// hard state is always synced. If a hard state and then an intact entry follow such a frame,
     /// that entry belongs to a later write.
     pub(crate) fn has_later_save(&mut self, at: u64) -> Result<bool, DiskError> {
-        let (mut place, mut chain) = (at, None);
+        let (mut position, mut chain) = (at, None);
         let mut awaited = [RecordType::Entry, RecordType::State, RecordType::Entry].into_iter();
         let mut next = awaited.next();
         while next.is_some() {
-            let (kind, len) = match self.frame(place, chain)? {
+            let (kind, len) = match self.frame(position, chain)? {
                 Frame::Record { kind, record, frame } => {
                     // Trust the bad frame's type and length, but do not chain the next frame to it.
-                    chain = (place > at).then_some(record.crc);
+                    chain = (position > at).then_some(record.crc);
                     (Some(kind), frame.len())
                 }
-                Frame::Bad(_) if place == at => match self.frame_len(at)? {
-                    Some(len) if len > LONGEST_STATE_FRAME_BYTES => (next, len),
+                Frame::Bad(_) if position == at => match self.frame_len(at)? {
+                    Some(len) if len > MAX_STATE_FRAME_BYTES => (next, len),
                     _ => return Ok(false),
                 },
                 Frame::Bad(_) | Frame::End => return Ok(false),
@@ -212,7 +212,7 @@ impl<'a> Reader<'a> {
             if kind == next {
                 next = awaited.next();
             }
-            place += len as u64;
+            position += len as u64;
         }
         Ok(true)
     }
@@ -243,8 +243,8 @@ impl<'a> Reader<'a> {
         let record = record::parse(bytes)?;
         let kind = RecordType::from_number(record.kind)?;
         // A checksum record's CRC does not cover its data, so half a seal would pass it.
-        let place = Place { sequence: self.sequence, offset: at as u64 };
-        let whole = kind != RecordType::Checksum || seal::read(&record, bytes, place).is_some();
+        let position = LogPosition { sequence: self.sequence, offset: at as u64 };
+        let whole = kind != RecordType::Checksum || seal::read(&record, bytes, position).is_some();
         (whole && record.checksum(chain?, bytes) == record.crc).then_some(record.len)
     }
 
@@ -253,8 +253,8 @@ impl<'a> Reader<'a> {
         let mut at = at;
         while at < self.data_end {
             let len = (self.data_end - at).min(CHUNK_BYTES);
-            let piece = self.disk.read(self.file, at, len as usize)?;
-            if piece.iter().any(|byte| *byte != 0) {
+            let chunk = self.disk.read(self.file, at, len as usize)?;
+            if chunk.iter().any(|byte| *byte != 0) {
                 return Ok(false);
             }
             at += len;

@@ -221,15 +221,15 @@ fn varint_len(value: u64) -> usize {
 fn varint(bytes: &[u8], at: &mut usize) -> Option<u64> {
     let mut value = 0;
     // A fixed number of rounds, so that the compiler unrolls them.
-    for place in 0..10 {
-        let byte = *bytes.get(*at + place)?;
-        value |= u64::from(byte & 0x7f) << (7 * place);
+    for index in 0..10 {
+        let byte = *bytes.get(*at + index)?;
+        value |= u64::from(byte & 0x7f) << (7 * index);
         if byte < 0x80 {
             // The tenth byte holds only one bit, and a last byte of zero is redundant.
-            if place == 9 && byte > 1 || place > 0 && byte == 0 {
+            if index == 9 && byte > 1 || index > 0 && byte == 0 {
                 return None;
             }
-            *at += place + 1;
+            *at += index + 1;
             return Some(value);
         }
     }

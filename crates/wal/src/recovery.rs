@@ -17,7 +17,7 @@ use crate::replay::Replay;
 use crate::segment::SegmentName;
 use crate::snap::SnapshotId;
 use crate::writer::{Wal, WalOptions};
-use read_segments::{Ending, Survey};
+use read_segments::{LogReader, SegmentEnd};
 
 /// A log as it was read, with the snapshots from which it can be [opened](Contents::open) and its
 /// [damage](Contents::damage). Reading has changed nothing on the disk, and nothing must change
@@ -35,10 +35,10 @@ pub struct Contents {
     before: Option<Replay>,
     damage: Vec<Damage>,
     flipped: Vec<FlippedBit>,
-    noted: Vec<walpb::Snapshot>,
+    recorded: Vec<walpb::Snapshot>,
     metadata: Bytes,
     /// Where the last segment's frames end.
-    end: Ending,
+    end: SegmentEnd,
     torn: Option<TornTail>,
     half_created: Option<DiskPath>,
 }
@@ -127,7 +127,7 @@ impl Wal {
     /// [`WalError::NoLog`], [`WalError::MissingSegment`] and [`WalError::Corrupt`] if the log is
     /// unusable and no seal says what was lost. [`WalError::Disk`] if the disk fails.
     pub fn read(disk: &dyn ReadDisk, dir: &DiskPath) -> Result<Contents, WalError> {
-        let read = Survey::of(disk, dir)?.finish();
+        let read = LogReader::of(disk, dir)?.finish();
         match read {
             // Perhaps only the header with the metadata is damaged.
             Err(WalError::Corrupt { .. }) => {
@@ -148,20 +148,20 @@ impl Contents {
     /// and [`open`](Contents::open) raises the hard state.
     #[must_use]
     pub fn snapshots(&self) -> &[walpb::Snapshot] {
-        &self.noted
+        &self.recorded
     }
 
     /// Whether the log can be opened from a snapshot. The newest one for which this holds, and of
     /// which there is an intact file, is the one to choose.
     #[must_use]
     pub fn continues(&self, snapshot: SnapshotId) -> bool {
-        self.noted(snapshot).is_some()
+        self.recorded(snapshot).is_some()
     }
 
     /// The log's last record of a snapshot.
-    fn noted(&self, snapshot: SnapshotId) -> Option<&walpb::Snapshot> {
+    fn recorded(&self, snapshot: SnapshotId) -> Option<&walpb::Snapshot> {
         let SnapshotId { index, term } = snapshot;
-        self.noted.iter().rfind(|noted| (noted.index, noted.term) == (index, term))
+        self.recorded.iter().rfind(|recorded| (recorded.index, recorded.term) == (index, term))
     }
 
     /// The metadata that the log was created with.
@@ -195,7 +195,7 @@ impl Contents {
     /// is harmless. An earlier doubt counts for as long as it lasts.
     #[must_use]
     pub fn doubtful_up_to(&self, start: SnapshotId) -> u64 {
-        self.kept(start).doubtful_up_to
+        self.usable_part(start).doubtful_up_to
     }
 
     /// Opens the log from a snapshot: repairs a torn tail, and syncs the records that were read.
@@ -212,12 +212,12 @@ impl Contents {
         start: SnapshotId,
         options: WalOptions,
     ) -> Result<Recovered, WalError> {
-        let kept = self.kept(start);
+        let usable_part = self.usable_part(start);
         match self.damage.first() {
-            Some(first) if kept.loses && self.continues(start) => Err(WalError::Damaged {
+            Some(first) if usable_part.loses && self.continues(start) => Err(WalError::Damaged {
                 damage: Box::new(first.clone()),
                 others: self.damage.len() - 1,
-                doubtful_up_to: kept.doubtful_up_to,
+                doubtful_up_to: usable_part.doubtful_up_to,
             }),
             _ => self.open_damaged(disk, start, options),
         }
@@ -241,7 +241,7 @@ impl Contents {
         start: SnapshotId,
         options: WalOptions,
     ) -> Result<Recovered, WalError> {
-        let Some(snapshot) = self.noted(start).cloned() else {
+        let Some(snapshot) = self.recorded(start).cloned() else {
             return Err(self.refusal(start));
         };
         match self.damage.is_empty() {
@@ -271,13 +271,13 @@ impl Contents {
         members: Option<ConfState>,
         options: WalOptions,
     ) -> Result<Recovered, WalError> {
-        let what_stays = Remainder {
+        let remainder = Remainder {
             snapshot: walpb::Snapshot { index: 0, term: 0, conf_state: members },
             entries: Vec::new(),
             hard_state: HardState { commit: 0, ..self.replay.hard_state },
             doubtful_up_to: self.last_acknowledged(),
         };
-        self.replace_with(disk, what_stays, options)
+        self.replace_with(disk, remainder, options)
     }
 
     /// The bytes that were being written when the power failed, and will be cut off. None of them
@@ -299,29 +299,29 @@ impl Contents {
     /// # Errors
     /// [`WalError::UnknownSnapshot`] and [`WalError::EntriesMissing`] if the log does not
     /// [continue](Contents::continues) that snapshot.
-    pub fn preview_open(&self, start: SnapshotId) -> Result<Outlook, WalError> {
+    pub fn preview_open(&self, start: SnapshotId) -> Result<OpenPreview, WalError> {
         if !self.continues(start) {
             return Err(self.refusal(start));
         }
-        let Kept { count, hard_state, doubtful_up_to, loses } = self.kept(start);
+        let UsablePart { count, hard_state, doubtful_up_to, loses } = self.usable_part(start);
         let last_index = match count {
-            None => self.replay.extent.last(),
+            None => self.replay.range.last(),
             Some((_, count)) => start.index + count as u64,
         };
-        Ok(Outlook { hard_state, last_index, doubtful_up_to, loses })
+        Ok(OpenPreview { hard_state, last_index, doubtful_up_to, loses })
     }
 
     /// The old name of [`Contents::preview_open`].
     ///
     /// # Errors
     /// Like [`Contents::preview_open`].
-    #[deprecated(note = "it is called `preview_open`")]
-    pub fn outlook(&self, start: SnapshotId) -> Result<Outlook, WalError> {
+    #[deprecated(note = "use `preview_open`")]
+    pub fn outlook(&self, start: SnapshotId) -> Result<OpenPreview, WalError> {
         self.preview_open(start)
     }
 
     /// The part of the log that remains when it is opened from a snapshot.
-    fn kept(&self, start: SnapshotId) -> Kept {
+    fn usable_part(&self, start: SnapshotId) -> UsablePart {
         let Replay { ref hard_state, doubtful_up_to, .. } = self.replay;
         let raised = |commit: u64, last: u64| {
             let current = hard_state.term >= start.term;
@@ -331,15 +331,15 @@ impl Contents {
         };
         let Some(before) = &self.before else {
             let hard_state = raised(hard_state.commit, u64::MAX);
-            return Kept { count: None, hard_state, doubtful_up_to, loses: false };
+            return UsablePart { count: None, hard_state, doubtful_up_to, loses: false };
         };
-        if let Some(entries) = self.replay.all_behind(start.index, start.term) {
+        if let Some(entries) = self.replay.all_entries_after(start.index, start.term) {
             let hard_state = raised(hard_state.commit, start.index + entries.len() as u64);
-            let count = Some((Side::Behind, entries.len()));
-            return Kept { count, hard_state, doubtful_up_to, loses: false };
+            let count = Some((Side::After, entries.len()));
+            return UsablePart { count, hard_state, doubtful_up_to, loses: false };
         }
-        let entries = before.entries_behind(start.index, start.term).unwrap_or_default();
-        Kept {
+        let entries = before.entries_after(start.index, start.term).unwrap_or_default();
+        UsablePart {
             count: Some((Side::Before, entries.len())),
             // Not the latest commit index: the lost part may have replaced a remaining entry, and
             // then the replacement is the committed one.
@@ -358,7 +358,7 @@ impl Contents {
     /// Why the log cannot be opened from a snapshot that it does not continue.
     fn refusal(&self, snapshot: SnapshotId) -> WalError {
         let dir = self.dir.clone();
-        let floor = self.before.as_ref().unwrap_or(&self.replay).extent.floor();
+        let floor = self.before.as_ref().unwrap_or(&self.replay).range.floor();
         match snapshot.index < floor {
             true => WalError::EntriesMissing { dir, snapshot, first: floor + 1 },
             false => WalError::UnknownSnapshot { dir, snapshot },
@@ -368,7 +368,7 @@ impl Contents {
 
 /// The result of opening a log from a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Outlook {
+pub struct OpenPreview {
     /// As in [`Recovered::hard_state`].
     pub hard_state: HardState,
     /// The index of the last entry; the snapshot's if there is none after it.
@@ -381,7 +381,7 @@ pub struct Outlook {
 
 /// The part of a log that is kept when it is opened from a snapshot.
 #[derive(Debug)]
-struct Kept {
+struct UsablePart {
     /// The side of the damage whose last entries remain, and their number; `None` without damage.
     count: Option<(Side, usize)>,
     hard_state: HardState,
@@ -404,5 +404,5 @@ struct Remainder {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Side {
     Before,
-    Behind,
+    After,
 }

@@ -12,7 +12,7 @@
 
 /// The part of a log in which the frames end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Region {
     /// The header of the log's first segment.
     FirstHeader,
     /// The header of a later segment.
@@ -38,7 +38,7 @@ pub(crate) enum Witness {
     /// The seal ends the unreadable batch, which has more zero sectors than the seal counts.
     Own,
     /// The seal ends the unreadable batch and counts all its zero sectors, so no write was lost.
-    OwnOfWhole,
+    OwnComplete,
     /// The seal ends a later batch.
     Later,
     /// There is no seal, but an intact entry that etcd wrote only after the unreadable bytes were
@@ -57,7 +57,7 @@ pub(crate) enum Tear {
 /// The evidence where a segment's frames end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Evidence {
-    pub(crate) place: Place,
+    pub(crate) region: Region,
     /// Whether another segment follows.
     pub(crate) followed: bool,
     pub(crate) rest: Rest,
@@ -75,7 +75,7 @@ pub(crate) enum Decision {
     /// The log ends here. Erase the rest, which was never acknowledged.
     CutOff,
     /// The segment was being created: remove it.
-    TakeSegmentAway,
+    RemoveSegment,
     /// The damaged records were durable, and a seal has the state after them: a member can keep the
     /// part before, and get the rest from its peers.
     Damaged,
@@ -86,7 +86,7 @@ pub(crate) enum Decision {
 /// One row: the first whose conditions hold decides. A condition that is `None` always holds.
 #[derive(Debug)]
 pub(crate) struct Row {
-    places: &'static [Place],
+    regions: &'static [Region],
     followed: Option<bool>,
     rest: Option<Rest>,
     witnesses: &'static [Witness],
@@ -96,16 +96,16 @@ pub(crate) struct Row {
     pub(crate) because: &'static str,
 }
 
-const ANYWHERE: &[Place] = &[Place::FirstHeader, Place::Header, Place::Batches];
+const ANYWHERE: &[Region] = &[Region::FirstHeader, Region::Header, Region::Batches];
 const ANY_SEAL: &[Witness] =
-    &[Witness::None, Witness::Own, Witness::OwnOfWhole, Witness::Later, Witness::Unsealed];
+    &[Witness::None, Witness::Own, Witness::OwnComplete, Witness::Later, Witness::Unsealed];
 /// The witnesses that prove no later write.
-const NONE_LATER: &[Witness] = &[Witness::None, Witness::Own, Witness::OwnOfWhole];
+const NONE_LATER: &[Witness] = &[Witness::None, Witness::Own, Witness::OwnComplete];
 
 /// The rows, in order.
 pub(crate) const TABLE: &[Row] = &[
     Row {
-        places: &[Place::Batches],
+        regions: &[Region::Batches],
         followed: Some(true),
         rest: Some(Rest::Zeros),
         witnesses: ANY_SEAL,
@@ -114,7 +114,7 @@ pub(crate) const TABLE: &[Row] = &[
         because: "a full segment ends where the next one begins",
     },
     Row {
-        places: ANYWHERE,
+        regions: ANYWHERE,
         followed: None,
         rest: None,
         witnesses: &[Witness::Later],
@@ -123,7 +123,7 @@ pub(crate) const TABLE: &[Row] = &[
         because: "what was written later is there, and was written only when this was durable",
     },
     Row {
-        places: ANYWHERE,
+        regions: ANYWHERE,
         followed: None,
         rest: None,
         witnesses: &[Witness::Unsealed],
@@ -132,16 +132,16 @@ pub(crate) const TABLE: &[Row] = &[
         because: "etcd wrote what is behind when this was durable, and no seal says what was in it",
     },
     Row {
-        places: ANYWHERE,
+        regions: ANYWHERE,
         followed: Some(true),
         rest: None,
-        witnesses: &[Witness::Own, Witness::OwnOfWhole],
+        witnesses: &[Witness::Own, Witness::OwnComplete],
         tear: None,
         decision: Decision::Damaged,
         because: "the segments that follow were begun when this was durable, and its seal is there",
     },
     Row {
-        places: ANYWHERE,
+        regions: ANYWHERE,
         followed: Some(true),
         rest: None,
         witnesses: &[Witness::None],
@@ -150,7 +150,7 @@ pub(crate) const TABLE: &[Row] = &[
         because: "the segments that follow were begun when this was durable, and none has a seal",
     },
     Row {
-        places: &[Place::Batches],
+        regions: &[Region::Batches],
         followed: Some(false),
         rest: Some(Rest::Zeros),
         witnesses: NONE_LATER,
@@ -159,34 +159,34 @@ pub(crate) const TABLE: &[Row] = &[
         because: "nothing was ever written here",
     },
     Row {
-        places: &[Place::Header],
+        regions: &[Region::Header],
         followed: Some(false),
         rest: Some(Rest::Zeros),
         witnesses: NONE_LATER,
         tear: None,
-        decision: Decision::TakeSegmentAway,
+        decision: Decision::RemoveSegment,
         because: "a segment without a header was being created, and holds nothing yet",
     },
     Row {
-        places: &[Place::Header, Place::Batches],
+        regions: &[Region::Header, Region::Batches],
         followed: Some(false),
         rest: Some(Rest::Data),
-        witnesses: &[Witness::OwnOfWhole],
+        witnesses: &[Witness::OwnComplete],
         tear: None,
         decision: Decision::Damaged,
         because: "the last batch was written as a whole, and its seal says what was in it",
     },
     Row {
-        places: &[Place::Header],
+        regions: &[Region::Header],
         followed: Some(false),
         rest: Some(Rest::Data),
         witnesses: &[Witness::None, Witness::Own],
         tear: Some(Tear::Explains),
-        decision: Decision::TakeSegmentAway,
+        decision: Decision::RemoveSegment,
         because: "a segment with a torn header was being created, and holds nothing yet",
     },
     Row {
-        places: &[Place::Batches],
+        regions: &[Region::Batches],
         followed: Some(false),
         rest: Some(Rest::Data),
         witnesses: &[Witness::None, Witness::Own],
@@ -195,7 +195,7 @@ pub(crate) const TABLE: &[Row] = &[
         because: "the last batch was being written when the power went",
     },
     Row {
-        places: &[Place::Header, Place::Batches],
+        regions: &[Region::Header, Region::Batches],
         followed: Some(false),
         rest: Some(Rest::Data),
         witnesses: &[Witness::Own],
@@ -204,7 +204,7 @@ pub(crate) const TABLE: &[Row] = &[
         because: "the last batch may have been acknowledged, and its seal says what was in it",
     },
     Row {
-        places: &[Place::Header, Place::Batches],
+        regions: &[Region::Header, Region::Batches],
         followed: Some(false),
         rest: Some(Rest::Data),
         witnesses: &[Witness::None],
@@ -213,7 +213,7 @@ pub(crate) const TABLE: &[Row] = &[
         because: "the last batch may have been acknowledged, and nothing says what was in it",
     },
     Row {
-        places: &[Place::FirstHeader],
+        regions: &[Region::FirstHeader],
         followed: Some(false),
         rest: None,
         witnesses: NONE_LATER,
@@ -225,7 +225,7 @@ pub(crate) const TABLE: &[Row] = &[
 
 impl Row {
     fn holds(&self, evidence: &Evidence) -> bool {
-        self.places.contains(&evidence.place)
+        self.regions.contains(&evidence.region)
             && self.witnesses.contains(&evidence.witness)
             && self.followed.is_none_or(|followed| followed == evidence.followed)
             && self.rest.is_none_or(|rest| rest == evidence.rest)

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_proto::raftpb::{Entry, EntryType, HardState};
 use quorate_proto::walpb;
 
-use crate::entry_range::{Extent, SnapshotFit};
+use crate::entry_range::{EntryRange, SnapshotFit};
 use crate::error::Corruption;
 use crate::record::RecordType;
 use crate::record::seal::Statement;
@@ -19,9 +19,9 @@ pub(crate) struct Replay {
     pub(crate) hard_state: HardState,
     /// The recorded snapshots from which the log can be replayed, in order.
     pub(crate) snapshots: Vec<walpb::Snapshot>,
-    /// The entries that count: those of `extent`.
+    /// The entries that count: those of `range`.
     pub(crate) entries: Vec<Entry>,
-    pub(crate) extent: Extent,
+    pub(crate) range: EntryRange,
     /// The value in the last seal.
     pub(crate) doubtful_up_to: u64,
     /// The index of the log's last entry as the last seal says; none before the first seal.
@@ -29,18 +29,18 @@ pub(crate) struct Replay {
     /// Whether the last seal's last index matches the entries.
     pub(crate) agrees: bool,
     /// The records since the last seal. They are applied at their seal, or at the end of the log.
-    held: Vec<Held>,
+    buffered: Vec<UnsealedRecord>,
 }
 
 #[derive(Debug, Clone)]
-struct Held {
+struct UnsealedRecord {
     at: u64,
     kind: RecordType,
     data: Bytes,
 }
 
 /// A record that cannot be applied: its offset in the segment, and why.
-pub(crate) type Misfit = (u64, Corruption);
+pub(crate) type RecordError = (u64, Corruption);
 
 impl Replay {
     /// Starts the replay of a log whose oldest remaining segment begins at `first_index`.
@@ -50,21 +50,21 @@ impl Replay {
             hard_state: HardState::default(),
             snapshots: Vec::new(),
             entries: Vec::new(),
-            extent: Extent::beginning_at(first_index),
+            range: EntryRange::beginning_at(first_index),
             doubtful_up_to: 0,
             stated_last: None,
             agrees: true,
-            held: Vec::new(),
+            buffered: Vec::new(),
         }
     }
 
     /// Starts a replay after damage whose seal has `statement`: the damaged entries are unknown,
     /// but the state after them is known.
-    pub(crate) fn behind_damage(metadata: Option<Bytes>, statement: &Statement) -> Replay {
+    pub(crate) fn after_damage(metadata: Option<Bytes>, statement: &Statement) -> Replay {
         Replay {
             metadata,
             hard_state: statement.hard_state,
-            extent: Extent::unknown(),
+            range: EntryRange::unknown(),
             doubtful_up_to: statement.doubtful_up_to,
             stated_last: Some(statement.last_index),
             ..Replay::beginning_at(0)
@@ -72,38 +72,39 @@ impl Replay {
     }
 
     /// Buffers a record until its seal is read.
-    pub(crate) fn hold(&mut self, at: u64, kind: RecordType, data: Bytes) {
-        self.held.push(Held { at, kind, data });
+    pub(crate) fn buffer(&mut self, at: u64, kind: RecordType, data: Bytes) {
+        self.buffered.push(UnsealedRecord { at, kind, data });
     }
 
     /// Applies the buffered records, and then their seal's statement.
-    pub(crate) fn seal(&mut self, statement: &Statement) -> Result<(), Misfit> {
-        self.count_held()?;
+    pub(crate) fn seal(&mut self, statement: &Statement) -> Result<(), RecordError> {
+        self.apply_buffered()?;
         self.hard_state = statement.hard_state;
         self.doubtful_up_to = statement.doubtful_up_to;
         self.stated_last = Some(statement.last_index);
-        self.agrees = self.extent.is_unknown() || self.extent.last() == statement.last_index;
+        self.agrees = self.range.is_unknown() || self.range.last() == statement.last_index;
         Ok(())
     }
 
     /// Applies the buffered records. Called without a seal at the end of the log, or of a segment
     /// that etcd wrote.
-    pub(crate) fn count_held(&mut self) -> Result<(), Misfit> {
-        let mut held = std::mem::take(&mut self.held);
-        for Held { at, kind, data } in held.drain(..) {
+    pub(crate) fn apply_buffered(&mut self) -> Result<(), RecordError> {
+        let mut buffered = std::mem::take(&mut self.buffered);
+        for UnsealedRecord { at, kind, data } in buffered.drain(..) {
             self.record(kind, data).map_err(|found| (at, found))?;
         }
         // The next batch uses the same memory.
-        self.held = held;
+        self.buffered = buffered;
         Ok(())
     }
 
     /// Discards the buffered records of a damaged batch. Keeps metadata, which is the same in every
     /// segment and had a valid checksum.
-    pub(crate) fn drop_held(&mut self) {
-        let metadata = self.held.drain(..).find(|held| held.kind == RecordType::Metadata);
+    pub(crate) fn drop_buffered(&mut self) {
+        let metadata =
+            self.buffered.drain(..).find(|buffered| buffered.kind == RecordType::Metadata);
         if self.metadata.is_none() {
-            self.metadata = metadata.map(|held| held.data);
+            self.metadata = metadata.map(|buffered| buffered.data);
         }
     }
 
@@ -130,18 +131,18 @@ impl Replay {
             return Err(content("its index is 0, but entries count from 1".to_owned()));
         }
         // Like etcd's reader, skip entries that a snapshot covers.
-        if entry.index <= self.extent.snapshot_index() {
+        if entry.index <= self.range.snapshot_index() {
             return Ok(());
         }
         let gap = |expected| Corruption::IndexGap { expected, found: entry.index };
-        self.extent.append(entry.index, entry.term).map_err(gap)?;
-        self.entries.truncate((entry.index - self.extent.floor() - 1) as usize);
+        self.range.append(entry.index, entry.term).map_err(gap)?;
+        self.entries.truncate((entry.index - self.range.floor() - 1) as usize);
         self.entries.push(entry);
         Ok(())
     }
 
     fn snapshot(&mut self, snapshot: walpb::Snapshot) {
-        match self.extent.snapshot(snapshot.index, snapshot.term) {
+        match self.range.snapshot(snapshot.index, snapshot.term) {
             SnapshotFit::OfThisLog => {}
             SnapshotFit::ReplacesLog => self.entries.clear(),
         }
@@ -150,33 +151,33 @@ impl Replay {
 
     /// Forgets the snapshots after which entries are missing, once everything is replayed.
     pub(crate) fn finish(&mut self) {
-        let floor = self.extent.floor();
+        let floor = self.range.floor();
         self.snapshots.retain(|snapshot| snapshot.index >= floor);
-        let held = self.entries.len() as u64;
-        assert_eq!(floor + held, self.extent.last(), "the entries are those of the extent");
+        let count = self.entries.len() as u64;
+        assert_eq!(floor + count, self.range.last(), "the entries are those of the range");
     }
 
     /// The index of the last entry, as far as it is known: 0 at first.
     pub(crate) fn last_known(&self) -> u64 {
-        match self.extent.is_unknown() {
+        match self.range.is_unknown() {
             true => self.stated_last.unwrap_or(0),
-            false => self.extent.last(),
+            false => self.range.last(),
         }
     }
 
     /// The entries after a snapshot, if the snapshot belongs to this log and no gap follows it.
-    pub(crate) fn entries_behind(&self, index: u64, term: u64) -> Option<&[Entry]> {
-        let at = index.checked_sub(self.extent.floor())?;
-        let fits = self.extent.term(index).is_none_or(|known| known == term);
+    pub(crate) fn entries_after(&self, index: u64, term: u64) -> Option<&[Entry]> {
+        let at = index.checked_sub(self.range.floor())?;
+        let fits = self.range.term(index).is_none_or(|known| known == term);
         self.entries.get(at as usize..).filter(|_| fits)
     }
 
     /// The entries from a snapshot to the end of the log, if this replay has all of them.
-    pub(crate) fn all_behind(&self, index: u64, term: u64) -> Option<&[Entry]> {
-        if self.extent.is_unknown() {
+    pub(crate) fn all_entries_after(&self, index: u64, term: u64) -> Option<&[Entry]> {
+        if self.range.is_unknown() {
             return (self.stated_last? <= index).then_some(&[]);
         }
-        self.entries_behind(index, term).filter(|_| self.agrees)
+        self.entries_after(index, term).filter(|_| self.agrees)
     }
 }
 

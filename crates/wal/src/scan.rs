@@ -11,7 +11,7 @@ use bytes::Bytes;
 use crate::disk::{DiskError, DiskPath, ReadDisk};
 use crate::error::Corruption;
 use crate::reader::{Frame, Reader};
-use crate::record::seal::{self, Batch, Found, Seal};
+use crate::record::seal::{self, Batch, LocatedSeal, Seal};
 use crate::record::{LENGTH_BYTES, RecordType};
 use crate::segment::SegmentName;
 
@@ -65,7 +65,7 @@ pub(crate) struct Resume {
 impl Resume {
     /// Resumes at the seal's batch if that is intact and `ahead` of the failed read, otherwise
     /// after the seal.
-    pub(crate) fn from(found: &Found, ahead: bool) -> Resume {
+    pub(crate) fn from(found: &LocatedSeal, ahead: bool) -> Resume {
         match found.is_intact && ahead {
             true => Resume { at: found.start, chain: None },
             false => Resume { at: found.end, chain: Some(found.chain) },
@@ -91,7 +91,7 @@ impl<'a> Scan<'a> {
             sequence,
             at: 0,
             chain,
-            batch: Batch::beginning_at(seal::Place { sequence, offset: 0 }),
+            batch: Batch::beginning_at(seal::LogPosition { sequence, offset: 0 }),
             sealed: None,
             header: 0,
             flipped: Vec::new(),
@@ -125,23 +125,27 @@ impl<'a> Scan<'a> {
         let (kind, record, within) = match self.reader.frame(at, self.chain)? {
             Frame::Record { kind, record, frame } => (kind, record, frame),
             Frame::End => return Ok(Item::Stop(None)),
-            Frame::Bad(found) => return self.mend_seal_or_stop(found),
+            Frame::Bad(found) => return self.correct_seal_or_stop(found),
         };
         if let Some(expected) = HEADER.get(self.header).filter(|expected| **expected != kind) {
             let found = Corruption::Header { expected: *expected as u64, found: kind as u64 };
             return Ok(Item::Stop(Some(found)));
         }
-        let frame = &self.reader.piece()[within.clone()];
+        let frame = &self.reader.chunk()[within.clone()];
         let body = &frame[LENGTH_BYTES..];
         let frame_len = frame.len() as u64;
         if kind == RecordType::Checksum && record.data.is_some() {
-            let place = seal::Place { sequence: self.sequence, offset: at };
-            let seal = seal::read(&record, body, place).filter(|seal| self.is_sealed_by(seal));
+            let position = seal::LogPosition { sequence: self.sequence, offset: at };
+            let seal = seal::read(&record, body, position).filter(|seal| self.is_sealed_by(seal));
             let Some(seal) = seal else {
                 let start = self.batch.start.offset;
-                return self.mend_seal_or_stop(Corruption::Seal { start });
+                return self.correct_seal_or_stop(Corruption::Seal { start });
             };
-            return Ok(self.pass_seal(seal::Framed { seal, chain: record.crc, len: frame.len() }));
+            return Ok(self.pass_seal(seal::FramedSeal {
+                seal,
+                chain: record.crc,
+                len: frame.len(),
+            }));
         }
         self.header += 1;
         self.at += frame_len;
@@ -153,10 +157,10 @@ impl<'a> Scan<'a> {
 
     /// The data of the record that was read last.
     pub(crate) fn data(&self, data: Range<usize>) -> Bytes {
-        self.reader.piece().slice(data)
+        self.reader.chunk().slice(data)
     }
 
-    fn pass_seal(&mut self, framed: seal::Framed) -> Item {
+    fn pass_seal(&mut self, framed: seal::FramedSeal) -> Item {
         self.at += framed.len as u64;
         self.chain = Some(framed.chain);
         self.sealed = Some(self.batch);
@@ -166,16 +170,16 @@ impl<'a> Scan<'a> {
 
     /// A bad frame may be the batch's seal with one flipped bit. The correction is certain if the
     /// result matches both the batch and the chain.
-    fn mend_seal_or_stop(&mut self, found: Corruption) -> Result<Item, DiskError> {
-        let place = seal::Place { sequence: self.sequence, offset: self.at };
+    fn correct_seal_or_stop(&mut self, found: Corruption) -> Result<Item, DiskError> {
+        let position = seal::LogPosition { sequence: self.sequence, offset: self.at };
         let bytes = self.reader.bytes(self.at, seal::MAX_FRAME_BYTES as u64)?;
-        let mended = seal::mend(bytes, place);
-        let fits = |(framed, _): &(seal::Framed, seal::Flip)| {
+        let corrected = seal::correct_bit_flip(bytes, position);
+        let fits = |(framed, _): &(seal::FramedSeal, seal::Flip)| {
             self.batch.len > 0
                 && self.is_sealed_by(&framed.seal)
                 && self.chain == Some(framed.chain)
         };
-        let Some((framed, flip)) = mended.filter(fits) else {
+        let Some((framed, flip)) = corrected.filter(fits) else {
             return Ok(Item::Stop(Some(found)));
         };
         self.flipped.push((self.at + flip.byte as u64, flip.was));
@@ -187,6 +191,7 @@ impl<'a> Scan<'a> {
     }
 
     fn begin_batch(&mut self) {
-        self.batch = Batch::beginning_at(seal::Place { sequence: self.sequence, offset: self.at });
+        self.batch =
+            Batch::beginning_at(seal::LogPosition { sequence: self.sequence, offset: self.at });
     }
 }

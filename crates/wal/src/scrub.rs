@@ -39,16 +39,16 @@ pub enum RotKind {
 /// Reads the durable part of a log in repeated rounds.
 #[derive(Debug, Clone, Default)]
 pub struct LogScrubber {
-    at: Option<At>,
+    at: Option<ScrubPosition>,
     /// A segment that failed a check. It is read once more from its start, since the read itself
     /// may have been faulty.
-    doubted: Option<u64>,
+    suspect: Option<u64>,
     rounds: u64,
 }
 
 /// The scrubber's position in the log.
 #[derive(Debug, Clone, Copy)]
-struct At {
+struct ScrubPosition {
     /// The segment.
     sequence: u64,
     /// The chain's value where the segment begins; `None` if it is not known.
@@ -58,7 +58,7 @@ struct At {
 }
 
 /// The result of reading a part of a segment.
-enum Read {
+enum ReadOutcome {
     /// The segment has more to read.
     More(Cursor),
     /// The segment ends here, and the chain has this value.
@@ -78,7 +78,7 @@ impl LogScrubber {
     /// Whether a segment has failed a check and is being read again.
     #[must_use]
     pub fn is_in_doubt(&self) -> bool {
-        self.doubted.is_some()
+        self.suspect.is_some()
     }
 
     /// Reads about `budget` bytes more, from where the last step ended. The log before `end` has to
@@ -90,15 +90,16 @@ impl LogScrubber {
         disk: &dyn ReadDisk,
         budget: u64,
     ) -> Option<Rot> {
-        let begin = At { sequence: 0, chain: None, cursor: None };
+        let begin = ScrubPosition { sequence: 0, chain: None, cursor: None };
         let at = self.at.unwrap_or(begin);
         // Skip segments that were released meanwhile.
         let Some(name) = wal.segments().find(|name| name.sequence >= at.sequence) else {
             self.finish_round();
             return None;
         };
-        let is_it = name.sequence == at.sequence;
-        let at = if is_it { at } else { At { sequence: name.sequence, ..begin } };
+        let is_same_segment = name.sequence == at.sequence;
+        let at =
+            if is_same_segment { at } else { ScrubPosition { sequence: name.sequence, ..begin } };
         let limit = match name.sequence.cmp(&end.sequence) {
             Ordering::Less => None,
             Ordering::Equal => Some(end.offset),
@@ -109,24 +110,24 @@ impl LogScrubber {
         };
         let file = if name == wal.segment { wal.file.clone() } else { name.path(&wal.dir) };
         let (offset, what) = match read(disk, &file, name, at, limit, budget) {
-            Ok(Read::More(cursor)) => {
-                self.at = Some(At { cursor: Some(cursor), ..at });
+            Ok(ReadOutcome::More(cursor)) => {
+                self.at = Some(ScrubPosition { cursor: Some(cursor), ..at });
                 return None;
             }
-            Ok(Read::EndOfSegment(chain)) => {
+            Ok(ReadOutcome::EndOfSegment(chain)) => {
                 self.pass(name, chain);
                 return None;
             }
-            Ok(Read::EndOfLog) => {
+            Ok(ReadOutcome::EndOfLog) => {
                 self.finish_round();
                 return None;
             }
-            Ok(Read::Rotten(offset, found)) => (offset, RotKind::Changed(found)),
+            Ok(ReadOutcome::Rotten(offset, found)) => (offset, RotKind::Changed(found)),
             Err(error) => (0, RotKind::Unreadable(error)),
         };
-        if self.doubted != Some(name.sequence) {
-            self.doubted = Some(name.sequence);
-            self.at = Some(At { cursor: None, ..at });
+        if self.suspect != Some(name.sequence) {
+            self.suspect = Some(name.sequence);
+            self.at = Some(ScrubPosition { cursor: None, ..at });
             return None;
         }
         self.pass(name, None);
@@ -135,12 +136,12 @@ impl LogScrubber {
 
     /// Continues with the next segment.
     fn pass(&mut self, name: SegmentName, chain: Option<u32>) {
-        self.doubted = None;
-        self.at = Some(At { sequence: name.sequence + 1, chain, cursor: None });
+        self.suspect = None;
+        self.at = Some(ScrubPosition { sequence: name.sequence + 1, chain, cursor: None });
     }
 
     fn finish_round(&mut self) {
-        (self.at, self.doubted) = (None, None);
+        (self.at, self.suspect) = (None, None);
         self.rounds += 1;
     }
 }
@@ -150,37 +151,37 @@ fn read(
     disk: &dyn ReadDisk,
     file: &DiskPath,
     name: SegmentName,
-    at: At,
+    at: ScrubPosition,
     limit: Option<u64>,
     budget: u64,
-) -> Result<Read, DiskError> {
+) -> Result<ReadOutcome, DiskError> {
     let mut scan = Scan::open(disk, file, name, at.chain)?;
     if let Some(cursor) = at.cursor {
         scan.continue_at(cursor);
     }
-    scan.reader.at_once = scan.reader.at_once.min(budget);
+    scan.reader.chunk_bytes = scan.reader.chunk_bytes.min(budget);
     let until = scan.at + budget;
     loop {
         if limit.is_some_and(|limit| scan.at >= limit) {
-            return Ok(Read::EndOfLog);
+            return Ok(ReadOutcome::EndOfLog);
         }
         if scan.at >= until {
-            return Ok(Read::More(scan.cursor()));
+            return Ok(ReadOutcome::More(scan.cursor()));
         }
         match scan.next()? {
             Item::Record { .. } => {}
             // A seal that could be corrected is damaged all the same.
             Item::Seal(_) => {
                 if let Some((offset, _)) = scan.flipped.first() {
-                    return Ok(Read::Rotten(*offset, Corruption::FlippedBit));
+                    return Ok(ReadOutcome::Rotten(*offset, Corruption::FlippedBit));
                 }
             }
             Item::Stop(None) if limit.is_none() && scan.reader.zero_from(scan.at)? => {
-                return Ok(Read::EndOfSegment(scan.chain));
+                return Ok(ReadOutcome::EndOfSegment(scan.chain));
             }
             Item::Stop(found) => {
                 let found = found.unwrap_or(Corruption::Length { field: 0 });
-                return Ok(Read::Rotten(scan.at, found));
+                return Ok(ReadOutcome::Rotten(scan.at, found));
             }
         }
     }

@@ -8,7 +8,7 @@ use quorate_proto::raftpb::HardState;
 use quorate_proto::walpb;
 
 use crate::disk::{DiskOp, DiskPath};
-use crate::record::seal::{self, Batch, Place, Statement};
+use crate::record::seal::{self, Batch, LogPosition, Statement};
 use crate::record::{self, RecordType};
 
 const SUFFIX: &str = ".wal";
@@ -78,7 +78,7 @@ pub(crate) fn header(
         let state = statement.hard_state.encode_to_vec();
         record::put(&mut header, chain, RecordType::State, &state, &[]);
     }
-    let start = Place { sequence: name.sequence, offset: 0 };
+    let start = LogPosition { sequence: name.sequence, offset: 0 };
     let batch = Batch::of(start, &header);
     seal::put(&mut header, *chain, batch, statement);
     header.freeze()

@@ -126,11 +126,11 @@ pub fn write_ops(dir: &DiskPath, snapshot: &raftpb::Snapshot) -> Vec<DiskOp> {
     prost::encoding::encode_varint(data.len() as u64, &mut head);
     let (head, name) = (head.freeze(), FileName(id).to_string());
     let temporary = dir.join(&format!("{name}{TEMPORARY_SUFFIX}"));
-    let behind = head.len() as u64;
+    let after = head.len() as u64;
     vec![
         DiskOp::Create { file: temporary.clone() },
         DiskOp::Write { file: temporary.clone(), offset: 0, data: head },
-        DiskOp::Write { file: temporary.clone(), offset: behind, data },
+        DiskOp::Write { file: temporary.clone(), offset: after, data },
         DiskOp::Sync { file: temporary.clone() },
         DiskOp::Rename { from: temporary, to: dir.join(&name) },
         DiskOp::SyncDir { dir: dir.clone() },

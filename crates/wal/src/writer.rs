@@ -12,9 +12,9 @@ use quorate_proto::raftpb::{Entry, HardState};
 use quorate_proto::walpb;
 
 use crate::disk::{Disk, DiskOp, DiskPath, ReadDisk, SECTOR_BYTES};
-use crate::entry_range::Extent;
+use crate::entry_range::EntryRange;
 use crate::error::WalError;
-use crate::record::seal::{self, Batch, Place, Statement};
+use crate::record::seal::{self, Batch, LogPosition, Statement};
 use crate::record::{self, Fields, RecordType};
 use crate::segment::{self, SegmentName};
 
@@ -62,7 +62,7 @@ pub struct Wal {
     pub(crate) end: u64,
     /// The chain's value after everything appended.
     pub(crate) chain: u32,
-    pub(crate) extent: Extent,
+    pub(crate) range: EntryRange,
     pub(crate) hard_state: HardState,
     /// The highest index that was perhaps acknowledged and is lost; 0 if nothing is in doubt.
     pub(crate) doubtful_up_to: u64,
@@ -136,7 +136,7 @@ impl Wal {
             file_len: segment_bytes.max(end),
             end,
             chain,
-            extent: Extent::beginning_at(1),
+            range: EntryRange::beginning_at(1),
             hard_state: HardState::default(),
             doubtful_up_to: 0,
             opened_in: 0,
@@ -192,13 +192,13 @@ impl Wal {
 
     fn append_entry(&mut self, entry: &Entry) {
         let Entry { r#type, term, index, ref data } = *entry;
-        let snapshot = self.extent.snapshot_index();
+        let snapshot = self.range.snapshot_index();
         assert!(
             index > snapshot,
             "entry {index} of term {term} does not follow the snapshot at entry {snapshot}"
         );
         self.begin();
-        if let Err(next) = self.extent.append(index, term) {
+        if let Err(next) = self.range.append(index, term) {
             panic!("entry {index} of term {term} does not follow entry {}", next - 1);
         }
         let kind = u64::try_from(r#type).expect("an entry's type is not negative");
@@ -230,10 +230,10 @@ impl Wal {
     /// If the snapshot is older than the one recorded last: the state never goes back.
     pub fn append_snapshot(&mut self, snapshot: &walpb::Snapshot) {
         let walpb::Snapshot { index, term, .. } = *snapshot;
-        let newest = self.extent.snapshot_index();
+        let newest = self.range.snapshot_index();
         assert!(index >= newest, "the snapshot at entry {index} is older than that at {newest}");
         self.begin();
-        let _ = self.extent.snapshot(index, term);
+        let _ = self.range.snapshot(index, term);
         let data = snapshot.encode_to_vec();
         record::put(&mut self.batch, &mut self.chain, RecordType::Snapshot, &data, &[]);
     }
@@ -245,7 +245,7 @@ impl Wal {
     /// # Panics
     /// If no snapshot at or above `index` was recorded: the entries would be lost.
     pub fn release_to(&mut self, index: u64) {
-        let newest = self.extent.snapshot_index();
+        let newest = self.range.snapshot_index();
         assert!(index <= newest, "entries above the snapshot at {newest} are not to be released");
         // A segment's first index is one past the log's last index when the segment began. So the
         // last segment that starts at or below `index`, with its successors, has the current
@@ -301,10 +301,8 @@ impl Wal {
             self.ops.push(DiskOp::SetLen { file: file.clone(), len: self.end });
             self.ops.push(DiskOp::Sync { file });
         }
-        let next = SegmentName {
-            sequence: self.segment.sequence + 1,
-            first_index: self.extent.last() + 1,
-        };
+        let next =
+            SegmentName { sequence: self.segment.sequence + 1, first_index: self.range.last() + 1 };
         self.earlier.push_back(std::mem::replace(&mut self.segment, next));
         self.file = self.segment.path(&self.dir);
         let statement = self.statement();
@@ -320,7 +318,7 @@ impl Wal {
     #[must_use = "the operations are handed out once"]
     pub fn take_ops(&mut self) -> Vec<DiskOp> {
         if !self.batch.is_empty() {
-            let start = Place { sequence: self.segment.sequence, offset: self.end };
+            let start = LogPosition { sequence: self.segment.sequence, offset: self.end };
             self.take_batch(Batch::of(start, &self.batch));
         }
         // Remove segments only after the snapshot record that makes them obsolete is durable.
@@ -344,7 +342,7 @@ impl Wal {
     pub(crate) fn statement(&self) -> Statement {
         Statement {
             hard_state: self.hard_state,
-            last_index: self.extent.last(),
+            last_index: self.range.last(),
             doubtful_up_to: self.doubtful_up_to,
             begins_log: false,
         }
@@ -367,7 +365,7 @@ impl Wal {
     /// it covers; 0 for none.
     #[must_use]
     pub fn last_index(&self) -> u64 {
-        self.extent.last()
+        self.range.last()
     }
 
     /// The index of the newest snapshot recorded, 0 for none: no older one can be
@@ -375,7 +373,7 @@ impl Wal {
     /// the file of the newest is damaged, still returns the newest.
     #[must_use]
     pub fn newest_snapshot(&self) -> u64 {
-        self.extent.snapshot_index()
+        self.range.snapshot_index()
     }
 
     /// The hard state appended last.
@@ -400,10 +398,10 @@ impl Wal {
     /// If the log ends before that index, and not with an entry of a later term than any when it
     /// was opened: then it cannot have caught up.
     pub fn caught_up(&mut self) {
-        let (last, doubtful) = (self.extent.last(), self.doubtful_up_to);
+        let (last, doubtful) = (self.range.last(), self.doubtful_up_to);
         // A leader of a later term was elected without this member, so that it has all that was
         // committed before its own first entry.
-        let is_of_later_leader = self.extent.term(last).is_some_and(|term| term > self.opened_in);
+        let is_of_later_leader = self.range.term(last).is_some_and(|term| term > self.opened_in);
         assert!(
             last >= doubtful || is_of_later_leader,
             "the log ends with entry {last}, but {doubtful} is in doubt"
@@ -413,7 +411,7 @@ impl Wal {
 
     /// The term that the log has reached.
     pub(crate) fn latest_term(&self) -> u64 {
-        let last = self.extent.term(self.extent.last());
+        let last = self.range.term(self.range.last());
         self.hard_state.term.max(last.unwrap_or(0))
     }
 

@@ -15,7 +15,7 @@ struct Model {
 
 /// The state of a member that starts from the newest snapshot.
 #[derive(Debug, Clone, PartialEq)]
-struct Said {
+struct LogContents {
     hard_state: HardState,
     snapshot: (u64, u64),
     entries: Vec<Entry>,
@@ -61,7 +61,7 @@ impl Model {
         }
     }
 
-    fn said(&self) -> Said {
+    fn said(&self) -> LogContents {
         let (term, index) = self.newest();
         let mut hard_state = self.hard_state;
         if hard_state.term < term {
@@ -69,12 +69,12 @@ impl Model {
         }
         hard_state.commit = hard_state.commit.max(index);
         let entries = self.entries.iter().filter(|entry| entry.index > index).cloned().collect();
-        Said { hard_state, snapshot: (term, index), entries }
+        LogContents { hard_state, snapshot: (term, index), entries }
     }
 
     /// A batch of random shape: a snapshot of this log, one from elsewhere, or none; entries that
     /// may replace some; a hard state.
-    fn random_batch(&self, draws: &mut Draws, term: u64) -> Vec<Step> {
+    fn random_batch(&self, draws: &mut SplitMix, term: u64) -> Vec<Step> {
         let (mut last, mut covered) = (self.last(), self.newest().1);
         let mut steps = Vec::new();
         match draws.below(6) {
@@ -108,12 +108,12 @@ impl Model {
 }
 
 /// Opens from the newest snapshot.
-fn open_newest(disk: &mut MemDisk) -> (Said, Recovered) {
+fn open_newest(disk: &mut MemDisk) -> (LogContents, Recovered) {
     let contents = read(disk);
     let newest = contents.snapshots().last().expect("a log opens from somewhere");
     let (term, index) = (newest.term, newest.index);
     let recovered = open_from(disk, id(term, index)).unwrap_or_else(|error| panic!("{error}"));
-    let said = Said {
+    let said = LogContents {
         hard_state: recovered.hard_state,
         snapshot: (term, index),
         entries: recovered.entries.clone(),
@@ -123,7 +123,7 @@ fn open_newest(disk: &mut MemDisk) -> (Said, Recovered) {
 
 /// Cuts the power, opens from the newest snapshot and sees that the log is one of those allowed,
 /// and that it goes on. Whether a tail was torn.
-fn check(disk: &MemDisk, draws: &mut Draws, allowed: &[Model]) -> bool {
+fn check(disk: &MemDisk, draws: &mut SplitMix, allowed: &[Model]) -> bool {
     let mut disk = disk.clone();
     let mercy = draws.below(4);
     disk.power_loss(|_| match mercy {
@@ -172,8 +172,8 @@ fn check_kept(disk: &mut MemDisk, model: &Model, released: u64) {
 fn synced_records_and_snapshots_survive_a_loss_of_power_after_every_operation() {
     let (mut torn, mut removed, mut discarded, mut reopened) = (0, 0, 0, 0);
     for seed in 0..60 {
-        let mut draws = Draws(seed);
-        let (mut disk, mut wal) = created(SMALL);
+        let mut draws = SplitMix(seed);
+        let (mut disk, mut wal) = created(SMALL_SEGMENTS);
         let mut model = Model::default();
         let mut released = 0;
         for term in 1..=20 {

@@ -75,8 +75,8 @@ impl Tables {
     fn add_envelope(&mut self, envelope: Envelope) -> u32 {
         let message = &envelope.message;
         let address = Address {
-            from: place(message.from),
-            to: place(message.to),
+            from: member_index(message.from),
+            to: member_index(message.to),
             asks_for_vote: envelope.asks_for_vote(),
         };
         let (number, is_new) = self.envelopes.add(envelope);
@@ -132,6 +132,6 @@ impl Tables {
 }
 
 /// The index of a member in a state. Ids count from 1.
-pub(super) fn place(id: NodeId) -> u8 {
+pub(super) fn member_index(id: NodeId) -> u8 {
     id.0 as u8 - 1
 }

@@ -15,14 +15,14 @@ use quorate_raft::Options;
 use super::intern_tables::{Address, Event, Tables};
 use super::member::LocalEvent;
 use super::properties::{self, Facts, History};
-use super::{MOST_MEMBERS, Scenario, describe};
+use super::{MAX_MEMBERS, Scenario, describe};
 use crate::configurations::Groups;
 use crate::parameter::Parameter;
 use crate::run_options::Request;
 use crate::search::Model;
 
 /// Walks clear the tables once they hold this many sets of messages, a few hundred megabytes.
-const MOST_NETWORKS: usize = 50_000;
+const MAX_NETWORKS: usize = 50_000;
 
 /// A group of the shipped core.
 pub(crate) struct Core {
@@ -34,7 +34,7 @@ pub(crate) struct Core {
 /// A state: indexes into the tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct State {
-    members: [u32; MOST_MEMBERS],
+    members: [u32; MAX_MEMBERS],
     /// The set of all messages that were ever sent.
     network: u32,
     history: u32,
@@ -129,7 +129,7 @@ impl Model for Core {
     fn initial(&self) -> State {
         let mut tables = self.tables();
         let (founders, sent) = self.scenario.founders();
-        let mut members = [0; MOST_MEMBERS];
+        let mut members = [0; MAX_MEMBERS];
         for (number, member) in members.iter_mut().zip(founders) {
             *number = tables.add_member(member, &self.scenario.environment.groups);
         }
@@ -172,7 +172,7 @@ impl Model for Core {
 
     fn participants(&self, step: Step) -> u16 {
         match step.event {
-            Event::Local(LocalEvent::Write) => 1 << (MOST_MEMBERS + usize::from(step.member)),
+            Event::Local(LocalEvent::Write) => 1 << (MAX_MEMBERS + usize::from(step.member)),
             _ => 1 << step.from | 1 << step.member,
         }
     }
@@ -237,7 +237,7 @@ impl Model for Core {
 
     fn release_memory(&mut self) {
         let tables = self.tables.get_mut().unwrap_or_else(PoisonError::into_inner);
-        if tables.networks.len() > MOST_NETWORKS {
+        if tables.networks.len() > MAX_NETWORKS {
             *tables = Tables::new();
         }
     }

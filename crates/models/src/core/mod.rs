@@ -25,7 +25,7 @@ use member::{Envelope, Environment, Member};
 use properties::{Always, Budget, Facts};
 
 /// The maximum number of members that a state holds.
-const MOST_MEMBERS: usize = 5;
+const MAX_MEMBERS: usize = 5;
 
 /// The part that both kinds of models share: the members, the possible events, and the properties.
 struct Scenario {

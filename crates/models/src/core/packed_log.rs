@@ -12,7 +12,7 @@ use crate::configurations::{Groups, Roster};
 /// group.
 pub(super) const CHANGE_BYTES: u32 = 1;
 /// Marks the entry that leaves a joint group.
-const LEAVES: u8 = 15;
+const LEAVE_JOINT: u8 = 15;
 
 /// Up to sixteen entries, the first in the lowest byte. The lower half of a byte is the term, the
 /// upper half the new group. Unused bytes are zero.
@@ -33,7 +33,7 @@ impl Entries {
             // An empty entry at the beginning of a term is the leader's own; any other empty one
             // leaves a joint group.
             let brings = match entry.size {
-                0 if before == Some(entry.term) => LEAVES,
+                0 if before == Some(entry.term) => LEAVE_JOINT,
                 0 | CHANGE_BYTES => 0,
                 size => (size - CHANGE_BYTES) as u8,
             };
@@ -82,7 +82,7 @@ impl Entries {
         self.entries().enumerate().fold(nobody, |group, (at, (_, brings))| match brings {
             0 if at == 0 => groups.all[0],
             0 => group,
-            LEAVES => Roster { voters: Group::of(group.voters.voters), ..group },
+            LEAVE_JOINT => Roster { voters: Group::of(group.voters.voters), ..group },
             _ => groups.all[usize::from(brings)],
         })
     }
@@ -93,7 +93,7 @@ impl fmt::Display for Entries {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let entry = |(term, brings)| match brings {
             0 => format!("{term}"),
-            LEAVES => format!("{term}→"),
+            LEAVE_JOINT => format!("{term}→"),
             _ => format!("{term}→g{brings}"),
         };
         let entries: Vec<String> = self.entries().map(entry).collect();

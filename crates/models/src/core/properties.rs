@@ -3,8 +3,8 @@
 
 use quorate_raft::Role;
 
-use super::MOST_MEMBERS;
-use super::intern_tables::place;
+use super::MAX_MEMBERS;
+use super::intern_tables::member_index;
 use super::member::{LocalEvent, Member, group_of};
 use super::packed_log::Entries;
 use crate::configurations::{Groups, Roster};
@@ -22,7 +22,7 @@ pub(crate) struct Facts {
     /// The log on its disk.
     pub(crate) durable: Entries,
     /// As a leader, the match index of each member.
-    matched: [usize; MOST_MEMBERS],
+    matched: [usize; MAX_MEMBERS],
     /// The index of its snapshot.
     snapshot: usize,
     /// The group in force at the member.
@@ -43,9 +43,9 @@ impl Facts {
         let log = member.entries();
         let snapshot = log.first(view.snapshot.index.0 as usize);
         let group = group_of(view.configuration);
-        let mut matched = [0; MOST_MEMBERS];
+        let mut matched = [0; MAX_MEMBERS];
         for peer in view.progress {
-            matched[usize::from(place(peer.id))] = peer.matched.0 as usize;
+            matched[usize::from(member_index(peer.id))] = peer.matched.0 as usize;
         }
         Facts {
             term: view.term.0 as u8,
@@ -56,7 +56,7 @@ impl Facts {
             matched,
             snapshot: snapshot.len(),
             group,
-            belongs: group.members() >> place(view.id) & 1 == 1,
+            belongs: group.members() >> member_index(view.id) & 1 == 1,
             has_group_of_log: group == log.group(groups),
             has_sound_snapshot: view.snapshot.term.0 == u64::from(snapshot.last_term())
                 && group_of(&view.snapshot.configuration) == snapshot.group(groups),

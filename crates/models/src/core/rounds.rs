@@ -14,11 +14,11 @@ use quorate_raft::{
 };
 use quorate_spec::atomic::Servers;
 
-use super::intern_tables::place;
+use super::intern_tables::member_index;
 use super::member::{Envelope, Environment, LocalEvent, Member};
 use super::packed_log::Entries;
 use super::properties::{self, Facts, History};
-use super::{MOST_MEMBERS, Scenario, describe};
+use super::{MAX_MEMBERS, Scenario, describe};
 use crate::configurations::Groups;
 use crate::interner::{FoldMap, Interner};
 use crate::parameter::Parameter;
@@ -35,7 +35,7 @@ pub(crate) struct Rounds {
 /// A state: indexes into the tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct State {
-    members: [u32; MOST_MEMBERS],
+    members: [u32; MAX_MEMBERS],
     history: u32,
 }
 
@@ -67,7 +67,7 @@ struct Tables {
     facts: Vec<Facts>,
     histories: Interner<History>,
     /// Caches each step's effect on its participants; `u32::MAX` stands for the other members.
-    results: FoldMap<(Step, [u32; MOST_MEMBERS]), [u32; MOST_MEMBERS]>,
+    results: FoldMap<(Step, [u32; MAX_MEMBERS]), [u32; MAX_MEMBERS]>,
 }
 
 /// A member between two steps. Two members are equal if all state is equal that their future
@@ -133,12 +133,12 @@ impl Hash for IdleMember {
 struct Exchange<'a> {
     environment: &'a Environment,
     /// `None` for members that take no part.
-    members: [Option<Member>; MOST_MEMBERS],
+    members: [Option<Member>; MAX_MEMBERS],
     in_flight: VecDeque<Envelope>,
 }
 
 impl Exchange<'_> {
-    fn of(members: [Option<Member>; MOST_MEMBERS], environment: &Environment) -> Exchange<'_> {
+    fn of(members: [Option<Member>; MAX_MEMBERS], environment: &Environment) -> Exchange<'_> {
         Exchange { environment, members, in_flight: VecDeque::new() }
     }
 
@@ -160,13 +160,13 @@ impl Exchange<'_> {
             Step::Replicate { leader, follower } => {
                 // The exchange ends with the first acknowledgement of a new entry.
                 let before = self.members[usize::from(follower)].as_ref().map(Member::entries);
-                let least = before.map_or(0, Entries::len);
+                let old_len = before.map_or(0, Entries::len);
                 self.handle(leader, LocalEvent::Heartbeat);
                 self.deliver(
                     |_| true,
                     |envelope| match envelope.message.body {
                         Body::AppendReply(AppendOutcome::Accepted { matched }) => {
-                            matched.0 as usize > least
+                            matched.0 as usize > old_len
                         }
                         _ => false,
                     },
@@ -195,7 +195,7 @@ impl Exchange<'_> {
     ) {
         let mut lost = Vec::new();
         while let Some(envelope) = self.in_flight.pop_front() {
-            let to = usize::from(place(envelope.message.to));
+            let to = usize::from(member_index(envelope.message.to));
             match &mut self.members[to] {
                 Some(member) if is_delivered(&envelope.message.body) => {
                     let mut sent = Vec::new();
@@ -215,7 +215,7 @@ impl Exchange<'_> {
         }
         lost.extend(self.in_flight.drain(..));
         for envelope in lost {
-            let sender = self.members[usize::from(place(envelope.message.from))].as_mut();
+            let sender = self.members[usize::from(member_index(envelope.message.from))].as_mut();
             sender.expect("it sent the message").report_lost(&envelope);
         }
     }
@@ -260,7 +260,7 @@ impl Rounds {
     fn after(&self, tables: &mut Tables, state: &State, step: Step) -> State {
         let takes_part = |at: usize| step.participants() >> at & 1 == 1;
         let mut key = (step, state.members);
-        for at in (0..MOST_MEMBERS).filter(|at| !takes_part(*at)) {
+        for at in (0..MAX_MEMBERS).filter(|at| !takes_part(*at)) {
             key.1[at] = u32::MAX;
         }
         let members = match tables.results.get(&key) {
@@ -301,7 +301,7 @@ impl Rounds {
         mut choose: impl FnMut(usize) -> usize,
     ) {
         let mut state = self.initial();
-        let mut members: [Option<Member>; MOST_MEMBERS] = Default::default();
+        let mut members: [Option<Member>; MAX_MEMBERS] = Default::default();
         for (member, founder) in members.iter_mut().zip(self.scenario.founders().0) {
             *member = Some(founder);
         }
@@ -314,7 +314,7 @@ impl Rounds {
             let (step, after) = next.swap_remove(choose(next.len()));
             state = after;
             let mut apart = members.clone();
-            for at in (0..MOST_MEMBERS).filter(|at| step.participants() >> at & 1 == 0) {
+            for at in (0..MAX_MEMBERS).filter(|at| step.participants() >> at & 1 == 0) {
                 apart[at] = None;
             }
             let mut exchange = Exchange::of(apart, &self.scenario.environment);
@@ -376,9 +376,9 @@ impl Tables {
     fn carry_out(
         &mut self,
         step: Step,
-        members: &[u32; MOST_MEMBERS],
+        members: &[u32; MAX_MEMBERS],
         environment: &Environment,
-    ) -> [u32; MOST_MEMBERS] {
+    ) -> [u32; MAX_MEMBERS] {
         let member =
             |number: u32| (number != u32::MAX).then(|| self.members.get(number).member.clone());
         let mut exchange = Exchange::of(members.map(member), environment);
@@ -397,7 +397,7 @@ impl Model for Rounds {
 
     fn initial(&self) -> State {
         let mut tables = self.tables();
-        let mut members = [0; MOST_MEMBERS];
+        let mut members = [0; MAX_MEMBERS];
         for (number, member) in members.iter_mut().zip(self.scenario.founders().0) {
             *number = tables.add(member, &self.scenario.environment.groups);
         }

@@ -2,7 +2,7 @@
 
 use std::hash::Hash;
 
-use super::{Found, Model, bits, is_stopped};
+use super::{Discoveries, Model, bits, is_stopped};
 use crate::interner::Interner;
 use crate::report::{Report, Trail};
 use crate::run_options::{Request, RunOptions};
@@ -51,7 +51,7 @@ pub(super) fn run<M: Model>(request: &Request, model: &M, options: &RunOptions) 
         path.push(space.state(after));
         trail(model, &path, Some(mark))
     };
-    let found = Found {
+    let found = Discoveries {
         violated: broken.into_iter().map(|at| at.map(trail_to_state)).collect(),
         reached: reached
             .into_iter()

@@ -112,12 +112,12 @@ fn bits(set: u32) -> impl Iterator<Item = usize> {
 }
 
 /// For each property a path that violates it, and for each mark a path that reaches it.
-struct Found {
+struct Discoveries {
     violated: Vec<Option<Trail>>,
     reached: Vec<Option<Trail>>,
 }
 
-impl Found {
+impl Discoveries {
     fn into_properties<M: Model>(self, model: &M, complete: bool) -> Vec<PropertyReport> {
         let always = model.always().into_iter().zip(self.violated).map(|(name, path)| {
             let verdict = match path {

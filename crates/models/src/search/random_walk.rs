@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use super::{Found, Model, bits, is_stopped};
+use super::{Discoveries, Model, bits, is_stopped};
 use crate::report::{Report, Trail};
 use crate::run_options::{Request, RunOptions};
 
 /// The maximum number of steps in one walk.
-const LONGEST_WALK: usize = 200;
+const MAX_WALK_STEPS: usize = 200;
 /// A walk isolates other servers and disks once in this many steps, on average.
 const STEPS_PER_ISOLATION: u64 = 12;
 
@@ -25,7 +25,7 @@ pub(super) fn run<M: Model>(
     options: &RunOptions,
 ) -> Report {
     let mut generator = ChaCha8Rng::seed_from_u64(seed);
-    let mut found = Found {
+    let mut found = Discoveries {
         violated: vec![None; model.always().len()],
         reached: vec![None; model.marks().len()],
     };
@@ -36,7 +36,7 @@ pub(super) fn run<M: Model>(
         let mut state = model.initial();
         let mut steps = Vec::new();
         let mut chooser = Chooser::new(&mut generator);
-        while steps.len() < LONGEST_WALK {
+        while steps.len() < MAX_WALK_STEPS {
             if is_stopped(options, states) {
                 break 'walks;
             }

@@ -9,38 +9,38 @@ use stateright::Property;
 use crate::search::Model;
 
 /// A model of our own search that implements stateright's trait.
-pub(crate) struct Explored<M>(pub(crate) M);
+pub(crate) struct ExplorerModel<M>(pub(crate) M);
 
 /// A state with its description. Two states are equal if they differ only by a permutation of
 /// interchangeable servers.
 #[derive(Clone)]
-pub(crate) struct Shown<S, P> {
+pub(crate) struct DescribedState<S, P> {
     state: S,
     packed: P,
     text: String,
 }
 
-impl<S, P: PartialEq> PartialEq for Shown<S, P> {
-    fn eq(&self, other: &Shown<S, P>) -> bool {
+impl<S, P: PartialEq> PartialEq for DescribedState<S, P> {
+    fn eq(&self, other: &DescribedState<S, P>) -> bool {
         self.packed == other.packed
     }
 }
 
-impl<S, P: Hash> Hash for Shown<S, P> {
+impl<S, P: Hash> Hash for DescribedState<S, P> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.packed.hash(state);
     }
 }
 
-impl<S, P> fmt::Debug for Shown<S, P> {
+impl<S, P> fmt::Debug for DescribedState<S, P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
     }
 }
 
-impl<M: Model> Explored<M> {
-    fn show(&self, state: M::State) -> Shown<M::State, M::Packed> {
-        Shown { packed: self.0.pack(&state), text: self.0.describe_state(&state), state }
+impl<M: Model> ExplorerModel<M> {
+    fn show(&self, state: M::State) -> DescribedState<M::State, M::Packed> {
+        DescribedState { packed: self.0.pack(&state), text: self.0.describe_state(&state), state }
     }
 
     fn steps(&self, state: &M::State) -> Vec<(M::Step, M::State)> {
@@ -50,13 +50,13 @@ impl<M: Model> Explored<M> {
     }
 
     /// The `I`-th property's condition: stateright takes plain functions.
-    fn holds<const I: u32>(&self, state: &Shown<M::State, M::Packed>) -> bool {
+    fn holds<const I: u32>(&self, state: &DescribedState<M::State, M::Packed>) -> bool {
         self.0.violations(&state.state) >> I & 1 == 0
     }
 }
 
-impl<M: Model> stateright::Model for Explored<M> {
-    type State = Shown<M::State, M::Packed>;
+impl<M: Model> stateright::Model for ExplorerModel<M> {
+    type State = DescribedState<M::State, M::Packed>;
     type Action = M::Step;
 
     fn init_states(&self) -> Vec<Self::State> {

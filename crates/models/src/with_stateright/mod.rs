@@ -14,11 +14,11 @@ use std::hash::Hash;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 
-use explorer::Explored;
+use explorer::ExplorerModel;
 
 /// Serves the Explorer for a model of our own search, until the process ends.
 pub(crate) fn explore<M: crate::search::Model>(model: M, address: SocketAddr) -> io::Result<()> {
-    serve(Explored(model), address)
+    serve(ExplorerModel(model), address)
 }
 
 fn serve<M>(model: M, address: SocketAddr) -> io::Result<()>

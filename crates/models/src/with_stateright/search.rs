@@ -48,21 +48,21 @@ where
     M::State: Hash + Clone + PartialEq + Send + Sync + 'static,
     M::Action: Clone + PartialEq,
 {
-    let checker = Watched::new(model, options)
+    let checker = MonitoredModel::new(model, options)
         .checker()
         .threads(options.threads.map_or(1, NonZeroUsize::get))
         .finish_when(finish_when)
         .spawn_bfs()
         .join();
-    let watched = checker.model();
-    let complete = watched.finish(checker.unique_state_count() as u64);
+    let monitored = checker.model();
+    let complete = monitored.finish(checker.unique_state_count() as u64);
     let mut discoveries = checker.discoveries();
-    let properties = watched
+    let properties = monitored
         .properties
         .iter()
         .map(|property| {
             let path = discoveries.remove(property.name);
-            let steps = path.map(|path| trail(&watched.model, path.into_vec()));
+            let steps = path.map(|path| trail(&monitored.model, path.into_vec()));
             report_of(property, steps, complete)
         })
         .collect();
@@ -155,13 +155,13 @@ fn trail<M: Narrate>(model: &M, path: Vec<(M::State, Option<M::Action>)>) -> Tra
 }
 
 /// A property's condition as a plain function, which is what stateright takes.
-type Condition<M> = fn(&Watched<M>, &<M as Model>::State) -> bool;
+type Condition<M> = fn(&MonitoredModel<M>, &<M as Model>::State) -> bool;
 
 /// The number of expanded states between two calls of the caller's `stop`.
 const STOP_INTERVAL: u64 = 1024;
 
 /// A model under search: its own behaviour, plus the search's bookkeeping.
-struct Watched<M: Model> {
+struct MonitoredModel<M: Model> {
     model: M,
     properties: Vec<Property<M>>,
     /// Per property: has it been discovered?
@@ -176,15 +176,15 @@ struct Watched<M: Model> {
     stop: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
 }
 
-impl<M: Model> Watched<M> {
-    fn new(model: M, options: &RunOptions) -> Watched<M> {
+impl<M: Model> MonitoredModel<M> {
+    fn new(model: M, options: &RunOptions) -> MonitoredModel<M> {
         let properties = model.properties();
         assert!(
             properties.len() <= Self::CONDITIONS.len(),
             "a model of {} properties needs more rows in CONDITIONS",
             properties.len()
         );
-        Watched {
+        MonitoredModel {
             discovered: properties.iter().map(|_| AtomicBool::new(false)).collect(),
             model,
             properties,
@@ -264,7 +264,7 @@ impl<M: Model> Watched<M> {
     }
 }
 
-impl<M: Model> Model for Watched<M> {
+impl<M: Model> Model for MonitoredModel<M> {
     type State = M::State;
     type Action = M::Action;
 

@@ -5,7 +5,7 @@
 //! the leader gives up its lease when it sends the request, for the rest of its term: it does not
 //! know when the request arrives.
 
-use crate::leader_state::UnderWay;
+use crate::leader_state::ActiveTransfer;
 use crate::message::Body;
 use crate::pending_writes::Need;
 use crate::raft::{Raft, RoleState};
@@ -21,7 +21,7 @@ impl Raft {
         if !possible || transfer.to() == Some(to) {
             return;
         }
-        transfer.under_way = Some(UnderWay { to, asked: false, ticked: false });
+        transfer.active = Some(ActiveTransfer { to, asked: false, ticked: false });
         if !self.hand_over_if_ready(to)
             && let Some(position) = self.position_of(to)
         {
@@ -38,14 +38,13 @@ impl Raft {
         let ready =
             leadership.progress.iter().any(|peer| peer.id == to && peer.matched == last_index);
         let transfer = &mut leadership.transfer;
-        let Some(under_way) = transfer.under_way.as_mut().filter(|under_way| under_way.to == to)
-        else {
+        let Some(active) = transfer.active.as_mut().filter(|active| active.to == to) else {
             return false;
         };
-        if !ready || under_way.asked {
+        if !ready || active.asked {
             return false;
         }
-        under_way.asked = true;
+        active.asked = true;
         transfer.asked = true;
         self.send(to, Need::Term, Body::TimeoutNow);
         true

@@ -13,7 +13,7 @@
 //! *begins*, not when the answers arrive: an answer does not say when its sender received the
 //! heartbeat.
 
-use crate::leader_state::{Leadership, Reads, Request};
+use crate::leader_state::{Leadership, ReadRequest, Reads};
 use crate::message::{Body, Effect};
 use crate::pending_writes::Need;
 use crate::raft::{Raft, RoleState};
@@ -23,7 +23,7 @@ impl Raft {
     pub(crate) fn handle_read(&mut self, id: ReadId) {
         match self.leader() {
             None => self.effect(Effect::ReadDropped { id }),
-            Some(leader) if leader == self.id => self.begin_read(Request { id, from: self.id }),
+            Some(leader) if leader == self.id => self.begin_read(ReadRequest { id, from: self.id }),
             Some(leader) => self.send(leader, Need::Term, Body::ReadIndex { id }),
         }
     }
@@ -50,11 +50,11 @@ impl Raft {
     /// asks again.
     pub(crate) fn handle_read_index(&mut self, from: NodeId, id: ReadId) {
         if matches!(self.role, RoleState::Leader(_)) {
-            self.begin_read(Request { id, from });
+            self.begin_read(ReadRequest { id, from });
         }
     }
 
-    fn begin_read(&mut self, request: Request) {
+    fn begin_read(&mut self, request: ReadRequest) {
         let RoleState::Leader(leadership) = &mut self.role else {
             unreachable!("only a leader begins a read")
         };
@@ -126,7 +126,7 @@ impl Raft {
             let round = Round { term: self.term, number: confirmed };
             self.effect(Effect::RoundConfirmed(round));
         }
-        for (_, index, Request { id, from }) in released {
+        for (_, index, ReadRequest { id, from }) in released {
             if from == self.id {
                 self.effect(Effect::ReadReady { id, index });
             } else {

@@ -193,12 +193,12 @@ impl Raft {
         let base = self.log.base();
         let progress = self.progress_at(position);
         let peer = progress.id;
-        let news = progress.accepted(matched, base);
-        if news {
+        let advanced = progress.accepted(matched, base);
+        if advanced {
             self.advance_commit();
         }
         self.inform_followers();
-        if news {
+        if advanced {
             self.hand_over_if_ready(peer);
         }
     }

@@ -24,10 +24,10 @@ pub(super) struct Invariants {
     /// The term in which each of them was first committed.
     committed_in: Vec<Term>,
     /// Every entry that ever was in a log.
-    entries: BTreeMap<(u64, Term), Known>,
+    entries: BTreeMap<(u64, Term), SeenEntry>,
     /// Votes found on disks.
     votes: BTreeMap<(NodeId, Term), NodeId>,
-    members: BTreeMap<NodeId, Memory>,
+    members: BTreeMap<NodeId, MemberHistory>,
     /// The number of committed entries when each read began.
     reads: BTreeMap<ReadId, u64>,
     pub(super) marks: Marks,
@@ -72,9 +72,9 @@ impl Marks {
         Marks::of(std::array::from_fn(|position| one[position] + other[position]))
     }
 
-    /// Whether none of them is below that of `least`.
-    pub(super) fn reaches(self, least: Marks) -> bool {
-        self.numbers().iter().zip(least.numbers()).all(|(&number, least)| number >= least)
+    /// Whether none of them is below that of `minimum`.
+    pub(super) fn reaches(self, minimum: Marks) -> bool {
+        self.numbers().iter().zip(minimum.numbers()).all(|(&number, minimum)| number >= minimum)
     }
 
     fn numbers(self) -> [usize; 14] {
@@ -123,7 +123,7 @@ impl Marks {
 }
 
 /// An entry that is, or was, in a log. Entries of equal index and term are equal.
-struct Known {
+struct SeenEntry {
     /// The term of the entry before it. With this, equal entries have equal pasts (LogMatching).
     previous: Term,
     entry: EntryMeta,
@@ -131,7 +131,7 @@ struct Known {
 }
 
 #[derive(Default)]
-struct Memory {
+struct MemberHistory {
     durable: HardState,
     on_disk: Vec<EntryMeta>,
     /// How often it has lost entries.
@@ -160,7 +160,7 @@ impl Invariants {
     /// This member's disk was replaced, and nobody counts on what it held.
     pub(super) fn forget(&mut self, id: NodeId) {
         // As if it had been up: the next check sees that it is down, and checks the quorums.
-        self.members.insert(id, Memory { up: true, ..Memory::default() });
+        self.members.insert(id, MemberHistory { up: true, ..MemberHistory::default() });
         self.votes.retain(|(voter, _), _| *voter != id);
     }
 
@@ -175,7 +175,13 @@ impl Invariants {
                 let durable = memory.durable;
                 let (on_disk, losses, answers_seen) =
                     (std::mem::take(&mut memory.on_disk), memory.losses, memory.answers_seen);
-                *memory = Memory { durable, on_disk, losses, answers_seen, ..Memory::default() };
+                *memory = MemberHistory {
+                    durable,
+                    on_disk,
+                    losses,
+                    answers_seen,
+                    ..MemberHistory::default()
+                };
                 logs_changed = true;
             }
             memory.up = up;
@@ -347,7 +353,7 @@ impl Invariants {
             let previous = position.checked_sub(1).map_or(Term(0), |before| log[before].term);
             let index = LogIndex(position as u64 + 1);
             let seen = change(index);
-            let known = self.entries.entry((index.0, entry.term)).or_insert_with(|| Known {
+            let known = self.entries.entry((index.0, entry.term)).or_insert_with(|| SeenEntry {
                 previous,
                 entry,
                 change: seen.expect("what is in a snapshot was in a log before").cloned(),

@@ -51,7 +51,7 @@ pub(super) struct Narration {
 #[derive(Clone, Debug, Default)]
 struct Narrated {
     /// None if it was down.
-    state: Option<State>,
+    state: Option<MemberState>,
     log: Log,
     /// How many of its answers to reads were narrated.
     answers: usize,
@@ -60,7 +60,7 @@ struct Narrated {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct State {
+struct MemberState {
     term: Term,
     role: Role,
     leader: Option<NodeId>,
@@ -162,7 +162,7 @@ impl Payloads {
     }
 
     /// A message on its way.
-    pub(super) fn letter(&self, message: &Message) -> String {
+    pub(super) fn in_flight(&self, message: &Message) -> String {
         format!("n{} → n{} {}", message.from, message.to, self.message(message))
     }
 
@@ -219,7 +219,7 @@ impl Group {
             return;
         };
         let view = self.view(id);
-        let now = State {
+        let now = MemberState {
             term: view.term,
             role: view.role,
             leader: view.leader,
@@ -229,7 +229,7 @@ impl Group {
         let narrated = narration.members.entry(id).or_default();
         let before = narrated.state.replace(now.clone());
         let before = before.as_ref();
-        let role = |state: &State| (state.term, state.role, state.leader);
+        let role = |state: &MemberState| (state.term, state.role, state.leader);
         if before.is_none_or(|before| role(before) != role(&now)) {
             let term = now.term;
             let line = match (now.role, now.leader) {

@@ -221,7 +221,7 @@ fn walks_reach_the_states_that_the_invariants_check() {
         .expect("no walk fails");
     let total = total.get();
     // About half of what the walks usually reach.
-    let least = Marks {
+    let minimum = Marks {
         elections: 130,
         commits: 800,
         reads: 500,
@@ -237,5 +237,5 @@ fn walks_reach_the_states_that_the_invariants_check() {
         abstained: 20,
         started_over: 10,
     };
-    assert!(total.reaches(least), "{total:?}");
+    assert!(total.reaches(minimum), "{total:?}");
 }

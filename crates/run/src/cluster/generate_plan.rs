@@ -16,9 +16,9 @@ const DEFAULT_ENDPOINTS: &str = "{each:{address}:2379}";
 
 /// The streams of one seed.
 #[derive(Clone, Copy)]
-struct Draw(Seed);
+struct SeedStreams(Seed);
 
-impl Draw {
+impl SeedStreams {
     fn stream(self, purpose: &str, number: u64) -> Stream {
         Stream::new(NoiseSeed(self.0.0), &format!("cluster/{purpose}"), number, 0)
     }
@@ -26,7 +26,7 @@ impl Draw {
 
 impl Cluster {
     pub(crate) fn plan(&self, seed: Seed) -> Plan {
-        let (file, draw, nemesis) = (&self.file, Draw(seed), self.file.nemesis());
+        let (file, draw, nemesis) = (&self.file, SeedStreams(seed), self.file.nemesis());
         let mut world = nemesis.draw(seed, file.nodes.count, file.clients.count);
         world.faults.extend(triggered_faults(file, draw));
         world.faults.sort_by_key(|fault| fault.at);
@@ -144,7 +144,7 @@ fn clients(file: &ClusterFile, stream: &mut Stream) -> ClientsPlan {
     }
 }
 
-fn triggered_faults(file: &ClusterFile, draw: Draw) -> impl Iterator<Item = ScheduledFault> {
+fn triggered_faults(file: &ClusterFile, draw: SeedStreams) -> impl Iterator<Item = ScheduledFault> {
     file.triggered.iter().zip(0..).map(move |(spec, number)| {
         let stream = &mut draw.stream("triggered", number);
         let lasts = spec.lasts.map_or(file.time_unit, |lasts| lasts.draw(stream));
@@ -164,7 +164,7 @@ fn actions(
     file: &ClusterFile,
     nemesis: &Nemesis,
     fault_time: Nanos,
-    draw: Draw,
+    draw: SeedStreams,
 ) -> Vec<ScheduledAction> {
     let mut actions = Vec::new();
     for (name, spec) in file.all_actions() {

@@ -7,7 +7,7 @@ use nix::libc;
 
 use super::Kernel;
 use super::descriptors::{FileId, FileKind};
-use super::poll::{ALWAYS_TOLD, with_synonyms};
+use super::poll::{ALWAYS_REPORTED_EVENTS, with_synonyms};
 use super::scheduler::WaitKey;
 use super::syscall_result::{Answer, Call, fail, require};
 
@@ -115,7 +115,8 @@ impl Kernel {
         let mut bytes = [0; EVENT_BYTES];
         call.memory.read_into(event, &mut bytes)?;
         let [a, b, c, d, data @ ..] = bytes;
-        let interest = Interest { events: i32::from_le_bytes([a, b, c, d]) | ALWAYS_TOLD, data };
+        let interest =
+            Interest { events: i32::from_le_bytes([a, b, c, d]) | ALWAYS_REPORTED_EVENTS, data };
         if interests.insert(key, interest).is_none() {
             self.files[file].watchers.push(watcher);
         }
@@ -132,11 +133,11 @@ impl Kernel {
     pub(super) fn epoll_wait(
         &mut self,
         call: Call,
-        [epoll, address, most]: [u64; 3],
+        [epoll, address, limit]: [u64; 3],
         timeout: Option<u64>,
     ) -> Answer {
-        let (id, most) = (self.file(call, epoll)?, most as i32);
-        require(most > 0, Errno::EINVAL)?;
+        let (id, limit) = (self.file(call, epoll)?, limit as i32);
+        require(limit > 0, Errno::EINVAL)?;
         self.set_timeout(call, timeout);
         let mut epoll = std::mem::take(self.epoll(id).ok_or(Errno::EINVAL)?);
         let (mut told, mut count) = (Vec::new(), 0);
@@ -154,7 +155,7 @@ impl Kernel {
                 epoll.candidates.push_back(key);
             }
             count += 1;
-            if count == most {
+            if count == limit {
                 break;
             }
         }

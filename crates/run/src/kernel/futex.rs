@@ -20,8 +20,8 @@ impl Kernel {
         let [address, operation, value, timeout, other, last] = arguments;
         let (value, last) = (value as u32, last as u32);
         let is_shared = !has(operation, libc::FUTEX_PRIVATE_FLAG);
-        let wake = |kernel: &mut Kernel, address, most, bits| {
-            kernel.wake_futex(call.process, address, most, bits, is_shared)
+        let wake = |kernel: &mut Kernel, address, limit, bits| {
+            kernel.wake_futex(call.process, address, limit, bits, is_shared)
         };
         match operation as i32 & libc::FUTEX_CMD_MASK {
             libc::FUTEX_WAIT => {
@@ -78,12 +78,12 @@ impl Kernel {
         self.block(call, &[key], on_signal)
     }
 
-    /// Wakes up to `most` threads that wait with one of the bits, and returns their number.
+    /// Wakes up to `limit` threads that wait with one of the bits, and returns their number.
     pub(super) fn wake_futex(
         &mut self,
         process: ProcessId,
         address: u64,
-        most: u32,
+        limit: u32,
         bits: u64,
         is_shared: bool,
     ) -> u64 {
@@ -92,7 +92,7 @@ impl Kernel {
         let note =
             |thread: &ThreadId| self.threads[*thread].call.as_ref().map_or(0, |call| call.done);
         waiters.retain(|thread| note(thread) & bits != 0);
-        waiters.truncate(most.max(1) as usize);
+        waiters.truncate(limit.max(1) as usize);
         for thread in &waiters {
             self.threads[*thread].call.as_mut().expect("it waits in a call").done = WOKEN;
             self.wake(*thread);

@@ -44,19 +44,19 @@ impl Buffers {
         self.parts.iter().map(|(_, len)| len).sum::<usize>().min(MAX_TRANSFER_BYTES)
     }
 
-    /// The parts that hold up to `most` bytes after the first `skip`.
-    fn range(&self, mut skip: usize, mut most: usize) -> Vec<(u64, usize)> {
+    /// The parts that hold up to `limit` bytes after the first `skip`.
+    fn range(&self, mut skip: usize, mut limit: usize) -> Vec<(u64, usize)> {
         let cut = |(address, len): &(u64, usize)| {
             let skipped = skip.min(*len);
-            let taken = most.min(len - skipped);
-            (skip, most) = (skip - skipped, most - taken);
+            let taken = limit.min(len - skipped);
+            (skip, limit) = (skip - skipped, limit - taken);
             (taken > 0).then_some((address.wrapping_add(skipped as u64), taken))
         };
         self.parts.iter().filter_map(cut).collect()
     }
 
-    pub(super) fn read(&self, skip: usize, most: usize) -> Answer<Vec<u8>> {
-        Ok(self.memory.read_parts(&self.range(skip, most.min(MAX_TRANSFER_BYTES)))?)
+    pub(super) fn read(&self, skip: usize, limit: usize) -> Answer<Vec<u8>> {
+        Ok(self.memory.read_parts(&self.range(skip, limit.min(MAX_TRANSFER_BYTES)))?)
     }
 
     /// Fills the buffers from `skip` on, and returns the number of bytes that fit.

@@ -33,7 +33,7 @@ use quorate_engine::{EventQueue, NodeId, TraceHash, WorldTime};
 pub(crate) use self::config::{Config, MachineConfig};
 use self::descriptors::{FileId, OpenFile};
 use self::faults::ActiveFault;
-use self::id_map::Table;
+use self::id_map::IdMap;
 use self::jobs::Job;
 pub(crate) use self::jobs::{ExitStatus, JobId};
 use self::machine::Machine;
@@ -54,11 +54,11 @@ pub(crate) struct Kernel {
     events: EventQueue<Event>,
     scheduler: Scheduler,
     machines: Vec<Machine>,
-    jobs: Table<JobId, Job>,
-    processes: Table<ProcessId, Process>,
-    threads: Table<ThreadId, Thread>,
-    files: Table<FileId, OpenFile>,
-    timers: Table<TimerId, Timer>,
+    jobs: IdMap<JobId, Job>,
+    processes: IdMap<ProcessId, Process>,
+    threads: IdMap<ThreadId, Thread>,
+    files: IdMap<FileId, OpenFile>,
+    timers: IdMap<TimerId, Timer>,
     links: net::Links,
     faults: Vec<ActiveFault>,
     /// The numbers of the faults that have changed anything.
@@ -93,11 +93,11 @@ impl Kernel {
             events: EventQueue::new(),
             scheduler: Scheduler::new(config.seed),
             machines: nodes.map(|node| Machine::new(node, &config)).collect(),
-            jobs: Table::new(),
-            processes: Table::new(),
-            threads: Table::new(),
-            files: Table::new(),
-            timers: Table::new(),
+            jobs: IdMap::new(),
+            processes: IdMap::new(),
+            threads: IdMap::new(),
+            files: IdMap::new(),
+            timers: IdMap::new(),
             links: net::Links::default(),
             faults: Vec::new(),
             effective_faults: BTreeSet::new(),

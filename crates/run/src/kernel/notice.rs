@@ -43,13 +43,13 @@ pub(crate) struct Refusal {
     pub(crate) node: NodeId,
     pub(crate) program: String,
     /// The program's action, as the rest of a sentence that begins with its name.
-    pub(crate) deed: String,
+    pub(crate) action: String,
     pub(crate) remedy: &'static str,
 }
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "`{}` {}; {}", self.program, self.deed, self.remedy)
+        write!(f, "`{}` {}; {}", self.program, self.action, self.remedy)
     }
 }
 

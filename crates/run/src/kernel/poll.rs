@@ -10,7 +10,7 @@ use super::syscall_result::{Answer, Call, require};
 use super::time::{nanoseconds, time_fields};
 
 /// The events that are reported even if they were not requested.
-pub(super) const ALWAYS_TOLD: i32 = EPOLLERR | EPOLLHUP;
+pub(super) const ALWAYS_REPORTED_EVENTS: i32 = EPOLLERR | EPOLLHUP;
 const MAX_DESCRIPTORS: u64 = 1 << 20;
 
 /// Converts a timeout in milliseconds; a negative one means no timeout.
@@ -66,7 +66,7 @@ impl Kernel {
         let mut entries = call.memory.read(address, count as usize * 8)?;
         let (mut keys, mut ready) = (Vec::new(), 0);
         for [a, b, c, d, low, high, told @ ..] in entries.as_chunks_mut::<8>().0 {
-            let wanted = i32::from(u16::from_le_bytes([*low, *high])) | ALWAYS_TOLD;
+            let wanted = i32::from(u16::from_le_bytes([*low, *high])) | ALWAYS_REPORTED_EVENTS;
             let events = match u32::try_from(i32::from_le_bytes([*a, *b, *c, *d])) {
                 Ok(descriptor) => self.poll_descriptor(call, descriptor, &mut keys),
                 Err(_) => Some(0),
@@ -91,7 +91,7 @@ impl Kernel {
         timeout: u64,
         unit: u64,
     ) -> Answer {
-        const EVENTS: [i32; 3] = [EPOLLIN | ALWAYS_TOLD, EPOLLOUT | EPOLLERR, EPOLLPRI];
+        const EVENTS: [i32; 3] = [EPOLLIN | ALWAYS_REPORTED_EVENTS, EPOLLOUT | EPOLLERR, EPOLLPRI];
         let count = count as u32;
         require(u64::from(count) <= MAX_DESCRIPTORS, Errno::EINVAL)?;
         if timeout != 0 {

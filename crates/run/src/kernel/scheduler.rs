@@ -61,7 +61,7 @@ pub(super) enum OnSignal {
 
 /// The state of a system call that is not answered yet.
 #[derive(Debug, Default)]
-pub(super) struct Progress {
+pub(super) struct CallState {
     pub(super) is_retry: bool,
     pub(super) deadline: Option<Deadline>,
     /// The handler's own state, such as the number of bytes written so far.
@@ -150,8 +150,8 @@ impl Kernel {
         let settings = self.config.scheduling;
         if self.scheduler.current.is_some() && self.scheduler.chance.chance(settings.stall_ppm) {
             // Each order of magnitude is equally likely.
-            let most = settings.longest_stall.as_nanos() >> self.scheduler.chance.below(10);
-            let stall = Nanos::from_nanos(self.scheduler.chance.below(most + 1));
+            let limit = settings.longest_stall.as_nanos() >> self.scheduler.chance.below(10);
+            let stall = Nanos::from_nanos(self.scheduler.chance.below(limit + 1));
             self.sleep(id, Some(self.now + stall));
             self.set_busy(id);
         }
@@ -181,10 +181,10 @@ impl Kernel {
                 self.sleep(id, Some(self.now + FIRST_SPIN_PAUSE * (1 << spins)));
             }
             Stop::Spinning => {
-                let deed = "spins on memory that no other thread changes".to_owned();
-                self.refuse(process, deed, "look for a deadlock or an endless loop");
+                let action = "spins on memory that no other thread changes".to_owned();
+                self.refuse(process, action, "look for a deadlock or an endless loop");
             }
-            Stop::Call => thread.call = Some(Progress::default()),
+            Stop::Call => thread.call = Some(CallState::default()),
             Stop::Signal(signal) => self.handle_trap(id, signal),
             Stop::Gone(status) => self.handle_death(process, status),
             Stop::CallBoundary | Stop::Spawned(_) | Stop::Exec(_) | Stop::Interrupted => {}
@@ -197,25 +197,25 @@ impl Kernel {
             None => self.end_process(process, ExitStatus(status & !0x80)),
             Some(Stuck::Spinning) => {
                 let limit = self.config.spin_limit;
-                let deed = format!("computes for more than {limit:?} without a system call");
+                let action = format!("computes for more than {limit:?} without a system call");
                 let remedy = "if it waits for another thread, make it yield or sleep; \
                               if it has that much to do, raise `spin_limit`";
-                self.refuse(process, deed, remedy);
+                self.refuse(process, action, remedy);
             }
             Some(Stuck::Asleep) => {
-                let deed = "waits for something outside of the simulation".to_owned();
+                let action = "waits for something outside of the simulation".to_owned();
                 self.refuse(
                     process,
-                    deed,
+                    action,
                     "let it use no pipe, terminal or network drive of the host",
                 );
             }
         }
     }
 
-    pub(super) fn refuse(&mut self, process: ProcessId, deed: String, remedy: &'static str) {
+    pub(super) fn refuse(&mut self, process: ProcessId, action: String, remedy: &'static str) {
         let (node, program) = (self.processes[process].node, self.processes[process].name.clone());
-        self.notices.push_back(Notice::Refused(Refusal { node, program, deed, remedy }));
+        self.notices.push_back(Notice::Refused(Refusal { node, program, action, remedy }));
         self.end_process(process, ExitStatus::KILLED);
     }
 
@@ -233,7 +233,9 @@ impl Kernel {
             Err(NoResult::Failed(errno)) => thread.tracee.answer(-(errno as i64)),
             Err(NoResult::Passed | NoResult::Handled) => {}
             Err(NoResult::Blocked(on_signal)) => return self.suspend_call(id, on_signal),
-            Err(NoResult::Refused { deed, remedy }) => return self.refuse(process, deed, remedy),
+            Err(NoResult::Refused { action, remedy }) => {
+                return self.refuse(process, action, remedy);
+            }
         }
         thread.call = None;
         match thread.wait.idle_calls {
@@ -301,7 +303,7 @@ impl Kernel {
         }
     }
 
-    pub(super) fn progress(&mut self, call: Call) -> &mut Progress {
+    pub(super) fn progress(&mut self, call: Call) -> &mut CallState {
         self.threads[call.thread].call.as_mut().expect("it is in a call")
     }
 

@@ -30,7 +30,7 @@ pub(super) enum NoResult {
     Handled,
     /// The call is not simulated, and the run ends.
     Refused {
-        deed: String,
+        action: String,
         remedy: &'static str,
     },
 }
@@ -54,7 +54,7 @@ pub(super) fn require(condition: bool, otherwise: Errno) -> Answer<()> {
 /// Ends the run, since the program uses something for which there is no simulation.
 pub(super) fn unsupported<T>(what: impl std::fmt::Display) -> Answer<T> {
     Err(NoResult::Refused {
-        deed: format!("uses {what}, which is not simulated"),
+        action: format!("uses {what}, which is not simulated"),
         remedy: "switch off the feature of the program that needs it",
     })
 }

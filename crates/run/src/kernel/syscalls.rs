@@ -14,9 +14,9 @@ use super::syscall_result::{Answer, Call, NoResult, fail, unsupported};
 use super::time::read_timespec;
 
 /// The working directory, in the place of a descriptor.
-const HERE: u64 = libc::AT_FDCWD as u64;
+const CWD: u64 = libc::AT_FDCWD as u64;
 const NO_FOLLOW: u64 = AT_SYMLINK_NOFOLLOW as u64;
-const ITSELF: u64 = AT_EMPTY_PATH as u64;
+const EMPTY_PATH: u64 = AT_EMPTY_PATH as u64;
 /// The units of a `timespec` and of a `timeval`.
 const NANOS: u64 = 1;
 const MICROS: u64 = 1000;
@@ -172,11 +172,9 @@ impl Kernel {
         use Sysno::*;
         let [a, b, c, d, e, _] = arguments;
         let answer = match name {
-            open => self.openat(call, [HERE, a, b, c]),
-            creat => self.openat(
-                call,
-                [HERE, a, (libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC) as u64, b],
-            ),
+            open => self.openat(call, [CWD, a, b, c]),
+            creat => self
+                .openat(call, [CWD, a, (libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC) as u64, b]),
             openat => self.openat(call, [a, b, c, d]),
             memfd_create => self.memfd_create(call, b),
             lseek => self.lseek(call, a, b as i64, c as i32),
@@ -189,43 +187,43 @@ impl Kernel {
             mmap => self.mmap(call, arguments),
             msync => self.msync(call, a, c),
             getdents64 => self.getdents(call, [a, b, c]),
-            stat => self.stat(call, [HERE, a, b, 0]),
-            lstat => self.stat(call, [HERE, a, b, NO_FOLLOW]),
-            fstat => self.file(call, a).and_then(|_| self.stat(call, [a, 0, b, ITSELF])),
+            stat => self.stat(call, [CWD, a, b, 0]),
+            lstat => self.stat(call, [CWD, a, b, NO_FOLLOW]),
+            fstat => self.file(call, a).and_then(|_| self.stat(call, [a, 0, b, EMPTY_PATH])),
             newfstatat => self.stat(call, [a, b, c, d]),
             statx => self.statx(call, [a, b, e, c]),
-            statfs => self.statfs(call, [HERE, a, b, 0]),
-            fstatfs => self.statfs(call, [a, 0, b, ITSELF]),
-            access => self.access(call, [HERE, a, b, 0]),
+            statfs => self.statfs(call, [CWD, a, b, 0]),
+            fstatfs => self.statfs(call, [a, 0, b, EMPTY_PATH]),
+            access => self.access(call, [CWD, a, b, 0]),
             faccessat => self.access(call, [a, b, c, 0]),
             faccessat2 => self.access(call, [a, b, c, d]),
-            readlink => self.readlink(call, [HERE, a, b, c]),
+            readlink => self.readlink(call, [CWD, a, b, c]),
             readlinkat => self.readlink(call, [a, b, c, d]),
             getcwd => self.getcwd(call, a, b),
-            chdir => self.chdir(call, HERE, a),
+            chdir => self.chdir(call, CWD, a),
             fchdir => self.chdir(call, a, 0),
             umask => {
                 Ok(std::mem::replace(&mut self.processes[call.process].umask, a as u32 & 0o777)
                     .into())
             }
-            mkdir => self.mkdir(call, [HERE, a, b]),
+            mkdir => self.mkdir(call, [CWD, a, b]),
             mkdirat => self.mkdir(call, [a, b, c]),
-            unlink => self.unlink(call, [HERE, a, 0]),
-            rmdir => self.unlink(call, [HERE, a, AT_REMOVEDIR as u64]),
+            unlink => self.unlink(call, [CWD, a, 0]),
+            rmdir => self.unlink(call, [CWD, a, AT_REMOVEDIR as u64]),
             unlinkat => self.unlink(call, [a, b, c]),
-            rename => self.rename(call, [HERE, a, HERE, b, 0]),
+            rename => self.rename(call, [CWD, a, CWD, b, 0]),
             renameat => self.rename(call, [a, b, c, d, 0]),
             renameat2 => self.rename(call, [a, b, c, d, e]),
-            link => self.link(call, [HERE, a, HERE, b, 0]),
+            link => self.link(call, [CWD, a, CWD, b, 0]),
             linkat => self.link(call, [a, b, c, d, e]),
-            symlink => self.symlink(call, [a, HERE, b]),
+            symlink => self.symlink(call, [a, CWD, b]),
             symlinkat => self.symlink(call, [a, b, c]),
-            chmod => self.set_attribute(call, [HERE, a, 0], Attribute::Mode(b as u32)),
+            chmod => self.set_attribute(call, [CWD, a, 0], Attribute::Mode(b as u32)),
             fchmod => self.set_attribute(call, [a, 0, 0], Attribute::Mode(b as u32)),
             fchmodat => self.set_attribute(call, [a, b, 0], Attribute::Mode(c as u32)),
             fchmodat2 => self.set_attribute(call, [a, b, d], Attribute::Mode(c as u32)),
-            lchown => self.set_attribute(call, [HERE, a, NO_FOLLOW], Attribute::Other),
-            chown | utime | utimes => self.set_attribute(call, [HERE, a, 0], Attribute::Other),
+            lchown => self.set_attribute(call, [CWD, a, NO_FOLLOW], Attribute::Other),
+            chown | utime | utimes => self.set_attribute(call, [CWD, a, 0], Attribute::Other),
             fchown => self.set_attribute(call, [a, 0, 0], Attribute::Other),
             fchownat => self.set_attribute(call, [a, b, e], Attribute::Other),
             futimesat => self.set_attribute(call, [a, b, 0], Attribute::Other),

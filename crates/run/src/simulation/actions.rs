@@ -4,7 +4,7 @@ use nix::sys::signal::Signal;
 use quorate_engine::{Nanos, NodeId};
 
 use super::jobs::Role;
-use super::{Due, Phase, Simulation, Step};
+use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::kernel::{ExitStatus, JobId};
 use crate::plan::{ActionStep, ScheduledAction, StepNodes};
 
@@ -31,15 +31,15 @@ impl<'a> Simulation<'a> {
         actions.find(|action| action.is_procedure)
     }
 
-    pub(super) fn begin_action(&mut self, number: usize) -> Step {
+    pub(super) fn begin_action(&mut self, number: usize) -> RunResult {
         if self.plan.actions[number].is_procedure && self.procedure_under_way().is_some() {
-            self.after(RETRY_DELAY, Due::Action(number));
+            self.after(RETRY_DELAY, ScheduledEvent::Action(number));
             return Ok(());
         }
         self.begin_step(StepId { action: number, step: 0 })
     }
 
-    fn begin_step(&mut self, id: StepId) -> Step {
+    fn begin_step(&mut self, id: StepId) -> RunResult {
         let nodes: Vec<_> = match self.step(id).on {
             StepNodes::One => vec![self.plan.actions[id.action].node],
             StepNodes::All => self.node_ids().collect(),
@@ -48,14 +48,14 @@ impl<'a> Simulation<'a> {
         nodes.into_iter().try_for_each(|node| self.begin_step_at(id, node))
     }
 
-    pub(super) fn begin_step_at(&mut self, id: StepId, at: NodeId) -> Step {
+    pub(super) fn begin_step_at(&mut self, id: StepId, at: NodeId) -> RunResult {
         // A procedure that is left halfway may leave a cluster that cannot recover.
         if self.phase != Phase::Faults && !self.plan.actions[id.action].is_procedure {
             return Ok(());
         }
         let (step, node) = (self.step(id), &mut self.nodes[at.index()]);
         let Some(job) = node.job.filter(|_| node.step.is_none()) else {
-            self.after(RETRY_DELAY, Due::ActionStep(id, at));
+            self.after(RETRY_DELAY, ScheduledEvent::ActionStep(id, at));
             return Ok(());
         };
         node.step = Some(id);
@@ -76,17 +76,17 @@ impl<'a> Simulation<'a> {
         }
         self.kernel.count_name("stop", 1);
         self.kernel.signal_job(job, Signal::SIGTERM);
-        self.after(STOP_TIMEOUT, Due::Kill(job));
+        self.after(STOP_TIMEOUT, ScheduledEvent::Kill(job));
         Ok(())
     }
 
-    pub(super) fn kill_stopping(&mut self, job: JobId) -> Step {
+    pub(super) fn kill_stopping(&mut self, job: JobId) -> RunResult {
         self.kernel.signal_job(job, Signal::SIGKILL);
         Ok(())
     }
 
     /// Runs a step's command as soon as no fault keeps the machine down.
-    pub(super) fn run_step_command(&mut self, id: StepId, at: NodeId) -> Step {
+    pub(super) fn run_step_command(&mut self, id: StepId, at: NodeId) -> RunResult {
         let (step, node) = (self.step(id), &self.nodes[at.index()]);
         let is_running = self.jobs.values().any(|job| job.node == at && job.role == Role::Action);
         if node.step != Some(id) || is_running {
@@ -94,14 +94,18 @@ impl<'a> Simulation<'a> {
         }
         let Some(command) = &step.command else { return self.finish_step(id, at) };
         if node.holds > u32::from(step.down.is_some()) {
-            self.after(RETRY_DELAY, Due::ActionCommand(id, at));
+            self.after(RETRY_DELAY, ScheduledEvent::ActionCommand(id, at));
             return Ok(());
         }
         self.start_job(at, Role::Action, command, id.action as u32).map(drop)
     }
 
     /// `status` is that of the step's command, unless a fault has killed all jobs on the machine.
-    pub(super) fn handle_end_of_step(&mut self, at: NodeId, status: Option<ExitStatus>) -> Step {
+    pub(super) fn handle_end_of_step(
+        &mut self,
+        at: NodeId,
+        status: Option<ExitStatus>,
+    ) -> RunResult {
         let Some(id) = self.nodes[at.index()].step else { return Ok(()) };
         let action = &self.plan.actions[id.action];
         if let Some(status) = status {
@@ -112,17 +116,17 @@ impl<'a> Simulation<'a> {
             });
         }
         if action.is_procedure && !status.is_some_and(ExitStatus::is_success) {
-            self.after(RETRY_DELAY, Due::ActionCommand(id, at));
+            self.after(RETRY_DELAY, ScheduledEvent::ActionCommand(id, at));
             return Ok(());
         }
         self.finish_step(id, at)
     }
 
-    fn finish_step(&mut self, id: StepId, at: NodeId) -> Step {
+    fn finish_step(&mut self, id: StepId, at: NodeId) -> RunResult {
         self.nodes[at.index()].step = None;
         self.record_step(id, at, false);
         if let Some(down) = self.step(id).down {
-            self.after(down, Due::Release(at));
+            self.after(down, ScheduledEvent::Release(at));
         }
         let left = self.unfinished_nodes.entry(id.action).or_default();
         *left -= 1;

@@ -8,8 +8,8 @@ use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
 use serde_json::{Map, Value, json};
 
 use super::jobs::Role;
-use super::{Due, Phase, Simulation, Step};
-use crate::early_exit::{Finding, LastLines, QUOTED_CHARACTERS};
+use super::{Phase, RunResult, ScheduledEvent, Simulation};
+use crate::early_exit::{EarlyExit, LastLines, QUOTED_CHARACTERS};
 use crate::kernel::{ExitStatus, JobId};
 use crate::plan::{Plan, Protocol};
 
@@ -82,10 +82,10 @@ fn check_fields(operation: &Value, result: &Value) -> Result<(), String> {
 impl Simulation<'_> {
     fn wake_after(&mut self, index: usize, time: Nanos) {
         self.clients[index].turn += 1;
-        self.after(time, Due::Client(index, self.clients[index].turn));
+        self.after(time, ScheduledEvent::Client(index, self.clients[index].turn));
     }
 
-    pub(super) fn wake_client(&mut self, index: usize, turn: u64) -> Step {
+    pub(super) fn wake_client(&mut self, index: usize, turn: u64) -> RunResult {
         let client = &mut self.clients[index];
         if client.turn != turn {
             return Ok(());
@@ -96,11 +96,11 @@ impl Simulation<'_> {
             self.jobs.remove(&job);
             self.give_up(index, &format!("no answer within {}", self.plan.clients.timeout));
         }
-        self.go_on(index)
+        self.advance_client(index)
     }
 
     /// Starts a client unless it runs, and hands it its next operation.
-    pub(super) fn go_on(&mut self, index: usize) -> Step {
+    pub(super) fn advance_client(&mut self, index: usize) -> RunResult {
         let (plan, client) = (&self.plan.clients, &mut self.clients[index]);
         let job = match client.job {
             Some(job) => job,
@@ -142,7 +142,7 @@ impl Simulation<'_> {
         }
     }
 
-    fn set_done(&mut self, index: usize) -> Step {
+    fn set_done(&mut self, index: usize) -> RunResult {
         self.clients[index].is_done = true;
         let are_done = self.clients.iter().all(|client| client.is_done);
         if are_done && self.phase == Phase::Recovery { self.begin_check() } else { Ok(()) }
@@ -175,7 +175,7 @@ impl Simulation<'_> {
         }
     }
 
-    pub(super) fn handle_client_line(&mut self, index: usize, line: &str) -> Step {
+    pub(super) fn handle_client_line(&mut self, index: usize, line: &str) -> RunResult {
         if line.trim().is_empty() {
             return Ok(());
         }
@@ -194,7 +194,7 @@ impl Simulation<'_> {
                  such as {{\"type\":\"ok\",\"result\":{{\"value\":1}}}} or {{\"type\":\"info\",\"error\":\"timeout\"}}, \
                  and prints all else to standard error"
             );
-            Finding::CannotRun(text)
+            EarlyExit::CannotRun(text)
         })
     }
 
@@ -258,7 +258,7 @@ impl Simulation<'_> {
         index: usize,
         lines: LastLines,
         status: ExitStatus,
-    ) -> Step {
+    ) -> RunResult {
         let client = &mut self.clients[index];
         let (node, is_finished) =
             (client.node, client.final_round.is_some() && status.is_success());
@@ -272,7 +272,7 @@ impl Simulation<'_> {
                 "the client {name} keeps ending with {status}, and never answers; correct its command{}",
                 lines.quoted()
             );
-            return Err(Finding::CannotRun(text));
+            return Err(EarlyExit::CannotRun(text));
         }
         if client.is_done || (is_finished && self.plan.clients.protocol == Protocol::Events) {
             return self.set_done(index);
@@ -283,7 +283,7 @@ impl Simulation<'_> {
         Ok(())
     }
 
-    pub(super) fn clients_not_done(&self) -> Finding {
+    pub(super) fn clients_not_done(&self) -> EarlyExit {
         let client =
             self.clients.iter().find(|client| !client.is_done).expect("the run would be over");
         let (name, timeout) =
@@ -295,11 +295,11 @@ impl Simulation<'_> {
             let text = format!(
                 "the client {name} has never answered; let it flush its output after each line{lines}"
             );
-            return Finding::CannotRun(text);
+            return EarlyExit::CannotRun(text);
         }
         let text = format!(
             "{timeout} after the faults had ended, the client {name} had not got its last answers{lines}"
         );
-        Finding::NoRecovery(text)
+        EarlyExit::NoRecovery(text)
     }
 }

@@ -5,13 +5,13 @@ use quorate_engine::{Count, Fault, NodeId, ScheduledFault};
 use regex_lite::Regex;
 use serde_json::Value;
 
-use super::{Due, Simulation, Step};
+use super::{RunResult, ScheduledEvent, Simulation};
 use crate::cluster::output_pattern;
 use crate::settings::Moment;
 
 /// A fault that waits for a moment.
 #[derive(Debug)]
-pub(super) struct Waiting {
+pub(super) struct PendingTrigger {
     number: usize,
     moment: String,
     pattern: Option<Regex>,
@@ -19,7 +19,7 @@ pub(super) struct Waiting {
     left: u32,
 }
 
-impl Waiting {
+impl PendingTrigger {
     pub(super) fn is_for(&self, moment: Moment) -> bool {
         self.moment == moment.name()
     }
@@ -39,11 +39,11 @@ fn victims(fault: &Fault) -> &[NodeId] {
 }
 
 impl Simulation<'_> {
-    pub(super) fn begin_or_wait(&mut self, number: usize) -> Step {
+    pub(super) fn begin_or_wait(&mut self, number: usize) -> RunResult {
         let planned = &self.plan.world.faults[number];
         let Some(trigger) = &planned.on else { return self.begin_fault(number, planned.clone()) };
         let pattern = output_pattern(&trigger.moment).and_then(|pattern| Regex::new(pattern).ok());
-        self.waiting.push(Waiting {
+        self.waiting.push(PendingTrigger {
             number,
             moment: trigger.moment.clone(),
             pattern,
@@ -54,15 +54,20 @@ impl Simulation<'_> {
 
     /// Begins the faults for which a node has reached their moment. That node replaces the first
     /// node in each.
-    pub(super) fn reach(&mut self, node: NodeId, is_for_it: impl Fn(&Waiting) -> bool) -> Step {
+    pub(super) fn reach(
+        &mut self,
+        node: NodeId,
+        is_for_it: impl Fn(&PendingTrigger) -> bool,
+    ) -> RunResult {
         if node.index() >= self.nodes.len() {
             return Ok(());
         }
-        let is_due = |waiting: &mut Waiting| {
+        let is_due = |waiting: &mut PendingTrigger| {
             waiting.left = waiting.left.saturating_sub(is_for_it(waiting).into());
             waiting.left == 0
         };
-        for Waiting { number, .. } in self.waiting.extract_if(.., is_due).collect::<Vec<_>>() {
+        for PendingTrigger { number, .. } in self.waiting.extract_if(.., is_due).collect::<Vec<_>>()
+        {
             let mut planned = self.plan.world.faults[number].clone();
             planned.fault.nodes().first().inspect(|named| planned.fault.exchange(**named, node));
             self.kernel.count_name(Count::FaultTriggered.name(), 1);
@@ -71,7 +76,7 @@ impl Simulation<'_> {
         Ok(())
     }
 
-    fn begin_fault(&mut self, number: usize, mut planned: ScheduledFault) -> Step {
+    fn begin_fault(&mut self, number: usize, mut planned: ScheduledFault) -> RunResult {
         planned.at = self.kernel.now();
         self.record_scheduled(&planned, true);
         self.kernel.begin_fault(number, &planned.fault);
@@ -83,20 +88,20 @@ impl Simulation<'_> {
             self.handle_end_of_step(*id, None)?;
         }
         if let Some(lasts) = planned.fault.duration() {
-            self.after(lasts, Due::FaultOver(number));
+            self.after(lasts, ScheduledEvent::FaultOver(number));
             self.faults.insert(number, planned);
         }
         Ok(())
     }
 
-    pub(super) fn end_fault(&mut self, number: usize) -> Step {
+    pub(super) fn end_fault(&mut self, number: usize) -> RunResult {
         let Some(planned) = self.faults.remove(&number) else { return Ok(()) };
         self.record_scheduled(&planned, false);
         self.kernel.end_fault(number);
         victims(&planned.fault).iter().try_for_each(|node| self.release(*node))
     }
 
-    pub(super) fn heal(&mut self) -> Step {
+    pub(super) fn heal(&mut self) -> RunResult {
         self.waiting.clear();
         while let Some(number) = self.faults.keys().next() {
             self.end_fault(*number)?;

@@ -6,16 +6,16 @@ use std::path::{Path, PathBuf};
 use quorate_engine::NodeId;
 use quorate_engine::trace::{Kind, Output};
 
-use super::{Phase, Simulation, Step};
+use super::{Phase, RunResult, Simulation};
 use crate::TEMPORARY_FOLDERS;
-use crate::early_exit::{Finding, LastLines};
+use crate::early_exit::{EarlyExit, LastLines};
 use crate::kernel::{ExitStatus, JobId, OutputStream};
 use crate::placeholders::{Machine, Values};
 use crate::plan::Plan;
 use crate::tracee::Program;
 
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
-const NOT_STARTED: [i32; 2] = [126, 127];
+const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];
 
 /// The default environment of every command. The cluster file may override it.
 const ENVIRONMENT: [(&str, &str); 6] = [
@@ -56,7 +56,7 @@ impl Simulation<'_> {
         role: Role,
         command: &str,
         start: u32,
-    ) -> Result<JobId, Finding> {
+    ) -> Result<JobId, EarlyExit> {
         let (plan, machine) = (self.plan, self.plan.machine(node));
         let (count, seed) = (plan.nodes.len() as u32, plan.workload_seed.0);
         let values = Values {
@@ -70,7 +70,7 @@ impl Simulation<'_> {
         let expand = |template: &str| {
             values
                 .expand(template)
-                .map_err(|name| Finding::CannotRun(format!("there is no placeholder {{{name}}}")))
+                .map_err(|name| EarlyExit::CannotRun(format!("there is no placeholder {{{name}}}")))
         };
         let mut environment: BTreeMap<_, _> =
             ENVIRONMENT.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
@@ -86,7 +86,7 @@ impl Simulation<'_> {
             Program { command: expand(command)?, directory: plan.directory.clone(), environment };
         let job = self.kernel.spawn(node, &program, matches!(role, Role::Client(_))).map_err(
             |error| {
-                Finding::CannotRun(format!(
+                EarlyExit::CannotRun(format!(
                     "cannot start a command in {}: {error}; check that the folder exists",
                     plan.directory.display()
                 ))
@@ -105,7 +105,12 @@ impl Simulation<'_> {
         Ok(job)
     }
 
-    pub(super) fn handle_output(&mut self, id: JobId, stream: OutputStream, line: String) -> Step {
+    pub(super) fn handle_output(
+        &mut self,
+        id: JobId,
+        stream: OutputStream,
+        line: String,
+    ) -> RunResult {
         let Some(job) = self.jobs.get_mut(&id) else { return Ok(()) };
         let (node, role) = (job.node, job.role);
         if let (Role::Client(client), OutputStream::Output) = (role, stream) {
@@ -122,22 +127,22 @@ impl Simulation<'_> {
         self.reach(node, |waiting| waiting.is_for_line(&line))
     }
 
-    pub(super) fn handle_end(&mut self, id: JobId, status: ExitStatus) -> Step {
+    pub(super) fn handle_end(&mut self, id: JobId, status: ExitStatus) -> RunResult {
         let Some(job) = self.jobs.remove(&id) else { return Ok(()) };
         let name = self.plan.machine(job.node).name();
         let fails = |what: &str| {
             let lines = job.last_lines.quoted();
-            Finding::CannotRun(format!(
+            EarlyExit::CannotRun(format!(
                 "{what} has ended with {status}; correct the command in the cluster file{lines}"
             ))
         };
         match job.role {
-            _ if status.code().is_some_and(|code| NOT_STARTED.contains(&code)) => {
+            _ if status.code().is_some_and(|code| EXEC_FAILURE_CODES.contains(&code)) => {
                 Err(fails(&format!("a command on {name}")))
             }
             Role::Prepare if !status.is_success() => Err(fails(&format!("`prepare` on {name}"))),
             Role::Setup if !status.is_success() => Err(fails("`setup`")),
-            Role::Check if !status.is_success() => Err(Finding::CheckFailed(format!(
+            Role::Check if !status.is_success() => Err(EarlyExit::CheckFailed(format!(
                 "`check` has ended with {status}{}",
                 job.last_lines.quoted()
             ))),

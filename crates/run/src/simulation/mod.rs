@@ -21,12 +21,12 @@ use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
 
 use self::actions::StepId;
 use self::clients::Client;
-use self::faults::Waiting;
+use self::faults::PendingTrigger;
 use self::history::HistoryLines;
 use self::jobs::{Job, Role};
 use self::nodes::Node;
 use self::workload::Workload;
-use crate::early_exit::Finding;
+use crate::early_exit::EarlyExit;
 use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
 use crate::plan::Plan;
 
@@ -51,7 +51,7 @@ enum Phase {
 
 /// A scheduled event.
 #[derive(Debug)]
-enum Due {
+enum ScheduledEvent {
     /// This phase ends, or should have.
     EndOf(Phase),
     /// All nodes have been ready for a moment.
@@ -72,13 +72,13 @@ enum Due {
 }
 
 /// An error ends the run early.
-type Step = Result<(), Finding>;
+type RunResult = Result<(), EarlyExit>;
 
 struct Simulation<'a> {
     plan: &'a Plan,
     quorate: String,
     kernel: Kernel,
-    agenda: EventQueue<Due>,
+    agenda: EventQueue<ScheduledEvent>,
     phase: Phase,
     /// When the faults have ended.
     healed: WorldTime,
@@ -87,7 +87,7 @@ struct Simulation<'a> {
     jobs: BTreeMap<JobId, Job>,
     /// The plan's faults as they strike, once their nodes are known.
     faults: BTreeMap<usize, quorate_engine::ScheduledFault>,
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingTrigger>,
     /// For each action that is under way, the number of nodes that have not finished its present
     /// step.
     unfinished_nodes: BTreeMap<usize, usize>,
@@ -186,7 +186,7 @@ impl<'a> Simulation<'a> {
 
     fn run(mut self, options: Options<'_>) -> Result<Run, String> {
         let until = options.until.map_or(WorldTime::from_nanos(u64::MAX), |(time, _)| time);
-        let failure = self.go_until(until).err().map(Finding::into_failure).transpose()?;
+        let failure = self.go_until(until).err().map(EarlyExit::into_failure).transpose()?;
         let leave = |folder: &Path| {
             let cannot = |error| {
                 format!("cannot write below {}: {error}; name another folder", folder.display())
@@ -213,9 +213,9 @@ impl<'a> Simulation<'a> {
         Ok(Run { outcome, core_files })
     }
 
-    fn go_until(&mut self, until: WorldTime) -> Step {
+    fn go_until(&mut self, until: WorldTime) -> RunResult {
         let budget = STEP_BUDGET + STEPS_PER_SECOND * self.plan.world.fault_time.as_millis() / 1000;
-        self.after(self.plan.machines.start_timeout, Due::EndOf(Phase::Starting));
+        self.after(self.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
         self.node_ids().try_for_each(|node| self.start_node(node))?;
         while self.phase != Phase::Over && self.kernel.now() < until {
             let limit = self
@@ -235,7 +235,7 @@ impl<'a> Simulation<'a> {
                 let text = format!(
                     "the programs have made more than {budget} system calls, and the run is not over"
                 );
-                return Err(Finding::Storm(text));
+                return Err(EarlyExit::Storm(text));
             }
         }
         Ok(())
@@ -245,7 +245,7 @@ impl<'a> Simulation<'a> {
         (0..self.nodes.len() as u32).map(NodeId)
     }
 
-    fn after(&mut self, time: Nanos, due: Due) {
+    fn after(&mut self, time: Nanos, due: ScheduledEvent) {
         self.agenda.push(self.kernel.now().saturating_add(time), due);
     }
 
@@ -253,7 +253,7 @@ impl<'a> Simulation<'a> {
         self.kernel.trace.event(self.kernel.now(), || Kind::Note { text: text() });
     }
 
-    fn handle_notice(&mut self, notice: Notice) -> Step {
+    fn handle_notice(&mut self, notice: Notice) -> RunResult {
         match notice {
             Notice::Output { job, stream, line } => self.handle_output(job, stream, line),
             Notice::Ended { job, status } => self.handle_end(job, status),
@@ -266,43 +266,53 @@ impl<'a> Simulation<'a> {
                 _ => Ok(()),
             },
             Notice::Moment { node, moment } => self.reach(node, |waiting| waiting.is_for(moment)),
-            Notice::Refused(refusal) => Err(Finding::CannotRun(format!(
+            Notice::Refused(refusal) => Err(EarlyExit::CannotRun(format!(
                 "on {}, {refusal}",
                 self.plan.machine(refusal.node).name()
             ))),
         }
     }
 
-    fn handle_due(&mut self, due: Due) -> Step {
+    fn handle_due(&mut self, due: ScheduledEvent) -> RunResult {
         match due {
-            Due::EndOf(Phase::Starting) if self.phase < Phase::Faults => Err(self.not_ready()),
-            Due::Setup => self.begin_setup(),
-            Due::EndOf(Phase::Faults) => self.end_faults(),
-            Due::EndOf(Phase::Recovery) if self.nodes.iter().any(|node| node.is_lost) => {
+            ScheduledEvent::EndOf(Phase::Starting) if self.phase < Phase::Faults => {
+                Err(self.not_ready())
+            }
+            ScheduledEvent::Setup => self.begin_setup(),
+            ScheduledEvent::EndOf(Phase::Faults) => self.end_faults(),
+            ScheduledEvent::EndOf(Phase::Recovery)
+                if self.nodes.iter().any(|node| node.is_lost) =>
+            {
                 self.phase = Phase::Over;
                 Ok(())
             }
-            Due::EndOf(Phase::Recovery) => Err(self.no_recovery()),
-            Due::Fault(number) if self.phase == Phase::Faults => self.begin_or_wait(number),
-            Due::FaultOver(number) => self.end_fault(number),
-            Due::Action(number) if self.phase == Phase::Faults => self.begin_action(number),
-            Due::ActionStep(step, node) => self.begin_step_at(step, node),
-            Due::ActionCommand(step, node) => self.run_step_command(step, node),
-            Due::Kill(job) => self.kill_stopping(job),
-            Due::Release(node) => self.release(node),
-            Due::Client(client, turn) => self.wake_client(client, turn),
-            Due::EndOf(_) | Due::Fault(_) | Due::Action(_) => Ok(()),
+            ScheduledEvent::EndOf(Phase::Recovery) => Err(self.no_recovery()),
+            ScheduledEvent::Fault(number) if self.phase == Phase::Faults => {
+                self.begin_or_wait(number)
+            }
+            ScheduledEvent::FaultOver(number) => self.end_fault(number),
+            ScheduledEvent::Action(number) if self.phase == Phase::Faults => {
+                self.begin_action(number)
+            }
+            ScheduledEvent::ActionStep(step, node) => self.begin_step_at(step, node),
+            ScheduledEvent::ActionCommand(step, node) => self.run_step_command(step, node),
+            ScheduledEvent::Kill(job) => self.kill_stopping(job),
+            ScheduledEvent::Release(node) => self.release(node),
+            ScheduledEvent::Client(client, turn) => self.wake_client(client, turn),
+            ScheduledEvent::EndOf(_) | ScheduledEvent::Fault(_) | ScheduledEvent::Action(_) => {
+                Ok(())
+            }
         }
     }
 
-    fn begin_setup(&mut self) -> Step {
+    fn begin_setup(&mut self) -> RunResult {
         match &self.plan.setup {
             Some(command) => self.start_job(NodeId(0), Role::Setup, command, 0).map(drop),
             None => self.begin_faults(),
         }
     }
 
-    fn begin_faults(&mut self) -> Step {
+    fn begin_faults(&mut self) -> RunResult {
         self.phase = Phase::Faults;
         self.note(|| {
             "all nodes are ready: the clients start, and the times of faults count from here"
@@ -314,18 +324,18 @@ impl<'a> Simulation<'a> {
         }
         let plan = self.plan;
         for (number, fault) in plan.world.faults.iter().enumerate() {
-            self.after(fault.at.since(WorldTime::ZERO), Due::Fault(number));
+            self.after(fault.at.since(WorldTime::ZERO), ScheduledEvent::Fault(number));
         }
         for (number, action) in plan.actions.iter().enumerate() {
-            self.after(action.at.since(WorldTime::ZERO), Due::Action(number));
+            self.after(action.at.since(WorldTime::ZERO), ScheduledEvent::Action(number));
         }
-        self.after(plan.world.fault_time, Due::EndOf(Phase::Faults));
-        (0..self.clients.len()).try_for_each(|client| self.go_on(client))
+        self.after(plan.world.fault_time, ScheduledEvent::EndOf(Phase::Faults));
+        (0..self.clients.len()).try_for_each(|client| self.advance_client(client))
     }
 
-    fn end_faults(&mut self) -> Step {
+    fn end_faults(&mut self) -> RunResult {
         (self.phase, self.healed) = (Phase::Healed, self.kernel.now());
-        self.after(self.plan.machines.recovery_timeout, Due::EndOf(Phase::Recovery));
+        self.after(self.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::Recovery));
         self.heal()?;
         self.recover_after_procedures();
         self.shorten_recovery();
@@ -339,7 +349,7 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    fn begin_check(&mut self) -> Step {
+    fn begin_check(&mut self) -> RunResult {
         self.phase = Phase::Over;
         // Nothing is promised of a cluster that has lost a node.
         let is_whole = self.nodes.iter().all(|node| !node.is_lost);
@@ -348,21 +358,21 @@ impl<'a> Simulation<'a> {
         self.start_job(NodeId(0), Role::Check, command, 0).map(drop)
     }
 
-    fn no_recovery(&self) -> Finding {
+    fn no_recovery(&self) -> EarlyExit {
         let what = match self.procedure_under_way() {
             Some(action) => format!("the procedure '{}' of {}", action.name, action.node),
             None if self.phase == Phase::Check => "`check`".to_owned(),
             None => return self.clients_not_done(),
         };
         let timeout = self.plan.machines.recovery_timeout;
-        Finding::NoRecovery(format!("{timeout} after the faults had ended, {what} had not ended"))
+        EarlyExit::NoRecovery(format!("{timeout} after the faults had ended, {what} had not ended"))
     }
 
     /// The other nodes may depend on a lost one, so the run does not wait long for them.
     fn shorten_recovery(&mut self) {
         if self.phase >= Phase::Healed && self.nodes.iter().any(|node| node.is_lost) {
             let timeout = self.plan.machines.recovery_timeout.as_nanos();
-            self.after(Nanos::from_nanos(timeout / 10), Due::EndOf(Phase::Recovery));
+            self.after(Nanos::from_nanos(timeout / 10), ScheduledEvent::EndOf(Phase::Recovery));
         }
     }
 

@@ -6,8 +6,8 @@ use regex_lite::Regex;
 
 use super::actions::StepId;
 use super::jobs::{Job, Role};
-use super::{Due, Phase, Simulation, Step};
-use crate::early_exit::Finding;
+use super::{Phase, RunResult, ScheduledEvent, Simulation};
+use crate::early_exit::EarlyExit;
 use crate::kernel::{ExitStatus, JobId};
 use crate::plan::NodePlan;
 use crate::settings::FileSystem;
@@ -58,7 +58,7 @@ impl Node {
 }
 
 impl Simulation<'_> {
-    pub(super) fn start_node(&mut self, id: NodeId) -> Step {
+    pub(super) fn start_node(&mut self, id: NodeId) -> RunResult {
         let node = &mut self.nodes[id.index()];
         if let Some(command) = node.prepare.take() {
             return self.start_job(id, Role::Prepare, &command, 0).map(drop);
@@ -71,23 +71,23 @@ impl Simulation<'_> {
         Ok(())
     }
 
-    pub(super) fn set_ready(&mut self, id: NodeId) -> Step {
+    pub(super) fn set_ready(&mut self, id: NodeId) -> RunResult {
         self.nodes[id.index()].is_ready = true;
         if self.phase == Phase::Starting && self.nodes.iter().all(|node| node.is_ready) {
             self.phase = Phase::Setup;
-            self.after(SETTLING_TIME, Due::Setup);
+            self.after(SETTLING_TIME, ScheduledEvent::Setup);
         }
         Ok(())
     }
 
     /// Ends one hold on a node, and starts it after the last.
-    pub(super) fn release(&mut self, id: NodeId) -> Step {
+    pub(super) fn release(&mut self, id: NodeId) -> RunResult {
         let node = &mut self.nodes[id.index()];
         node.holds -= 1;
         if node.holds == 0 && node.job.is_none() { self.start_node(id) } else { Ok(()) }
     }
 
-    pub(super) fn handle_end_of_node(&mut self, job: &Job, status: ExitStatus) -> Step {
+    pub(super) fn handle_end_of_node(&mut self, job: &Job, status: ExitStatus) -> RunResult {
         let (id, node) = (job.node, &mut self.nodes[job.node.index()]);
         node.job = None;
         self.kernel
@@ -100,7 +100,7 @@ impl Simulation<'_> {
         if self.kernel.take_disk_failure(id) {
             self.kernel.count_name(Count::Halt.name(), 1);
             node.holds += 1;
-            self.after(RESTART_DELAY, Due::Release(id));
+            self.after(RESTART_DELAY, ScheduledEvent::Release(id));
             return Ok(());
         }
         if self.kernel.has_lost_data(id) && !self.plan.machines.strict_disks {
@@ -121,10 +121,10 @@ impl Simulation<'_> {
         if self.phase == Phase::Starting {
             text += "\n  No fault has struck yet. If all seeds fail like this, correct the node's command.";
         }
-        Err(Finding::NodeEnded(text))
+        Err(EarlyExit::NodeEnded(text))
     }
 
-    pub(super) fn not_ready(&self) -> Finding {
+    pub(super) fn not_ready(&self) -> EarlyExit {
         let timeout = self.plan.machines.start_timeout;
         let late = self.node_ids().find(|id| !self.nodes[id.index()].is_ready);
         let is_late = |job: &&Job| late.map_or(job.role == Role::Setup, |late| job.node == late);
@@ -141,7 +141,7 @@ impl Simulation<'_> {
             },
         };
         let lines = job.map(|job| job.last_lines.quoted()).unwrap_or_default();
-        Finding::NotReady(format!(
+        EarlyExit::NotReady(format!(
             "{what} within {timeout}{lines}\n  No fault has struck yet. If all seeds fail like this, correct the cluster file."
         ))
     }

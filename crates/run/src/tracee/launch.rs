@@ -23,7 +23,7 @@ use syscalls::Sysno;
 use super::{Stop, Tracee, Tracer};
 
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.
-const UNTRACED: [Sysno; 13] = [
+const UNTRACED_CALLS: [Sysno; 13] = [
     Sysno::brk,
     Sysno::munmap,
     Sysno::mprotect,
@@ -157,8 +157,10 @@ fn filter() -> Vec<u8> {
     let compiled = || {
         let (len, flag_is_set) = (SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(anonymous));
         let rule = SeccompRule::new(vec![SeccompCondition::new(3, len, flag_is_set, anonymous)?])?;
-        let rules =
-            UNTRACED.map(|call| (call, vec![])).into_iter().chain([(Sysno::mmap, vec![rule])]);
+        let rules = UNTRACED_CALLS
+            .map(|call| (call, vec![]))
+            .into_iter()
+            .chain([(Sysno::mmap, vec![rule])]);
         let rules = rules.map(|(call, rules)| (call.id().into(), rules)).collect();
         let (stop, pass) = (SeccompAction::Trace(0), SeccompAction::Allow);
         BpfProgram::try_from(SeccompFilter::new(rules, stop, pass, TargetArch::x86_64)?)

@@ -8,8 +8,8 @@ use nix::unistd::Pid;
 
 const PAGE_BYTES: u64 = 4096;
 /// Most paths are shorter, and take one read.
-const TEXT_STEP_BYTES: u64 = 256;
-const MAX_TEXT_BYTES: usize = 4096;
+const STRING_CHUNK_BYTES: u64 = 256;
+const MAX_STRING_BYTES: usize = 4096;
 
 /// A process's memory. Every access to an address that is not mapped fails with `EFAULT`, as in
 /// Linux.
@@ -96,10 +96,10 @@ impl Memory {
     }
 
     /// Reads up to the next zero byte.
-    pub(crate) fn read_text(self, mut address: u64) -> nix::Result<Vec<u8>> {
+    pub(crate) fn read_c_string(self, mut address: u64) -> nix::Result<Vec<u8>> {
         let mut text = Vec::new();
-        while text.len() < MAX_TEXT_BYTES {
-            let len = TEXT_STEP_BYTES.min(PAGE_BYTES - address % PAGE_BYTES);
+        while text.len() < MAX_STRING_BYTES {
+            let len = STRING_CHUNK_BYTES.min(PAGE_BYTES - address % PAGE_BYTES);
             let part = self.read(address, len as usize)?;
             let end = part.iter().position(|byte| *byte == 0);
             text.extend_from_slice(&part[..end.unwrap_or(part.len())]);

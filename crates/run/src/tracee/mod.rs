@@ -115,7 +115,7 @@ impl Tracee {
         tracer.watchdog.restart();
         loop {
             tracer.watchdog.allow_interruptions(true);
-            let stop = self.go_on(tracer, |tid| ptrace::cont(tid, signal));
+            let stop = self.run_to_stop(tracer, |tid| ptrace::cont(tid, signal));
             tracer.watchdog.allow_interruptions(false);
             // Only the watchdog sends this signal.
             if stop != Stop::Signal(libc::SIGSTOP) {
@@ -131,10 +131,10 @@ impl Tracee {
     /// Passes on the signal at which the thread has stopped, and stops it again before the first
     /// instruction of the handler.
     pub(crate) fn enter_handler(&mut self, tracer: &mut Tracer, signal: Signal) -> Stop {
-        self.go_on(tracer, |tid| ptrace::step(tid, signal))
+        self.run_to_stop(tracer, |tid| ptrace::step(tid, signal))
     }
 
-    fn go_on(&mut self, tracer: &mut Tracer, how: impl Fn(Pid) -> nix::Result<()>) -> Stop {
+    fn run_to_stop(&mut self, tracer: &mut Tracer, how: impl Fn(Pid) -> nix::Result<()>) -> Stop {
         // If a request fails, the thread was killed, which the wait reports.
         if std::mem::take(&mut self.is_dirty) {
             let _ = ptrace::setregs(self.tid, self.registers);

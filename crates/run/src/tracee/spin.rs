@@ -14,7 +14,7 @@ use super::{Stop, Tracee, Tracer};
 /// The maximum number of instructions in one round of a loop that is recognised.
 const MAX_LOOP_LENGTH: usize = 2048;
 
-type State = [u64; 17];
+type LoopState = [u64; 17];
 
 impl Tracee {
     /// Follows a thread that the watchdog has interrupted. Returns its next stop, or `None` if it
@@ -44,9 +44,9 @@ impl Tracee {
     }
 
     /// Carries out one instruction, unless the thread stops for another reason.
-    fn step(&mut self, tracer: &mut Tracer) -> Result<State, Stop> {
+    fn step(&mut self, tracer: &mut Tracer) -> Result<LoopState, Stop> {
         loop {
-            match self.go_on(tracer, |tid| ptrace::step(tid, None)) {
+            match self.run_to_stop(tracer, |tid| ptrace::step(tid, None)) {
                 Stop::Signal(libc::SIGTRAP) => return Ok(state(&self.registers)),
                 Stop::Signal(libc::SIGSTOP) => {}
                 stop => return Err(stop),
@@ -55,7 +55,7 @@ impl Tracee {
     }
 }
 
-fn state(registers: &user_regs_struct) -> State {
+fn state(registers: &user_regs_struct) -> LoopState {
     let user_regs_struct { rip, rsp, rbp, rax, rbx, rcx, rdx, rsi, rdi, .. } = *registers;
     let user_regs_struct { r8, r9, r10, r11, r12, r13, r14, r15, .. } = *registers;
     [rip, rsp, rbp, rax, rbx, rcx, rdx, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15]

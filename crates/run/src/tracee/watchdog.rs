@@ -10,12 +10,12 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// A thread is interrupted after it has computed for this long, and again whenever that time has
 /// doubled.
 const FIRST_INTERRUPTION: Duration = Duration::from_millis(30);
 /// How many checks in a row may find a thread asleep in Linux: half a minute.
-const MAX_LOOKS_ASLEEP: u32 = 300;
+const MAX_CHECKS_ASLEEP: u32 = 300;
 /// The unit of times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -52,7 +52,7 @@ impl Watchdog {
         let watch = move || {
             let (mut last, mut used_at_first, mut looks_asleep) = (0, Duration::ZERO, 0);
             let mut interruption = FIRST_INTERRUPTION;
-            while ended.recv_timeout(LOOK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            while ended.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 let wait = watched.wait.load(Relaxed);
                 let thread = Pid::from_raw(wait as u32 as i32);
                 let Some((is_asleep, used)) = state_of(thread) else { continue };
@@ -68,7 +68,7 @@ impl Watchdog {
                 looks_asleep = if is_asleep { looks_asleep + 1 } else { 0 };
                 let stuck = match used > spin_limit {
                     true => Stuck::Spinning,
-                    false if looks_asleep > MAX_LOOKS_ASLEEP => Stuck::Asleep,
+                    false if looks_asleep > MAX_CHECKS_ASLEEP => Stuck::Asleep,
                     false => continue,
                 };
                 // While the tracer waits for the thread, its id cannot be reused.

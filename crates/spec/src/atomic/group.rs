@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 
-use super::state::MOST_SERVERS;
+use super::state::MAX_SERVERS;
 
 /// A set of servers, a bit for each.
 pub type Servers = u8;
@@ -51,10 +51,10 @@ impl Group {
     pub(super) fn quorums_with(self, server: usize) -> Vec<Servers> {
         let own = 1 << server;
         let spares_nobody = |quorum: Servers| {
-            let others = (0..MOST_SERVERS).map(|other| 1 << other).filter(|other| *other != own);
+            let others = (0..MAX_SERVERS).map(|other| 1 << other).filter(|other| *other != own);
             others.into_iter().all(|other| quorum & other == 0 || !self.has_quorum(quorum & !other))
         };
-        (0..1 << MOST_SERVERS)
+        (0..1 << MAX_SERVERS)
             .filter(|quorum| quorum & own != 0 && quorum & !self.members() == 0)
             .filter(|quorum| self.has_quorum(*quorum) && spares_nobody(*quorum))
             .collect()

@@ -20,7 +20,7 @@ mod step;
 pub(crate) use group::interchangeable_runs;
 pub use group::{Change, Group, Servers};
 pub use properties::{ALWAYS, Always};
-pub use state::{Entry, LAST_TERM, LONGEST_LOG, Log, MOST_SERVERS, Packed, Server, State};
+pub use state::{Entry, LAST_TERM, Log, MAX_LOG_ENTRIES, MAX_SERVERS, Packed, Server, State};
 pub use step::Step;
 
 /// A model: the groups of servers, the changes between them, and the size of the space.
@@ -28,7 +28,7 @@ pub use step::Step;
 pub struct Atomic {
     servers: usize,
     last_term: u8,
-    longest_log: usize,
+    max_entries: usize,
     groups: Vec<Group>,
     changes: Vec<Change>,
     /// For each group and server, the quorums that can elect it.
@@ -88,15 +88,15 @@ impl Atomic {
     /// # Panics
     /// If the model is larger than a state can hold.
     #[must_use]
-    pub fn new(last_term: u8, longest_log: usize, groups: &[Group], changes: &[Change]) -> Atomic {
-        assert!(last_term <= LAST_TERM && longest_log <= LONGEST_LOG && groups.len() <= 4);
+    pub fn new(last_term: u8, max_entries: usize, groups: &[Group], changes: &[Change]) -> Atomic {
+        assert!(last_term <= LAST_TERM && max_entries <= MAX_LOG_ENTRIES && groups.len() <= 4);
         let everybody = groups.iter().fold(0, |all, group| all | group.members());
         let servers = (Servers::BITS - everybody.leading_zeros()) as usize;
-        assert!(servers <= MOST_SERVERS);
+        assert!(servers <= MAX_SERVERS);
         let mut model = Atomic {
             servers,
             last_term,
-            longest_log,
+            max_entries,
             quorums: Vec::new(),
             groups: groups.to_vec(),
             changes: changes.to_vec(),
@@ -204,3 +204,11 @@ impl Atomic {
         }
     }
 }
+
+/// The old name of [`MAX_SERVERS`].
+#[deprecated(note = "use `MAX_SERVERS`")]
+pub const MOST_SERVERS: usize = MAX_SERVERS;
+
+/// The old name of [`MAX_LOG_ENTRIES`].
+#[deprecated(note = "use `MAX_LOG_ENTRIES`")]
+pub const LONGEST_LOG: usize = MAX_LOG_ENTRIES;

@@ -7,14 +7,14 @@
 use std::fmt;
 
 /// The maximum number of servers that a state holds.
-pub const MOST_SERVERS: usize = 5;
+pub const MAX_SERVERS: usize = 5;
 /// The last term that a state holds; the first is 1.
 pub const LAST_TERM: u8 = 4;
 /// The maximum number of entries that a log holds.
-pub const LONGEST_LOG: usize = 3;
+pub const MAX_LOG_ENTRIES: usize = 3;
 
 const ENTRY_BITS: u32 = 5;
-const ENTRY: u16 = (1 << ENTRY_BITS) - 1;
+const ENTRY_MASK: u16 = (1 << ENTRY_BITS) - 1;
 
 /// An entry of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -25,7 +25,7 @@ pub struct Entry {
     pub brings: u8,
 }
 
-/// Up to [`LONGEST_LOG`] entries, the first in the lowest bits. Unused bits are zero.
+/// Up to [`MAX_LOG_ENTRIES`] entries, the first in the lowest bits. Unused bits are zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Log(u16);
 
@@ -55,7 +55,7 @@ impl Log {
     /// The entry at a position, from 0, which must exist.
     #[must_use]
     pub fn entry(self, at: usize) -> Entry {
-        let bits = (self.0 >> (at as u32 * ENTRY_BITS) & ENTRY) as u8;
+        let bits = (self.0 >> (at as u32 * ENTRY_BITS) & ENTRY_MASK) as u8;
         Entry { term: bits & 7, brings: bits >> 3 }
     }
 
@@ -73,7 +73,7 @@ impl Log {
     /// The log with `entry` appended.
     #[must_use]
     pub fn and(self, entry: Entry) -> Log {
-        debug_assert!(self.len() < LONGEST_LOG && entry.term > 0);
+        debug_assert!(self.len() < MAX_LOG_ENTRIES && entry.term > 0);
         let bits = u16::from(entry.brings << 3 | entry.term);
         Log(self.0 | bits << (self.len() as u32 * ENTRY_BITS))
     }
@@ -155,11 +155,11 @@ pub struct Server {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct State {
     /// By number. Those beyond the model's number of servers never change.
-    pub servers: [Server; MOST_SERVERS],
+    pub servers: [Server; MAX_SERVERS],
     /// All entries that were ever committed.
     pub committed: Log,
     /// For each of these entries the term of the leader that committed it.
-    pub committed_in: [u8; LONGEST_LOG],
+    pub committed_in: [u8; MAX_LOG_ENTRIES],
     /// A bit for each term that has had a leader.
     pub had_leader: u8,
     /// A term had a second leader.
@@ -170,7 +170,7 @@ pub struct State {
 
 /// A [`State`] in 24 bytes, for a search that stores many.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Packed([u32; MOST_SERVERS + 1]);
+pub struct Packed([u32; MAX_SERVERS + 1]);
 
 /// Where the fields of a packed server begin, from the log in the lowest bits on.
 mod bits {
@@ -216,7 +216,7 @@ impl State {
         for (at, term) in self.committed_in.iter().enumerate() {
             common |= u32::from(*term) << (bits::COMMITTED_IN + 3 * at as u32);
         }
-        let mut packed = [common; MOST_SERVERS + 1];
+        let mut packed = [common; MAX_SERVERS + 1];
         for (packed, server) in packed.iter_mut().zip(self.servers) {
             *packed = server.pack();
         }

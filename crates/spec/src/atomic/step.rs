@@ -169,7 +169,7 @@ impl Atomic {
 
     fn proposals(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
         let leader = state.servers[server];
-        if leader.log.len() == self.longest_log {
+        if leader.log.len() == self.max_entries {
             return;
         }
         let changes = self.changes.iter().filter(|(from, _)| *from == leader.group);

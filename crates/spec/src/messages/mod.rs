@@ -21,7 +21,7 @@ pub use step::Step;
 use state::Order;
 
 use crate::atomic::{
-    Change, Group, LAST_TERM, LONGEST_LOG, MOST_SERVERS, Servers, interchangeable_runs,
+    Change, Group, LAST_TERM, MAX_LOG_ENTRIES, MAX_SERVERS, Servers, interchangeable_runs,
 };
 
 /// A model: the groups of servers, the changes between them, and the size of the space.
@@ -29,12 +29,12 @@ use crate::atomic::{
 pub struct Messages {
     servers: usize,
     last_term: u8,
-    longest_log: usize,
+    max_entries: usize,
     crashes: u8,
     groups: Vec<Group>,
     changes: Vec<Change>,
     /// For each server the first of the neighbours that are interchangeable with it.
-    class: [usize; MOST_SERVERS],
+    class: [usize; MAX_SERVERS],
     mistake: Mistake,
 }
 
@@ -83,7 +83,11 @@ impl Mistake {
 
 impl Messages {
     /// The maximum number of crashes that a state counts.
-    pub const MOST_CRASHES: u8 = 3;
+    pub const MAX_CRASHES: u8 = 3;
+
+    /// The old name of [`Messages::MAX_CRASHES`].
+    #[deprecated(note = "use `MAX_CRASHES`")]
+    pub const MOST_CRASHES: u8 = Messages::MAX_CRASHES;
 
     /// A model. All servers start in the first of `groups`. A change of more than one voter has to
     /// go through a joint group.
@@ -93,16 +97,16 @@ impl Messages {
     #[must_use]
     pub fn new(
         last_term: u8,
-        longest_log: usize,
+        max_entries: usize,
         crashes: u8,
         groups: &[Group],
         changes: &[Change],
     ) -> Messages {
-        assert!(last_term <= LAST_TERM && longest_log <= LONGEST_LOG && groups.len() <= 4);
-        assert!(crashes <= Messages::MOST_CRASHES);
+        assert!(last_term <= LAST_TERM && max_entries <= MAX_LOG_ENTRIES && groups.len() <= 4);
+        assert!(crashes <= Messages::MAX_CRASHES);
         let everybody = groups.iter().fold(0, |all, group| all | group.members());
         let servers = (Servers::BITS - everybody.leading_zeros()) as usize;
-        assert!(servers <= MOST_SERVERS);
+        assert!(servers <= MAX_SERVERS);
         let mut class = std::array::from_fn(|server| server);
         for run in interchangeable_runs(groups, servers) {
             class[run.clone()].fill(run.start);
@@ -110,7 +114,7 @@ impl Messages {
         Messages {
             servers,
             last_term,
-            longest_log,
+            max_entries,
             crashes,
             groups: groups.to_vec(),
             changes: changes.to_vec(),
@@ -218,14 +222,14 @@ impl Messages {
 /// Calls `each` with every order that permutes only servers with equal keys.
 fn arrange<T: PartialEq>(
     order: &mut Order,
-    same: &[T; MOST_SERVERS],
+    same: &[T; MAX_SERVERS],
     from: usize,
     each: &mut impl FnMut(&Order),
 ) {
-    if from == MOST_SERVERS {
+    if from == MAX_SERVERS {
         return each(order);
     }
-    for at in (from..MOST_SERVERS).take_while(|at| same[*at] == same[from]) {
+    for at in (from..MAX_SERVERS).take_while(|at| same[*at] == same[from]) {
         order.swap(from, at);
         arrange(order, same, from + 1, each);
         order.swap(from, at);

@@ -1,6 +1,6 @@
 //! A state of the specification with messages: every server, and all messages that were ever sent.
 
-use crate::atomic::{LAST_TERM, LONGEST_LOG, Log, MOST_SERVERS, Servers};
+use crate::atomic::{LAST_TERM, Log, MAX_LOG_ENTRIES, MAX_SERVERS, Servers};
 
 /// The role of a server in its term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl Cells {
     const BITS: u32 = 5;
 
     const fn shift(term: u8, server: usize) -> u32 {
-        ((term as u32 - 1) * MOST_SERVERS as u32 + server as u32) * Cells::BITS
+        ((term as u32 - 1) * MAX_SERVERS as u32 + server as u32) * Cells::BITS
     }
 
     /// The bits of a term, from 1, and a server.
@@ -93,7 +93,7 @@ pub struct Read {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct State {
     /// By number. Those beyond the model's number of servers never change.
-    pub servers: [Server; MOST_SERVERS],
+    pub servers: [Server; MAX_SERVERS],
     /// The network.
     pub sent: Sent,
     /// The latest read.
@@ -101,7 +101,7 @@ pub struct State {
     /// All entries that were ever committed.
     pub committed: Log,
     /// For each of these entries the term of the leader that committed it.
-    pub committed_in: [u8; LONGEST_LOG],
+    pub committed_in: [u8; MAX_LOG_ENTRIES],
     /// Crashes so far.
     pub crashes: u8,
     /// A term had a second leader.
@@ -113,7 +113,7 @@ pub struct State {
 }
 
 /// For each new position, the old position of the server.
-pub(super) type Order = [usize; MOST_SERVERS];
+pub(super) type Order = [usize; MAX_SERVERS];
 
 impl Cells {
     fn in_order(self, order: &Order, rename: impl Fn(u8) -> u8) -> Cells {
@@ -132,17 +132,17 @@ impl Cells {
 impl State {
     /// The same state with the servers in another order.
     pub(super) fn in_order(&self, order: &Order) -> State {
-        let place_of = |old: usize| order.iter().position(|other| *other == old);
-        let place_of = |old: usize| place_of(old).expect("every server has a place");
+        let position_of = |old: usize| order.iter().position(|other| *other == old);
+        let position_of = |old: usize| position_of(old).expect("every server has a place");
         let set = |servers: Servers| {
-            let members = (0..MOST_SERVERS).filter(|old| servers >> old & 1 == 1);
-            members.fold(0, |all, old| all | 1 << place_of(old))
+            let members = (0..MAX_SERVERS).filter(|old| servers >> old & 1 == 1);
+            members.fold(0, |all, old| all | 1 << position_of(old))
         };
         let servers = order.map(|old| {
             let server = self.servers[old];
             let vote = match server.vote {
                 0 => 0,
-                vote => place_of(usize::from(vote) - 1) as u8 + 1,
+                vote => position_of(usize::from(vote) - 1) as u8 + 1,
             };
             Server { vote, ..server }
         });
@@ -168,13 +168,13 @@ const WORDS: usize = 22;
 pub struct Packed([u32; WORDS]);
 
 /// Puts numbers into words, each in as many bits as it needs.
-struct Writer {
+struct BitWriter {
     words: [u32; WORDS],
     at: usize,
     free: u32,
 }
 
-impl Writer {
+impl BitWriter {
     fn put(&mut self, bits: u32, value: u32) {
         debug_assert!(u64::from(value) < 1 << bits);
         if self.free < bits {
@@ -187,13 +187,13 @@ impl Writer {
 }
 
 /// Reads numbers in the order in which [`BitWriter`] has put them.
-struct Reader {
+struct BitReader {
     words: [u32; WORDS],
     at: usize,
     left: u32,
 }
 
-impl Reader {
+impl BitReader {
     fn get(&mut self, bits: u32) -> u32 {
         if self.left < bits {
             self.at += 1;
@@ -212,7 +212,7 @@ impl State {
     /// The state in 88 bytes.
     #[must_use]
     pub fn pack(&self) -> Packed {
-        let mut to = Writer { words: [0; WORDS], at: 0, free: u32::BITS };
+        let mut to = BitWriter { words: [0; WORDS], at: 0, free: u32::BITS };
         for server in &self.servers {
             to.put(15, server.log.bits().into());
             to.put(2, server.synced.into());
@@ -250,7 +250,7 @@ impl Packed {
     /// The state that was packed.
     #[must_use]
     pub fn unpack(self) -> State {
-        let mut from = Reader { words: self.0, at: 0, left: u32::BITS };
+        let mut from = BitReader { words: self.0, at: 0, left: u32::BITS };
         let mut state = State::default();
         for server in &mut state.servers {
             *server = Server {

@@ -267,7 +267,7 @@ impl Messages {
 
     fn propose(&self, state: &State, server: usize, next: &mut impl FnMut(Step, State)) {
         let leader = state.servers[server];
-        if leader.log.len() == self.longest_log {
+        if leader.log.len() == self.max_entries {
             return;
         }
         let from = leader.log.group().0;

@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 pub use message::{Body, End, Message};
-pub use server::{Group, Role, Shown, Voters};
+pub use server::{Group, Role, ServerState, Voters};
 
 use server::Server;
 
@@ -90,7 +90,7 @@ impl Run {
         &mut self,
         id: ServerId,
         event: &Event,
-        after: Option<(&Shown, &dyn Group)>,
+        after: Option<(&ServerState, &dyn Group)>,
         sent: &[(ServerId, Message)],
     ) -> Result<(), Divergence> {
         if self.servers.len() <= id as usize {
@@ -111,7 +111,7 @@ impl Run {
                 let Some((after, group)) = after else { return Ok(()) };
                 // Most events change nothing, so this saves time.
                 let is_quiet = matches!(event, Event::Other) && sent.is_empty();
-                if is_quiet && server.as_ref().is_some_and(|server| server.shown == *after) {
+                if is_quiet && server.as_ref().is_some_and(|server| server.state == *after) {
                     return Ok(());
                 }
                 return self.check_event(id, event, after, group, sent);
@@ -124,7 +124,7 @@ impl Run {
         &mut self,
         id: ServerId,
         event: &Event,
-        after: &Shown,
+        after: &ServerState,
         group: &dyn Group,
         sent: &[(ServerId, Message)],
     ) -> Result<(), Divergence> {
@@ -152,16 +152,16 @@ impl Run {
 
     /// Records the server's leadership and its commits, if they do not contradict earlier ones.
     fn record(&mut self, id: ServerId, server: &mut Server) -> Result<(), Divergence> {
-        if server.shown.role == Role::Leader {
+        if server.state.role == Role::Leader {
             let (leader, log) =
-                self.leaders.entry(server.shown.term).or_insert_with(|| (id, server.log.clone()));
+                self.leaders.entry(server.state.term).or_insert_with(|| (id, server.log.clone()));
             if *leader != id {
-                let did = format!("n{id} leads in term {}, which n{leader} led", server.shown.term);
+                let did = format!("n{id} leads in term {}, which n{leader} led", server.state.term);
                 return diverges(did, "one leader a term");
             }
             log.extend_from_slice(&server.log[log.len().min(server.log.len())..]);
         }
-        let commit = server.shown.commit as usize;
+        let commit = server.state.commit as usize;
         if commit <= server.agreed {
             return Ok(());
         }
@@ -170,8 +170,8 @@ impl Run {
             return diverges(did, format!("those of its log, {}", server.log.len()));
         }
         let shared = commit.min(self.committed.len());
-        let news = server.agreed.min(shared)..shared;
-        if server.log.get(news.clone()) != Some(&self.committed[news]) {
+        let unchecked = server.agreed.min(shared)..shared;
+        if server.log.get(unchecked.clone()) != Some(&self.committed[unchecked]) {
             let did = format!("n{id} has committed something else up to {commit} than others");
             return diverges(did, "one committed log");
         }
@@ -191,28 +191,31 @@ impl Run {
         message: &Message,
     ) -> Result<(), Divergence> {
         let Message { term, body } = message;
-        let told = |what: String| format!("n{id} told n{to} in term {term} {what}");
-        if *term > server.shown.term {
-            return diverges(told("something".into()), format!("up to term {}", server.shown.term));
+        let describe = |what: String| format!("n{id} told n{to} in term {term} {what}");
+        if *term > server.state.term {
+            return diverges(
+                describe("something".into()),
+                format!("up to term {}", server.state.term),
+            );
         }
         // A message that waited for the disk may be of an earlier term. It is true for that term.
-        let is_current = *term == server.shown.term;
+        let is_current = *term == server.state.term;
         let leader_log = || match self.leaders.get(term) {
             Some((leader, log)) if *leader == id => Ok(log),
             _ => Err(Divergence {
-                did: told("what only a leader says".into()),
+                did: describe("what only a leader says".into()),
                 allowed: "that only from who leads in that term".into(),
             }),
         };
         match body {
-            Body::RequestVote { end } if is_current && server.shown.vote != Some(id) => diverges(
-                told(format!("that it stands, its log ending {end}")),
+            Body::RequestVote { end } if is_current && server.state.vote != Some(id) => diverges(
+                describe(format!("that it stands, its log ending {end}")),
                 "after a vote for itself",
             ),
-            Body::Vote { granted: true } if is_current && server.shown.vote != Some(to) => {
-                let vote = server::name(server.shown.vote);
+            Body::Vote { granted: true } if is_current && server.state.vote != Some(to) => {
+                let vote = server::name(server.state.vote);
                 diverges(
-                    told("that it votes for it".into()),
+                    describe("that it votes for it".into()),
                     format!("what is true: it votes for {vote}"),
                 )
             }
@@ -224,7 +227,7 @@ impl Run {
                 if is_there {
                     return Ok(());
                 }
-                let did = told(format!("of entries of terms {terms:?} after {previous}"));
+                let did = describe(format!("of entries of terms {terms:?} after {previous}"));
                 diverges(did, "to send what it has")
             }
             Body::Commit { commit } | Body::Heartbeat { commit } => {
@@ -232,22 +235,25 @@ impl Run {
                 if *commit <= self.committed.len() as u64 {
                     return Ok(());
                 }
-                let did = told(format!("that {commit} is committed"));
+                let did = describe(format!("that {commit} is committed"));
                 diverges(did, format!("up to {}", self.committed.len()))
             }
             Body::Accepted { matched } if is_current => {
                 let Some((leader, log)) =
                     self.leaders.get(term).filter(|(leader, _)| *leader == to)
                 else {
-                    return diverges(told("that it has its entries".into()), "that to who leads");
+                    return diverges(
+                        describe("that it has its entries".into()),
+                        "that to who leads",
+                    );
                 };
                 let end = server::end_at(&server.log, *matched);
-                let is_synced = *matched <= server.shown.durable;
+                let is_synced = *matched <= server.state.durable;
                 if end.is_some() && end == server::end_at(log, *matched) && is_synced {
                     return Ok(());
                 }
-                let did = told(format!("that it has its entries up to {matched}"));
-                let on_disk = server.shown.durable;
+                let did = describe(format!("that it has its entries up to {matched}"));
+                let on_disk = server.state.durable;
                 diverges(
                     did,
                     format!("what is on its disk, up to {on_disk}, and the same at n{leader}"),
@@ -255,14 +261,18 @@ impl Run {
             }
             Body::ReadIndex { index } if is_current => {
                 leader_log()?;
-                let newest = server::end_at(&server.log, server.shown.commit);
+                let newest = server::end_at(&server.log, server.state.commit);
                 if newest.is_some_and(|end| end.term == *term) {
                     return Ok(());
                 }
-                let did = told(format!("the read index {index}"));
+                let did = describe(format!("the read index {index}"));
                 diverges(did, "that once an entry of its own term is committed")
             }
             _ => Ok(()),
         }
     }
 }
+
+/// The old name of [`ServerState`].
+#[deprecated(note = "use `ServerState`")]
+pub type Shown = ServerState;

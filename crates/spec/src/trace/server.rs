@@ -43,7 +43,7 @@ impl Group for Voters {
 
 /// The state of a server after an event, as a trace shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shown {
+pub struct ServerState {
     /// Its term.
     pub term: u64,
     /// The server that it voted for in that term.
@@ -62,16 +62,16 @@ pub struct Shown {
 #[derive(Clone, Debug)]
 pub(super) struct Server {
     pub(super) runs: bool,
-    pub(super) shown: Shown,
+    pub(super) state: ServerState,
     /// The terms of its entries.
     pub(super) log: Vec<u64>,
     /// The number of its entries that were compared with the committed log.
     pub(super) agreed: usize,
     /// Its earlier logs since its disk last had the whole log. After a crash, it may have one of
     /// them, or a prefix.
-    former: Vec<Vec<u64>>,
+    former_logs: Vec<Vec<u64>>,
     /// Its logs before that. Damage to its disk may bring one of them back, or a prefix.
-    buried: Vec<Vec<u64>>,
+    older_logs: Vec<Vec<u64>>,
     /// The servers that voted for it in this term.
     votes: BTreeSet<ServerId>,
     /// As a leader, the index up to which each follower has acknowledged its log in this term.
@@ -121,8 +121,8 @@ fn has(log: &[u64], end: End) -> bool {
 impl Server {
     /// A server at its first event. The check trusts its log: the entries are committed, or all
     /// founders have them.
-    pub(super) fn first_seen(shown: &Shown, committed: &[u64]) -> Server {
-        let Shown { end, .. } = *shown;
+    pub(super) fn first_seen(state: &ServerState, committed: &[u64]) -> Server {
+        let ServerState { end, .. } = *state;
         let mut log = committed[..committed.len().min(end.index as usize)].to_vec();
         log.resize(end.index as usize, end.term);
         // The committed log of the others may differ from this server's.
@@ -132,12 +132,12 @@ impl Server {
         }
         Server {
             runs: true,
-            promised: (shown.term, shown.vote, End::default()),
-            shown: *shown,
+            promised: (state.term, state.vote, End::default()),
+            state: *state,
             log,
             agreed: 0,
-            former: Vec::new(),
-            buried: Vec::new(),
+            former_logs: Vec::new(),
+            older_logs: Vec::new(),
             votes: BTreeSet::new(),
             matched: BTreeMap::new(),
             same: 0,
@@ -152,12 +152,12 @@ impl Server {
     pub(super) fn start(
         self,
         id: ServerId,
-        after: &Shown,
+        after: &ServerState,
         committed: &[u64],
     ) -> (Server, Result<(), Divergence>) {
         let (term, vote, end) = self.promised;
         let may_be_kept = |log: &&Vec<u64>| has(log, after.end);
-        let logs = [&self.log].into_iter().chain(&self.former);
+        let logs = [&self.log].into_iter().chain(&self.former_logs);
         let kept =
             logs.clone().filter(may_be_kept).find(|log| has(&log[..after.end.index as usize], end));
         let result =
@@ -175,13 +175,13 @@ impl Server {
                 Ok(())
             };
         let fresh = Server::first_seen(after, committed);
-        let log = kept.or_else(|| logs.chain(&self.buried).find(may_be_kept));
+        let log = kept.or_else(|| logs.chain(&self.older_logs).find(may_be_kept));
         let log = log.map_or(fresh.log, |log| log[..after.end.index as usize].to_vec());
-        let mut buried = self.buried;
-        buried.extend(self.former);
-        buried.push(self.log);
+        let mut older_logs = self.older_logs;
+        older_logs.extend(self.former_logs);
+        older_logs.push(self.log);
         let Server { accepted, promised, .. } = self;
-        (Server { log, accepted, buried, promised, ..fresh }, result)
+        (Server { log, accepted, older_logs, promised, ..fresh }, result)
     }
 
     /// Checks one event of a running server.
@@ -189,7 +189,7 @@ impl Server {
         &mut self,
         id: ServerId,
         event: &Event,
-        after: &Shown,
+        after: &ServerState,
         group: &dyn Group,
         committed: &[u64],
     ) -> Result<(), Divergence> {
@@ -203,7 +203,7 @@ impl Server {
             .and_then(|()| self.append(id, received, after, committed))
             .and_then(|()| self.lead(id, received, after, group))
             .and_then(|()| self.commit(id, received, after, group));
-        self.shown = *after;
+        self.state = *after;
         result
     }
 
@@ -213,9 +213,9 @@ impl Server {
         &mut self,
         id: ServerId,
         received: Option<(ServerId, &Message)>,
-        after: &Shown,
+        after: &ServerState,
     ) -> Result<(), Divergence> {
-        let before = self.shown.term;
+        let before = self.state.term;
         if after.term == before {
             return Ok(());
         }
@@ -228,8 +228,8 @@ impl Server {
         self.votes = if stands { BTreeSet::from([id]) } else { BTreeSet::new() };
         (self.same, self.heard) = (0, 0);
         self.matched.clear();
-        self.shown.vote = stands.then_some(id);
-        self.shown.role = if stands { Role::Candidate } else { Role::Follower };
+        self.state.vote = stands.then_some(id);
+        self.state.role = if stands { Role::Candidate } else { Role::Follower };
         if is_allowed {
             return Ok(());
         }
@@ -241,21 +241,21 @@ impl Server {
         &mut self,
         id: ServerId,
         received: Option<(ServerId, &Message)>,
-        after: &Shown,
+        after: &ServerState,
     ) -> Result<(), Divergence> {
-        if after.vote == self.shown.vote {
+        if after.vote == self.state.vote {
             return Ok(());
         }
         let end = self.end();
         if let (Some((from, Message { term, body: Body::RequestVote { end: asked } })), None) =
-            (received, self.shown.vote)
+            (received, self.state.vote)
             && (*term, after.vote) == (after.term, Some(from))
             && *asked >= end
         {
             return Ok(());
         }
         let did = format!("n{id} votes for {} in term {}", name(after.vote), after.term);
-        let allowed = match self.shown.vote {
+        let allowed = match self.state.vote {
             Some(vote) => format!("its one vote, for n{vote}"),
             None => format!("Vote for who asks and has a log that ends {end} or later"),
         };
@@ -270,7 +270,7 @@ impl Server {
         &mut self,
         id: ServerId,
         received: Option<(ServerId, &Message)>,
-        after: &Shown,
+        after: &ServerState,
         committed: &[u64],
     ) -> Result<(), Divergence> {
         if after.role == Role::Leader {
@@ -339,7 +339,7 @@ impl Server {
     /// Truncates its log. The disk may still have the old entries.
     fn keep_first(&mut self, entries: usize) {
         if entries < self.log.len() {
-            self.former.push(self.log.clone());
+            self.former_logs.push(self.log.clone());
             self.log.truncate(entries);
             self.agreed = self.agreed.min(entries);
             self.promised.2 = self.promised.2.min(self.end());
@@ -350,7 +350,7 @@ impl Server {
         &mut self,
         id: ServerId,
         received: Option<(ServerId, &Message)>,
-        after: &Shown,
+        after: &ServerState,
         group: &dyn Group,
     ) -> Result<(), Divergence> {
         if let Some((from, Message { term, body })) = received
@@ -367,11 +367,11 @@ impl Server {
                 _ => {}
             }
         }
-        if after.role != Role::Leader || self.shown.role == Role::Leader {
+        if after.role != Role::Leader || self.state.role == Role::Leader {
             return Ok(());
         }
         self.votes.insert(id);
-        if self.shown.role == Role::Candidate
+        if self.state.role == Role::Candidate
             && group.has_quorum(&|voter| self.votes.contains(&voter))
         {
             return Ok(());
@@ -384,7 +384,7 @@ impl Server {
         &mut self,
         id: ServerId,
         received: Option<(ServerId, &Message)>,
-        after: &Shown,
+        after: &ServerState,
         group: &dyn Group,
     ) -> Result<(), Divergence> {
         if let Some((_, Message { term, body })) = received
@@ -400,13 +400,13 @@ impl Server {
                 _ => {}
             }
         }
-        let (before, commit) = (self.shown.commit, after.commit);
+        let (before, commit) = (self.state.commit, after.commit);
         if commit == before {
             return Ok(());
         }
         let did = || format!("n{id} went from commit {before} to {commit}");
         // A leader that commits its own removal steps down.
-        if after.role == Role::Leader || self.shown.role == Role::Leader {
+        if after.role == Role::Leader || self.state.role == Role::Leader {
             let holds = |voter: ServerId| match self.matched.get(&voter) {
                 _ if voter == id => after.durable >= commit,
                 matched => matched.is_some_and(|matched| *matched >= commit),
@@ -436,15 +436,15 @@ impl Server {
                 self.promised.0 = *term;
                 self.promised.1 = None;
             }
-            if *term == self.shown.term && *term == self.promised.0 {
+            if *term == self.state.term && *term == self.promised.0 {
                 match body {
                     Body::RequestVote { .. } | Body::Vote { granted: true } => {
-                        self.promised.1 = self.shown.vote;
+                        self.promised.1 = self.state.vote;
                     }
                     _ => {}
                 }
             }
-            if let (Body::Accepted { matched }, true) = (body, *term == self.shown.term) {
+            if let (Body::Accepted { matched }, true) = (body, *term == self.state.term) {
                 if *matched >= self.replacing {
                     self.replacing = 0;
                 }
@@ -454,8 +454,8 @@ impl Server {
                 self.promised.2 = self.promised.2.max(accepted);
             }
         }
-        if self.shown.durable >= self.log.len() as u64 && self.shown.durable > self.replacing {
-            self.former.clear();
+        if self.state.durable >= self.log.len() as u64 && self.state.durable > self.replacing {
+            self.former_logs.clear();
         }
     }
 }

@@ -7,16 +7,16 @@ fn step(
     run: &mut Run,
     id: ServerId,
     event: &Event,
-    after: &Shown,
+    after: &ServerState,
     sent: &[(ServerId, Message)],
 ) -> Result<(), Divergence> {
     let group = Voters { voters: vec![0, 1, 2], outgoing: Vec::new() };
     run.step(id, event, Some((after, &group)), sent)
 }
 
-fn follower(term: u64, vote: Option<ServerId>, end: End, commit: u64) -> Shown {
+fn follower(term: u64, vote: Option<ServerId>, end: End, commit: u64) -> ServerState {
     let durable = end.index;
-    Shown { term, vote, role: Role::Follower, end, durable, commit }
+    ServerState { term, vote, role: Role::Follower, end, durable, commit }
 }
 
 fn end(term: u64, index: u64) -> End {
@@ -39,13 +39,13 @@ fn led() -> Run {
             .expect("first");
     }
     let first = end(1, 1);
-    let candidate = Shown { role: Role::Candidate, ..follower(2, Some(0), first, 1) };
+    let candidate = ServerState { role: Role::Candidate, ..follower(2, Some(0), first, 1) };
     let asks = message(2, Body::RequestVote { end: first });
     step(&mut run, 0, &Event::Other, &candidate, &[(1, asks.clone())]).expect("it stands");
     let votes = [(0, message(2, Body::Vote { granted: true }))];
     let asked = Event::Receive { from: 0, message: asks };
     step(&mut run, 1, &asked, &follower(2, Some(0), first, 1), &votes).expect("it votes");
-    let leader = Shown { role: Role::Leader, end: end(2, 2), ..candidate };
+    let leader = ServerState { role: Role::Leader, end: end(2, 2), ..candidate };
     let vote = receive(1, 2, Body::Vote { granted: true });
     step(&mut run, 0, &vote, &leader, &[]).expect("it leads");
     run
@@ -55,8 +55,8 @@ fn entries(terms: &[u64], commit: u64) -> Body {
     Body::Append { previous: end(1, 1), terms: terms.to_vec(), commit }
 }
 
-fn leader(commit: u64) -> Shown {
-    Shown { role: Role::Leader, ..follower(2, Some(0), end(2, 2), commit) }
+fn leader(commit: u64) -> ServerState {
+    ServerState { role: Role::Leader, ..follower(2, Some(0), end(2, 2), commit) }
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn replicating_and_committing_an_entry_is_allowed() {
     .expect("it accepts");
     step(&mut run, 0, &receive(1, 2, accepted), &leader(2), &[]).expect("it commits");
     let heard = receive(0, 2, Body::Commit { commit: 2 });
-    step(&mut run, 1, &heard, &Shown { commit: 2, ..took }, &[]).expect("it learns");
+    step(&mut run, 1, &heard, &ServerState { commit: 2, ..took }, &[]).expect("it learns");
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn a_snapshot_of_a_former_leader_commits_the_entries_that_the_log_has() {
         step(&mut run, 1, &receive(0, 2, body), &took, &[]).expect("it hears the leader");
         let later = follower(3, None, end(2, 2), 1);
         step(&mut run, 1, &receive(2, 3, Body::Other), &later, &[]).expect("it hears of a term");
-        step(&mut run, 1, &Event::Other, &Shown { commit: 2, ..later }, &[]).is_ok()
+        step(&mut run, 1, &Event::Other, &ServerState { commit: 2, ..later }, &[]).is_ok()
     };
     assert!(commits_after(Body::Snapshot { end: end(2, 2) }));
     assert!(!commits_after(Body::Snapshot { end: end(1, 2) }), "that is another entry");
@@ -96,7 +96,7 @@ fn a_snapshot_of_a_former_leader_commits_the_entries_that_the_log_has() {
 #[test]
 fn a_divergence_names_the_allowed_steps() {
     let first = end(1, 1);
-    let cases: [(&str, ServerId, Event, Shown, &str); 6] = [
+    let cases: [(&str, ServerId, Event, ServerState, &str); 6] = [
         ("a leader commits alone", 0, Event::Other, leader(2), "a quorum"),
         (
             "a second vote",
@@ -153,14 +153,14 @@ fn a_crash_may_lose_a_candidates_unsynced_term() {
     let says_so = [(0, message(2, accepted.clone()))];
     step(&mut run, 1, &receive(0, 2, entries(&[2], 1)), &took, &says_so).expect("it accepts");
     // It asks nobody for a vote before its new term is on its disk.
-    let stands = Shown { term: 3, vote: Some(1), role: Role::Candidate, ..took };
+    let stands = ServerState { term: 3, vote: Some(1), role: Role::Candidate, ..took };
     step(&mut run, 1, &Event::Other, &stands, &[]).expect("it stands");
     run.step(1, &Event::Stop, None, &[]).expect("it may");
     step(&mut run, 1, &Event::Start, &took, &[]).expect("the new term was not on its disk");
     step(&mut run, 0, &receive(1, 2, accepted), &leader(2), &[]).expect("it commits");
     let heard = receive(0, 2, Body::Commit { commit: 2 });
-    let too_much = Shown { end: end(2, 3), commit: 3, ..took };
-    step(&mut run, 1, &heard, &Shown { commit: 2, ..took }, &[]).expect("it learns");
+    let too_much = ServerState { end: end(2, 3), commit: 3, ..took };
+    step(&mut run, 1, &heard, &ServerState { commit: 2, ..took }, &[]).expect("it learns");
     step(&mut run, 1, &heard, &too_much, &[]).expect_err("nobody told it of that");
 }
 
@@ -171,7 +171,7 @@ fn damage_may_bring_a_truncated_log_back() {
     step(&mut run, 1, &receive(0, 2, entries(&[2], 1)), &old, &[]).expect("it accepts");
     let new = follower(3, None, end(3, 2), 1);
     step(&mut run, 1, &receive(2, 3, entries(&[3], 1)), &new, &[]).expect("it takes another");
-    let mut restart = |event: Option<Event>, after: &Shown| {
+    let mut restart = |event: Option<Event>, after: &ServerState| {
         run.step(1, &Event::Stop, None, &[]).expect("it may");
         if let Some(event) = event {
             run.step(1, &event, None, &[]).expect("it may");
@@ -179,8 +179,10 @@ fn damage_may_bring_a_truncated_log_back() {
         step(&mut run, 1, &Event::Start, after, &[])
     };
     restart(None, &new).expect("it has that");
-    restart(None, &Shown { end: end(2, 2), ..new }).expect_err("it has replaced that");
-    restart(Some(Event::Damage), &Shown { end: end(2, 2), ..new }).expect("that may be there");
+    restart(None, &ServerState { end: end(2, 2), ..new }).expect_err("it has replaced that");
+    restart(Some(Event::Damage), &ServerState { end: end(2, 2), ..new })
+        .expect("that may be there");
     let heartbeat = receive(2, 3, Body::Heartbeat { commit: 1 });
-    step(&mut run, 1, &heartbeat, &Shown { end: end(2, 2), ..new }, &[]).expect("it keeps that");
+    step(&mut run, 1, &heartbeat, &ServerState { end: end(2, 2), ..new }, &[])
+        .expect("it keeps that");
 }

@@ -19,22 +19,22 @@ pub struct Client {
     number: u32,
     /// The client's node number in the trace. Servers come first.
     node: u32,
-    seen: Seen,
+    recording: SharedRecording,
 }
 
 /// The history and the trace of a run, shared by all clients and disks.
 #[derive(Clone)]
-pub(crate) struct Seen(Arc<Mutex<Written>>);
+pub(crate) struct SharedRecording(Arc<Mutex<Recording>>);
 
-struct Written {
+struct Recording {
     recorder: Recorder,
     /// The trace, if one is recorded. madsim does not show its messages.
     events: Option<Vec<TraceEvent>>,
 }
 
 impl Client {
-    pub(super) fn new(number: u32, servers: u32, seen: Seen) -> Client {
-        Client { number, node: servers + number, seen }
+    pub(super) fn new(number: u32, servers: u32, recording: SharedRecording) -> Client {
+        Client { number, node: servers + number, recording }
     }
 
     /// The client's number, from 0. Histories are judged more sharply if clients write different
@@ -47,36 +47,39 @@ impl Client {
     /// Records that the client invokes an operation now. It can have one operation at a time.
     pub fn invoke(&self, op: impl Into<Op>) -> OperationId {
         let client = ClientId(u64::from(self.number));
-        let id = lock(&self.seen.0).recorder.invoke(now(), client, op);
+        let id = lock(&self.recording.0).recorder.invoke(now(), client, op);
         self.write(id, |_, _| {});
         id
     }
 
     /// Records the answer.
     pub fn ok(&self, id: OperationId, result: impl Into<OpResult>) {
-        self.write(id, |seen, now| seen.ok(now, id, result));
+        self.write(id, |recording, now| recording.ok(now, id, result));
     }
 
     /// Records that the operation certainly had no effect.
     pub fn fail(&self, id: OperationId, error: impl Into<Cow<'static, str>>) {
-        self.write(id, |seen, now| seen.fail(now, id, error));
+        self.write(id, |recording, now| recording.fail(now, id, error));
     }
 
     /// Records that the outcome is unknown, as after a timeout or a broken connection.
     pub fn info(&self, id: OperationId, error: impl Into<Cow<'static, str>>) {
-        self.write(id, |seen, now| seen.info(now, id, error));
+        self.write(id, |recording, now| recording.info(now, id, error));
     }
 
     fn write(&self, id: OperationId, what: impl FnOnce(&mut Recorder, Time)) {
-        what(&mut lock(&self.seen.0).recorder, now());
-        self.seen.step(self.node, Kind::Operation { id: id.0 }, Vec::new());
+        what(&mut lock(&self.recording.0).recorder, now());
+        self.recording.step(self.node, Kind::Operation { id: id.0 }, Vec::new());
     }
 }
 
-impl Seen {
-    pub(super) fn new(model: Model, wants_trace: bool) -> Seen {
+impl SharedRecording {
+    pub(super) fn new(model: Model, wants_trace: bool) -> SharedRecording {
         let recorder = Recorder::new(model, serde_json::Map::new());
-        Seen(Arc::new(Mutex::new(Written { recorder, events: wants_trace.then(Vec::new) })))
+        SharedRecording(Arc::new(Mutex::new(Recording {
+            recorder,
+            events: wants_trace.then(Vec::new),
+        })))
     }
 
     pub(super) fn fault(&self, fault: &ScheduledFault) {

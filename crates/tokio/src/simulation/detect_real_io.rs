@@ -13,7 +13,7 @@ use std::time::Duration;
 use quorate_engine::stopwatch::Stopwatch;
 
 /// A thread that was neither running nor ready to run for this long has blocked.
-const MIN_BLOCKED: Duration = Duration::from_millis(100);
+const MIN_BLOCKED_TIME: Duration = Duration::from_millis(100);
 /// Reading the counts takes this many reads itself.
 const OWN_READS: u64 = 1;
 
@@ -28,17 +28,17 @@ pub(super) const NO_FILES: &str = "no server has written a file through tokio::f
     servers keep nothing, say so with without_disks()";
 
 /// The counts of this thread when its run began.
-pub(super) struct Escapes {
+pub(super) struct RealIoDetector {
     watch: Stopwatch,
     busy: Option<(Duration, u64)>,
     sockets: BTreeSet<PathBuf>,
     io: Option<(u64, u64)>,
 }
 
-impl Escapes {
-    pub(super) fn begin() -> Escapes {
+impl RealIoDetector {
+    pub(super) fn begin() -> RealIoDetector {
         // The reads are counted last here, and first at the end.
-        Escapes { sockets: sockets(), busy: busy(), watch: Stopwatch::start(), io: io() }
+        RealIoDetector { sockets: sockets(), busy: busy(), watch: Stopwatch::start(), io: io() }
     }
 
     /// Returns the warnings about the run. Call it while the run's processes are still alive.
@@ -52,7 +52,8 @@ impl Escapes {
         });
         let blocks = self.busy.zip(busy()).is_some_and(|((before, faults), (now, faults_now))| {
             // A thread also waits while its code is paged in.
-            faults == faults_now && took.saturating_sub(now.saturating_sub(before)) > MIN_BLOCKED
+            faults == faults_now
+                && took.saturating_sub(now.saturating_sub(before)) > MIN_BLOCKED_TIME
         });
         let uses_sockets = !sockets().is_subset(&self.sockets);
         let all = [(uses_files, REAL_FILES), (uses_sockets, REAL_SOCKETS), (blocks, REAL_TIME)];

@@ -14,7 +14,7 @@ use quorate_engine::trace::{self, DiskAction, DiskOperation, Kind};
 use quorate_engine::vfs::{Disk as _, DiskError, DiskPath, MemDisk, ReadDisk as _};
 use quorate_engine::{DiskConfig, NoiseSeed, Stream};
 
-use super::client::Seen;
+use super::client::SharedRecording;
 
 /// All disks, by madsim's machines.
 #[derive(Default)]
@@ -26,13 +26,13 @@ pub(crate) type SharedDisk = Arc<Mutex<Disk>>;
 /// A disk's contents, its open files, and its speed.
 pub(crate) struct Disk {
     pub(crate) contents: MemDisk,
-    open: BTreeMap<u64, Opened>,
+    open: BTreeMap<u64, OpenFile>,
     next: u64,
     chance: Stream,
     /// The factor by which a fault slows the disk.
     pub(crate) factor: u32,
     /// The machine's number, and the record of the disk's events, if there is one.
-    log: Option<(u32, Seen)>,
+    log: Option<(u32, SharedRecording)>,
     /// How often the machine's process has started.
     starts: u32,
     /// Whether a process has written to a file.
@@ -41,7 +41,7 @@ pub(crate) struct Disk {
 
 /// An open file or directory.
 #[derive(Clone)]
-pub(crate) enum Opened {
+pub(crate) enum OpenFile {
     /// The file has this name, which a rename changes.
     File(DiskPath),
     /// A directory.
@@ -93,9 +93,9 @@ pub(crate) fn lock<T: ?Sized>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Disk {
-    pub(crate) fn begin(&mut self, seed: NoiseSeed, node: u32, log: Option<Seen>) {
+    pub(crate) fn begin(&mut self, seed: NoiseSeed, node: u32, log: Option<SharedRecording>) {
         self.chance = Stream::new(seed, "disk", u64::from(node), 0);
-        self.log = log.map(|seen| (node, seen));
+        self.log = log.map(|recording| (node, recording));
         self.note_start();
     }
 
@@ -116,7 +116,7 @@ impl Disk {
     }
 
     /// How long a sync takes.
-    pub(crate) fn sync_takes(&mut self) -> Duration {
+    pub(crate) fn sync_latency(&mut self) -> Duration {
         let DiskConfig { sync, jitter, tail_ppm, tail, .. } = DiskConfig::default();
         let mut takes = sync.as_nanos() + self.chance.below(jitter.as_nanos());
         if self.chance.chance(tail_ppm) {
@@ -127,8 +127,8 @@ impl Disk {
 
     /// Records a step of the machine, if there is a trace.
     pub(super) fn note_step(&self, kind: Kind, operations: impl FnOnce() -> Vec<DiskOperation>) {
-        if let Some((node, seen)) = &self.log {
-            seen.step(*node, kind, operations());
+        if let Some((node, recording)) = &self.log {
+            recording.step(*node, kind, operations());
         }
     }
 
@@ -136,7 +136,7 @@ impl Disk {
         self.note_step(Kind::Run, || vec![operation()]);
     }
 
-    pub(crate) fn open(&mut self, what: Opened) -> u64 {
+    pub(crate) fn open(&mut self, what: OpenFile) -> u64 {
         self.next += 1;
         self.open.insert(self.next, what);
         self.next
@@ -146,39 +146,41 @@ impl Disk {
         self.open.remove(&id);
     }
 
-    pub(crate) fn opened(&self, id: u64) -> io::Result<&Opened> {
+    pub(crate) fn opened(&self, id: u64) -> io::Result<&OpenFile> {
         self.open.get(&id).ok_or_else(|| io::Error::other("the process of this file is dead"))
     }
 
     pub(crate) fn len(&self, id: u64) -> io::Result<u64> {
         match self.opened(id)? {
-            Opened::File(path) => self.contents.len(path).map_err(error),
-            Opened::Directory(_) => Ok(0),
-            Opened::Unnamed(bytes) => Ok(bytes.len() as u64),
+            OpenFile::File(path) => self.contents.len(path).map_err(error),
+            OpenFile::Directory(_) => Ok(0),
+            OpenFile::Unnamed(bytes) => Ok(bytes.len() as u64),
         }
     }
 
-    pub(crate) fn read(&self, id: u64, from: u64, most: usize) -> io::Result<Vec<u8>> {
+    pub(crate) fn read(&self, id: u64, from: u64, max_len: usize) -> io::Result<Vec<u8>> {
         match self.opened(id)? {
-            Opened::File(path) => Ok(self.contents.read(path, from, most).map_err(error)?.to_vec()),
-            Opened::Directory(path) => Err(is_directory(path)),
-            Opened::Unnamed(bytes) => {
+            OpenFile::File(path) => {
+                Ok(self.contents.read(path, from, max_len).map_err(error)?.to_vec())
+            }
+            OpenFile::Directory(path) => Err(is_directory(path)),
+            OpenFile::Unnamed(bytes) => {
                 let from = bytes.len().min(from as usize);
-                Ok(bytes[from..bytes.len().min(from.saturating_add(most))].to_vec())
+                Ok(bytes[from..bytes.len().min(from.saturating_add(max_len))].to_vec())
             }
         }
     }
 
     pub(crate) fn write(&mut self, id: u64, at: u64, data: &[u8]) -> io::Result<()> {
         match self.open.get_mut(&id) {
-            Some(Opened::Unnamed(bytes)) => {
+            Some(OpenFile::Unnamed(bytes)) => {
                 let end = at as usize + data.len();
                 bytes.resize(bytes.len().max(end), 0);
                 bytes[at as usize..end].copy_from_slice(data);
                 Ok(())
             }
             _ => {
-                let Opened::File(path) = self.opened(id)?.clone() else {
+                let OpenFile::File(path) = self.opened(id)?.clone() else {
                     return Err(io::Error::from(io::ErrorKind::IsADirectory));
                 };
                 self.note(|| DiskOperation::write(&path, at, data.len() as u64));
@@ -190,12 +192,12 @@ impl Disk {
 
     pub(crate) fn set_len(&mut self, id: u64, len: u64) -> io::Result<()> {
         match self.open.get_mut(&id) {
-            Some(Opened::Unnamed(bytes)) => {
+            Some(OpenFile::Unnamed(bytes)) => {
                 bytes.resize(len as usize, 0);
                 Ok(())
             }
             _ => match self.opened(id)?.clone() {
-                Opened::File(path) => self.contents.set_len(&path, len).map_err(error),
+                OpenFile::File(path) => self.contents.set_len(&path, len).map_err(error),
                 _ => Err(io::Error::from(io::ErrorKind::IsADirectory)),
             },
         }
@@ -203,27 +205,27 @@ impl Disk {
 
     pub(crate) fn sync(&mut self, id: u64) -> io::Result<()> {
         match self.opened(id)?.clone() {
-            Opened::File(path) => {
+            OpenFile::File(path) => {
                 self.note(|| DiskOperation::new(DiskAction::Sync, &path));
                 self.contents.sync(&path).map_err(error)
             }
-            Opened::Directory(path) => {
+            OpenFile::Directory(path) => {
                 self.note(|| DiskOperation::new(DiskAction::SyncDir, &path));
                 self.contents.sync_dir(&path).map_err(error)
             }
-            Opened::Unnamed(_) => Ok(()),
+            OpenFile::Unnamed(_) => Ok(()),
         }
     }
 
     pub(crate) fn rename(&mut self, from: &DiskPath, to: &DiskPath) -> io::Result<()> {
         self.note(|| DiskOperation::rename(from, to));
         if from != to {
-            self.lose_name(to)?;
+            self.unlink_open_handles(to)?;
         }
         self.contents.rename(from, to).map_err(error)?;
         for opened in self.open.values_mut() {
-            if matches!(opened, Opened::File(path) if path == from) {
-                *opened = Opened::File(to.clone());
+            if matches!(opened, OpenFile::File(path) if path == from) {
+                *opened = OpenFile::File(to.clone());
             }
         }
         Ok(())
@@ -231,20 +233,20 @@ impl Disk {
 
     pub(crate) fn remove(&mut self, file: &DiskPath) -> io::Result<()> {
         self.note(|| DiskOperation::new(DiskAction::Remove, file));
-        self.lose_name(file)?;
+        self.unlink_open_handles(file)?;
         self.contents.remove(file).map_err(error)
     }
 
     /// Keeps a file that is about to be unlinked usable through its open handles.
-    fn lose_name(&mut self, file: &DiskPath) -> io::Result<()> {
-        let is_it = |opened: &Opened| matches!(opened, Opened::File(path) if path == file);
+    fn unlink_open_handles(&mut self, file: &DiskPath) -> io::Result<()> {
+        let is_it = |opened: &OpenFile| matches!(opened, OpenFile::File(path) if path == file);
         if !self.open.values().any(is_it) {
             return Ok(());
         }
         let len = self.contents.len(file).map_err(error)?;
         let bytes = self.contents.read(file, 0, len as usize).map_err(error)?;
         for opened in self.open.values_mut().filter(|opened| is_it(opened)) {
-            *opened = Opened::Unnamed(bytes.to_vec());
+            *opened = OpenFile::Unnamed(bytes.to_vec());
         }
         Ok(())
     }

@@ -42,7 +42,7 @@ use quorate_engine::history::Model;
 use quorate_engine::{Nanos, NoiseSeed, Seed, WorldTime, fuzz, panics};
 
 pub use self::client::Client;
-use self::detect_real_io::Escapes;
+use self::detect_real_io::RealIoDetector;
 use self::disks::{Disks, lock};
 use self::faults::Machines;
 pub use quorate_engine::fuzz::FaultKind;
@@ -196,16 +196,16 @@ impl Simulation {
         if let Some(fault) = plan.faults.iter().find(|fault| !faults::can_strike(&fault.fault)) {
             panic!("madsim cannot do this: {fault}");
         }
-        let seen = client::Seen::new(self.model, options.trace);
+        let recording = client::SharedRecording::new(self.model, options.trace);
         let run = || {
-            let escapes = Escapes::begin();
+            let detector = RealIoDetector::begin();
             let runtime =
                 Runtime::with_seed_and_config(plan.noise_seed.0, madsim::Config::default());
             runtime.add_simulator::<Disks>();
             let clock = runtime.block_on(async { TimeHandle::current() });
             let ended =
-                panics::catch(|| runtime.block_on(self.run_plan(plan, &seen, options.trace)));
-            let noticed = escapes.end();
+                panics::catch(|| runtime.block_on(self.run_plan(plan, &recording, options.trace)));
+            let noticed = detector.end();
             let lived = nanos(clock.elapsed());
             // The program's destructors run here, and may panic too.
             let dropped = panics::catch(|| drop(runtime));
@@ -215,7 +215,7 @@ impl Simulation {
         // thread made before.
         let run = std::thread::scope(|scope| scope.spawn(run).join());
         let (ended, lived, noticed) = run.expect("panics are caught");
-        let (history, trace) = seen.take();
+        let (history, trace) = recording.take();
         let mut outcome = campaign::Outcome::default();
         (outcome.lived, outcome.trace) = (lived, trace);
         outcome.events = history.events().len() as u64;
@@ -233,7 +233,12 @@ impl Simulation {
 
     /// Starts the machines, applies the faults, and waits for the end of the run. Returns whether a
     /// server still runs.
-    async fn run_plan(&self, plan: &Plan, seen: &client::Seen, wants_trace: bool) -> bool {
+    async fn run_plan(
+        &self,
+        plan: &Plan,
+        recording: &client::SharedRecording,
+        wants_trace: bool,
+    ) -> bool {
         let handle = Handle::current();
         let disks = madsim::plugin::simulator::<Disks>();
         let mut ids: Vec<Machine> = Vec::new();
@@ -242,7 +247,7 @@ impl Simulation {
             let node = handle.create_node().name(format!("server {number}")).ip(address(number));
             let node = node.init(move || server(number)).build();
             let disk = disks.of(node.id());
-            let log = wants_trace.then(|| seen.clone());
+            let log = wants_trace.then(|| recording.clone());
             lock(&disk).begin(NoiseSeed(plan.noise_seed.0), number, log);
             ids.push(node.id());
         }
@@ -251,17 +256,17 @@ impl Simulation {
             let node = handle.create_node().name(format!("client {number}"));
             let node = node.ip(IpAddr::V4(Ipv4Addr::new(10, 1, high, low)));
             let (client, it) =
-                (self.client.clone(), Client::new(number, self.servers, seen.clone()));
+                (self.client.clone(), Client::new(number, self.servers, recording.clone()));
             node.init(move || client(it.clone())).build();
         }
         let mut machines = Machines::new(ids.clone());
         for (at, index, begins) in Machines::events(&plan.faults) {
             sleep(at.saturating_sub(TimeHandle::current().elapsed())).await;
             if begins {
-                seen.fault(&plan.faults[index]);
+                recording.fault(&plan.faults[index]);
                 machines.begin(index, plan.faults[index].fault.clone());
             } else {
-                seen.event(plan.faults[index].ends());
+                recording.event(plan.faults[index].ends());
                 machines.end(index);
             }
         }

@@ -16,12 +16,12 @@ impl FileId {
 
 /// The directories (besides the root) and files of a disk.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Names {
+pub(super) struct Namespace {
     pub(super) dirs: BTreeSet<DiskPath>,
     pub(super) files: BTreeMap<DiskPath, FileId>,
 }
 
-impl Names {
+impl Namespace {
     pub(super) fn has_dir(&self, dir: &DiskPath) -> bool {
         dir.parent().is_none() || self.dirs.contains(dir)
     }
@@ -38,7 +38,7 @@ impl Names {
     }
 
     /// The number of names that `others` adds, lacks, or gives to another file.
-    pub(super) fn differences(&self, others: &Names) -> u64 {
+    pub(super) fn differences(&self, others: &Namespace) -> u64 {
         let other = |(file, id): &(&DiskPath, &FileId)| others.files.get(*file) != Some(*id);
         let changed = self.files.iter().filter(other).count();
         let added = others.files.keys().filter(|file| !self.files.contains_key(*file)).count();
@@ -86,7 +86,7 @@ impl NameChange {
         }
     }
 
-    pub(super) fn apply(&self, names: &mut Names) {
+    pub(super) fn apply(&self, names: &mut Namespace) {
         match self {
             NameChange::CreateDir { dir } => {
                 names.dirs.insert(dir.clone());

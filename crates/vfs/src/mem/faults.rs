@@ -46,7 +46,7 @@ pub enum DiskFailure {
 
 /// The numbers of injected faults that took effect, by kind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Struck {
+pub struct FaultCounts {
     /// Operations that failed.
     pub operations: u64,
     /// Syncs that failed.
@@ -63,7 +63,7 @@ pub struct Struck {
 pub(super) struct Faults {
     armed: Vec<DiskFailure>,
     full: bool,
-    struck: Struck,
+    struck: FaultCounts,
 }
 
 impl Faults {
@@ -173,7 +173,7 @@ impl MemDisk {
     }
 
     /// The faults that have struck since the last call.
-    pub fn take_struck(&mut self) -> Struck {
+    pub fn take_struck(&mut self) -> FaultCounts {
         std::mem::take(&mut self.faults.get_mut().struck)
     }
 

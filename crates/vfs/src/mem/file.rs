@@ -208,8 +208,8 @@ impl MemFile {
                 }
                 self.data[byte] ^= mask;
             }
-            Ok(place) => {
-                let Some(slot) = self.dirty[place].before else { return false };
+            Ok(position) => {
+                let Some(slot) = self.dirty[position].before else { return false };
                 self.before[slot as usize * SECTOR + byte % SECTOR] ^= mask;
             }
         }
@@ -256,19 +256,19 @@ impl MemFile {
 
     fn mark_dirty(&mut self, first: usize, last: usize) {
         for sector in first..=last {
-            let place = match self.dirty.last() {
+            let position = match self.dirty.last() {
                 None => 0,
                 Some(newest) if newest.sector < sector as u64 => self.dirty.len(),
                 Some(newest) if newest.sector == sector as u64 => continue,
                 Some(_) => {
                     match self.dirty.binary_search_by_key(&(sector as u64), |dirty| dirty.sector) {
                         Ok(_) => continue,
-                        Err(place) => place,
+                        Err(position) => position,
                     }
                 }
             };
             let before = self.save(sector);
-            self.dirty.insert(place, DirtySector { sector: sector as u64, before });
+            self.dirty.insert(position, DirtySector { sector: sector as u64, before });
         }
     }
 

@@ -14,12 +14,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use self::directories::{FileId, NameChange, Names};
+use self::directories::{FileId, NameChange, Namespace};
 use self::faults::{Faults, io_error};
 pub use self::file::MemFile;
 use super::{Disk, DiskError, DiskPath, ReadDisk, SECTOR_BYTES};
 
-pub use self::faults::{DiskFailure, Struck};
+pub use self::faults::{DiskFailure, FaultCounts};
 
 /// An unsynced change that may be lost: one unit of [`MemDisk::power_loss`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,9 +54,9 @@ pub struct PowerLoss {
 #[derive(Debug, Clone, Default)]
 pub struct MemDisk {
     /// The names as programs see them.
-    cached: Names,
+    cached: Namespace,
     /// The names as they are after a loss of power that spares nothing.
-    durable: Names,
+    durable: Namespace,
     /// The changes that turn `durable` into `cached`, in order.
     unsynced: Vec<NameChange>,
     /// The files that `cached` or `durable` names.
@@ -174,7 +174,7 @@ impl MemDisk {
     fn drop_unnamed(&mut self) {
         let MemDisk { cached, durable, unsynced, files, .. } = self;
         files.retain(|id, _| {
-            let named = |names: &Names| names.files.values().any(|other| other == id);
+            let named = |names: &Namespace| names.files.values().any(|other| other == id);
             named(cached) || named(durable) || unsynced.iter().any(|change| change.names(*id))
         });
     }
@@ -205,10 +205,10 @@ impl MemDisk {
 
 /// A `keep` function that returns one bit after another, and wraps around.
 fn from_bits(bits: u64) -> impl FnMut(Unsynced) -> bool {
-    let mut asked = 0_u32;
+    let mut calls = 0_u32;
     move |_| {
-        asked += 1;
-        bits.rotate_right(asked - 1) & 1 == 1
+        calls += 1;
+        bits.rotate_right(calls - 1) & 1 == 1
     }
 }
 
@@ -237,11 +237,11 @@ impl ReadDisk for MemDisk {
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
         let held = self.file(file)?;
         let right = held.read(offset, len);
-        let elsewhere = |place: u64| {
+        let elsewhere = |random: u64| {
             // Read at least one byte away, at an offset that still leaves the full length if
             // possible.
-            let places = held.len().saturating_sub(right.len() as u64).max(1);
-            held.read((offset + 1 + place % places) % (places + 1), right.len())
+            let offsets = held.len().saturating_sub(right.len() as u64).max(1);
+            held.read((offset + 1 + random % offsets) % (offsets + 1), right.len())
         };
         Ok(self.faults.borrow_mut().misdirect(file, &right, elsewhere).unwrap_or(right))
     }

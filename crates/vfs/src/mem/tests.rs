@@ -11,7 +11,7 @@ fn path(name: &str) -> DiskPath {
 fn with_file(name: &str, content: &[u8]) -> MemDisk {
     let mut disk = MemDisk::new();
     disk.create(&path(name)).expect("a fresh disk");
-    disk.write(&path(name), 0, content).expect("room");
+    disk.write(&path(name), 0, content).expect("free space");
     disk.sync(&path(name)).expect("the file is there");
     disk.sync_dir(&DiskPath::root()).expect("the root is there");
     assert!(disk.is_clean());
@@ -35,7 +35,7 @@ fn a_loss_of_power_takes_or_spares_each_sector_that_was_not_synced() {
     for spared in 0..8_u32 {
         let mut disk = with_file("f", &old);
         // Parts of the first and last sector, all of the middle one.
-        disk.write(&path("f"), 500, &[2; 600]).expect("room");
+        disk.write(&path("f"), 500, &[2; 600]).expect("free space");
         assert_eq!(disk.dirty_bytes(&path("f")), 1536);
         let mut sector = 0;
         let loss = disk.power_loss(|unit| {
@@ -60,9 +60,9 @@ fn a_loss_of_power_takes_or_spares_each_sector_that_was_not_synced() {
 #[test]
 fn what_was_synced_survives_and_later_writes_go_back_to_it() {
     let mut disk = with_file("f", b"first");
-    disk.write(&path("f"), 0, b"second").expect("room");
+    disk.write(&path("f"), 0, b"second").expect("free space");
     disk.sync(&path("f")).expect("the file is there");
-    disk.write(&path("f"), 0, b"third!").expect("room");
+    disk.write(&path("f"), 0, b"third!").expect("free space");
     disk.power_loss(|_| false);
     assert_eq!(content(&disk, "f"), b"second");
 }
@@ -96,7 +96,7 @@ fn cutting_a_file_off_is_undone_with_its_content() {
 fn a_name_is_durable_only_with_its_directory() {
     let mut disk = MemDisk::new();
     disk.create(&path("f")).expect("a fresh disk");
-    disk.write(&path("f"), 0, b"abc").expect("room");
+    disk.write(&path("f"), 0, b"abc").expect("free space");
     disk.sync(&path("f")).expect("the file is there");
     assert!(!disk.is_clean());
     disk.power_loss(|_| false);
@@ -176,7 +176,7 @@ fn a_lost_directory_takes_its_files_along() {
 fn preallocated_space_costs_no_memory() {
     let mut disk = with_file("f", b"abc");
     disk.set_len(&path("f"), 1 << 40).expect("the file is there");
-    disk.write(&path("f"), 100, &[1; 1000]).expect("room");
+    disk.write(&path("f"), 100, &[1; 1000]).expect("free space");
     disk.sync(&path("f")).expect("the file is there");
     assert_eq!(disk.data_end(&path("f")), Ok(1100));
     assert!(disk.memory_bytes() < 8192, "{}", disk.memory_bytes());
@@ -213,7 +213,7 @@ proptest! {
         for step in steps {
             match step {
                 Step::Write { offset, byte, len } => {
-                    disk.write(&path("f"), offset, &vec![byte; len]).expect("room");
+                    disk.write(&path("f"), offset, &vec![byte; len]).expect("free space");
                     let end = offset as usize + len;
                     if seen.len() < end {
                         seen.resize(end, 0);

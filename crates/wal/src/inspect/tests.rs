@@ -29,7 +29,7 @@ fn written() -> MemDisk {
     disk
 }
 
-fn shown(disk: &MemDisk) -> Vec<Vec<Found>> {
+fn shown(disk: &MemDisk) -> Vec<Vec<SegmentItem>> {
     let mut chain = None;
     let (files, _) = segments(disk, &dir()).expect("a log");
     let show = |file: &Segment| {
@@ -40,10 +40,10 @@ fn shown(disk: &MemDisk) -> Vec<Vec<Found>> {
     files.iter().map(show).collect()
 }
 
-fn entries(shown: &[Vec<Found>]) -> Vec<u64> {
+fn entries(shown: &[Vec<SegmentItem>]) -> Vec<u64> {
     let all = shown.iter().flatten();
-    let index = |found: &Found| match &found.what {
-        What::Entry(entry) => Some(entry.index),
+    let index = |found: &SegmentItem| match &found.what {
+        ItemKind::Entry(entry) => Some(entry.index),
         _ => None,
     };
     all.filter_map(index).collect()
@@ -55,14 +55,17 @@ fn a_whole_log_is_shown_with_everything_that_was_appended() {
     assert_eq!(shown.len(), 2);
     assert_eq!(entries(&shown), [1, 2, 3, 4, 5, 6]);
     let [chain, metadata, start, seal, ..] = &shown[0][..] else { panic!("{shown:?}") };
-    assert_eq!((chain.offset, &chain.what), (0, &What::Chain(0)));
-    assert_eq!(metadata.what, What::Metadata(Bytes::from("me")));
-    assert_eq!(start.what, What::Snapshot(walpb::Snapshot::default()));
-    assert!(matches!(seal.what, What::Seal(Seal { zero_sectors: 0, .. })));
-    let snapshots = |found: &&Found| matches!(&found.what, What::Snapshot(it) if it.index == 3);
+    assert_eq!((chain.offset, &chain.what), (0, &ItemKind::Chain(0)));
+    assert_eq!(metadata.what, ItemKind::Metadata(Bytes::from("me")));
+    assert_eq!(start.what, ItemKind::Snapshot(walpb::Snapshot::default()));
+    assert!(matches!(seal.what, ItemKind::Seal(Seal { zero_sectors: 0, .. })));
+    let snapshots =
+        |found: &&SegmentItem| matches!(&found.what, ItemKind::Snapshot(it) if it.index == 3);
     assert_eq!(shown.iter().flatten().filter(snapshots).count(), 1);
     let last = &shown[1][shown[1].len() - 2..];
-    let [Found { what: What::Seal(seal), .. }, Found { what: What::End, .. }] = last else {
+    let [SegmentItem { what: ItemKind::Seal(seal), .. }, SegmentItem { what: ItemKind::End, .. }] =
+        last
+    else {
         panic!("{last:?}");
     };
     let statement = seal.statement;
@@ -86,12 +89,12 @@ fn any_flipped_bit_hides_one_batch_at_most_and_is_shown() {
         for at in 0..bytes.len() {
             let mut disk = whole.clone();
             let flipped = bytes[at] ^ 1 << (at % 8);
-            disk.write(&file.file, at as u64, &[flipped]).expect("room");
+            disk.write(&file.file, at as u64, &[flipped]).expect("free space");
             let shown = shown(&disk);
-            let bad = |found: &&Found| {
+            let bad = |found: &&SegmentItem| {
                 matches!(
                     found.what,
-                    What::Unreadable { .. } | What::SealOfDamaged(_) | What::FlippedBit
+                    ItemKind::Unreadable { .. } | ItemKind::SealOfDamaged(_) | ItemKind::FlippedBit
                 )
             };
             assert!(shown.iter().flatten().filter(bad).count() > 0, "byte {at} of {}", file.file);

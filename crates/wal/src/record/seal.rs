@@ -95,28 +95,28 @@ pub(crate) struct Seal {
 
 /// A byte position in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct LogPosition {
     /// The segment's sequence number.
     pub(crate) sequence: u64,
     /// The byte offset in the segment.
     pub(crate) offset: u64,
 }
 
-impl Place {
+impl LogPosition {
     const BYTES: usize = 16;
 
-    fn to_bytes(self) -> [u8; Place::BYTES] {
+    fn to_bytes(self) -> [u8; LogPosition::BYTES] {
         (u128::from(self.offset) << 64 | u128::from(self.sequence)).to_le_bytes()
     }
 }
 
 /// The seal's own checksum, over its position `at`, the chain's value and its data.
-fn own_check(at: Place, chain: u32, data: &[u8]) -> u32 {
+fn own_check(at: LogPosition, chain: u32, data: &[u8]) -> u32 {
     // One call for all three, since the fixed cost dominates for short data.
-    let mut checked = [0; Place::BYTES + 4 + SEALED_BYTES];
-    checked[..Place::BYTES].copy_from_slice(&at.to_bytes());
-    checked[Place::BYTES..][..4].copy_from_slice(&chain.to_le_bytes());
-    checked[Place::BYTES + 4..].copy_from_slice(data);
+    let mut checked = [0; LogPosition::BYTES + 4 + SEALED_BYTES];
+    checked[..LogPosition::BYTES].copy_from_slice(&at.to_bytes());
+    checked[LogPosition::BYTES..][..4].copy_from_slice(&chain.to_le_bytes());
+    checked[LogPosition::BYTES + 4..].copy_from_slice(data);
     crc32c::crc32c(&checked)
 }
 
@@ -124,7 +124,7 @@ fn own_check(at: Place, chain: u32, data: &[u8]) -> u32 {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Batch {
     /// The position of the first frame.
-    pub(crate) start: Place,
+    pub(crate) start: LogPosition,
     /// The length in bytes.
     pub(crate) len: u64,
     /// Covers the position and the raw bytes of the frames.
@@ -138,7 +138,7 @@ pub(crate) struct Batch {
 
 impl Batch {
     /// An empty batch.
-    pub(crate) fn beginning_at(start: Place) -> Batch {
+    pub(crate) fn beginning_at(start: LogPosition) -> Batch {
         Batch {
             start,
             len: 0,
@@ -148,7 +148,7 @@ impl Batch {
         }
     }
 
-    pub(crate) fn of(start: Place, frames: &[u8]) -> Batch {
+    pub(crate) fn of(start: LogPosition, frames: &[u8]) -> Batch {
         let mut batch = Batch::beginning_at(start);
         batch.extend(frames);
         batch
@@ -159,15 +159,15 @@ impl Batch {
         self.checksum = crc32c::crc32c_append(self.checksum, frames);
         let mut rest = frames;
         while !rest.is_empty() {
-            let room = SECTOR_BYTES - (self.start.offset + self.len) % SECTOR_BYTES;
-            let (part, behind) = rest.split_at(rest.len().min(room as usize));
+            let sector_left = SECTOR_BYTES - (self.start.offset + self.len) % SECTOR_BYTES;
+            let (part, after) = rest.split_at(rest.len().min(sector_left as usize));
             self.ends_in_zeros = self.ends_in_zeros && part.iter().all(|byte| *byte == 0);
-            if part.len() as u64 == room {
+            if part.len() as u64 == sector_left {
                 self.zero_sectors += u32::from(self.ends_in_zeros);
                 self.ends_in_zeros = true;
             }
             self.len += part.len() as u64;
-            rest = behind;
+            rest = after;
         }
     }
 }
@@ -175,7 +175,7 @@ impl Batch {
 /// Appends the seal of `batch`. `chain` is the chain's value after the batch's records.
 pub(crate) fn put(buffer: &mut BytesMut, chain: u32, batch: Batch, statement: &Statement) {
     let batch_len = u32::try_from(batch.len).expect("a batch is far below 4 GiB");
-    let at = Place { offset: batch.start.offset + batch.len, ..batch.start };
+    let at = LogPosition { offset: batch.start.offset + batch.len, ..batch.start };
     let mut data = [0; DATA_BYTES];
     let (sealed, check) = data.split_at_mut(SEALED_BYTES);
     let (of_batch, of_log) = sealed.split_at_mut(STATEMENT_AT);
@@ -188,7 +188,7 @@ pub(crate) fn put(buffer: &mut BytesMut, chain: u32, batch: Batch, statement: &S
 }
 
 /// Decodes the checksum record at `at` as a seal; `None` if it is not a valid one.
-pub(crate) fn read(record: &Record, bytes: &[u8], at: Place) -> Option<Seal> {
+pub(crate) fn read(record: &Record, bytes: &[u8], at: LogPosition) -> Option<Seal> {
     let data: &[u8; DATA_BYTES] = bytes[record.data.clone()?].try_into().ok()?;
     let (sealed, check) = data.split_at(SEALED_BYTES);
     if check != own_check(at, record.crc, sealed).to_le_bytes() {
@@ -207,7 +207,7 @@ pub(crate) fn read(record: &Record, bytes: &[u8], at: Place) -> Option<Seal> {
 
 /// A seal with its frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Framed {
+pub(crate) struct FramedSeal {
     pub(crate) seal: Seal,
     /// The chain's value at the seal.
     pub(crate) chain: u32,
@@ -216,7 +216,7 @@ pub(crate) struct Framed {
 }
 
 /// Parses a valid seal from the start of `bytes`, which lie at position `at`.
-fn framed(bytes: &[u8], at: Place) -> Option<Framed> {
+fn framed(bytes: &[u8], at: LogPosition) -> Option<FramedSeal> {
     let field = u64::from_le_bytes(*bytes.first_chunk()?);
     let record_len = record_len(field).filter(|len| *len <= MAX_RECORD_BYTES)?;
     let len = frame_len(record_len);
@@ -226,7 +226,7 @@ fn framed(bytes: &[u8], at: Place) -> Option<Framed> {
         return None;
     }
     let (seal, chain) = (read(&record, body, at)?, record.crc);
-    Some(Framed { seal, chain, len })
+    Some(FramedSeal { seal, chain, len })
 }
 
 /// A flipped bit: its byte, and that byte's original value.
@@ -238,12 +238,12 @@ pub(crate) struct Flip {
 }
 
 /// Parses a seal with one flipped bit from the start of `bytes`, which lie at position `at`.
-pub(crate) fn mend(bytes: &[u8], at: Place) -> Option<(Framed, Flip)> {
+pub(crate) fn correct_bit_flip(bytes: &[u8], at: LogPosition) -> Option<(FramedSeal, Flip)> {
     let mut frame = bytes[..bytes.len().min(MAX_FRAME_BYTES)].to_vec();
     (0..frame.len() * 8).find_map(|bit| {
         let (byte, mask) = (bit / 8, 1 << (bit % 8));
         frame[byte] ^= mask;
-        let is_all = |framed: &Framed| byte < framed.len && is_padded(&frame[..framed.len]);
+        let is_all = |framed: &FramedSeal| byte < framed.len && is_padded(&frame[..framed.len]);
         let framed = framed(&frame, at).filter(is_all);
         let was = frame[byte];
         frame[byte] ^= mask;
@@ -259,7 +259,7 @@ fn is_padded(frame: &[u8]) -> bool {
 
 /// A seal that [`find`] has located.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Found {
+pub(crate) struct LocatedSeal {
     pub(crate) seal: Seal,
     /// Where its batch begins in the segment, in bytes.
     pub(crate) start: u64,
@@ -275,15 +275,15 @@ pub(crate) struct Found {
 }
 
 /// The first valid seal at or after `from` in a segment's `bytes`.
-pub(crate) fn find(bytes: &[u8], sequence: u64, from: u64) -> Option<Found> {
+pub(crate) fn find(bytes: &[u8], sequence: u64, from: u64) -> Option<LocatedSeal> {
     let from = (from as usize).next_multiple_of(LENGTH_BYTES);
     (from..bytes.len()).step_by(LENGTH_BYTES).find_map(|at| {
-        let Framed { seal, chain, len } =
-            framed(&bytes[at..], Place { sequence, offset: at as u64 })?;
+        let FramedSeal { seal, chain, len } =
+            framed(&bytes[at..], LogPosition { sequence, offset: at as u64 })?;
         let start = at.checked_sub(seal.batch_len as usize)?;
-        let place = Place { sequence, offset: start as u64 };
-        let batch = Batch::of(place, &bytes[start..at]);
-        Some(Found {
+        let position = LogPosition { sequence, offset: start as u64 };
+        let batch = Batch::of(position, &bytes[start..at]);
+        Some(LocatedSeal {
             seal,
             start: start as u64,
             at: at as u64,

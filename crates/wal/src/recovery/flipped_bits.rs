@@ -12,14 +12,14 @@ use bytes::Bytes;
 use crate::bit_flip;
 use crate::disk::{DiskPath, DiskView, ReadDisk};
 use crate::error::{Damage, WalError};
-use crate::record::seal::{self, Batch, Place};
-use crate::recovery::read_segments::{self, Survey};
+use crate::record::seal::{self, Batch, LogPosition};
+use crate::recovery::read_segments::{self, LogReader};
 use crate::recovery::{Contents, FlippedBit};
 use crate::segment::SegmentName;
 use crate::writer::Wal;
 
 /// An upper bound for a header that we write, with its seal.
-const LONGEST_HEADER_BYTES: u64 = 8 << 10;
+const MAX_HEADER_BYTES: u64 = 8 << 10;
 
 impl Wal {
     /// Reads a log as [`read`](Wal::read) does, and corrects a damaged batch if it differs from
@@ -46,9 +46,9 @@ impl Wal {
 /// Reads a log whose first header is damaged in a single bit. `None` if it is damaged in more.
 pub(super) fn read_past_header(disk: &dyn ReadDisk, dir: &DiskPath) -> Option<Contents> {
     let first = read_segments::names(disk, dir).ok()?.first()?.path(dir);
-    let bit = flipped_in_batch(&first, 0..LONGEST_HEADER_BYTES, disk)?;
+    let bit = flipped_in_batch(&first, 0..MAX_HEADER_BYTES, disk)?;
     let seen = Corrected { disk, flipped: std::slice::from_ref(&bit) };
-    let mut contents = Survey::of(&seen, dir).ok()?.finish().ok()?;
+    let mut contents = LogReader::of(&seen, dir).ok()?.finish().ok()?;
     contents.flipped.insert(0, bit);
     Some(contents)
 }
@@ -72,7 +72,7 @@ fn flipped_in_batch(
         return None;
     }
     let batch = &bytes[found.start as usize..found.at as usize];
-    let read = Batch::of(Place { sequence, offset: found.start }, batch);
+    let read = Batch::of(LogPosition { sequence, offset: found.start }, batch);
     let (byte, mask) = bit_flip::find(batch.len(), read.checksum ^ found.seal.checksum)?;
     Some(FlippedBit { segment, offset: found.start + byte as u64, was: batch[byte] ^ mask })
 }

@@ -8,17 +8,17 @@ use quorate_proto::walpb;
 use crate::disk::{DiskError, DiskPath, ReadDisk};
 use crate::error::{Corruption, Damage, WalError, corrupt};
 use crate::reader::Reader;
-use crate::record::seal::{Batch, Found, Statement};
+use crate::record::seal::{Batch, LocatedSeal, Statement};
 use crate::recovery::{Contents, FlippedBit, TornTail};
-use crate::recovery_table::{self, Decision, Evidence, Place, Rest, Row, Tear, Witness};
-use crate::replay::{Misfit, Replay};
+use crate::recovery_table::{self, Decision, Evidence, Region, Rest, Row, Tear, Witness};
+use crate::replay::{RecordError, Replay};
 use crate::scan::{HEADER, Item, Resume, Scan};
 use crate::segment::SegmentName;
 use crate::writer::Wal;
 
 /// Where a segment's frames end.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Ending {
+pub(super) struct SegmentEnd {
     pub(super) at: u64,
     /// The chain's value there.
     pub(super) chain: Option<u32>,
@@ -29,7 +29,7 @@ pub(super) struct Ending {
 }
 
 /// A log that is being read.
-pub(super) struct Survey<'a> {
+pub(super) struct LogReader<'a> {
     disk: &'a dyn ReadDisk,
     dir: DiskPath,
     segments: Vec<SegmentName>,
@@ -45,8 +45,8 @@ pub(super) struct Survey<'a> {
 }
 
 /// Where the log ends, and what lies after its end.
-struct LogEnd {
-    ending: Ending,
+struct LogTail {
+    ending: SegmentEnd,
     torn: Option<TornTail>,
     half_created: Option<DiskPath>,
 }
@@ -54,7 +54,7 @@ struct LogEnd {
 /// Where frames end, and what was found there.
 struct Stop<'a> {
     /// The index in `segments`.
-    place: usize,
+    segment_index: usize,
     file: &'a DiskPath,
     scan: &'a Scan<'a>,
     bad: Option<Corruption>,
@@ -66,8 +66,8 @@ struct Stop<'a> {
 #[derive(Debug, Clone, Copy)]
 struct NextSeal {
     /// The index in `segments` of the seal's segment.
-    place: usize,
-    found: Found,
+    segment_index: usize,
+    found: LocatedSeal,
     /// Whether the seal's batch begins after the stop, or at the stop if only the chain to it is
     /// broken.
     is_later: bool,
@@ -79,8 +79,8 @@ impl NextSeal {
     }
 }
 
-impl<'a> Survey<'a> {
-    pub(super) fn of(disk: &'a dyn ReadDisk, dir: &DiskPath) -> Result<Survey<'a>, WalError> {
+impl<'a> LogReader<'a> {
+    pub(super) fn of(disk: &'a dyn ReadDisk, dir: &DiskPath) -> Result<LogReader<'a>, WalError> {
         let mut segments = names(disk, dir)?;
         let begins = begins_at(disk, dir, &segments)?;
         let replaced = segments.drain(..begins).collect();
@@ -91,7 +91,7 @@ impl<'a> Survey<'a> {
             }
         }
         let replay = Replay::beginning_at(segments[0].first_index);
-        Ok(Survey {
+        Ok(LogReader {
             disk,
             dir: dir.clone(),
             segments,
@@ -105,7 +105,7 @@ impl<'a> Survey<'a> {
     }
 
     pub(super) fn finish(mut self) -> Result<Contents, WalError> {
-        let LogEnd { ending, torn, half_created } = self.walk()?;
+        let LogTail { ending, torn, half_created } = self.walk()?;
         let file = self.file(self.segments.len() - 1);
         // Checked only at the end: after segments were released, a snapshot record may be the first
         // to reveal which entries the log held.
@@ -126,14 +126,14 @@ impl<'a> Survey<'a> {
         };
         let first = self.before.as_mut().unwrap_or(&mut self.replay);
         first.finish();
-        let mut noted = first.snapshots.clone();
+        let mut recorded = first.snapshots.clone();
         if self.before.is_some() {
             // Segment 0 always begins with the empty snapshot, even if its header is lost.
-            if self.segments[0].sequence == 0 && noted.is_empty() {
-                noted.push(walpb::Snapshot::default());
+            if self.segments[0].sequence == 0 && recorded.is_empty() {
+                recorded.push(walpb::Snapshot::default());
             }
-            noted.append(&mut self.between);
-            noted.extend(self.replay.snapshots.iter().cloned());
+            recorded.append(&mut self.between);
+            recorded.extend(self.replay.snapshots.iter().cloned());
         }
         Ok(Contents {
             dir: self.dir,
@@ -143,7 +143,7 @@ impl<'a> Survey<'a> {
             before: self.before,
             damage: self.damage,
             flipped: self.flipped,
-            noted,
+            recorded,
             metadata,
             end: ending,
             torn,
@@ -152,12 +152,12 @@ impl<'a> Survey<'a> {
     }
 
     /// Replays the segments in order. Wherever frames end, the recovery table decides how to go on.
-    fn walk(&mut self) -> Result<LogEnd, WalError> {
-        let (mut place, mut resume) = (0, None);
-        let mut previous: Option<Ending> = None;
+    fn walk(&mut self) -> Result<LogTail, WalError> {
+        let (mut segment_index, mut resume) = (0, None);
+        let mut previous: Option<SegmentEnd> = None;
         loop {
-            let file = self.file(place);
-            let name = self.segments[place];
+            let file = self.file(segment_index);
+            let name = self.segments[segment_index];
             let chain = previous.and_then(|ending| ending.chain);
             let mut scan = Scan::open(self.disk, &file, name, chain)?;
             if let Some(resume) = resume.take() {
@@ -167,23 +167,24 @@ impl<'a> Survey<'a> {
             let flipped = std::mem::take(&mut scan.flipped).into_iter();
             let in_file = |(offset, was)| FlippedBit { segment: file.clone(), offset, was };
             self.flipped.extend(flipped.map(in_file));
-            let ending = Ending {
+            let ending = SegmentEnd {
                 at: scan.at,
                 chain: scan.chain,
                 unsealed: scan.batch,
                 sealed: scan.sealed,
             };
-            let (stop, row) = self.judge(place, &file, &scan, bad)?;
+            let (stop, row) = self.judge(segment_index, &file, &scan, bad)?;
             let end = match row.decision {
                 Decision::NextSegment => {
-                    self.count_held(&file)?;
-                    (place, previous) = (place + 1, Some(ending));
+                    self.apply_buffered(&file)?;
+                    (segment_index, previous) = (segment_index + 1, Some(ending));
                     continue;
                 }
                 Decision::Damaged => {
                     let next = stop.seal.expect("this decision needs a seal");
-                    self.pass_damage(&stop, &next, previous)?;
-                    (place, previous, resume) = (next.place, None, Some(next.resume()));
+                    self.record_damage(&stop, &next, previous)?;
+                    (segment_index, previous, resume) =
+                        (next.segment_index, None, Some(next.resume()));
                     continue;
                 }
                 Decision::Refuse => {
@@ -195,20 +196,20 @@ impl<'a> Survey<'a> {
                         because,
                     });
                 }
-                Decision::End => LogEnd { ending, torn: None, half_created: None },
+                Decision::End => LogTail { ending, torn: None, half_created: None },
                 Decision::CutOff => {
                     let bytes = scan.reader.end_of_data(scan.at)? - scan.at;
                     let torn = TornTail { segment: file.clone(), offset: scan.at, bytes };
-                    LogEnd { ending, torn: Some(torn), half_created: None }
+                    LogTail { ending, torn: Some(torn), half_created: None }
                 }
-                Decision::TakeSegmentAway => {
+                Decision::RemoveSegment => {
                     self.segments.pop();
-                    self.replay.drop_held();
+                    self.replay.drop_buffered();
                     let ending = previous.expect("the segment before was read to its end");
-                    LogEnd { ending, torn: None, half_created: Some(file.clone()) }
+                    LogTail { ending, torn: None, half_created: Some(file.clone()) }
                 }
             };
-            self.count_held(&file)?;
+            self.apply_buffered(&file)?;
             return Ok(end);
         }
     }
@@ -221,9 +222,9 @@ impl<'a> Survey<'a> {
     ) -> Result<Option<Corruption>, WalError> {
         loop {
             match scan.next()? {
-                Item::Record { at, kind, data } => self.replay.hold(at, kind, scan.data(data)),
+                Item::Record { at, kind, data } => self.replay.buffer(at, kind, scan.data(data)),
                 Item::Seal(seal) => {
-                    let misfit = |(at, found): Misfit| corrupt(file, at, found);
+                    let misfit = |(at, found): RecordError| corrupt(file, at, found);
                     self.replay.seal(&seal.statement).map_err(misfit)?;
                 }
                 Item::Stop(bad) => return Ok(bad),
@@ -231,38 +232,38 @@ impl<'a> Survey<'a> {
         }
     }
 
-    fn count_held(&mut self, file: &DiskPath) -> Result<(), WalError> {
-        self.replay.count_held().map_err(|(at, found)| corrupt(file, at, found))
+    fn apply_buffered(&mut self, file: &DiskPath) -> Result<(), WalError> {
+        self.replay.apply_buffered().map_err(|(at, found)| corrupt(file, at, found))
     }
 
     /// Gathers the evidence where frames end, and looks up the decision.
     fn judge<'s>(
         &self,
-        place: usize,
+        segment_index: usize,
         file: &'s DiskPath,
         scan: &'s Scan<'s>,
         bad: Option<Corruption>,
     ) -> Result<(Stop<'s>, &'static Row), WalError> {
         let rest = scan.reader.rest(scan.at, bad.as_ref())?;
-        let in_segment = match (scan.header < HEADER.len(), place) {
-            (true, 0) => Place::FirstHeader,
-            (true, _) => Place::Header,
-            (false, _) => Place::Batches,
+        let region = match (scan.header < HEADER.len(), segment_index) {
+            (true, 0) => Region::FirstHeader,
+            (true, _) => Region::Header,
+            (false, _) => Region::Batches,
         };
-        let followed = place + 1 < self.segments.len();
+        let followed = segment_index + 1 < self.segments.len();
         // A segment that ends in zeros needs no search.
-        let seal = match (in_segment, rest) {
-            (Place::Batches, Rest::Zeros) => None,
-            _ => self.find_seal(place, scan)?,
+        let seal = match (region, rest) {
+            (Region::Batches, Rest::Zeros) => None,
+            _ => self.find_seal(segment_index, scan)?,
         };
         let witness = match &seal {
-            None if self.was_continued_by_etcd(place, scan)? => Witness::Unsealed,
+            None if self.was_continued_by_etcd(segment_index, scan)? => Witness::Unsealed,
             None => Witness::None,
             Some(next) if next.is_later => Witness::Later,
             Some(next) => match scan.reader.find_seal(next.found.end)? {
                 Some(_) => Witness::Later,
                 None if next.found.lacks_sectors => Witness::Own,
-                None => Witness::OwnOfWhole,
+                None => Witness::OwnComplete,
             },
         };
         let tear = match followed || rest == Rest::Zeros {
@@ -273,44 +274,51 @@ impl<'a> Survey<'a> {
                 scan.reader.tear(scan.at, scan.chain, bad.as_ref(), limit)?
             }
         };
-        let row =
-            recovery_table::judge(&Evidence { place: in_segment, followed, rest, witness, tear });
-        Ok((Stop { place, file, scan, bad, rest, seal }, row))
+        let row = recovery_table::judge(&Evidence { region, followed, rest, witness, tear });
+        Ok((Stop { segment_index, file, scan, bad, rest, seal }, row))
     }
 
     /// Whether etcd wrote more records after the offset where a scan stopped. A batch that reaches
     /// back to its segment's header without a seal is etcd's: we seal headers.
-    fn was_continued_by_etcd(&self, place: usize, scan: &Scan<'_>) -> Result<bool, DiskError> {
+    fn was_continued_by_etcd(
+        &self,
+        segment_index: usize,
+        scan: &Scan<'_>,
+    ) -> Result<bool, DiskError> {
         if scan.header < HEADER.len() || scan.batch.start.offset > 0 {
             return Ok(false);
         }
-        let file = self.file(place);
-        Reader::open(self.disk, &file, self.segments[place])?.has_later_save(scan.at)
+        let file = self.file(segment_index);
+        Reader::open(self.disk, &file, self.segments[segment_index])?.has_later_save(scan.at)
     }
 
     /// The first seal from where a scan stopped, in this segment or a later one.
-    fn find_seal(&self, place: usize, scan: &Scan<'_>) -> Result<Option<NextSeal>, WalError> {
+    fn find_seal(
+        &self,
+        segment_index: usize,
+        scan: &Scan<'_>,
+    ) -> Result<Option<NextSeal>, WalError> {
         if let Some(found) = scan.reader.find_seal(scan.at)? {
             let broken_chain = found.is_intact && scan.chain.is_some();
             let is_later = found.start > scan.at || (found.start == scan.at && broken_chain);
-            return Ok(Some(NextSeal { place, found, is_later }));
+            return Ok(Some(NextSeal { segment_index, found, is_later }));
         }
-        for later in place + 1..self.segments.len() {
+        for later in segment_index + 1..self.segments.len() {
             let file = self.file(later);
             let reader = Reader::open(self.disk, &file, self.segments[later])?;
             if let Some(found) = reader.find_seal(0)? {
-                return Ok(Some(NextSeal { place: later, found, is_later: true }));
+                return Ok(Some(NextSeal { segment_index: later, found, is_later: true }));
             }
         }
         Ok(None)
     }
 
     /// Records the damage between `stop` and the offset where reading resumes.
-    fn pass_damage(
+    fn record_damage(
         &mut self,
         stop: &Stop<'_>,
         next: &NextSeal,
-        previous: Option<Ending>,
+        previous: Option<SegmentEnd>,
     ) -> Result<(), WalError> {
         let statement = next.found.seal.statement;
         let (known, said) = (self.replay.hard_state.term, statement.hard_state.term);
@@ -318,14 +326,16 @@ impl<'a> Survey<'a> {
             let found = Corruption::TermGoesBack { known, found: said };
             return Err(corrupt(stop.file, stop.scan.at, found));
         }
-        self.replay.drop_held();
+        self.replay.drop_buffered();
         let resumed = next.resume().at;
         let first = self.replay.last_known() + 1;
         let lost = (first <= statement.last_index).then_some((first, statement.last_index));
-        match previous.filter(|_| stop.scan.at == 0 && next.place == stop.place && resumed == 0) {
+        match previous.filter(|_| {
+            stop.scan.at == 0 && next.segment_index == stop.segment_index && resumed == 0
+        }) {
             // This segment is intact; the previous one has lost its end.
             Some(ending) => {
-                let segment = self.file(stop.place - 1);
+                let segment = self.file(stop.segment_index - 1);
                 let end = self.disk.len(&segment)?.max(ending.at);
                 self.damage.push(Damage {
                     segment,
@@ -340,15 +350,19 @@ impl<'a> Survey<'a> {
                 self.damage.push(Damage {
                     segment: stop.file.clone(),
                     start: stop.scan.batch.start.offset,
-                    end: if next.place == stop.place { resumed } else { stop.scan.reader.len() },
+                    end: if next.segment_index == stop.segment_index {
+                        resumed
+                    } else {
+                        stop.scan.reader.len()
+                    },
                     found_at: stop.scan.at,
                     found: stop.finding(),
                     lost,
                 });
-                self.note_unread(stop.place + 1, next.place, resumed, lost)?;
+                self.note_unread(stop.segment_index + 1, next.segment_index, resumed, lost)?;
             }
         }
-        self.enter(&statement);
+        self.restart_replay(&statement);
         Ok(())
     }
 
@@ -360,9 +374,9 @@ impl<'a> Survey<'a> {
         resumed: u64,
         lost: Option<(u64, u64)>,
     ) -> Result<(), WalError> {
-        for place in from..=next {
-            let segment = self.file(place);
-            let end = if place == next { resumed } else { self.disk.len(&segment)? };
+        for segment_index in from..=next {
+            let segment = self.file(segment_index);
+            let end = if segment_index == next { resumed } else { self.disk.len(&segment)? };
             if end > 0 {
                 let found = Corruption::NoSeal;
                 self.damage.push(Damage { segment, start: 0, end, found_at: 0, found, lost });
@@ -372,25 +386,25 @@ impl<'a> Survey<'a> {
     }
 
     /// Starts a new replay after damage.
-    fn enter(&mut self, statement: &Statement) {
+    fn restart_replay(&mut self, statement: &Statement) {
         let metadata = self.replay.metadata.clone();
-        let behind = Replay::behind_damage(metadata, statement);
-        let so_far = std::mem::replace(&mut self.replay, behind);
+        let after = Replay::after_damage(metadata, statement);
+        let so_far = std::mem::replace(&mut self.replay, after);
         match self.before {
             None => self.before = Some(so_far),
             Some(_) => self.between.extend(so_far.snapshots),
         }
     }
 
-    fn file(&self, place: usize) -> DiskPath {
-        self.segments[place].path(&self.dir)
+    fn file(&self, segment_index: usize) -> DiskPath {
+        self.segments[segment_index].path(&self.dir)
     }
 }
 
 impl Stop<'_> {
     /// The corruption to report.
     fn finding(&self) -> Corruption {
-        let here = self.seal.filter(|seal| seal.place == self.place);
+        let here = self.seal.filter(|seal| seal.segment_index == self.segment_index);
         match (&self.bad, here) {
             (Some(found), _) => found.clone(),
             (None, _) if self.scan.header < HEADER.len() => Corruption::NoHeader,
@@ -419,7 +433,7 @@ fn begins_at(
     dir: &DiskPath,
     segments: &[SegmentName],
 ) -> Result<usize, WalError> {
-    for (place, name) in segments.iter().enumerate().skip(1).rev() {
+    for (segment_index, name) in segments.iter().enumerate().skip(1).rev() {
         let file = name.path(dir);
         let mut scan = Scan::open(disk, &file, *name, None)?;
         let seal = loop {
@@ -432,7 +446,7 @@ fn begins_at(
             }
         };
         if seal.is_some_and(|statement| statement.begins_log) {
-            return Ok(place);
+            return Ok(segment_index);
         }
     }
     Ok(0)

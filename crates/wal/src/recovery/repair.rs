@@ -8,16 +8,16 @@ use quorate_proto::raftpb::Entry;
 use quorate_proto::walpb;
 
 use crate::disk::{Disk, DiskError, DiskOp, DiskPath};
-use crate::entry_range::Extent;
+use crate::entry_range::EntryRange;
 use crate::error::WalError;
 use crate::record::seal::{Batch, Statement};
-use crate::recovery::read_segments::Ending;
-use crate::recovery::{Contents, Kept, Recovered, Remainder, Side, SnapshotId, TornTail};
+use crate::recovery::read_segments::SegmentEnd;
+use crate::recovery::{Contents, Recovered, Remainder, Side, SnapshotId, TornTail, UsablePart};
 use crate::segment::{self, SegmentName};
 use crate::writer::{Wal, WalOptions};
 
 /// The payload bytes that are copied in one batch.
-const COPIED_BYTES: usize = 4 << 20;
+const COPY_BATCH_BYTES: usize = 4 << 20;
 /// How often the last batch is read before the disk counts as failing.
 const MAX_READS: u32 = 3;
 
@@ -29,11 +29,11 @@ impl Contents {
         snapshot: walpb::Snapshot,
         options: WalOptions,
     ) -> Result<Recovered, WalError> {
-        let Kept { hard_state, doubtful_up_to, .. } = self.kept(id(&snapshot));
+        let UsablePart { hard_state, doubtful_up_to, .. } = self.usable_part(id(&snapshot));
         let Contents { dir, mut segments, replaced, replay, metadata, end, torn, flipped, .. } =
             self;
-        let (mut entries, extent) = (replay.entries, replay.extent);
-        entries.drain(..(snapshot.index - extent.floor()) as usize);
+        let (mut entries, range) = (replay.entries, replay.range);
+        entries.drain(..(snapshot.index - range.floor()) as usize);
         let segment = segments.pop().expect("a log has a segment");
         let file = segment.path(&dir);
         let mut wal = Wal {
@@ -45,7 +45,7 @@ impl Contents {
             file: file.clone(),
             end: end.at,
             chain: end.chain.expect("a log with metadata has a chain"),
-            extent,
+            range,
             hard_state,
             doubtful_up_to,
             opened_in: 0,
@@ -103,10 +103,10 @@ impl Contents {
         snapshot: walpb::Snapshot,
         options: WalOptions,
     ) -> Result<Recovered, WalError> {
-        let Kept { count, hard_state, doubtful_up_to, .. } = self.kept(id(&snapshot));
+        let UsablePart { count, hard_state, doubtful_up_to, .. } = self.usable_part(id(&snapshot));
         let (side, count) = count.expect("a damaged log has two sides");
         let entries = match side {
-            Side::Behind => &mut self.replay.entries,
+            Side::After => &mut self.replay.entries,
             Side::Before => &mut self.before.as_mut().expect("it is damaged").entries,
         };
         let entries = entries.split_off(entries.len() - count);
@@ -143,7 +143,7 @@ impl Contents {
             file_len: 0,
             end: 0,
             chain: 0,
-            extent: Extent::beginning_at(snapshot.index),
+            range: EntryRange::beginning_at(snapshot.index),
             hard_state,
             doubtful_up_to,
             opened_in: 0,
@@ -179,7 +179,11 @@ impl Contents {
 /// Writes the last batch again, with the same bytes. If its sync has failed, the page cache may
 /// show it as written, and no sync would ever bring it to the medium. Each earlier batch was
 /// durable before the next one was written.
-fn rewrite_last_batch(disk: &mut dyn Disk, file: &DiskPath, end: &Ending) -> Result<(), DiskError> {
+fn rewrite_last_batch(
+    disk: &mut dyn Disk,
+    file: &DiskPath,
+    end: &SegmentEnd,
+) -> Result<(), DiskError> {
     let last = if end.unsealed.len > 0 { Some(end.unsealed) } else { end.sealed };
     let Some(Batch { start, len, checksum, .. }) = last else { return Ok(()) };
     for _ in 0..MAX_READS {
@@ -202,7 +206,7 @@ fn copy(
     entries: &[Entry],
     options: WalOptions,
 ) -> Result<(), WalError> {
-    let _ = wal.extent.snapshot(snapshot.index, snapshot.term);
+    let _ = wal.range.snapshot(snapshot.index, snapshot.term);
     let statement = Statement { begins_log: true, ..wal.statement() };
     let header =
         segment::header(wal.segment, &mut wal.chain, &wal.metadata, Some(snapshot), &statement);
@@ -216,11 +220,11 @@ fn copy(
         let mut bytes = 0;
         let is_within = |entry: &&Entry| {
             bytes += entry.data.as_ref().map_or(0, |data| data.len());
-            bytes <= COPIED_BYTES
+            bytes <= COPY_BATCH_BYTES
         };
         let count = rest.iter().take_while(is_within).count().max(1);
-        let (piece, others) = rest.split_at(count);
-        wal.append(None, piece);
+        let (batch, others) = rest.split_at(count);
+        wal.append(None, batch);
         DiskOp::execute_all(&wal.take_ops(), disk)?;
         rest = others;
     }

@@ -2,18 +2,18 @@
 
 use super::*;
 
-const PLACES: [Place; 3] = [Place::FirstHeader, Place::Header, Place::Batches];
+const REGIONS: [Region; 3] = [Region::FirstHeader, Region::Header, Region::Batches];
 const WITNESSES: [Witness; 5] =
-    [Witness::None, Witness::Own, Witness::OwnOfWhole, Witness::Later, Witness::Unsealed];
+    [Witness::None, Witness::Own, Witness::OwnComplete, Witness::Later, Witness::Unsealed];
 
 fn everything() -> Vec<Evidence> {
     let mut all = Vec::new();
-    for place in PLACES {
+    for region in REGIONS {
         for followed in [false, true] {
             for rest in [Rest::Zeros, Rest::Data] {
                 for witness in WITNESSES {
                     for tear in [Tear::Explains, Tear::RuledOut] {
-                        all.push(Evidence { place, followed, rest, witness, tear });
+                        all.push(Evidence { region, followed, rest, witness, tear });
                     }
                 }
             }
@@ -30,9 +30,9 @@ fn was_durable(evidence: &Evidence) -> bool {
 
 /// Whether these bytes may have been durable.
 fn may_have_been_durable(evidence: &Evidence) -> bool {
-    let no_loss = evidence.tear == Tear::RuledOut || evidence.witness == Witness::OwnOfWhole;
+    let no_loss = evidence.tear == Tear::RuledOut || evidence.witness == Witness::OwnComplete;
     let written_as_a_whole = evidence.rest == Rest::Data && no_loss;
-    was_durable(evidence) || written_as_a_whole || evidence.place == Place::FirstHeader
+    was_durable(evidence) || written_as_a_whole || evidence.region == Region::FirstHeader
 }
 
 #[test]
@@ -49,12 +49,11 @@ fn every_combination_has_a_row_and_every_row_a_combination() {
 fn records_that_may_be_durable_are_never_cut_off_or_taken_for_the_end() {
     for evidence in everything() {
         let decision = judge(&evidence).decision;
-        let drops =
-            matches!(decision, Decision::End | Decision::CutOff | Decision::TakeSegmentAway);
+        let drops = matches!(decision, Decision::End | Decision::CutOff | Decision::RemoveSegment);
         assert_eq!(
             drops,
             !may_have_been_durable(&evidence)
-                && evidence.place != Place::FirstHeader
+                && evidence.region != Region::FirstHeader
                 && !was_durable(&evidence),
             "{evidence:?}: {decision:?}"
         );
@@ -64,13 +63,13 @@ fn records_that_may_be_durable_are_never_cut_off_or_taken_for_the_end() {
 #[test]
 fn damage_is_passed_only_if_a_seal_says_what_was_in_it() {
     for evidence in everything() {
-        let says = matches!(evidence.witness, Witness::Own | Witness::OwnOfWhole | Witness::Later);
+        let says = matches!(evidence.witness, Witness::Own | Witness::OwnComplete | Witness::Later);
         match judge(&evidence).decision {
             Decision::Damaged => assert!(says, "{evidence:?}"),
             // Recovery refuses only damage that it cannot skip. That includes the only header,
             // since nothing else identifies the log's owner.
             Decision::Refuse => assert!(
-                !says || (evidence.place == Place::FirstHeader && !evidence.followed),
+                !says || (evidence.region == Region::FirstHeader && !evidence.followed),
                 "{evidence:?}"
             ),
             _ => {}
@@ -82,7 +81,7 @@ fn damage_is_passed_only_if_a_seal_says_what_was_in_it() {
 fn a_segment_that_another_follows_ends_only_where_nothing_is_behind_it() {
     for evidence in everything() {
         let whole =
-            evidence.followed && evidence.place == Place::Batches && evidence.rest == Rest::Zeros;
+            evidence.followed && evidence.region == Region::Batches && evidence.rest == Rest::Zeros;
         assert_eq!(judge(&evidence).decision == Decision::NextSegment, whole, "{evidence:?}");
     }
 }
@@ -91,13 +90,13 @@ fn a_segment_that_another_follows_ends_only_where_nothing_is_behind_it() {
 fn a_segment_is_taken_away_only_for_want_of_a_header_and_cut_off_only_behind_one() {
     for evidence in everything() {
         match judge(&evidence).decision {
-            Decision::TakeSegmentAway => assert_eq!(evidence.place, Place::Header),
+            Decision::RemoveSegment => assert_eq!(evidence.region, Region::Header),
             Decision::CutOff => {
-                assert_eq!((evidence.place, evidence.tear), (Place::Batches, Tear::Explains));
-                assert_ne!(evidence.witness, Witness::OwnOfWhole);
+                assert_eq!((evidence.region, evidence.tear), (Region::Batches, Tear::Explains));
+                assert_ne!(evidence.witness, Witness::OwnComplete);
             }
             Decision::End => {
-                assert_eq!((evidence.place, evidence.rest), (Place::Batches, Rest::Zeros));
+                assert_eq!((evidence.region, evidence.rest), (Region::Batches, Rest::Zeros));
             }
             _ => {}
         }

@@ -118,7 +118,7 @@ fn each_damage_is_named_and_an_older_snapshot_is_loaded() {
         save(&mut disk, &old);
         let file = dir().join("0000000000000001-0000000000000009.snap");
         disk.create(&file).expect("a new file");
-        disk.write(&file, 0, &bytes).expect("room");
+        disk.write(&file, 0, &bytes).expect("free space");
         let loaded = load(&disk);
         assert_eq!(loaded.snapshot.as_ref(), Some(&old));
         assert_eq!(loaded.damaged.len(), 1);
@@ -132,8 +132,8 @@ fn each_damage_is_named_and_an_older_snapshot_is_loaded() {
 fn a_read_of_another_place_makes_no_damaged_snapshot() {
     let mut disk = prepared();
     save(&mut disk, &snapshot(1, 7, vec![5; 3000]));
-    for place in 1..20 {
-        disk.arm(DiskFailure::MisdirectedRead { dir: dir(), place: place * 100 });
+    for position in 1..20 {
+        disk.arm(DiskFailure::MisdirectedRead { dir: dir(), position: position * 100 });
         let loaded = load(&disk);
         assert_eq!(loaded.damaged, []);
         assert_eq!(loaded.snapshot, Some(snapshot(1, 7, vec![5; 3000])));
@@ -247,7 +247,7 @@ proptest! {
         let mut disk = prepared();
         let file = dir().join("0000000000000001-0000000000000009.snap");
         disk.create(&file).expect("a new file");
-        disk.write(&file, 0, &data).expect("room");
+        disk.write(&file, 0, &data).expect("free space");
         prop_assert_eq!(load(&disk).snapshot, None);
 
         let written = snapshot(1, 9, data);
@@ -255,7 +255,7 @@ proptest! {
         let mut bytes = content(&disk, &file).to_vec();
         let at = at.index(bytes.len());
         bytes[at] ^= flip;
-        disk.write(&file, 0, &bytes).expect("room");
+        disk.write(&file, 0, &bytes).expect("free space");
         let loaded = load(&disk);
         // The checksum's last byte has bits that count for nothing.
         let is_whole = loaded.snapshot.as_ref() == Some(&written);

@@ -5,13 +5,13 @@ use std::str::FromStr;
 
 use quorate_raft::NodeId;
 
-pub(super) struct Words<'a> {
+pub(super) struct CommandParser<'a> {
     rest: VecDeque<&'a str>,
 }
 
-impl<'a> Words<'a> {
-    pub(super) fn of(text: &'a str) -> Words<'a> {
-        Words { rest: text.split_whitespace().collect() }
+impl<'a> CommandParser<'a> {
+    pub(super) fn of(text: &'a str) -> CommandParser<'a> {
+        CommandParser { rest: text.split_whitespace().collect() }
     }
 
     /// The next word; `what` names it in an error.

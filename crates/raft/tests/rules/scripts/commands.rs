@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::command_parser::{Words, node, number};
+use super::command_parser::{CommandParser, node, number};
 use super::message_selection::link;
 use crate::disk::Disk;
 use crate::harness::{Group, Node};
@@ -25,7 +25,7 @@ const ELECTION_TIMEOUT_MS: u64 = 100;
 const DRIFT_MS: u64 = 10;
 
 /// The disk of a founder, as a script prepares it.
-struct Prepared {
+struct PreparedDisk {
     term: u64,
     vote: Option<NodeId>,
     commit: u64,
@@ -40,7 +40,7 @@ pub(super) struct Run {
     /// For members that start from now on.
     options: Options,
     options_of: BTreeMap<NodeId, Options>,
-    prepared: BTreeMap<NodeId, Prepared>,
+    prepared: BTreeMap<NodeId, PreparedDisk>,
 }
 
 impl Run {
@@ -76,7 +76,7 @@ impl Run {
     /// # Panics
     /// If the protocol is broken.
     pub(super) fn execute(&mut self, text: &str) -> Result<(), String> {
-        let mut words = Words::of(text);
+        let mut words = CommandParser::of(text);
         let quietly = words.take("quietly");
         let outcome = self.carry_out(&mut words);
         if quietly {
@@ -87,7 +87,7 @@ impl Run {
         words.end()
     }
 
-    fn carry_out(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn carry_out(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let verb = words.word("a command")?;
         match verb {
             "options" => self.set_options(words),
@@ -159,25 +159,25 @@ impl Run {
     }
 
     /// The member that a command is about.
-    fn member(&mut self, words: &mut Words<'_>) -> Result<NodeId, String> {
+    fn member(&mut self, words: &mut CommandParser<'_>) -> Result<NodeId, String> {
         let id = words.node()?;
         self.node(id).map(|_| id)
     }
 
     /// Like `member`, for a member that has to be up.
-    fn running(&mut self, words: &mut Words<'_>) -> Result<NodeId, String> {
+    fn running(&mut self, words: &mut CommandParser<'_>) -> Result<NodeId, String> {
         let id = words.node()?;
         self.must_be_up(id).map(|()| id)
     }
 
-    pub(super) fn members(&mut self, words: &mut Words<'_>) -> Result<Vec<NodeId>, String> {
+    pub(super) fn members(&mut self, words: &mut CommandParser<'_>) -> Result<Vec<NodeId>, String> {
         let ids = words.nodes()?;
         ids.iter().try_for_each(|&id| self.node(id).map(|_| ()))?;
         Ok(ids)
     }
 
     /// `options [nX] [max_entries=N] … [priority=N] [leases]`
-    fn set_options(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn set_options(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let of = match words.peek().and_then(|word| node(word).ok()) {
             Some(id) => words.node().map(|_| Some(id))?,
             None => None,
@@ -202,13 +202,13 @@ impl Run {
     }
 
     /// `prepare nX log=1,1,2 [term=N] [vote=nX] [commit=N]`: the contents of a founder's disk.
-    fn prepare(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn prepare(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = words.node()?;
         let log: String = words.setting("log")?.ok_or("log=1,… is missing")?;
         let log: Vec<u64> =
             log.split(',').map(|term| number(term, "a term")).collect::<Result<_, _>>()?;
         let vote: Option<String> = words.setting("vote")?;
-        let prepared = Prepared {
+        let prepared = PreparedDisk {
             term: words.setting("term")?.unwrap_or(*log.last().expect("split gives a word")),
             vote: vote.map(|vote| node(&vote)).transpose()?,
             commit: words.setting("commit")?.unwrap_or(1),
@@ -221,14 +221,14 @@ impl Run {
 
     /// `start N`: founders n1 to nN, each from a new disk or from the one prepared for it. Shows
     /// where they begin, as `state` does.
-    fn start(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn start(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let count: u64 = words.number("how many members found the group")?;
         words.end()?;
         let founding = MembershipChange::found((1..=count).map(NodeId));
         for id in (1..=count).map(NodeId) {
             let prepared = self.prepared.remove(&id);
             let prepared =
-                prepared.unwrap_or(Prepared { term: 1, vote: None, commit: 1, log: vec![1] });
+                prepared.unwrap_or(PreparedDisk { term: 1, vote: None, commit: 1, log: vec![1] });
             let disk = self.founders_disk(&founding, &prepared);
             self.add(id, disk);
         }
@@ -241,7 +241,7 @@ impl Run {
 
     /// Its log's first entry founds the group. Entries of equal index and term hold the same
     /// command.
-    fn founders_disk(&mut self, founding: &MembershipChange, prepared: &Prepared) -> Disk {
+    fn founders_disk(&mut self, founding: &MembershipChange, prepared: &PreparedDisk) -> Disk {
         let payloads = &mut self.narration().payloads;
         for (index, &term) in (1..).map(LogIndex).zip(&prepared.log) {
             let payload = match index {
@@ -265,7 +265,7 @@ impl Run {
     }
 
     /// `join nX`: a member that knows nothing yet.
-    fn join(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn join(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = words.node()?;
         words.end()?;
         let next = NodeId(self.group.ids().len() as u64 + 1);
@@ -294,21 +294,21 @@ impl Run {
 
     /// `campaign nX`: the election timeout of all members that do not lead is over, and nX's jitter
     /// ends first.
-    fn campaign(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn campaign(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         words.end()?;
         let others: Vec<_> = self.group.ids().into_iter().filter(|&other| other != id).collect();
         for other in others {
             if self.group.is_up(other) && self.group.view(other).role != Role::Leader {
-                self.end_patience(other)?;
+                self.expire_election_timer(other)?;
             }
         }
-        self.end_patience(id)?;
+        self.expire_election_timer(id)?;
         self.fire_timer(id, TimerKind::Jitter)
     }
 
     /// The election timer fires if it still runs.
-    fn end_patience(&mut self, id: NodeId) -> Result<(), String> {
+    fn expire_election_timer(&mut self, id: NodeId) -> Result<(), String> {
         match self.group.node(id).running.contains_key(&TimerKind::Election) {
             true => self.fire_timer(id, TimerKind::Election),
             false => Ok(()),
@@ -317,7 +317,7 @@ impl Run {
 
     /// `elect nX`: it campaigns, and all messages arrive. It must lead then. Shows only where that
     /// leaves the group, as `state` does.
-    fn elect(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn elect(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = words.peek().map(node).ok_or("a member is missing")??;
         self.campaign(words)?;
         self.run_until_idle()?;
@@ -329,7 +329,7 @@ impl Run {
     }
 
     /// `fire election|jitter|heartbeat nX…`
-    fn fire(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn fire(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let timer = match words.word("a timer")? {
             "election" => TimerKind::Election,
             "jitter" => TimerKind::Jitter,
@@ -340,7 +340,7 @@ impl Run {
     }
 
     /// `propose nX a b:100 …`: one batch; a number after a colon is a size in bytes.
-    fn propose(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn propose(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         let (mut names, mut sizes) = (Vec::new(), Vec::new());
         while !words.is_empty() {
@@ -370,7 +370,7 @@ impl Run {
 
     /// `append nX->nY after=N count=N`: an append of entries that nX has. Its core would begin
     /// elsewhere, or send more; but by the rules a leader may send this as well.
-    fn append(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn append(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let (Some(from), Some(to)) = link(words.word("a link")?)? else {
             return Err("an append has one sender and one receiver".to_owned());
         };
@@ -401,7 +401,7 @@ impl Run {
     // Disks and crashes.
 
     /// `slow nX …`: from now on their writes wait for `sync`.
-    fn slow(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn slow(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for id in self.members(words)? {
             self.group.node_mut(id).prompt = false;
         }
@@ -409,7 +409,7 @@ impl Run {
     }
 
     /// `prompt nX …`: their writes complete, now and from now on.
-    fn prompt(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn prompt(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for id in self.members(words)? {
             self.group.persist(id);
             self.group.node_mut(id).prompt = true;
@@ -418,7 +418,7 @@ impl Run {
     }
 
     /// `sync nX [N]`: the first N writes under way become durable, or those under way now.
-    fn sync(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn sync(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         let under_way = self.group.pending_writes(id);
         let count =
@@ -436,7 +436,7 @@ impl Run {
 
     /// `crash nX [keep=N] [torn=M]`: N writes under way still reach the disk, and of the next one
     /// the snapshot and M entries, but not the hard state.
-    fn crash(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn crash(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         let keep = words.setting("keep")?.unwrap_or(0);
         let torn: Option<usize> = words.setting("torn")?;
@@ -458,14 +458,14 @@ impl Run {
     }
 
     /// A member that is down.
-    fn stopped(&mut self, words: &mut Words<'_>) -> Result<NodeId, String> {
+    fn stopped(&mut self, words: &mut CommandParser<'_>) -> Result<NodeId, String> {
         let id = self.member(words)?;
         if self.group.is_up(id) { Err(format!("n{id} is up")) } else { Ok(id) }
     }
 
     /// `lose nX N|all`: the disk of a member that is down loses its last N entries, or everything
     /// but its term and its vote. Its driver reports that at the next start.
-    fn lose(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn lose(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.stopped(words)?;
         if words.take("all") {
             self.group.destroy(id);
@@ -478,7 +478,7 @@ impl Run {
 
     /// `wipe nX`: the disk of a member that is down is replaced by a new one, and its driver does
     /// not notice.
-    fn wipe(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn wipe(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.stopped(words)?;
         words.end()?;
         self.group.empty(id);
@@ -487,7 +487,7 @@ impl Run {
     }
 
     /// `restart nX`
-    fn restart(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn restart(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.stopped(words)?;
         words.end()?;
         self.group.restart(id);
@@ -495,14 +495,14 @@ impl Run {
     }
 
     /// `together nX`: the driver takes the next events of nX together, until `done`.
-    fn together(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn together(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         self.group.gather(id, usize::MAX);
         Ok(())
     }
 
     /// `done nX`: the driver carries out the effects of all these events.
-    fn done(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn done(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         if self.group.node(id).gathers == 0 {
             return Err(format!("n{id} handles nothing together"));
@@ -514,7 +514,7 @@ impl Run {
     // Requests.
 
     /// `read nX`: the next request, r1, r2, …
-    fn read(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn read(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         self.invariants.read_began(self.group.next_read());
         self.group.read(id);
@@ -522,7 +522,7 @@ impl Run {
     }
 
     /// `lease-read nX`: the same, under its lease if its clock says that it holds.
-    fn lease_read(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn lease_read(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         if self.group.lease(id).is_none() {
             self.group.narrate_outcome(|_| format!("n{id} has no lease, and asks"));
@@ -533,7 +533,7 @@ impl Run {
     }
 
     /// `advance nX|all Nms`: time passes on these clocks. No timer fires by itself.
-    fn advance(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn advance(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let only = if words.take("all") { None } else { Some(self.member(words)?) };
         let time = words.word("a time")?;
         let ms: u64 = number(time.strip_suffix("ms").ok_or("times end in ms")?, "a time in ms")?;
@@ -546,7 +546,7 @@ impl Run {
     }
 
     /// `change nX add|learner|remove nY … [jointly] [until-left]`
-    fn change(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn change(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = words.node()?;
         let mut change = MembershipChange::default();
         while !words.is_empty() {
@@ -572,7 +572,7 @@ impl Run {
     }
 
     /// `leave nX`: it is to leave the joint configuration.
-    fn leave(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn leave(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = words.node()?;
         words.end()?;
         self.propose_change(id, MembershipChange::leave())
@@ -585,7 +585,7 @@ impl Run {
     }
 
     /// `transfer nX to nY`
-    fn transfer(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn transfer(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         words.expect("to")?;
         let to = words.node()?;
@@ -595,7 +595,7 @@ impl Run {
 
     /// `inform nX unreachable|snapshot-arrived|snapshot-failed nY`: what its transport reports of
     /// nY.
-    fn inform(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn inform(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         let what = words.word("what happened")?;
         let to = words.node()?;
@@ -611,7 +611,7 @@ impl Run {
 
     /// `compact nX snapshot=N [through=N]`: it has a snapshot on disk, and forgets what the log
     /// has up to there, or only up to `through`.
-    fn compact(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    fn compact(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = self.running(words)?;
         let index: u64 = words.setting("snapshot")?.ok_or("snapshot=N is missing")?;
         let through = words.setting("through")?.unwrap_or(index);

@@ -1,6 +1,6 @@
 //! The selection of messages in a command.
 
-use super::command_parser::{Words, node};
+use super::command_parser::{CommandParser, node};
 use crate::narration::{KINDS, kind};
 use quorate_raft::{Message, NodeId};
 
@@ -20,7 +20,7 @@ enum End {
 }
 
 impl Selection {
-    pub(super) fn parse(words: &mut Words<'_>) -> Result<Selection, String> {
+    pub(super) fn parse(words: &mut CommandParser<'_>) -> Result<Selection, String> {
         if words.take("all") {
             words.end()?;
             return Ok(Selection { only: None, kind: None, link: None, all: true });

@@ -1,6 +1,6 @@
 //! The commands for the network: which messages arrive, and which links work.
 
-use super::command_parser::Words;
+use super::command_parser::CommandParser;
 use super::commands::Run;
 use super::message_selection::{Selection, link};
 use quorate_raft::{Message, NodeId};
@@ -15,7 +15,7 @@ impl Run {
         if positions.is_empty() {
             let payloads = &self.narration().payloads.clone();
             let there = self.group.network.iter().chain(&self.delayed);
-            let there: Vec<_> = there.map(|message| payloads.letter(message)).collect();
+            let there: Vec<_> = there.map(|message| payloads.in_flight(message)).collect();
             return Err(format!(
                 "no such message is on its way; there are:\n  {}",
                 there.join("\n  ")
@@ -33,7 +33,7 @@ impl Run {
         Ok(taken)
     }
 
-    pub(super) fn deliver(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn deliver(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for message in self.take(&Selection::parse(words)?)? {
             self.group.deliver(message);
             self.check();
@@ -41,35 +41,35 @@ impl Run {
         Ok(())
     }
 
-    pub(super) fn drop(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn drop(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for message in self.take(&Selection::parse(words)?)? {
-            self.group.narrate(|payloads| format!("lost: {}", payloads.letter(&message)));
+            self.group.narrate(|payloads| format!("lost: {}", payloads.in_flight(&message)));
         }
         Ok(())
     }
 
     /// `duplicate …`: a copy of each message follows later.
-    pub(super) fn duplicate(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn duplicate(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let selection = Selection::parse(words)?;
         for position in selection.positions(&self.group.network, &[]) {
             let copy = self.group.network[position].clone();
-            self.group.narrate(|payloads| format!("duplicated: {}", payloads.letter(&copy)));
+            self.group.narrate(|payloads| format!("duplicated: {}", payloads.in_flight(&copy)));
             self.group.network.push(copy);
         }
         Ok(())
     }
 
-    pub(super) fn hold(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn hold(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let held = self.take(&Selection::parse(words)?)?;
         for message in &held {
-            self.group.narrate(|payloads| format!("delayed: {}", payloads.letter(message)));
+            self.group.narrate(|payloads| format!("delayed: {}", payloads.in_flight(message)));
         }
         self.delayed.extend(held);
         Ok(())
     }
 
     /// `release …`: delayed messages are on their way again, behind all others.
-    pub(super) fn release(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn release(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let selection = Selection::parse(words)?;
         let positions = selection.positions(&[], &self.delayed);
         if positions.is_empty() {
@@ -78,7 +78,7 @@ impl Run {
         for (taken, position) in positions.into_iter().enumerate() {
             let message = self.delayed.remove(position - taken);
             self.group
-                .narrate(|payloads| format!("no longer delayed: {}", payloads.letter(&message)));
+                .narrate(|payloads| format!("no longer delayed: {}", payloads.in_flight(&message)));
             self.group.network.push(message);
         }
         Ok(())
@@ -98,7 +98,7 @@ impl Run {
     }
 
     /// `cut nX->nY …`: messages sent there from now on are lost; `*` is any member.
-    pub(super) fn cut(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn cut(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         words.peek().ok_or("which link?")?;
         while !words.is_empty() {
             let (from, to) = link(words.word("a link")?)?;
@@ -114,7 +114,7 @@ impl Run {
     }
 
     /// `isolate nX …`: these members hear each other, and no others.
-    pub(super) fn isolate(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn isolate(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let inside = self.members(words)?;
         for outside in self.group.ids().into_iter().filter(|id| !inside.contains(id)) {
             for &id in &inside {
@@ -125,7 +125,7 @@ impl Run {
     }
 
     /// `heal`: all links work again.
-    pub(super) fn heal(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn heal(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         self.group.heal();
         words.end()
     }

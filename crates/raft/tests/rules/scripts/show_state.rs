@@ -1,18 +1,18 @@
 //! The commands that show the state of the group.
 
-use super::command_parser::Words;
+use super::command_parser::CommandParser;
 use super::commands::Run;
 use crate::harness::Group;
 use crate::narration;
 use quorate_raft::{LogIndex, NodeId, Role};
 
 impl Run {
-    pub(super) fn chosen(&mut self, words: &mut Words<'_>) -> Result<Vec<NodeId>, String> {
+    pub(super) fn chosen(&mut self, words: &mut CommandParser<'_>) -> Result<Vec<NodeId>, String> {
         if words.is_empty() { Ok(self.group.ids()) } else { self.members(words) }
     }
 
     /// `state [nX …]`: role, term, commit, and the terms of the log.
-    pub(super) fn state(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn state(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for id in self.chosen(words)? {
             let line = describe_state(&self.group, id);
             self.group.narrate_outcome(|_| line);
@@ -21,7 +21,7 @@ impl Run {
     }
 
     /// `log [nX …]`: every entry, as index/term and payload.
-    pub(super) fn log(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn log(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for id in self.chosen(words)? {
             self.must_be_up(id)?;
             let log = self.group.raft(id).log().clone();
@@ -37,7 +37,7 @@ impl Run {
     }
 
     /// `progress nX [nY …]`: the progress of the followers of a leader.
-    pub(super) fn progress(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn progress(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         let id = words.node()?;
         self.must_lead(id)?;
         let only = if words.is_empty() { Vec::new() } else { words.nodes()? };
@@ -50,14 +50,14 @@ impl Run {
     }
 
     /// `network`: the messages under way.
-    pub(super) fn network(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn network(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         words.end()?;
         for message in self.group.network.clone() {
-            self.group.narrate_outcome(|payloads| payloads.letter(&message));
+            self.group.narrate_outcome(|payloads| payloads.in_flight(&message));
         }
         for message in &self.delayed {
             self.group
-                .narrate_outcome(|payloads| format!("{} (delayed)", payloads.letter(message)));
+                .narrate_outcome(|payloads| format!("{} (delayed)", payloads.in_flight(message)));
         }
         if self.group.network.is_empty() && self.delayed.is_empty() {
             self.group.narrate_outcome(|_| "nothing is on its way".to_owned());
@@ -66,7 +66,7 @@ impl Run {
     }
 
     /// `timers [nX …]`: which run, and since when on its clock.
-    pub(super) fn timers(&mut self, words: &mut Words<'_>) -> Result<(), String> {
+    pub(super) fn timers(&mut self, words: &mut CommandParser<'_>) -> Result<(), String> {
         for id in self.chosen(words)? {
             let timers = self.group.node(id).running.iter();
             let timers = timers.map(|(timer, since)| format!("{timer:?} since {since} ms"));

@@ -116,7 +116,7 @@ impl Kernel {
         call: Call,
         [target, directory, path]: [u64; 3],
     ) -> Answer {
-        let target = OsString::from_vec(call.memory.read_text(target)?);
+        let target = OsString::from_vec(call.memory.read_c_string(target)?);
         let entry = self.resolve(call, directory, path, Follow::No)?.into_new()?;
         self.create(call, &entry, InodeKind::Link(target.into()), 0o777).map(|_| 0)
     }

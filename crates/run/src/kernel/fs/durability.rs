@@ -22,10 +22,10 @@ use crate::trace::shown_path;
 /// programs must not count on that: so this many of a million syncs take effect at their start.
 const EARLY_SYNC_PPM: u32 = 250_000;
 /// The stages of a sync while its caller waits.
-const EARLY: u64 = 0;
-const LATE: u64 = 1;
-const DONE: u64 = 2;
-const FAILED: u64 = 3;
+const SYNC_EARLY: u64 = 0;
+const SYNC_LATE: u64 = 1;
+const SYNC_DONE: u64 = 2;
+const SYNC_FAILED: u64 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Space {
@@ -74,22 +74,22 @@ impl Kernel {
             self.reach(call.node, Moment::Sync);
             let is_early = self.machine(call.node).disk_chance.chance(EARLY_SYNC_PPM);
             let takes = if is_early { Nanos::ZERO } else { self.sync_time(call.node) };
-            self.progress(call).done = if is_early { EARLY } else { LATE };
+            self.progress(call).done = if is_early { SYNC_EARLY } else { SYNC_LATE };
             return self.wait_for_disk(call, takes);
         }
         if !self.is_timed_out(call) {
             return self.block(call, &[], OnSignal::Ignore);
         }
         let stage = self.progress(call).done;
-        if matches!(stage, EARLY | LATE) {
+        if matches!(stage, SYNC_EARLY | SYNC_LATE) {
             self.progress(call).done =
-                if self.make_durable(call.node, inode) { DONE } else { FAILED };
+                if self.make_durable(call.node, inode) { SYNC_DONE } else { SYNC_FAILED };
         }
-        if stage == EARLY {
+        if stage == SYNC_EARLY {
             let takes = self.sync_time(call.node);
             return self.wait_for_disk(call, takes);
         }
-        let failure = (self.progress(call).done == FAILED).then_some(Errno::EIO);
+        let failure = (self.progress(call).done == SYNC_FAILED).then_some(Errno::EIO);
         let action =
             if inode.borrow().is_directory() { DiskAction::SyncDir } else { DiskAction::Sync };
         self.note_operation(

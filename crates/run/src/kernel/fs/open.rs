@@ -17,7 +17,7 @@ use crate::kernel::descriptors::FileKind;
 use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, has, require, unsupported};
 
 /// The bit that `O_TMPFILE` has beside `O_DIRECTORY`.
-const UNNAMED: i32 = libc::O_TMPFILE & !libc::O_DIRECTORY;
+const TMPFILE_BIT: i32 = libc::O_TMPFILE & !libc::O_DIRECTORY;
 
 impl Kernel {
     pub(in crate::kernel) fn openat(
@@ -25,7 +25,7 @@ impl Kernel {
         call: Call,
         [directory, path, flags, mode]: [u64; 4],
     ) -> Answer {
-        require(!has(flags, UNNAMED), Errno::EOPNOTSUPP)?;
+        require(!has(flags, TMPFILE_BIT), Errno::EOPNOTSUPP)?;
         require(path != 0, Errno::EFAULT)?;
         let is_exclusive = has(flags, libc::O_CREAT) && has(flags, libc::O_EXCL);
         let follow =

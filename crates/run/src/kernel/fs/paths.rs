@@ -72,7 +72,7 @@ impl HostPath {
     /// Ends the run, since the program would change this file.
     pub(super) fn refuse<T>(&self, verb: &str) -> Answer<T> {
         Err(NoResult::Refused {
-            deed: format!(
+            action: format!(
                 "{verb} {}, which lies outside of its data directory",
                 self.path.display()
             ),
@@ -110,7 +110,7 @@ impl Kernel {
         path: u64,
         flags: u64,
     ) -> Answer<Target> {
-        let text = if path == 0 { Vec::new() } else { call.memory.read_text(path)? };
+        let text = if path == 0 { Vec::new() } else { call.memory.read_c_string(path)? };
         if !text.is_empty() {
             return self.resolve_path(
                 call,

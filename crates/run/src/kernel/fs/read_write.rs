@@ -107,8 +107,9 @@ impl Kernel {
     ) -> Answer {
         if offset.saturating_add(bytes.len() as u64) > MAX_WRITTEN_BYTES {
             return Err(NoResult::Refused {
-                deed: "writes more than 2 GiB into a file, and simulated files are kept in memory"
-                    .to_owned(),
+                action:
+                    "writes more than 2 GiB into a file, and simulated files are kept in memory"
+                        .to_owned(),
                 remedy: "tell it to use smaller files",
             });
         }

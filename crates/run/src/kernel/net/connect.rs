@@ -210,7 +210,9 @@ impl Kernel {
         match socket.state {
             State::Broken => return fail(socket.error.take().unwrap_or(Errno::ECONNABORTED)),
             State::Connecting => return self.wait_for_connection(call, id, Errno::EALREADY),
-            State::Connected if std::mem::take(&mut socket.flow.is_news) => return Ok(0),
+            State::Connected if std::mem::take(&mut socket.flow.connect_unreported) => {
+                return Ok(0);
+            }
             State::Connected | State::Listening if !socket.protocol.has_datagrams() => {
                 return fail(Errno::EISCONN);
             }

@@ -16,7 +16,7 @@ use crate::kernel::{Kernel, Moment};
 
 const MAX_UDP_BYTES: usize = 65_507;
 /// A socket drops new datagrams while this many datagrams wait in it.
-const MAX_WAITING: usize = 256;
+const MAX_QUEUED_DATAGRAMS: usize = 256;
 
 #[derive(Clone, Debug)]
 pub(in crate::kernel) struct Datagram {
@@ -65,10 +65,10 @@ impl Kernel {
             number,
             bytes,
         };
-        let fate = self.fate(call.node, node);
-        self.count(Count::MessageDuplicated, fate.duplicate.is_some().into());
-        self.count(Count::MessageReplayed, fate.replay.is_some().into());
-        for delay in [fate.arrives, fate.duplicate, fate.replay].into_iter().flatten() {
+        let outcome = self.packet_outcome(call.node, node);
+        self.count(Count::MessageDuplicated, outcome.duplicate.is_some().into());
+        self.count(Count::MessageReplayed, outcome.replay.is_some().into());
+        for delay in [outcome.arrives, outcome.duplicate, outcome.replay].into_iter().flatten() {
             self.queue_network_event(self.now + delay, Event::Datagram(Box::new(datagram.clone())));
         }
         Ok(len)
@@ -86,7 +86,7 @@ impl Kernel {
             Some(id)
                 if self
                     .find_socket(id)
-                    .is_some_and(|socket| socket.datagrams.len() >= MAX_WAITING) => {}
+                    .is_some_and(|socket| socket.datagrams.len() >= MAX_QUEUED_DATAGRAMS) => {}
             Some(id) => self.add_datagram(id, source, bytes),
             None if is_connected(sender).is_some() && self.gets_through(to, from) => {
                 self.socket(sender).error = Some(Errno::ECONNREFUSED);

@@ -9,7 +9,7 @@ use quorate_engine::{Count, Fate, Fault, Nanos, NodeId, Noise, Stream};
 use crate::kernel::{Kernel, Moment};
 
 /// How many bytes of a packet the trace shows.
-const SHOWN_BYTES: usize = 120;
+const MAX_TRACED_BYTES: usize = 120;
 
 #[derive(Debug, Default)]
 pub(in crate::kernel) struct Links(BTreeMap<(NodeId, NodeId), Link>);
@@ -43,11 +43,11 @@ impl Kernel {
     }
 
     /// Draws the outcome of the next packet on a link, given the active faults.
-    pub(super) fn fate(&mut self, from: NodeId, to: NodeId) -> Fate {
+    pub(super) fn packet_outcome(&mut self, from: NodeId, to: NodeId) -> Fate {
         if from == to {
-            let mut fate = Fate::default();
-            fate.arrives = Some(Nanos::ZERO);
-            return fate;
+            let mut outcome = Fate::default();
+            outcome.arrives = Some(Nanos::ZERO);
+            return outcome;
         }
         let noise_of = |fault: &Fault| match *fault {
             Fault::Noise { noise, .. } => Some(noise),
@@ -61,9 +61,9 @@ impl Kernel {
         self.note_effect(|fault| noise_of(fault).is_some());
         let noise = self.active_faults().filter_map(noise_of).fold(Noise::default(), Noise::plus);
         let bits = self.link_chance(from, to).next_u128();
-        let fate = self.config.network.fate(bits, noise);
-        self.count(Count::MessageLost, fate.arrives.is_none().into());
-        fate
+        let outcome = self.config.network.fate(bits, noise);
+        self.count(Count::MessageLost, outcome.arrives.is_none().into());
+        outcome
     }
 
     /// Whether a packet that is due now reaches its machine.
@@ -121,10 +121,10 @@ impl Kernel {
 pub(super) fn describe(bytes: &[u8]) -> String {
     let mut shown: Vec<char> = bytes
         .iter()
-        .take(SHOWN_BYTES)
+        .take(MAX_TRACED_BYTES)
         .map(|byte| if matches!(byte, b' '..=b'~') { char::from(*byte) } else { '·' })
         .collect();
     shown.dedup_by(|next, last| *next == '·' && *last == '·');
-    let more = if bytes.len() > SHOWN_BYTES { "…" } else { "" };
+    let more = if bytes.len() > MAX_TRACED_BYTES { "…" } else { "" };
     format!("{} bytes: {}{more}", bytes.len(), String::from_iter(shown))
 }

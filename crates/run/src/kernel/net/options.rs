@@ -133,7 +133,7 @@ impl Kernel {
             return Ok(call.memory.write_u32(argument, list.len() as u32).map(|()| 0)?);
         }
         require(request >> 8 == libc::SIOCGIFCONF >> 8, Errno::ENOTTY)?;
-        let name = call.memory.read_text(argument)?;
+        let name = call.memory.read_c_string(argument)?;
         let index =
             interfaces.iter().position(|(own, _)| own.as_bytes() == name).ok_or(Errno::ENODEV)?;
         let number = |number: i32| number.to_le_bytes().to_vec();

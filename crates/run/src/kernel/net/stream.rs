@@ -85,11 +85,11 @@ impl Kernel {
             Protocol::Tcp => self.send_data(id, &bytes),
             _ => self.write_to_pipe(id, &bytes),
         }
-        self.go_on(call, id, bytes.len() as u64, from.len() as u64, timeout, flags)
+        self.finish_or_block(call, id, bytes.len() as u64, from.len() as u64, timeout, flags)
     }
 
     /// Ends a call that has moved `more` bytes, or lets it wait until it has moved `wanted` in all.
-    fn go_on(
+    fn finish_or_block(
         &mut self,
         call: Call,
         id: FileId,
@@ -149,7 +149,7 @@ impl Kernel {
             && !has(flags, libc::MSG_PEEK)
             && !self.socket(id).is_read_shut;
         let wanted = into.len().min(if wants_all { usize::MAX } else { 1 }) as u64;
-        self.go_on(call, id, len, wanted, timeout, flags)
+        self.finish_or_block(call, id, len, wanted, timeout, flags)
             .map(|len| Received { len, ..Received::default() })
     }
 }

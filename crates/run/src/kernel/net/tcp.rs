@@ -49,7 +49,7 @@ pub(super) struct Flow {
     /// Whether it has been idle for its first interval, after which the probes begin.
     has_waited: bool,
     /// Whether `connect` has yet to report that the connection is established.
-    pub(super) is_news: bool,
+    pub(super) connect_unreported: bool,
 }
 
 #[derive(Debug)]
@@ -84,7 +84,7 @@ impl Socket {
     }
 
     /// How long the socket retransmits a segment before it gives up.
-    fn patience(&self, payload: &Payload) -> Nanos {
+    fn retransmit_timeout(&self, payload: &Payload) -> Nanos {
         let option = |name| {
             self.number_option(libc::IPPROTO_TCP, name).filter(|value| *value > 0).map(u64::from)
         };
@@ -131,7 +131,7 @@ impl Kernel {
             return;
         }
         let retry = if payload == Payload::Open { FIRST_RETRY_OF_OPEN } else { FIRST_RETRY };
-        let arrives = self.now + self.fate(from, to).arrives.unwrap_or(retry);
+        let arrives = self.now + self.packet_outcome(from, to).arrives.unwrap_or(retry);
         let describe = |kernel: &Kernel| {
             kernel.find_socket(id).map(|it| it.describe(&payload)).unwrap_or_default()
         };
@@ -194,7 +194,7 @@ impl Kernel {
             .flow
             .stuck
             .map_or((now, first), |(since, last)| (since, (last * 2).min(MAX_RETRY)));
-        let gives_up = since + socket.patience(payload);
+        let gives_up = since + socket.retransmit_timeout(payload);
         if now >= gives_up {
             return self.break_connection(id, Errno::ETIMEDOUT);
         }
@@ -232,7 +232,7 @@ impl Kernel {
                 self.start_keep_alive(accepted);
             }
             (Payload::Accept, Some(peer)) => {
-                (self.socket(peer).state, self.socket(peer).flow.is_news) =
+                (self.socket(peer).state, self.socket(peer).flow.connect_unreported) =
                     (State::Connected, true);
                 self.notify(peer, libc::EPOLLOUT);
                 self.start_keep_alive(peer);
@@ -269,7 +269,7 @@ impl Kernel {
         else {
             return;
         };
-        let delay = self.fate(from, node).arrives.unwrap_or(FIRST_RETRY);
+        let delay = self.packet_outcome(from, node).arrives.unwrap_or(FIRST_RETRY);
         self.queue_network_event(self.now + delay, Event::Reset { from, to });
     }
 

@@ -14,7 +14,7 @@ use syscalls::Sysno;
 
 pub(super) use self::signals::{Recipient, SignalAction, SignalInfo};
 use super::descriptors::FileId;
-use super::scheduler::{Progress, Wait};
+use super::scheduler::{CallState, Wait};
 use super::syscall_result::{Answer, Call, linux_answer};
 use super::timers::TimerId;
 use super::{ExitStatus, JobId, Kernel};
@@ -69,7 +69,7 @@ pub(super) struct Thread {
     pub(super) process: ProcessId,
     pub(super) node: NodeId,
     /// Set while the thread is stopped at an unanswered system call.
-    pub(super) call: Option<Progress>,
+    pub(super) call: Option<CallState>,
     pub(super) wait: Wait,
     pub(super) pending: Vec<SignalInfo>,
     /// The signal that its last instruction has caused.

@@ -15,10 +15,10 @@ use crate::kernel::syscall_result::has;
 use crate::kernel::{ExitStatus, Kernel};
 use crate::tracee::Stop;
 
-const STAND_IN: Signal = Signal::SIGSTKFLT;
+const CARRIER_SIGNAL: Signal = Signal::SIGSTKFLT;
 /// Without a handler these signals do nothing. A process has no terminal here, so none of them
 /// stops it.
-const HARMLESS: u64 = bit(libc::SIGCHLD)
+const IGNORED_SIGNALS: u64 = bit(libc::SIGCHLD)
     | bit(libc::SIGCONT)
     | bit(libc::SIGSTOP)
     | bit(libc::SIGURG)
@@ -91,7 +91,7 @@ impl Kernel {
         while let Some(info) = self.take_signal(id, !mask, shared) {
             match self.processes[process].action(info.signal).handler as usize {
                 libc::SIG_IGN => {}
-                libc::SIG_DFL if HARMLESS & bit(info.signal) != 0 => {}
+                libc::SIG_DFL if IGNORED_SIGNALS & bit(info.signal) != 0 => {}
                 libc::SIG_DFL => {
                     self.end_process(process, ExitStatus(info.signal));
                     return None;
@@ -105,7 +105,7 @@ impl Kernel {
     /// Leaves the thread before the first instruction of the handler. `mask` is what the thread
     /// blocks meanwhile.
     fn enter_handler(&mut self, id: ThreadId, info: SignalInfo, mask: u64) {
-        let stand_in = STAND_IN as i32;
+        let stand_in = CARRIER_SIGNAL as i32;
         let is_blocked = self.mask(id) & bit(stand_in) != 0;
         let (thread, tracer) = (&mut self.threads[id], &mut self.tracer);
         let (process, tracee) = (&mut self.processes[thread.process], &mut thread.tracee);
@@ -129,7 +129,7 @@ impl Kernel {
             tracee.execute(tracer, Sysno::rt_sigsuspend, &[process.scratch + 32, SET_BYTES]);
         }
         if tracee.resume(tracer, None, &mut |_| 0) == Stop::Signal(stand_in) {
-            tracee.enter_handler(tracer, STAND_IN);
+            tracee.enter_handler(tracer, CARRIER_SIGNAL);
             tracee.registers_mut().rdi = info.signal as u64;
             let _ = tracee.memory().write_words(tracee.registers.rsi, info.encode());
         }

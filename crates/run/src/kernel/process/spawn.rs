@@ -119,7 +119,7 @@ impl Kernel {
             Target::Entry(entry) if entry.node.is_none() => return fail(Errno::ENOENT),
             _ => {
                 return Err(NoResult::Refused {
-                    deed:
+                    action:
                         "executes a file in {data} or in a temporary folder, which is not simulated"
                             .to_owned(),
                     remedy: "put the file beside the cluster file, or hand a script to its interpreter",

@@ -10,7 +10,7 @@ fn disk() -> MemDisk {
     let mut disk = MemDisk::new();
     disk.create_dir(&path("d")).expect("a fresh disk");
     disk.create(&path("d/f")).expect("a fresh disk");
-    disk.write(&path("d/f"), 0, &[1; 2048]).expect("room");
+    disk.write(&path("d/f"), 0, &[1; 2048]).expect("free space");
     disk.sync(&path("d/f")).expect("the file is there");
     disk.sync_dir(&path("d")).expect("the directory is there");
     disk.sync_dir(&DiskPath::root()).expect("the root is there");
@@ -32,9 +32,9 @@ fn a_failed_write_leaves_each_sector_written_or_not_and_the_next_one_succeeds() 
     let failed = disk.write(&path("d/f"), 512, &[3; 1536]);
     assert!(matches!(failed, Err(DiskError::Io { .. })), "{failed:?}");
     assert_eq!(sectors(&disk, "d/f"), [2, 3, 1, 3]);
-    assert_eq!(disk.take_struck(), Struck { operations: 1, ..Struck::default() });
+    assert_eq!(disk.take_struck(), FaultCounts { operations: 1, ..FaultCounts::default() });
     disk.write(&path("d/f"), 0, &[4; 512]).expect("it struck once");
-    assert_eq!(disk.take_struck(), Struck::default());
+    assert_eq!(disk.take_struck(), FaultCounts::default());
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn a_failed_change_of_a_name_or_a_length_is_done_or_not() {
 #[test]
 fn a_failed_sync_forgets_what_it_could_not_write_and_a_second_one_succeeds() {
     let mut disk = disk();
-    disk.write(&path("d/f"), 0, &[2; 2048]).expect("room");
+    disk.write(&path("d/f"), 0, &[2; 2048]).expect("free space");
     disk.arm(DiskFailure::Sync { spared: 0b0110 });
     let failed = disk.sync(&path("d/f"));
     assert!(matches!(failed, Err(DiskError::Io { .. })), "{failed:?}");
@@ -79,7 +79,7 @@ fn a_failed_sync_forgets_what_it_could_not_write_and_a_second_one_succeeds() {
 #[test]
 fn a_failed_sync_that_keeps_the_cache_shows_sectors_that_only_another_write_makes_durable() {
     let mut disk = disk();
-    disk.write(&path("d/f"), 0, &[2; 2048]).expect("room");
+    disk.write(&path("d/f"), 0, &[2; 2048]).expect("free space");
     disk.arm(DiskFailure::SyncKeepingCache { spared: 0b0010 });
     disk.sync(&path("d/f")).expect_err("it fails");
     disk.sync(&path("d/f")).expect("it has nothing to write");
@@ -87,7 +87,7 @@ fn a_failed_sync_that_keeps_the_cache_shows_sectors_that_only_another_write_make
     assert!(!disk.is_clean());
 
     // One byte makes the whole sector dirty.
-    disk.write(&path("d/f"), 1024, &[2]).expect("room");
+    disk.write(&path("d/f"), 1024, &[2]).expect("free space");
     let mut unsynced = disk.clone();
     unsynced.power_loss(|_| false);
     assert_eq!(sectors(&unsynced, "d/f"), [1, 2, 1, 1]);
@@ -127,13 +127,13 @@ fn a_full_disk_refuses_writes_and_allows_reads_syncs_and_shortening() {
     disk.sync(&path("d/f")).expect("what was written has its place");
     disk.set_full(false);
     disk.write(&path("d/f"), 0, &[2]).expect("there is room again");
-    assert_eq!(disk.take_struck(), Struck::default());
+    assert_eq!(disk.take_struck(), FaultCounts::default());
 }
 
 #[test]
 fn a_misdirected_read_gives_other_bytes_of_the_file_once() {
     let mut disk = disk();
-    disk.write(&path("d/f"), 1024, &[2; 1024]).expect("room");
+    disk.write(&path("d/f"), 1024, &[2; 1024]).expect("free space");
     disk.arm(DiskFailure::MisdirectedRead { dir: path("e"), place: 1500 });
     disk.arm(DiskFailure::MisdirectedRead { dir: path("d"), place: 1500 });
     let read = |disk: &MemDisk| disk.read(&path("d/f"), 0, 4).expect("the file is there").to_vec();
@@ -152,7 +152,7 @@ fn rot_is_seen_at_once_unless_newer_bytes_hide_it() {
     assert!(disk.flip_bit(&path("d/f"), 8 * 5 + 1));
     let read = |disk: &MemDisk| disk.read(&path("d/f"), 4, 3).expect("the file is there").to_vec();
     assert_eq!(read(&disk), [1, 3, 1]);
-    disk.write(&path("d/f"), 0, &[7; 512]).expect("room");
+    disk.write(&path("d/f"), 0, &[7; 512]).expect("free space");
     assert!(disk.flip_bit(&path("d/f"), 8 * 6 + 1), "it is seen if the write is lost");
     assert_eq!(read(&disk), [7, 7, 7]);
     let mut synced = disk.clone();
@@ -160,6 +160,6 @@ fn rot_is_seen_at_once_unless_newer_bytes_hide_it() {
     assert_eq!(read(&synced), [7, 7, 7]);
     disk.power_loss(|_| false);
     assert_eq!(read(&disk), [1, 3, 3]);
-    disk.write(&path("d/f"), 2048, &[7; 512]).expect("room");
+    disk.write(&path("d/f"), 2048, &[7; 512]).expect("free space");
     assert_eq!(disk.durable_end(&path("d/f")), 2048, "what is only in the cache cannot rot");
 }

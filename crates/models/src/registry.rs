@@ -285,7 +285,7 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "core-raft",
-        summary: "the shipped consensus core: elections, and words between a leader and one follower, each \
+        summary: "the shipped consensus core: elections, and exchanges between a leader and one follower, each \
                   in one step",
         sizes: &[
             (Parameter::Servers, bounds(3, 3, 5)),

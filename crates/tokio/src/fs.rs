@@ -66,7 +66,10 @@ fn on_disk(path: &Path) -> io::Result<DiskPath> {
     for component in path.components() {
         match component {
             Component::Normal(part) => parts.push(part.to_str().ok_or_else(|| {
-                io::Error::new(io::ErrorKind::InvalidInput, format!("{}: no text", path.display()))
+                io::Error::new(
+                    io::ErrorKind::InvalidInput,
+                    format!("{}: not UTF-8", path.display()),
+                )
             })?),
             Component::ParentDir => drop(parts.pop()),
             Component::CurDir | Component::RootDir | Component::Prefix(_) => {}

@@ -50,7 +50,7 @@ pub enum WalError {
     },
     /// The log does not reach back to a snapshot.
     #[error(
-        "{dir}: the write-ahead log begins with entry {first}, so that entries are missing behind \
+        "{dir}: the write-ahead log begins with entry {first}, so entries are missing after \
          the snapshot at entry {}; put the file of a later snapshot back; otherwise, in a \
          cluster, remove this member, empty its data directory and add it anew",
         .snapshot.index
@@ -81,7 +81,7 @@ pub enum WalError {
     /// Entries in the middle of the log are lost, but a seal has the log's state after them.
     #[error(
         "{damage}{}; entries up to {doubtful_up_to} may have been acknowledged, so nothing was \
-         changed: in a cluster, let the member go on and make up for them from its peers; alone, \
+         changed: in a cluster, let the member go on and fetch them from its peers; alone, \
          restore it from a backup",
         and_others(*.others)
     )]
@@ -98,7 +98,7 @@ pub enum WalError {
 fn and_others(others: usize) -> String {
     match others {
         0 => String::new(),
-        others => format!(" (and so it is in {others} more places)"),
+        others => format!(" (further damaged ranges: {others})"),
     }
 }
 
@@ -123,7 +123,7 @@ pub struct Damage {
 
 /// The error for a log that neither a crash nor a damaged disk can have left.
 pub(crate) fn corrupt(segment: &DiskPath, offset: u64, found: Corruption) -> WalError {
-    let because = "no log is written so, and what is here may have been acknowledged";
+    let because = "no crash explains this, and these records may have been acknowledged";
     WalError::Corrupt { segment: segment.clone(), offset, found, because }
 }
 
@@ -138,9 +138,7 @@ pub enum Corruption {
         field: u64,
     },
     /// The length field differs from the length of the record after it, which is intact.
-    #[error(
-        "the length field says {field} bytes, but the record behind it, which is intact, has {record}"
-    )]
+    #[error("the length field says {field} bytes, but the intact record after it has {record}")]
     LengthOfIntactRecord {
         /// The record size in the field.
         field: u64,
@@ -154,10 +152,10 @@ pub enum Corruption {
         len: u64,
     },
     /// The bytes do not parse as a record.
-    #[error("this is no record")]
+    #[error("the bytes are not a valid record")]
     Record,
     /// The padding is not zero.
-    #[error("the padding behind the record is not zero")]
+    #[error("the padding after the record is not zero")]
     Padding,
     /// The checksum differs.
     #[error("the checksum is {stored:#010x}, but that of the data is {computed:#010x}")]
@@ -211,16 +209,16 @@ pub enum Corruption {
     },
     /// The log has a gap of zeros, followed by records that were written only after the missing
     /// bytes were durable.
-    #[error("nothing, although what was written later, at byte {later}, is there")]
+    #[error("a gap of zeros, followed by later records at byte {later}")]
     Hole {
         /// Where the later records begin.
         later: u64,
     },
     /// No seal can be found.
-    #[error("no batch can be found that is intact")]
+    #[error("no intact batch was found")]
     NoSeal,
     /// A seal is intact, but its last index contradicts the records.
-    #[error("the seal names another last entry than the records before it come to")]
+    #[error("the seal's last index does not match the records before it")]
     Statement,
     /// Later records have a lower term than earlier ones.
     #[error("term {found} follows, though term {known} came before: this is an older file")]

@@ -120,7 +120,7 @@ pub(crate) const TABLE: &[Row] = &[
         witnesses: &[Witness::Later],
         tear: None,
         decision: Decision::Damaged,
-        because: "what was written later is there, and was written only when this was durable",
+        because: "a later batch exists, which was written only after this one was durable",
     },
     Row {
         regions: ANYWHERE,
@@ -129,7 +129,7 @@ pub(crate) const TABLE: &[Row] = &[
         witnesses: &[Witness::Unsealed],
         tear: None,
         decision: Decision::Refuse,
-        because: "etcd wrote what is behind when this was durable, and no seal says what was in it",
+        because: "etcd wrote more after this was durable, and no seal says what was in it",
     },
     Row {
         regions: ANYWHERE,
@@ -219,7 +219,7 @@ pub(crate) const TABLE: &[Row] = &[
         witnesses: NONE_LATER,
         tear: None,
         decision: Decision::Refuse,
-        because: "a log is created with its header, so that it was there",
+        because: "a log is created with its header, so the header was durable",
     },
 ];
 

@@ -81,7 +81,7 @@ pub enum SnapshotDamage {
         computed: u32,
     },
     /// The checksum is right, but the data does not parse as a snapshot.
-    #[error("its data is no snapshot: {0}")]
+    #[error("its data is not a snapshot: {0}")]
     Content(String),
     /// The snapshot does not match the file's name.
     #[error("it is the snapshot at entry {} of term {}", .0.index, .0.term)]

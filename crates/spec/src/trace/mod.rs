@@ -203,8 +203,8 @@ impl Run {
         let leader_log = || match self.leaders.get(term) {
             Some((leader, log)) if *leader == id => Ok(log),
             _ => Err(Divergence {
-                did: describe("what only a leader says".into()),
-                allowed: "that only from who leads in that term".into(),
+                did: describe("something that only a leader may send".into()),
+                allowed: "such a message only from that term's leader".into(),
             }),
         };
         match body {
@@ -216,7 +216,7 @@ impl Run {
                 let vote = server::name(server.state.vote);
                 diverges(
                     describe("that it votes for it".into()),
-                    format!("what is true: it votes for {vote}"),
+                    format!("to report its actual vote, for {vote}"),
                 )
             }
             Body::Append { previous, terms, .. } => {
@@ -228,7 +228,7 @@ impl Run {
                     return Ok(());
                 }
                 let did = describe(format!("of entries of terms {terms:?} after {previous}"));
-                diverges(did, "to send what it has")
+                diverges(did, "to send entries of its own log")
             }
             Body::Commit { commit } | Body::Heartbeat { commit } => {
                 leader_log()?;
@@ -244,7 +244,7 @@ impl Run {
                 else {
                     return diverges(
                         describe("that it has its entries".into()),
-                        "that to who leads",
+                        "to acknowledge only to the leader",
                     );
                 };
                 let end = server::end_at(&server.log, *matched);
@@ -256,7 +256,7 @@ impl Run {
                 let on_disk = server.state.durable;
                 diverges(
                     did,
-                    format!("what is on its disk, up to {on_disk}, and the same at n{leader}"),
+                    format!("its durable entries, up to {on_disk}, that match those of n{leader}"),
                 )
             }
             Body::ReadIndex { index } if is_current => {
@@ -266,7 +266,7 @@ impl Run {
                     return Ok(());
                 }
                 let did = describe(format!("the read index {index}"));
-                diverges(did, "that once an entry of its own term is committed")
+                diverges(did, "a read index once an entry of its own term is committed")
             }
             _ => Ok(()),
         }

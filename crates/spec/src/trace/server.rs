@@ -160,20 +160,21 @@ impl Server {
         let logs = [&self.log].into_iter().chain(&self.former_logs);
         let kept =
             logs.clone().filter(may_be_kept).find(|log| has(&log[..after.end.index as usize], end));
-        let result =
-            if after.term < term || after.term == term && vote.is_some() && after.vote != vote {
-                let voted = name(after.vote);
-                let did = format!("n{id} starts in term {} with a vote for {voted}", after.term);
-                diverges(did, format!("to know what it told others in term {term}"))
-            } else if kept.is_none() {
-                let did = format!("n{id} starts with a log that ends {}", after.end);
-                diverges(
-                    did,
-                    format!("what it had when it stopped, and what it told others of, up to {end}"),
-                )
-            } else {
-                Ok(())
-            };
+        let result = if after.term < term
+            || after.term == term && vote.is_some() && after.vote != vote
+        {
+            let voted = name(after.vote);
+            let did = format!("n{id} starts in term {} with a vote for {voted}", after.term);
+            diverges(did, format!("to keep the term and vote that it announced in term {term}"))
+        } else if kept.is_none() {
+            let did = format!("n{id} starts with a log that ends {}", after.end);
+            diverges(
+                did,
+                format!("an earlier log of its own with all that it acknowledged, ending {end}"),
+            )
+        } else {
+            Ok(())
+        };
         let fresh = Server::first_seen(after, committed);
         let log = kept.or_else(|| logs.chain(&self.older_logs).find(may_be_kept));
         let log = log.map_or(fresh.log, |log| log[..after.end.index as usize].to_vec());
@@ -257,7 +258,7 @@ impl Server {
         let did = format!("n{id} votes for {} in term {}", name(after.vote), after.term);
         let allowed = match self.state.vote {
             Some(vote) => format!("its one vote, for n{vote}"),
-            None => format!("Vote for who asks and has a log that ends {end} or later"),
+            None => format!("Vote, for a candidate whose log ends {end} or later"),
         };
         diverges(did, allowed)
     }

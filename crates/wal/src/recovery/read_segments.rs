@@ -119,7 +119,7 @@ impl<'a> LogReader<'a> {
                     segment: damage.segment.clone(),
                     offset: damage.found_at,
                     found: damage.found.clone(),
-                    because: "nothing else says whose log it is",
+                    because: "no other header has the log's metadata",
                 },
                 None => corrupt(&file, ending.at, Corruption::NoHeader),
             });

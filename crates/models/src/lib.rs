@@ -6,11 +6,11 @@
 //!
 //! | module | contents |
 //! | --- | --- |
-//! | `registry` | the list of models ([`registry()`]), and the ways to run one: [`run`], [`explore`], [`replay`] |
+//! | `registry` | the models ([`registry()`]), and [`run`], [`explore`], [`replay`] |
 //! | `atomic`, `messages` | the models of the specification, which is in the crate `spec` |
 //! | `core` | the models of the shipped core |
 //! | `search` | our own search and random walks, for all of these |
-//! | `with_stateright` | the model `election`, and the Explorer for every model; needs the feature `stateright` |
+//! | `with_stateright` | the model `election`, and the Explorer (feature `stateright`) |
 //!
 //! ```
 //! use quorate_models::{Outcome, RunOptions, run};

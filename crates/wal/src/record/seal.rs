@@ -1,13 +1,13 @@
 //! The seal that ends each batch: it describes the batch, and the state of the log after it.
 //!
 //! ```text
-//! 0      4           8       12         16     24     32      40     48         56      57          61
-//! ├──────┼───────────┼───────┼──────────┼──────┼──────┼───────┼──────┼──────────┼───────┼───────────┤
-//! │ seal │ batch len │ zeros │ checksum │ term │ vote │ commit│ last │ doubtful │ begins│ own check │
-//! └──────┴───────────┴───────┴──────────┴──────┴──────┴───────┴──────┴──────────┴───────┴───────────┘
+//! 0      4           8       12         16     24     32      40     48         56      57      61
+//! ├──────┼───────────┼───────┼──────────┼──────┼──────┼───────┼──────┼──────────┼───────┼───────┤
+//! │ seal │ batch len │ zeros │ checksum │ term │ vote │ commit│ last │ doubtful │ begins│ check │
+//! └──────┴───────────┴───────┴──────────┴──────┴──────┴───────┴──────┴──────────┴───────┴───────┘
 //! ```
 //!
-//! All numbers are little-endian. `checksum` is over the batch's frames, `own check` over the seal
+//! All numbers are little-endian. `checksum` is over the batch's frames, `check` over the seal
 //! itself: so a seal can be trusted even if its batch is damaged. Both cover the position, so that
 //! a copy of a log, stored as a client's value in this one, does not pass for a batch.
 //!

@@ -26,13 +26,13 @@ struct Cluster {
 impl Cluster {
     fn new() -> Cluster {
         let members = (1..=3).map(|id| member(id, Log::new())).collect();
-        let mut pump = Cluster { members, network: VecDeque::new(), reads: 0, answered: 0 };
+        let mut cluster = Cluster { members, network: VecDeque::new(), reads: 0, answered: 0 };
         for id in [3, 2, 1] {
-            pump.step(NodeId(id), Event::Timer(TimerKind::Election));
+            cluster.step(NodeId(id), Event::Timer(TimerKind::Election));
         }
-        pump.step(NodeId(1), Event::Timer(TimerKind::Jitter));
-        assert_eq!(pump.members[0].role(), Role::Leader);
-        pump
+        cluster.step(NodeId(1), Event::Timer(TimerKind::Jitter));
+        assert_eq!(cluster.members[0].role(), Role::Leader);
+        cluster
     }
 
     /// One event, and all that follows from it.
@@ -104,12 +104,12 @@ fn proposals(criterion: &mut Criterion) {
         let sizes = vec![100; batch];
         group.throughput(Throughput::Elements(batch as u64));
         group.bench_function(format!("three_members_commit/{batch}"), |bencher| {
-            let mut pump = fresh.clone();
+            let mut cluster = fresh.clone();
             bencher.iter(|| {
-                if pump.is_full() {
-                    pump = fresh.clone();
+                if cluster.is_full() {
+                    cluster = fresh.clone();
                 }
-                pump.propose(&sizes);
+                cluster.propose(&sizes);
             });
         });
     }
@@ -117,15 +117,15 @@ fn proposals(criterion: &mut Criterion) {
 }
 
 fn heartbeats(criterion: &mut Criterion) {
-    let mut pump = Cluster::new();
+    let mut cluster = Cluster::new();
     criterion.bench_function("heartbeat/three_members", |bencher| {
-        bencher.iter(|| pump.step(NodeId(1), Event::Timer(TimerKind::Heartbeat)));
+        bencher.iter(|| cluster.step(NodeId(1), Event::Timer(TimerKind::Heartbeat)));
     });
     criterion.bench_function("read_index/three_members", |bencher| {
         bencher.iter(|| {
-            pump.reads += 1;
-            pump.step(NodeId(1), Event::Read(ReadId(pump.reads)));
-            assert_eq!(pump.answered, pump.reads);
+            cluster.reads += 1;
+            cluster.step(NodeId(1), Event::Read(ReadId(cluster.reads)));
+            assert_eq!(cluster.answered, cluster.reads);
         });
     });
 }

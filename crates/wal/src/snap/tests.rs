@@ -133,7 +133,7 @@ fn a_read_of_another_place_makes_no_damaged_snapshot() {
     let mut disk = prepared();
     save(&mut disk, &snapshot(1, 7, vec![5; 3000]));
     for position in 1..20 {
-        disk.arm(DiskFailure::MisdirectedRead { dir: dir(), position: position * 100 });
+        disk.arm(DiskFailure::MisdirectedRead { dir: dir(), place: position * 100 });
         let loaded = load(&disk);
         assert_eq!(loaded.damaged, []);
         assert_eq!(loaded.snapshot, Some(snapshot(1, 7, vec![5; 3000])));

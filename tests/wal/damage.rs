@@ -1,4 +1,4 @@
-//! Damage to durable records is found, reported with its place, and never taken for the end of the
+//! Damage to durable records is found, reported with its offset, and never taken for the end of the
 //! log.
 
 use quorate_proto::raftpb::ConfState;
@@ -54,8 +54,8 @@ fn a_refused_log_and_the_files_beside_it_stay_unchanged() {
     };
     let last = files.last().expect("segments");
     let end = 1 + content(&whole, last).iter().rposition(|byte| *byte != 0).expect("a log");
-    type Harm<'a> = &'a dyn Fn(&mut MemDisk);
-    let harms: [(&str, Harm<'_>); 4] = [
+    type Corrupter<'a> = &'a dyn Fn(&mut MemDisk);
+    let harms: [(&str, Corrupter<'_>); 4] = [
         ("damaged", &|disk| flip(disk, &files[1], 700)),
         ("missing", &|disk| disk.remove(&files[2]).expect("a segment")),
         ("corrupt", &|disk| [20, 28].iter().for_each(|back| flip(disk, last, end - back))),
@@ -72,12 +72,12 @@ fn a_refused_log_and_the_files_beside_it_stay_unchanged() {
         harm(&mut disk);
         disk.sync_dir(&dir()).expect("the directory");
         // A process that died may have left this in the page cache.
-        disk.write(last, end as u64 + 4096, &[0]).expect("room");
+        disk.write(last, end as u64 + 4096, &[0]).expect("free space");
         let before = disk.clone();
         let refused = open(&mut disk).expect_err(says).to_string();
         assert!(refused.contains(says), "{refused:?} does not say {says:?}");
         assert_untouched(&disk, &before);
-        let refused = Wal::create(&mut disk, &dir(), Bytes::new(), SMALL).expect_err(says);
+        let refused = Wal::create(&mut disk, &dir(), Bytes::new(), SMALL_SEGMENTS).expect_err(says);
         assert_eq!(refused, WalError::AlreadyExists { dir: dir() });
         assert_untouched(&disk, &before);
     }
@@ -88,8 +88,8 @@ fn every_flipped_bit_is_found_or_harmless() {
     let mut disk = created(WalOptions { segment_bytes: 2560 });
     let file = segments(&disk.0)[0].clone();
     // Small terms, so that a hard state and an entry could be mistaken for each other; an entry
-    // without a payload; records of a power of two bytes; one across sectors. No length field of the last
-    // batch ends a sector: that one is taken for torn when it becomes zero.
+    // without a payload; records of a power of two bytes; one across sectors. No length field of
+    // the last batch ends a sector: that one is taken for torn when it becomes zero.
     let no_payload = Entry { term: 1, index: 1, ..Entry::default() };
     save(&mut disk.0, &mut disk.1, Some(state(1, 1, 0)), &[no_payload]);
     let entries = [entry(2, 1, "ab"), entry(3, 1, vec![7; 620])];
@@ -173,7 +173,7 @@ fn damage_is_named_with_its_place_and_a_remedy() {
 
 #[test]
 fn a_value_that_is_a_copy_of_the_log_is_not_taken_for_later_batches() {
-    // Torn behind its first sector; the value itself holds sealed batches.
+    // Torn after its first sector; the value itself holds sealed batches.
     let (mut disk, mut wal) = created(WalOptions { segment_bytes: 1 << 16 });
     let file = segments(&disk)[0].clone();
     save(&mut disk, &mut wal, None, &[entry(1, 1, vec![1; 200])]);
@@ -193,7 +193,7 @@ fn a_value_that_is_a_copy_of_the_log_is_not_taken_for_later_batches() {
 }
 
 fn with_segments() -> (MemDisk, Vec<DiskPath>) {
-    let (mut disk, mut wal) = created(SMALL);
+    let (mut disk, mut wal) = created(SMALL_SEGMENTS);
     for index in 1..=40 {
         let entry = entry(index, 1, vec![index as u8; 200]);
         save(&mut disk, &mut wal, Some(state(1, 1, index)), &[entry]);
@@ -250,8 +250,8 @@ fn a_missing_segment_is_named() {
 fn a_segment_of_another_log_is_refused() {
     let (mut disk, _) = with_segments();
     let mut other = MemDisk::new();
-    let mut wal =
-        Wal::create(&mut other, &dir(), Bytes::from_static(b"else"), SMALL).expect("an empty disk");
+    let mut wal = Wal::create(&mut other, &dir(), Bytes::from_static(b"else"), SMALL_SEGMENTS)
+        .expect("an empty disk");
     for index in 1..=40 {
         let entry = entry(index, 1, vec![index as u8; 200]);
         save(&mut other, &mut wal, Some(state(1, 1, index)), &[entry]);

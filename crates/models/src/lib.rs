@@ -1,15 +1,16 @@
-//! Model checking: searches of the protocol's specification, and of the shipped consensus core itself.
+//! Model checking: searches of the protocol's specification, and of the shipped consensus core
+//! itself.
 //!
-//! A search covers all states of a small space, and random walks explore larger ones. This crate reads no
-//! clock: a caller that wants a time limit sets [`RunOptions::stop`].
+//! A search covers all states of a small space, and random walks explore larger ones. This crate
+//! reads no clock: a caller that wants a time limit sets [`RunOptions::stop`].
 //!
 //! | module | contents |
 //! | --- | --- |
-//! | `registry` | the list of models ([`registry()`]), and the ways to run one: [`run`], [`explore`], [`replay`] |
+//! | `registry` | the models ([`registry()`]), and [`run`], [`explore`], [`replay`] |
 //! | `atomic`, `messages` | the models of the specification, which is in the crate `spec` |
 //! | `core` | the models of the shipped core |
 //! | `search` | our own search and random walks, for all of these |
-//! | `with_stateright` | the model `election`, and the Explorer for every model; needs the feature `stateright` |
+//! | `with_stateright` | the model `election`, and the Explorer (feature `stateright`) |
 //!
 //! ```
 //! use quorate_models::{Outcome, RunOptions, run};
@@ -19,14 +20,14 @@
 //! ```
 
 mod atomic;
+mod configurations;
 mod core;
-mod groups;
 mod interner;
 mod messages;
 mod parameter;
 mod registry;
 mod report;
-mod request;
+mod run_options;
 mod search;
 #[cfg(feature = "stateright")]
 mod with_stateright;
@@ -34,4 +35,4 @@ mod with_stateright;
 pub use parameter::{Bounds, Parameter, Sizes};
 pub use registry::{Error, ModelInfo, explore, registry, replay, run};
 pub use report::{Expectation, Outcome, PropertyReport, Replay, Report, Trail, Verdict};
-pub use request::{Planted, RunOptions};
+pub use run_options::{Planted, RunOptions};

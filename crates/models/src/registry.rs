@@ -7,7 +7,7 @@ use crate::core::messages::Core;
 use crate::core::rounds::Rounds;
 use crate::parameter::{Bounds, Parameter, Sizes};
 use crate::report::{Replay, Report};
-use crate::request::{Planted, Request, RunOptions};
+use crate::run_options::{Planted, Request, RunOptions};
 use crate::search::{self, Model};
 #[cfg(feature = "stateright")]
 use crate::with_stateright::{self, election};
@@ -285,7 +285,7 @@ const MODELS: &[ModelInfo] = &[
     },
     ModelInfo {
         name: "core-raft",
-        summary: "the shipped consensus core: elections, and words between a leader and one follower, each \
+        summary: "the shipped consensus core: elections, and exchanges between a leader and one follower, each \
                   in one step",
         sizes: &[
             (Parameter::Servers, bounds(3, 3, 5)),
@@ -373,9 +373,9 @@ const CORE_CHANGES: &[(Parameter, Bounds)] = &[
 /// Searches the space of the model called `name` and reports on every property.
 ///
 /// # Errors
-/// [`Error::UnknownModel`]; [`Error::Size`], [`Error::NoSuchSize`] or [`Error::UnknownMistake`] if the
-/// model does not have the size or the mistake; [`Error::NeedsStateright`] for `election` in a build
-/// without stateright.
+/// [`Error::UnknownModel`]; [`Error::Size`], [`Error::NoSuchSize`] or [`Error::UnknownMistake`] if
+/// the model does not have the size or the mistake; [`Error::NeedsStateright`] for `election` in a
+/// build without stateright.
 pub fn run(name: &str, options: &RunOptions) -> Result<Report, Error> {
     let model = find(name)?;
     model.runner.run(&model.request(options)?, options)
@@ -385,8 +385,8 @@ pub fn run(name: &str, options: &RunOptions) -> Result<Report, Error> {
 /// process ends. Only `options.sizes` and `options.mistake` matter: the reader chooses the steps.
 ///
 /// # Errors
-/// Like [`run`]; [`Error::Address`] if the address cannot be listened on; [`Error::NeedsStateright`]
-/// for every model in a build without stateright.
+/// Like [`run`]; [`Error::Address`] if the address cannot be listened on;
+/// [`Error::NeedsStateright`] for every model in a build without stateright.
 pub fn explore(name: &str, options: &RunOptions, address: SocketAddr) -> Result<(), Error> {
     let model = find(name)?;
     model.runner.explore(&model.request(options)?, address)

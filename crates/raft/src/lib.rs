@@ -39,11 +39,13 @@
 //! The example `three_nodes` is a whole group in memory.
 //!
 //! # Modules
-//! `raft` has the state and dispatches events, `outbox` holds the effects that wait for the driver,
-//! and `io` knows which write a message waits for. The rules of the protocol have one file for each
-//! subject: `election`, `replication`, `read`, `change` (of the membership), `transfer`,
-//! `snapshot`. The mathematics below them is pure: [`quorum`], `configuration`, `membership`,
-//! `progress`, `log`, `votes`.
+//! | modules | contents |
+//! | --- | --- |
+//! | `message`, `restored`, `view`, `types`, `small_list` | the types of the interface |
+//! | `raft`, `leader_state` | the state, and the dispatch of events |
+//! | `protocol` | the rules: one file for each subject, such as elections or replication |
+//! | `outbox`, `pending_writes` | effects that wait for the driver, and for a write |
+//! | [`quorum`], `configuration`, `membership`, `progress`, `log`, `votes` | pure data structures |
 //!
 //! # Time
 //! The core sets three timers, and the driver reports when they fire ([`TimerKind`]). Safety never
@@ -84,23 +86,19 @@
 //! which section numbers are quoted as §5.2 and so on; Ongaro's dissertation (2014), quoted as
 //! *dissertation 6.4*.
 
-mod change;
 mod configuration;
-mod election;
-mod io;
-mod list;
+mod leader_state;
 mod log;
 mod membership;
 mod message;
 mod outbox;
+mod pending_writes;
 mod progress;
+mod protocol;
 pub mod quorum;
 mod raft;
-mod read;
-mod replication;
 mod restored;
-mod snapshot;
-mod transfer;
+mod small_list;
 mod types;
 mod view;
 mod votes;
@@ -108,7 +106,6 @@ mod votes;
 pub use configuration::{
     Change, ChangeError, Configuration, MembershipChange, Snapshot, Transition,
 };
-pub use list::List;
 pub use log::Log;
 pub use membership::Membership;
 pub use message::{
@@ -117,5 +114,6 @@ pub use message::{
 pub use progress::{Inflight, Progress, ProgressState, Window};
 pub use raft::Raft;
 pub use restored::{InvalidState, Options, Restored};
+pub use small_list::List;
 pub use types::{HardState, IoId, LogIndex, NodeId, ReadId, Round, Term};
 pub use view::{ProtocolView, Role};

@@ -8,8 +8,8 @@
 use std::collections::VecDeque;
 
 use crate::configuration::Snapshot;
-use crate::io::{Io, Need};
 use crate::message::{AppendOutcome, Body, Effect, EntryRange, Message, TimerKind};
+use crate::pending_writes::{Need, PendingWrites};
 use crate::types::{HardState, IoId, LogIndex};
 
 /// The effects that were not handed out yet. The common kinds have queues of their own: most of the
@@ -20,8 +20,7 @@ pub(crate) struct Outbox {
     others: VecDeque<Effect>,
     writes: VecDeque<Write>,
     timers: [bool; 3],
-    /// Messages, each with its need for durable state. `pop` finds the write that makes it
-    /// durable.
+    /// Messages, each with the state that must be durable first. `pop` finds the write to wait for.
     messages: VecDeque<(Message, Need)>,
     commit: Option<EntryRange>,
 }
@@ -99,8 +98,8 @@ impl Outbox {
         self.commit.take()
     }
 
-    /// Removes the next effect. `io` knows all writes that were handed out or wait here.
-    pub(crate) fn pop(&mut self, io: &Io) -> Option<Effect> {
+    /// Removes the next effect. `io` tracks all writes that were handed out or wait here.
+    pub(crate) fn pop(&mut self, io: &PendingWrites) -> Option<Effect> {
         if !self.others.is_empty() {
             return self.others.pop_front();
         }

@@ -1,15 +1,14 @@
 //! The state machine: its state, its two methods `handle` and `poll`, and the order of its effects.
 
 use crate::configuration::{Configuration, Snapshot};
-use crate::io::{Io, Need};
+use crate::leader_state::Leadership;
 use crate::log::Log;
 use crate::membership::Membership;
 use crate::message::{Body, DropReason, Effect, EntryMeta, EntryRange, Event, Message, TimerKind};
 use crate::outbox::{Outbox, Write};
-use crate::progress::{Progress, Window};
-use crate::read::Reads;
+use crate::pending_writes::{Need, PendingWrites};
+use crate::progress::Window;
 use crate::restored::{InvalidState, Options, Restored};
-use crate::transfer::Transfer;
 use crate::types::{HardState, LogIndex, NodeId, Term};
 use crate::view::{ProtocolView, Role};
 use crate::votes::Votes;
@@ -33,23 +32,23 @@ pub struct Raft {
     pub(crate) commit: LogIndex,
     /// The last entry that was handed out to be applied: at most `commit`, and durable here.
     pub(crate) applying: LogIndex,
-    pub(crate) io: Io,
-    /// It abstains from elections until it knows that this entry is committed, or until its log has
-    /// an entry of a later term than this one.
+    pub(crate) io: PendingWrites,
+    /// The member abstains from elections until it knows that this index is committed, or until its
+    /// log has an entry of a later term than this one.
     pub(crate) doubtful: (LogIndex, Term),
-    /// It has heard no leader for an election timeout. Until then a follower votes for nobody, in
-    /// any term: its leader may hold a lease that rests on that.
+    /// The member has heard no leader for an election timeout. Until then a follower votes for
+    /// nobody, in any term: its leader may hold a lease that rests on that.
     pub(crate) leader_silent: bool,
-    /// It has asked for pre-votes since it last heard a leader.
+    /// The member has asked for pre-votes since it last heard a leader.
     pub(crate) has_stood: bool,
     /// The election timeout is over, and the jitter timer runs.
     pub(crate) jitter: bool,
 
     outbox: Outbox,
-    /// It has handled events since it last handed out effects.
+    /// The member has handled events since it last handed out effects.
     handled: bool,
     /// Changes by these events that are not written or sent yet.
-    pending: Pending,
+    pending: UnflushedChanges,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -60,21 +59,10 @@ pub(crate) enum RoleState {
     Leader(Box<Leadership>),
 }
 
-/// The state that only a leader has.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Leadership {
-    /// The other members, in ascending order.
-    pub(crate) progress: Vec<Progress>,
-    pub(crate) reads: Reads,
-    pub(crate) transfer: Transfer,
-    /// Payload bytes of the entries after the commit index.
-    pub(crate) uncommitted_bytes: u64,
-}
-
 /// Changes by a batch of events, gathered so that one write covers everything that the messages of
 /// the batch rest on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-struct Pending {
+struct UnflushedChanges {
     hard_state: bool,
     snapshot: bool,
     first_new_entry: Option<LogIndex>,
@@ -99,8 +87,8 @@ impl Raft {
     pub fn new(mut restored: Restored) -> Result<Raft, InvalidState> {
         let (commit, membership) = restored.validate()?;
         let Restored { id, snapshot, hard_state, log, changes: _, doubtful, options } = restored;
-        // A member that was never in a term with a leader has promised nothing to a leader. No
-        // leader has term 1 where the founding entry takes it.
+        // A member that was never in a term with a leader has promised nothing to a leader. If the
+        // log begins with a founding entry, term 1 has no leader.
         let by_log = snapshot.index == LogIndex::ZERO && snapshot.configuration.is_empty();
         let fresh = hard_state.term.max(log.last_term()) <= Term(u64::from(by_log));
         assert!(
@@ -115,7 +103,7 @@ impl Raft {
             role: RoleState::Follower { leader: None },
             commit,
             applying: snapshot.index,
-            io: Io::restored(hard_state, log.last_index()),
+            io: PendingWrites::restored(hard_state, log.last_index()),
             doubtful: (doubtful, hard_state.term.max(log.last_term())),
             membership,
             snapshot,
@@ -125,7 +113,7 @@ impl Raft {
             log,
             outbox: Outbox::default(),
             handled: false,
-            pending: Pending::default(),
+            pending: UnflushedChanges::default(),
         };
         if raft.log.last_term() > raft.term {
             raft.enter_term(raft.log.last_term());
@@ -191,7 +179,32 @@ impl Raft {
     // Most callers read one or two fields: inlined, the others cost nothing.
     #[inline(always)]
     pub fn view(&self) -> ProtocolView<'_> {
-        ProtocolView::of(self)
+        let leadership = match &self.role {
+            RoleState::Leader(leadership) => Some(leadership),
+            _ => None,
+        };
+        ProtocolView {
+            id: self.id,
+            term: self.term,
+            vote: self.vote,
+            role: self.role(),
+            leader: self.leader(),
+            leader_silent: self.leader_silent,
+            log: &self.log,
+            membership: &self.membership,
+            configuration: self.membership.current(),
+            snapshot: &self.snapshot,
+            commit: self.commit,
+            abstains: self.abstains(),
+            applying: self.applying,
+            durable: self.io.hard_state(),
+            durable_index: self.io.index(),
+            progress: leadership.map_or(&[], |leadership| &leadership.progress),
+            transfer: leadership.and_then(|leadership| leadership.transfer.to()),
+            lease_forfeited: leadership
+                .is_some_and(|leadership| leadership.transfer.forfeits_lease()),
+            pending_reads: leadership.map_or(0, |leadership| leadership.reads.len()),
+        }
     }
 
     /// This member.
@@ -326,16 +339,16 @@ impl Raft {
             return;
         }
         let hard_state = HardState { term: self.term, vote: self.vote, commit: self.commit };
-        let news = hard_state != self.io.issued_hard_state();
+        let differs = hard_state != self.io.issued_hard_state();
         let id = self.io.issue(hard_state, self.log.last_index());
-        let hard_state = news.then_some(hard_state);
+        let hard_state = differs.then_some(hard_state);
         self.outbox.write(Write { id, snapshot, entries, hard_state });
     }
 
     /// Takes part in a new term, as a follower that has not voted (§5.1).
     pub(crate) fn enter_term(&mut self, term: Term) {
         assert!(term > self.term, "terms never go back: {term} after {}", self.term);
-        // What a leader still has to send belongs to the term that it leaves.
+        // A leader's pending messages belong to the term that it leaves.
         if std::mem::take(&mut self.pending.followers) {
             self.update_followers();
         }
@@ -449,7 +462,7 @@ impl Raft {
         self.membership.current()
     }
 
-    /// How much may be under way to one follower.
+    /// The flow-control limits for one follower.
     pub(crate) fn window(&self) -> Window {
         let Options { max_inflight_messages, max_inflight_bytes, .. } = self.options;
         Window { messages: max_inflight_messages, bytes: max_inflight_bytes }

@@ -34,7 +34,8 @@ pub enum WalError {
         /// The sequence number that no file has.
         missing: u64,
     },
-    /// The log has no record of a snapshot: it is that of another log, or newer than this one.
+    /// The log has no record of the snapshot, which belongs to another log or is newer than this
+    /// one.
     #[error(
         "{dir}: the write-ahead log knows of no snapshot at entry {} of term {}; start from one that \
          it has a record of; otherwise, in a cluster, remove this member, empty its data directory and \
@@ -44,12 +45,12 @@ pub enum WalError {
     UnknownSnapshot {
         /// The directory.
         dir: DiskPath,
-        /// The snapshot that it was to be opened from.
+        /// The requested snapshot.
         snapshot: SnapshotId,
     },
     /// The log does not reach back to a snapshot.
     #[error(
-        "{dir}: the write-ahead log begins with entry {first}, so that entries are missing behind \
+        "{dir}: the write-ahead log begins with entry {first}, so entries are missing after \
          the snapshot at entry {}; put the file of a later snapshot back; otherwise, in a \
          cluster, remove this member, empty its data directory and add it anew",
         .snapshot.index
@@ -57,13 +58,12 @@ pub enum WalError {
     EntriesMissing {
         /// The directory.
         dir: DiskPath,
-        /// The snapshot that it was to be opened from; [`SnapshotId::BEGINNING`] for none.
+        /// The requested snapshot; [`SnapshotId::BEGINNING`] for none.
         snapshot: SnapshotId,
         /// The index of the first entry that the log has, or could have.
         first: u64,
     },
-    /// A segment holds something that was not written so, in a place where a loss of power cannot
-    /// have caused it.
+    /// A segment is corrupt in a way that a power loss cannot explain.
     #[error(
         "{segment}: corrupt at byte {offset}: {found}; {because}, so nothing was changed: in a \
          cluster, remove this member, empty its data directory and add it anew; alone, restore a backup"
@@ -71,24 +71,24 @@ pub enum WalError {
     Corrupt {
         /// The segment's file.
         segment: DiskPath,
-        /// Where the frame begins that is wrong, in bytes.
+        /// The byte offset of the bad frame.
         offset: u64,
         /// What is wrong with it.
         found: Corruption,
-        /// Why nothing can be done about it here.
+        /// Why recovery cannot repair it.
         because: &'static str,
     },
-    /// Entries are lost in the middle of the log; what the log came to behind them is known.
+    /// Entries in the middle of the log are lost, but a seal has the log's state after them.
     #[error(
         "{damage}{}; entries up to {doubtful_up_to} may have been acknowledged, so nothing was \
-         changed: in a cluster, let the member go on and make up for them from its peers; alone, \
+         changed: in a cluster, let the member go on and fetch them from its peers; alone, \
          restore it from a backup",
         and_others(*.others)
     )]
     Damaged {
         /// The first damage.
         damage: Box<Damage>,
-        /// How many more there are.
+        /// The number of further damaged ranges.
         others: usize,
         /// The highest index that may have been acknowledged.
         doubtful_up_to: u64,
@@ -98,33 +98,32 @@ pub enum WalError {
 fn and_others(others: usize) -> String {
     match others {
         0 => String::new(),
-        others => format!(" (and so it is in {others} more places)"),
+        others => format!(" (further damaged ranges: {others})"),
     }
 }
 
-/// A part of a log that was durable and cannot be read any more, though something that was written
-/// later can.
+/// A range of the log that was durable and is now unreadable, while later records are intact.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{segment}: bytes {start} to {end} are damaged (at byte {found_at}: {found})")]
 pub struct Damage {
     /// The segment's file.
     pub segment: DiskPath,
-    /// The first byte that does not count: the beginning of the damaged batch.
+    /// The offset of the first discarded byte: the start of the damaged batch.
     pub start: u64,
-    /// The byte behind the last one that does not count.
+    /// The offset after the last discarded byte.
     pub end: u64,
-    /// Where the frame begins that is wrong, in bytes.
+    /// The byte offset of the bad frame.
     pub found_at: u64,
     /// What is wrong with it.
     pub found: Corruption,
-    /// The first and the last index of the entries that are lost, at most; none if the log had no
-    /// more entries behind this than before it. Entries before these may have been replaced in it.
+    /// The first and last index of the entries that may be lost; `None` if the log did not grow in
+    /// this range. The range may also have replaced earlier entries.
     pub lost: Option<(u64, u64)>,
 }
 
 /// The error for a log that neither a crash nor a damaged disk can have left.
 pub(crate) fn corrupt(segment: &DiskPath, offset: u64, found: Corruption) -> WalError {
-    let because = "no log is written so, and what is here may have been acknowledged";
+    let because = "no crash explains this, and these records may have been acknowledged";
     WalError::Corrupt { segment: segment.clone(), offset, found, because }
 }
 
@@ -138,40 +137,38 @@ pub enum Corruption {
         /// The field as read.
         field: u64,
     },
-    /// The length field differs from the length of the record behind it, which is intact.
-    #[error(
-        "the length field says {field} bytes, but the record behind it, which is intact, has {record}"
-    )]
+    /// The length field differs from the length of the record after it, which is intact.
+    #[error("the length field says {field} bytes, but the intact record after it has {record}")]
     LengthOfIntactRecord {
         /// The record size in the field.
         field: u64,
         /// The record's own size.
         record: u64,
     },
-    /// The frame would go on beyond the end of the file.
+    /// The frame extends past the end of the file.
     #[error("the record ends before its length of {len} bytes")]
     Truncated {
         /// The record's size.
         len: u64,
     },
-    /// The bytes are no record.
-    #[error("this is no record")]
+    /// The bytes do not parse as a record.
+    #[error("the bytes are not a valid record")]
     Record,
     /// The padding is not zero.
-    #[error("the padding behind the record is not zero")]
+    #[error("the padding after the record is not zero")]
     Padding,
     /// The checksum differs.
     #[error("the checksum is {stored:#010x}, but that of the data is {computed:#010x}")]
     Checksum {
-        /// What the record says.
+        /// The checksum in the record.
         stored: u32,
-        /// What its data and the chain before it give.
+        /// The checksum of the record's data, continuing the chain.
         computed: u32,
     },
     /// A record of a type that does not exist.
     #[error("a record of the unknown type {0}")]
     UnknownType(u64),
-    /// A segment does not begin as segments do.
+    /// A segment's header has a record of the wrong type.
     #[error("a record of type {found} where a segment's header has one of type {expected}")]
     Header {
         /// The type that belongs here.
@@ -179,7 +176,7 @@ pub enum Corruption {
         /// The type that is here.
         found: u64,
     },
-    /// A segment begins with nothing, or ends within its header.
+    /// A segment is empty, or ends within its header.
     #[error("the header that each segment begins with is missing")]
     NoHeader,
     /// The records up to a seal are not those that were sealed.
@@ -194,9 +191,9 @@ pub enum Corruption {
     /// A record's data is not what its type says.
     #[error("a record that should hold {expected}: {message}")]
     Content {
-        /// What should be there.
+        /// The expected kind of content.
         expected: &'static str,
-        /// Why it is not.
+        /// The decoding error.
         message: String,
     },
     /// The log belongs to another member or cluster from here on.
@@ -210,25 +207,25 @@ pub enum Corruption {
         /// The index that is here.
         found: u64,
     },
-    /// There is data behind the end of the log, and behind it records that were written only when
-    /// all before was durable.
-    #[error("nothing, although what was written later, at byte {later}, is there")]
+    /// The log has a gap of zeros, followed by records that were written only after the missing
+    /// bytes were durable.
+    #[error("a gap of zeros, followed by later records at byte {later}")]
     Hole {
         /// Where the later records begin.
         later: u64,
     },
     /// No seal can be found.
-    #[error("no batch can be found that is intact")]
+    #[error("no intact batch was found")]
     NoSeal,
-    /// A seal is intact, but does not fit what it seals.
-    #[error("the seal names another last entry than the records before it come to")]
+    /// A seal is intact, but its last index contradicts the records.
+    #[error("the seal's last index does not match the records before it")]
     Statement,
-    /// The records behind are older than those before.
+    /// Later records have a lower term than earlier ones.
     #[error("term {found} follows, though term {known} came before: this is an older file")]
     TermGoesBack {
-        /// The term before.
+        /// The term of the earlier records.
         known: u64,
-        /// The term behind.
+        /// The term of the later records.
         found: u64,
     },
     /// A segment ends before the next one begins.

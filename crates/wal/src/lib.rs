@@ -5,6 +5,14 @@
 //! crash. Never writes by itself once a log is open: it hands [operations](disk::DiskOp) to its
 //! driver, which decides when they are carried out.
 //!
+//! | modules | contents |
+//! | --- | --- |
+//! | `record`, `segment`, [`snap`] | the formats of records, seals, segments and snapshot files |
+//! | `writer`, `entry_range` | appending, and which entries the log holds |
+//! | `reader`, `scan` | reading a segment by frames, and by batches |
+//! | `recovery`, `recovery_table`, `replay` | opening a log after a crash or damage |
+//! | `scrub`, [`inspect`], [`bit_flip`] | finding rot, listing records, locating a flipped bit |
+//!
 //! ```
 //! use bytes::Bytes;
 //! use quorate_proto::raftpb::{Entry, HardState};
@@ -27,26 +35,29 @@
 //! # Ok::<(), quorate_wal::WalError>(())
 //! ```
 
+pub mod bit_flip;
+mod deprecated;
+mod entry_range;
 mod error;
-mod extent;
-pub mod flip;
 pub mod inspect;
 mod reader;
 mod record;
 mod recovery;
+mod recovery_table;
 mod replay;
 mod scan;
 mod scrub;
 mod segment;
 pub mod snap;
-mod verdict;
 mod writer;
 
 /// The seam to durable storage, and the simulated disk.
 pub use quorate_vfs as disk;
 
+#[allow(deprecated, reason = "released names")]
+pub use deprecated::{Outlook, flip};
 pub use error::{Corruption, Damage, WalError};
-pub use recovery::{Contents, FlippedBit, Outlook, Recovered, TornTail};
+pub use recovery::{Contents, FlippedBit, OpenPreview, Recovered, TornTail};
 pub use scrub::{LogScrubber, Rot, RotKind};
 pub use snap::SnapshotId;
 pub use writer::{LogEnd, Wal, WalOptions};

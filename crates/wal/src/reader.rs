@@ -1,7 +1,7 @@
-//! Reads a segment frame by frame, and gathers evidence at the place where the frames end.
+//! Reads a segment frame by frame, and gathers evidence where the frames end.
 //!
-//! Owns the evidence of tears: which sectors were not written. The [recovery table](crate::verdict)
-//! decides what that means. Never changes anything.
+//! Owns the evidence of tears: which sectors were not written. The [recovery
+//! table](crate::recovery_table) decides what that means. Never changes anything.
 
 use std::ops::Range;
 
@@ -9,47 +9,47 @@ use bytes::Bytes;
 
 use crate::disk::{DiskError, DiskPath, ReadDisk, SECTOR_BYTES};
 use crate::error::Corruption;
-use crate::record::seal::{self, Found, Place};
+use crate::record::seal::{self, LocatedSeal, LogPosition};
 use crate::record::{self, LENGTH_BYTES, Record, RecordType};
+use crate::recovery_table::{Rest, Tear};
 use crate::segment::SegmentName;
-use crate::verdict::{Rest, Tear};
 
-/// How much is read at once, in bytes, unless its user wants less. Entries that were read keep their
-/// piece in memory.
+/// The default size of a read. Each entry that was read keeps its chunk in memory.
 const CHUNK_BYTES: u64 = 256 << 10;
 
-/// Three numbers of ten bytes with their keys, the record around them, its length field, and padding.
-const LONGEST_STATE_FRAME_BYTES: usize = 56;
+/// A hard state's frame: three ten-byte varints with their keys, the record around them, its length
+/// field, and padding.
+const MAX_STATE_FRAME_BYTES: usize = 56;
 
 /// A segment's file.
 pub(crate) struct Reader<'a> {
     disk: &'a dyn ReadDisk,
     file: &'a DiskPath,
-    /// The segment's place in the log.
+    /// The segment's sequence number.
     sequence: u64,
     /// The file's length.
     len: u64,
-    /// From where on it is zero.
+    /// The offset from which the file is all zeros.
     data_end: u64,
-    /// How much is read at once, in bytes.
-    pub(crate) at_once: u64,
-    /// Some of its content, and where that begins.
-    piece: Bytes,
-    piece_at: u64,
+    /// The size of a read.
+    pub(crate) chunk_bytes: u64,
+    /// The bytes that were read last, and their offset.
+    chunk: Bytes,
+    chunk_at: u64,
 }
 
-/// The content at one place of a segment.
+/// The content at one offset of a segment.
 pub(crate) enum Frame {
     /// A record whose checksum is right.
     Record {
         kind: RecordType,
         record: Record,
-        /// The place of the whole frame in the reader's [piece](Reader::piece).
+        /// The range of the whole frame in the reader's [chunk](Reader::chunk).
         frame: Range<usize>,
     },
     /// No frame begins here: the length is zero, or the file ends.
     End,
-    /// Something else.
+    /// The bytes are not a valid frame.
     Bad(Corruption),
 }
 
@@ -65,35 +65,35 @@ impl<'a> Reader<'a> {
             sequence: name.sequence,
             len: disk.len(file)?,
             data_end: disk.data_end(file)?,
-            at_once: CHUNK_BYTES,
-            piece: Bytes::new(),
-            piece_at: 0,
+            chunk_bytes: CHUNK_BYTES,
+            chunk: Bytes::new(),
+            chunk_at: 0,
         })
     }
 
     /// Up to `len` bytes at `at`, fewer only where the file ends.
     pub(crate) fn bytes(&mut self, at: u64, len: u64) -> Result<&[u8], DiskError> {
-        let place = self.hold(at, len)?;
-        Ok(&self.piece[place])
+        let range = self.load(at, len)?;
+        Ok(&self.chunk[range])
     }
 
-    /// Reads these bytes, unless the piece has them, and says where in the piece they are.
-    fn hold(&mut self, at: u64, len: u64) -> Result<Range<usize>, DiskError> {
+    /// Reads these bytes unless the chunk has them, and returns their range in the chunk.
+    fn load(&mut self, at: u64, len: u64) -> Result<Range<usize>, DiskError> {
         let len = len.min(self.len.saturating_sub(at));
-        let held = self.piece_at + self.piece.len() as u64;
-        if at < self.piece_at || at + len > held {
-            let ahead = self.data_end.saturating_sub(at).min(self.at_once);
-            self.piece = self.disk.read(self.file, at, len.max(ahead) as usize)?;
-            self.piece_at = at;
+        let held = self.chunk_at + self.chunk.len() as u64;
+        if at < self.chunk_at || at + len > held {
+            let ahead = self.data_end.saturating_sub(at).min(self.chunk_bytes);
+            self.chunk = self.disk.read(self.file, at, len.max(ahead) as usize)?;
+            self.chunk_at = at;
         }
-        let start = (at - self.piece_at) as usize;
-        let end = self.piece.len().min(start + len as usize);
+        let start = (at - self.chunk_at) as usize;
+        let end = self.chunk.len().min(start + len as usize);
         Ok(start..end)
     }
 
     /// The part of the file that was read last.
-    pub(crate) fn piece(&self) -> &Bytes {
-        &self.piece
+    pub(crate) fn chunk(&self) -> &Bytes {
+        &self.chunk
     }
 
     /// The file's length.
@@ -101,8 +101,8 @@ impl<'a> Reader<'a> {
         self.len
     }
 
-    /// The frame at `at`, where the chain has the value `chain`; none if that is not known, so that
-    /// the frame is believed, as the first one of a log is.
+    /// Reads the frame at `at`, where the checksum chain has the value `chain`. If that is unknown,
+    /// as at the start of a log, the frame's checksum is trusted.
     pub(crate) fn frame(&mut self, at: u64, chain: Option<u32>) -> Result<Frame, DiskError> {
         let field = self.bytes(at, LENGTH_BYTES as u64)?;
         let Some(field) = field.first_chunk().map(|field| u64::from_le_bytes(*field)) else {
@@ -121,8 +121,8 @@ impl<'a> Reader<'a> {
         if self.len - at < frame_len as u64 {
             return Ok(Frame::Bad(Corruption::Truncated { len: len as u64 }));
         }
-        let place = self.hold(at, frame_len as u64)?;
-        let (bytes, padding) = self.piece[place.clone()][LENGTH_BYTES..].split_at(len);
+        let range = self.load(at, frame_len as u64)?;
+        let (bytes, padding) = self.chunk[range.clone()][LENGTH_BYTES..].split_at(len);
         let Some(record) = record::parse(bytes).filter(|record| record.len == len) else {
             return Ok(Frame::Bad(Corruption::Record));
         };
@@ -135,7 +135,7 @@ impl<'a> Reader<'a> {
         }
         Ok(match RecordType::from_number(record.kind) {
             None => Frame::Bad(Corruption::UnknownType(record.kind)),
-            Some(kind) => Frame::Record { kind, record, frame: place },
+            Some(kind) => Frame::Record { kind, record, frame: range },
         })
     }
 
@@ -158,19 +158,19 @@ impl<'a> Reader<'a> {
         limit: Option<u64>,
     ) -> Result<Tear, DiskError> {
         let data = self.data()?;
-        let place = at as usize;
-        let field = length_field(&data, place);
-        if let Some(record) = self.intact_record(&data, place, chain) {
-            // A lost sector takes a length field from an intact record only where it ends between
-            // the two.
+        let position = at as usize;
+        let field = length_field(&data, position);
+        if let Some(record) = self.intact_record(&data, position, chain) {
+            // A lost sector can erase the length field of an intact record only if the sector ends
+            // between the two.
             let lost = field == 0 && (at + LENGTH_BYTES as u64).is_multiple_of(SECTOR_BYTES);
             if record::record_len(field) != Some(record) && !lost {
                 return Ok(Tear::RuledOut);
             }
         }
-        // One bit alone is no frame, but has flipped where nothing was written. (A length field may
-        // have a single one, at the end of a sector; then all that was to come behind it was lost.)
-        if limit.is_none() && is_one_bit(&data[place.min(data.len())..]) {
+        // A lone set bit is not a frame, but a flip in unwritten space. (It could also be a length
+        // field at the end of a sector; then the rest of that write was lost.)
+        if limit.is_none() && is_one_bit(&data[position.min(data.len())..]) {
             return Ok(Tear::Explains);
         }
         // A truncated file has lost its end: nothing else cuts within a frame.
@@ -183,29 +183,28 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// The first seal at or behind `from` that can be believed.
-    pub(crate) fn find_seal(&self, from: u64) -> Result<Option<Found>, DiskError> {
+    /// The first valid seal at or after `from`.
+    pub(crate) fn find_seal(&self, from: u64) -> Result<Option<LocatedSeal>, DiskError> {
         Ok(seal::find(&self.data()?, self.sequence, from))
     }
 
-    /// Whether etcd saved something behind the frame at `at`, wrong or not, when that was durable.
-    /// It saves entries and then a hard state at once, and syncs them if there are entries; a
-    /// record longer than a hard state is always synced. So an intact entry behind a hard state
-    /// behind such a frame was written later.
+    /// Whether etcd saved more records after the frame at `at` was durable. etcd saves entries and
+    /// then a hard state in one write, and syncs if there are entries, so a record longer than a
+    /// hard state is always synced. If a hard state and then an intact entry follow such a frame,
+    /// that entry belongs to a later write.
     pub(crate) fn has_later_save(&mut self, at: u64) -> Result<bool, DiskError> {
-        let (mut place, mut chain) = (at, None);
+        let (mut position, mut chain) = (at, None);
         let mut awaited = [RecordType::Entry, RecordType::State, RecordType::Entry].into_iter();
         let mut next = awaited.next();
         while next.is_some() {
-            let (kind, len) = match self.frame(place, chain)? {
+            let (kind, len) = match self.frame(position, chain)? {
                 Frame::Record { kind, record, frame } => {
-                    // What the wrong frame says of itself is believed, but not that the one behind
-                    // it continues it.
-                    chain = (place > at).then_some(record.crc);
+                    // Trust the bad frame's type and length, but do not chain the next frame to it.
+                    chain = (position > at).then_some(record.crc);
                     (Some(kind), frame.len())
                 }
-                Frame::Bad(_) if place == at => match self.frame_len(at)? {
-                    Some(len) if len > LONGEST_STATE_FRAME_BYTES => (next, len),
+                Frame::Bad(_) if position == at => match self.frame_len(at)? {
+                    Some(len) if len > MAX_STATE_FRAME_BYTES => (next, len),
                     _ => return Ok(false),
                 },
                 Frame::Bad(_) | Frame::End => return Ok(false),
@@ -213,12 +212,12 @@ impl<'a> Reader<'a> {
             if kind == next {
                 next = awaited.next();
             }
-            place += len as u64;
+            position += len as u64;
         }
         Ok(true)
     }
 
-    /// Bytes of the frame at `at`, as far as its length field can be right.
+    /// The length of the frame at `at`, if its length field is plausible.
     fn frame_len(&mut self, at: u64) -> Result<Option<usize>, DiskError> {
         let field = self.bytes(at, LENGTH_BYTES as u64)?;
         let field = field.first_chunk().map(|field| u64::from_le_bytes(*field));
@@ -226,7 +225,7 @@ impl<'a> Reader<'a> {
         Ok(len.filter(|len| at + *len as u64 <= self.len))
     }
 
-    /// Where the last byte that is not zero ends, but not before `at`.
+    /// The offset after the last non-zero byte, but at least `at`.
     pub(crate) fn end_of_data(&self, at: u64) -> Result<u64, DiskError> {
         let data = self.data()?;
         let zeros = data.iter().rev().take_while(|byte| **byte == 0).count();
@@ -237,15 +236,15 @@ impl<'a> Reader<'a> {
         self.disk.read(self.file, 0, self.data_end as usize)
     }
 
-    /// The size of the record behind the length field at `at`, whatever that says, if the record's
-    /// checksum proves it.
+    /// The size of the record after the length field at `at`, if its checksum is right. Ignores the
+    /// field's value.
     fn intact_record(&self, data: &[u8], at: usize, chain: Option<u32>) -> Option<usize> {
         let bytes = data.get(at + LENGTH_BYTES..)?;
         let record = record::parse(bytes)?;
         let kind = RecordType::from_number(record.kind)?;
-        // The checksum says nothing of a checksum record's own end, so that half a seal is one.
-        let place = Place { sequence: self.sequence, offset: at as u64 };
-        let whole = kind != RecordType::Checksum || seal::read(&record, bytes, place).is_some();
+        // A checksum record's CRC does not cover its data, so half a seal would pass it.
+        let position = LogPosition { sequence: self.sequence, offset: at as u64 };
+        let whole = kind != RecordType::Checksum || seal::read(&record, bytes, position).is_some();
         (whole && record.checksum(chain?, bytes) == record.crc).then_some(record.len)
     }
 
@@ -254,8 +253,8 @@ impl<'a> Reader<'a> {
         let mut at = at;
         while at < self.data_end {
             let len = (self.data_end - at).min(CHUNK_BYTES);
-            let piece = self.disk.read(self.file, at, len as usize)?;
-            if piece.iter().any(|byte| *byte != 0) {
+            let chunk = self.disk.read(self.file, at, len as usize)?;
+            if chunk.iter().any(|byte| *byte != 0) {
                 return Ok(false);
             }
             at += len;
@@ -264,7 +263,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The length field at `at`, with zeros for what is behind the data.
+/// The length field at `at`, padded with zeros past the end of `data`.
 fn length_field(data: &[u8], at: usize) -> u64 {
     let mut field = [0; LENGTH_BYTES];
     let held = data.get(at..).unwrap_or_default();
@@ -273,7 +272,7 @@ fn length_field(data: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(field)
 }
 
-/// Whether a single bit is all that is not zero.
+/// Whether exactly one bit is set.
 fn is_one_bit(data: &[u8]) -> bool {
     let mut set = data.iter().filter(|byte| **byte != 0);
     set.next().is_some_and(|byte| byte.is_power_of_two()) && set.next().is_none()

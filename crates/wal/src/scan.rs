@@ -1,8 +1,8 @@
-//! Reading a segment batch by batch, up to where its frames end.
+//! Reads a segment batch by batch, up to where its frames end.
 //!
 //! Owns where batches begin and end, and whether a seal is that of its batch. The
-//! [replay](crate::replay) decides which records count, and the [recovery table](crate::verdict)
-//! what it means that the frames end.
+//! [replay](crate::replay) decides which records count, and the [recovery
+//! table](crate::recovery_table) what it means that the frames end.
 
 use std::ops::Range;
 
@@ -11,7 +11,7 @@ use bytes::Bytes;
 use crate::disk::{DiskError, DiskPath, ReadDisk};
 use crate::error::Corruption;
 use crate::reader::{Frame, Reader};
-use crate::record::seal::{self, Batch, Found, Seal};
+use crate::record::seal::{self, Batch, LocatedSeal, Seal};
 use crate::record::{LENGTH_BYTES, RecordType};
 use crate::segment::SegmentName;
 
@@ -21,7 +21,7 @@ pub(crate) struct Scan<'a> {
     sequence: u64,
     /// Where the next frame begins.
     pub(crate) at: u64,
-    /// The chain's value there; none if it is not known.
+    /// The chain's value there; `None` if it is not known.
     pub(crate) chain: Option<u32>,
     /// The part of the batch that was read.
     pub(crate) batch: Batch,
@@ -29,8 +29,7 @@ pub(crate) struct Scan<'a> {
     pub(crate) sealed: Option<Batch>,
     /// How many records of the header were read.
     pub(crate) header: usize,
-    /// The flipped bits of seals that were read as what they were: where in the segment, and what
-    /// the byte was.
+    /// The corrected bit flips in seals: the offset in the segment, and the original byte.
     pub(crate) flipped: Vec<(u64, u8)>,
 }
 
@@ -54,18 +53,19 @@ pub(crate) enum Item {
     Stop(Option<Corruption>),
 }
 
-/// Where reading continues behind damage.
+/// Where reading continues after damage.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Resume {
-    /// Where in the segment, in bytes: at a batch that is intact, or behind a seal.
+    /// The byte offset of an intact batch, or of the end of a seal.
     pub(crate) at: u64,
     /// The chain's value there; none in front of a batch, which its seal vouches for.
     pub(crate) chain: Option<u32>,
 }
 
 impl Resume {
-    /// At or behind a seal: at its batch only if that is `ahead` of what was tried already.
-    pub(crate) fn from(found: &Found, ahead: bool) -> Resume {
+    /// Resumes at the seal's batch if that is intact and `ahead` of the failed read, otherwise
+    /// after the seal.
+    pub(crate) fn from(found: &LocatedSeal, ahead: bool) -> Resume {
         match found.is_intact && ahead {
             true => Resume { at: found.start, chain: None },
             false => Resume { at: found.end, chain: Some(found.chain) },
@@ -77,8 +77,8 @@ impl Resume {
 pub(crate) const HEADER: [RecordType; 2] = [RecordType::Checksum, RecordType::Metadata];
 
 impl<'a> Scan<'a> {
-    /// A segment from its beginning, where the chain has the value `chain`; none if it is the
-    /// first that is read.
+    /// Opens a segment at its start, where the chain has the value `chain`; `None` for the first
+    /// segment that is read.
     pub(crate) fn open(
         disk: &'a dyn ReadDisk,
         file: &'a DiskPath,
@@ -91,14 +91,14 @@ impl<'a> Scan<'a> {
             sequence,
             at: 0,
             chain,
-            batch: Batch::beginning_at(seal::Place { sequence, offset: 0 }),
+            batch: Batch::beginning_at(seal::LogPosition { sequence, offset: 0 }),
             sealed: None,
             header: 0,
             flipped: Vec::new(),
         })
     }
 
-    /// How far it was read.
+    /// The position of the scan.
     pub(crate) fn cursor(&self) -> Cursor {
         let Scan { at, chain, batch, header, .. } = *self;
         Cursor { at, chain, batch, header }
@@ -110,7 +110,7 @@ impl<'a> Scan<'a> {
         (self.batch, self.header) = (cursor.batch, cursor.header);
     }
 
-    /// Continues behind damage.
+    /// Continues after damage.
     pub(crate) fn resume(&mut self, resume: &Resume) {
         (self.at, self.chain) = (resume.at, resume.chain);
         self.begin_batch();
@@ -125,23 +125,27 @@ impl<'a> Scan<'a> {
         let (kind, record, within) = match self.reader.frame(at, self.chain)? {
             Frame::Record { kind, record, frame } => (kind, record, frame),
             Frame::End => return Ok(Item::Stop(None)),
-            Frame::Bad(found) => return self.mend_seal_or_stop(found),
+            Frame::Bad(found) => return self.correct_seal_or_stop(found),
         };
         if let Some(expected) = HEADER.get(self.header).filter(|expected| **expected != kind) {
             let found = Corruption::Header { expected: *expected as u64, found: kind as u64 };
             return Ok(Item::Stop(Some(found)));
         }
-        let frame = &self.reader.piece()[within.clone()];
+        let frame = &self.reader.chunk()[within.clone()];
         let body = &frame[LENGTH_BYTES..];
         let frame_len = frame.len() as u64;
         if kind == RecordType::Checksum && record.data.is_some() {
-            let place = seal::Place { sequence: self.sequence, offset: at };
-            let seal = seal::read(&record, body, place).filter(|seal| self.is_sealed_by(seal));
+            let position = seal::LogPosition { sequence: self.sequence, offset: at };
+            let seal = seal::read(&record, body, position).filter(|seal| self.is_sealed_by(seal));
             let Some(seal) = seal else {
                 let start = self.batch.start.offset;
-                return self.mend_seal_or_stop(Corruption::Seal { start });
+                return self.correct_seal_or_stop(Corruption::Seal { start });
             };
-            return Ok(self.pass_seal(seal::Framed { seal, chain: record.crc, len: frame.len() }));
+            return Ok(self.pass_seal(seal::FramedSeal {
+                seal,
+                chain: record.crc,
+                len: frame.len(),
+            }));
         }
         self.header += 1;
         self.at += frame_len;
@@ -153,10 +157,10 @@ impl<'a> Scan<'a> {
 
     /// The data of the record that was read last.
     pub(crate) fn data(&self, data: Range<usize>) -> Bytes {
-        self.reader.piece().slice(data)
+        self.reader.chunk().slice(data)
     }
 
-    fn pass_seal(&mut self, framed: seal::Framed) -> Item {
+    fn pass_seal(&mut self, framed: seal::FramedSeal) -> Item {
         self.at += framed.len as u64;
         self.chain = Some(framed.chain);
         self.sealed = Some(self.batch);
@@ -164,18 +168,18 @@ impl<'a> Scan<'a> {
         Item::Seal(framed.seal)
     }
 
-    /// Where a frame is wrong, it may be the seal of what was read, but for one bit. That the rest of
-    /// it fits the batch and the chain leaves no doubt.
-    fn mend_seal_or_stop(&mut self, found: Corruption) -> Result<Item, DiskError> {
-        let place = seal::Place { sequence: self.sequence, offset: self.at };
+    /// A bad frame may be the batch's seal with one flipped bit. The correction is certain if the
+    /// result matches both the batch and the chain.
+    fn correct_seal_or_stop(&mut self, found: Corruption) -> Result<Item, DiskError> {
+        let position = seal::LogPosition { sequence: self.sequence, offset: self.at };
         let bytes = self.reader.bytes(self.at, seal::MAX_FRAME_BYTES as u64)?;
-        let mended = seal::mend(bytes, place);
-        let fits = |(framed, _): &(seal::Framed, seal::Flip)| {
+        let corrected = seal::correct_bit_flip(bytes, position);
+        let fits = |(framed, _): &(seal::FramedSeal, seal::Flip)| {
             self.batch.len > 0
                 && self.is_sealed_by(&framed.seal)
                 && self.chain == Some(framed.chain)
         };
-        let Some((framed, flip)) = mended.filter(fits) else {
+        let Some((framed, flip)) = corrected.filter(fits) else {
             return Ok(Item::Stop(Some(found)));
         };
         self.flipped.push((self.at + flip.byte as u64, flip.was));
@@ -187,6 +191,7 @@ impl<'a> Scan<'a> {
     }
 
     fn begin_batch(&mut self) {
-        self.batch = Batch::beginning_at(seal::Place { sequence: self.sequence, offset: self.at });
+        self.batch =
+            Batch::beginning_at(seal::LogPosition { sequence: self.sequence, offset: self.at });
     }
 }

@@ -8,15 +8,15 @@ use quorate_proto::raftpb::HardState;
 use quorate_proto::walpb;
 
 use crate::disk::{DiskOp, DiskPath};
-use crate::record::seal::{self, Batch, Place, Statement};
+use crate::record::seal::{self, Batch, LogPosition, Statement};
 use crate::record::{self, RecordType};
 
 const SUFFIX: &str = ".wal";
 const TEMPORARY_SUFFIX: &str = ".tmp";
-/// Behind the name of a file that was set aside.
+/// Appended to the name of a file that is set aside.
 pub(crate) const DAMAGED_SUFFIX: &str = ".damaged";
 
-/// A segment's name: `%016x-%016x.wal` of its place in the log and of the first entry's index that
+/// A segment's name: `%016x-%016x.wal` of its sequence number and of the first entry's index that
 /// may be in it, as in etcd.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SegmentName {
@@ -42,7 +42,7 @@ impl fmt::Display for SegmentName {
     }
 }
 
-/// The two numbers of a name `%016x-%016x` with a suffix; none if it is not one.
+/// The two numbers of a name `%016x-%016x` with a suffix; `None` if it is not one.
 pub(crate) fn parse_name(name: &str, suffix: &str) -> Option<(u64, u64)> {
     let (first, second) = name.strip_suffix(suffix)?.split_once('-')?;
     let number = |digits: &str| {
@@ -78,7 +78,7 @@ pub(crate) fn header(
         let state = statement.hard_state.encode_to_vec();
         record::put(&mut header, chain, RecordType::State, &state, &[]);
     }
-    let start = Place { sequence: name.sequence, offset: 0 };
+    let start = LogPosition { sequence: name.sequence, offset: 0 };
     let batch = Batch::of(start, &header);
     seal::put(&mut header, *chain, batch, statement);
     header.freeze()
@@ -89,7 +89,8 @@ pub(crate) fn temporary_path(dir: &DiskPath, name: SegmentName) -> DiskPath {
     dir.join(&format!("{name}{TEMPORARY_SUFFIX}"))
 }
 
-/// Creates a segment so that there is either all of its header under its name, or no such name.
+/// Returns the operations that create a segment atomically: its name appears only with a complete
+/// header.
 pub(crate) fn creation(
     dir: &DiskPath,
     name: SegmentName,

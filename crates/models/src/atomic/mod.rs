@@ -1,10 +1,11 @@
-//! Models of the specification with atomic steps: one fixed group, and three with changes of the group.
+//! Models of the specification with atomic steps: one fixed group, and three with changes of the
+//! group.
 
 use quorate_spec::atomic::{ALWAYS, Atomic, Mistake, Packed, State, Step};
 
-use crate::groups::Groups;
+use crate::configurations::Groups;
 use crate::parameter::Parameter;
-use crate::request::Request;
+use crate::run_options::Request;
 use crate::search::Model;
 
 /// The model of this request.

@@ -1,39 +1,40 @@
 //! The shipped core message by message.
 //!
-//! The network may deliver every message that was ever sent, in any order, repeatedly or never; disks may be
-//! slow; members may take snapshots, crash and restart, and the group may change. States hold whole members,
-//! so that equal states have equal futures by construction.
+//! The network may deliver every message that was ever sent, in any order, repeatedly or never;
+//! disks may be slow; members may take snapshots, crash and restart, and the group may change.
+//! States hold whole members, so that equal states have equal futures by construction.
 //!
-//! Many states consist of few different members, messages and sets of messages. So tables store each of these
-//! once, and the effect of each event on a member once, and a state is a handful of numbers.
+//! Many states consist of few different members, messages and sets of messages. So tables store
+//! each of these once, and the effect of each event on a member once, and a state is a handful of
+//! numbers.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use quorate_raft::Options;
 
-use super::facts::{self, Facts, History};
+use super::intern_tables::{Address, Event, Tables};
 use super::member::LocalEvent;
-use super::tables::{Address, Event, Tables};
-use super::{MOST_MEMBERS, Scenario, describe};
-use crate::groups::Groups;
+use super::properties::{self, Facts, History};
+use super::{MAX_MEMBERS, Scenario, describe};
+use crate::configurations::Groups;
 use crate::parameter::Parameter;
-use crate::request::Request;
+use crate::run_options::Request;
 use crate::search::Model;
 
 /// Walks clear the tables once they hold this many sets of messages, a few hundred megabytes.
-const MOST_NETWORKS: usize = 50_000;
+const MAX_NETWORKS: usize = 50_000;
 
 /// A group of the shipped core.
 pub(crate) struct Core {
     scenario: Scenario,
-    /// The search fills them as it goes.
+    /// The search fills the tables as it goes.
     tables: Mutex<Tables>,
 }
 
 /// A state: indexes into the tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct State {
-    members: [u32; MOST_MEMBERS],
+    members: [u32; MAX_MEMBERS],
     /// The set of all messages that were ever sent.
     network: u32,
     history: u32,
@@ -128,7 +129,7 @@ impl Model for Core {
     fn initial(&self) -> State {
         let mut tables = self.tables();
         let (founders, sent) = self.scenario.founders();
-        let mut members = [0; MOST_MEMBERS];
+        let mut members = [0; MAX_MEMBERS];
         for (number, member) in members.iter_mut().zip(founders) {
             *number = tables.add_member(member, &self.scenario.environment.groups);
         }
@@ -171,7 +172,7 @@ impl Model for Core {
 
     fn participants(&self, step: Step) -> u16 {
         match step.event {
-            Event::Local(LocalEvent::Write) => 1 << (MOST_MEMBERS + usize::from(step.member)),
+            Event::Local(LocalEvent::Write) => 1 << (MAX_MEMBERS + usize::from(step.member)),
             _ => 1 << step.from | 1 << step.member,
         }
     }
@@ -190,7 +191,7 @@ impl Model for Core {
 
     fn violations(&self, state: &State) -> u32 {
         let tables = self.tables();
-        facts::violations(
+        properties::violations(
             &self.scenario.always,
             &self.facts(&tables, state),
             tables.histories.get(state.history),
@@ -206,7 +207,7 @@ impl Model for Core {
         let at = usize::from(step.member);
         let facts = |state: &State| &tables.facts[state.members[at] as usize];
         let crashes = step.event == Event::Local(LocalEvent::Crash);
-        facts::mark(facts(before), facts(after), crashes)
+        properties::mark(facts(before), facts(after), crashes)
     }
 
     fn preface(&self) -> String {
@@ -236,7 +237,7 @@ impl Model for Core {
 
     fn release_memory(&mut self) {
         let tables = self.tables.get_mut().unwrap_or_else(PoisonError::into_inner);
-        if tables.networks.len() > MOST_NETWORKS {
+        if tables.networks.len() > MAX_NETWORKS {
             *tables = Tables::new();
         }
     }

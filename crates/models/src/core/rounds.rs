@@ -1,9 +1,9 @@
-//! The shipped core in rounds: an election is one step, and so is an exchange between a leader and one
-//! follower.
+//! The shipped core in rounds: an election is one step, and so is an exchange between a leader and
+//! one follower.
 //!
-//! This model has far fewer states than the one with messages, so that a search can cover groups of five, and
-//! mistakes that take several elections to show. No message is in flight between two steps. Messages that a
-//! step does not deliver are lost, and their senders learn of it.
+//! This model has far fewer states than the one with messages, so that a search can cover groups of
+//! five, and mistakes that take several elections to show. No message is in flight between two
+//! steps. Messages that a step does not deliver are lost, and their senders learn of it.
 
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
@@ -14,37 +14,38 @@ use quorate_raft::{
 };
 use quorate_spec::atomic::Servers;
 
-use super::entries::Entries;
-use super::facts::{self, Facts, History};
+use super::intern_tables::member_index;
 use super::member::{Envelope, Environment, LocalEvent, Member};
-use super::tables::place;
-use super::{MOST_MEMBERS, Scenario, describe};
-use crate::groups::Groups;
+use super::packed_log::Entries;
+use super::properties::{self, Facts, History};
+use super::{MAX_MEMBERS, Scenario, describe};
+use crate::configurations::Groups;
 use crate::interner::{FoldMap, Interner};
 use crate::parameter::Parameter;
-use crate::request::Request;
+use crate::run_options::Request;
 use crate::search::Model;
 
 /// A group of the shipped core.
 pub(crate) struct Rounds {
     scenario: Scenario,
-    /// The search fills them as it goes.
+    /// The search fills the tables as it goes.
     tables: Mutex<Tables>,
 }
 
 /// A state: indexes into the tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct State {
-    members: [u32; MOST_MEMBERS],
+    members: [u32; MAX_MEMBERS],
     history: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Step {
-    /// A member campaigns, and exchanges messages with these others, whose election timeout has passed as
-    /// well.
+    /// A member campaigns, and exchanges messages with these others, whose election timeout has
+    /// passed as well.
     Elect { member: u8, with: Servers },
-    /// A leader and one follower exchange messages until the follower has another entry, or lacks none.
+    /// A leader and one follower exchange messages until the follower has another entry, or lacks
+    /// none.
     Replicate { leader: u8, follower: u8 },
     /// A local event at a member. Its messages are lost.
     Local { member: u8, event: LocalEvent },
@@ -65,12 +66,12 @@ struct Tables {
     members: Interner<IdleMember>,
     facts: Vec<Facts>,
     histories: Interner<History>,
-    /// The members that take part in a step, after it; `u32::MAX` in the place of the others.
-    results: FoldMap<(Step, [u32; MOST_MEMBERS]), [u32; MOST_MEMBERS]>,
+    /// Caches each step's effect on its participants; `u32::MAX` stands for the other members.
+    results: FoldMap<(Step, [u32; MAX_MEMBERS]), [u32; MAX_MEMBERS]>,
 }
 
-/// A member between two steps. Two members are equal if all state is equal that their future depends on. That
-/// excludes the numbers of writes and of heartbeats, which only grow.
+/// A member between two steps. Two members are equal if all state is equal that their future
+/// depends on. That excludes the numbers of writes and of heartbeats, which only grow.
 struct IdleMember {
     member: Member,
     key: Key,
@@ -132,12 +133,12 @@ impl Hash for IdleMember {
 struct Exchange<'a> {
     environment: &'a Environment,
     /// `None` for members that take no part.
-    members: [Option<Member>; MOST_MEMBERS],
+    members: [Option<Member>; MAX_MEMBERS],
     in_flight: VecDeque<Envelope>,
 }
 
 impl Exchange<'_> {
-    fn of(members: [Option<Member>; MOST_MEMBERS], environment: &Environment) -> Exchange<'_> {
+    fn of(members: [Option<Member>; MAX_MEMBERS], environment: &Environment) -> Exchange<'_> {
         Exchange { environment, members, in_flight: VecDeque::new() }
     }
 
@@ -159,13 +160,13 @@ impl Exchange<'_> {
             Step::Replicate { leader, follower } => {
                 // The exchange ends with the first acknowledgement of a new entry.
                 let before = self.members[usize::from(follower)].as_ref().map(Member::entries);
-                let least = before.map_or(0, Entries::len);
+                let old_len = before.map_or(0, Entries::len);
                 self.handle(leader, LocalEvent::Heartbeat);
                 self.deliver(
                     |_| true,
                     |envelope| match envelope.message.body {
                         Body::AppendReply(AppendOutcome::Accepted { matched }) => {
-                            matched.0 as usize > least
+                            matched.0 as usize > old_len
                         }
                         _ => false,
                     },
@@ -185,8 +186,8 @@ impl Exchange<'_> {
         self.in_flight.extend(sent);
     }
 
-    /// Delivers the messages for which `is_delivered` is true, in the order in which they were sent, until
-    /// none is in flight or `ends` is true for a delivered one. The others are lost.
+    /// Delivers the messages for which `is_delivered` is true, in the order in which they were
+    /// sent, until none is in flight or `ends` is true for a delivered one. The others are lost.
     fn deliver(
         &mut self,
         is_delivered: fn(&Body) -> bool,
@@ -194,7 +195,7 @@ impl Exchange<'_> {
     ) {
         let mut lost = Vec::new();
         while let Some(envelope) = self.in_flight.pop_front() {
-            let to = usize::from(place(envelope.message.to));
+            let to = usize::from(member_index(envelope.message.to));
             match &mut self.members[to] {
                 Some(member) if is_delivered(&envelope.message.body) => {
                     let mut sent = Vec::new();
@@ -214,7 +215,7 @@ impl Exchange<'_> {
         }
         lost.extend(self.in_flight.drain(..));
         for envelope in lost {
-            let sender = self.members[usize::from(place(envelope.message.from))].as_mut();
+            let sender = self.members[usize::from(member_index(envelope.message.from))].as_mut();
             sender.expect("it sent the message").report_lost(&envelope);
         }
     }
@@ -259,7 +260,7 @@ impl Rounds {
     fn after(&self, tables: &mut Tables, state: &State, step: Step) -> State {
         let takes_part = |at: usize| step.participants() >> at & 1 == 1;
         let mut key = (step, state.members);
-        for at in (0..MOST_MEMBERS).filter(|at| !takes_part(*at)) {
+        for at in (0..MAX_MEMBERS).filter(|at| !takes_part(*at)) {
             key.1[at] = u32::MAX;
         }
         let members = match tables.results.get(&key) {
@@ -291,8 +292,8 @@ impl Rounds {
         reached
     }
 
-    /// Takes random steps with members that keep their whole state, and compares them with the model's
-    /// members after each step.
+    /// Takes random steps with members that keep their whole state, and compares them with the
+    /// model's members after each step.
     #[cfg(test)]
     pub(super) fn compare_with_real_members(
         &self,
@@ -300,7 +301,7 @@ impl Rounds {
         mut choose: impl FnMut(usize) -> usize,
     ) {
         let mut state = self.initial();
-        let mut members: [Option<Member>; MOST_MEMBERS] = Default::default();
+        let mut members: [Option<Member>; MAX_MEMBERS] = Default::default();
         for (member, founder) in members.iter_mut().zip(self.scenario.founders().0) {
             *member = Some(founder);
         }
@@ -313,7 +314,7 @@ impl Rounds {
             let (step, after) = next.swap_remove(choose(next.len()));
             state = after;
             let mut apart = members.clone();
-            for at in (0..MOST_MEMBERS).filter(|at| step.participants() >> at & 1 == 0) {
+            for at in (0..MAX_MEMBERS).filter(|at| step.participants() >> at & 1 == 0) {
                 apart[at] = None;
             }
             let mut exchange = Exchange::of(apart, &self.scenario.environment);
@@ -375,9 +376,9 @@ impl Tables {
     fn carry_out(
         &mut self,
         step: Step,
-        members: &[u32; MOST_MEMBERS],
+        members: &[u32; MAX_MEMBERS],
         environment: &Environment,
-    ) -> [u32; MOST_MEMBERS] {
+    ) -> [u32; MAX_MEMBERS] {
         let member =
             |number: u32| (number != u32::MAX).then(|| self.members.get(number).member.clone());
         let mut exchange = Exchange::of(members.map(member), environment);
@@ -396,7 +397,7 @@ impl Model for Rounds {
 
     fn initial(&self) -> State {
         let mut tables = self.tables();
-        let mut members = [0; MOST_MEMBERS];
+        let mut members = [0; MAX_MEMBERS];
         for (number, member) in members.iter_mut().zip(self.scenario.founders().0) {
             *number = tables.add(member, &self.scenario.environment.groups);
         }
@@ -446,7 +447,7 @@ impl Model for Rounds {
 
     fn violations(&self, state: &State) -> u32 {
         let tables = self.tables();
-        facts::violations(
+        properties::violations(
             &self.scenario.always,
             &self.facts(&tables, state),
             tables.histories.get(state.history),
@@ -462,7 +463,7 @@ impl Model for Rounds {
         let (is, was) = (self.facts(&tables, after), self.facts(&tables, before));
         let crashes = matches!(step, Step::Local { event: LocalEvent::Crash, .. });
         let pairs = was.into_iter().zip(is);
-        pairs.fold(0, |all, (was, is)| all | facts::mark(was, is, crashes))
+        pairs.fold(0, |all, (was, is)| all | properties::mark(was, is, crashes))
     }
 
     fn preface(&self) -> String {

@@ -6,8 +6,8 @@ use rand_chacha::ChaCha8Rng;
 use super::rounds::Rounds;
 use crate::parameter::Parameter;
 use crate::report::{Expectation, Outcome, Verdict};
-use crate::request::{Request, RunOptions};
 use crate::run;
+use crate::run_options::{Request, RunOptions};
 
 fn options(sizes: &[(Parameter, u8)]) -> RunOptions {
     RunOptions { sizes: sizes.iter().copied().collect(), ..RunOptions::default() }
@@ -59,8 +59,9 @@ fn walks_reach_all_marks_of_a_space_too_large_to_search() {
     assert_eq!(run("core-messages", &options).expect("as before"), report, "the seed decides");
 }
 
-/// In rounds, members count as equal if they differ only in their numbers of writes and heartbeats. That is
-/// right if they have the same future, so this test compares them with members that keep these numbers.
+/// In rounds, members count as equal if they differ only in their numbers of writes and heartbeats.
+/// That is right if they have the same future, so this test compares them with members that keep
+/// these numbers.
 #[test]
 fn members_that_count_as_equal_have_the_same_future() {
     let sizes = [

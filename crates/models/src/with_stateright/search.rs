@@ -1,9 +1,9 @@
 //! A breadth-first search of a model with stateright, and its report.
 //!
-//! This module adds three things that stateright 0.31 lacks. It can stop a search in one thread, which
-//! ignores stateright's own timeout. It distinguishes a completed search from a stopped one. It keeps the
-//! first path to a discovery: stateright replaces it by each later one, so that examples would become the
-//! longest instead of the shortest. It knows no protocol.
+//! This module adds three things that stateright 0.31 lacks. It can stop a search in one thread,
+//! which ignores stateright's own timeout. It distinguishes a completed search from a stopped one.
+//! It keeps the first path to a discovery: stateright replaces it by each later one, so that
+//! examples would become the longest instead of the shortest. It knows no protocol.
 
 use std::hash::Hash;
 use std::num::NonZeroUsize;
@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
 use crate::report::{Expectation, PropertyReport, Replay, Report, Trail, Verdict};
-use crate::request::{Request, RunOptions};
+use crate::run_options::{Request, RunOptions};
 
 /// A model that can describe its steps in sentences.
 pub(crate) trait Narrate: Model {
@@ -48,21 +48,21 @@ where
     M::State: Hash + Clone + PartialEq + Send + Sync + 'static,
     M::Action: Clone + PartialEq,
 {
-    let checker = Watched::new(model, options)
+    let checker = MonitoredModel::new(model, options)
         .checker()
         .threads(options.threads.map_or(1, NonZeroUsize::get))
         .finish_when(finish_when)
         .spawn_bfs()
         .join();
-    let watched = checker.model();
-    let complete = watched.finish(checker.unique_state_count() as u64);
+    let monitored = checker.model();
+    let complete = monitored.finish(checker.unique_state_count() as u64);
     let mut discoveries = checker.discoveries();
-    let properties = watched
+    let properties = monitored
         .properties
         .iter()
         .map(|property| {
             let path = discoveries.remove(property.name);
-            let steps = path.map(|path| trail(&watched.model, path.into_vec()));
+            let steps = path.map(|path| trail(&monitored.model, path.into_vec()));
             report_of(property, steps, complete)
         })
         .collect();
@@ -79,8 +79,8 @@ where
     }
 }
 
-/// Takes the steps with these descriptions, as long as they are possible, from the initial state that allows
-/// most of them.
+/// Takes the steps with these descriptions, as long as they are possible, from the initial state
+/// that allows most of them.
 pub(crate) fn replay<M: Narrate>(model: &M, steps: &[String]) -> Replay {
     let replays = model.init_states().into_iter().map(|state| replay_from(model, state, steps));
     replays
@@ -155,19 +155,19 @@ fn trail<M: Narrate>(model: &M, path: Vec<(M::State, Option<M::Action>)>) -> Tra
 }
 
 /// A property's condition as a plain function, which is what stateright takes.
-type Condition<M> = fn(&Watched<M>, &<M as Model>::State) -> bool;
+type Condition<M> = fn(&MonitoredModel<M>, &<M as Model>::State) -> bool;
 
 /// The number of expanded states between two calls of the caller's `stop`.
 const STOP_INTERVAL: u64 = 1024;
 
 /// A model under search: its own behaviour, plus the search's bookkeeping.
-struct Watched<M: Model> {
+struct MonitoredModel<M: Model> {
     model: M,
     properties: Vec<Property<M>>,
     /// Per property: has it been discovered?
     discovered: Vec<AtomicBool>,
-    /// The number of states whose successors stateright has requested: in a completed search, all unique
-    /// states.
+    /// The number of states whose successors stateright has requested: in a completed search, all
+    /// unique states.
     expanded: AtomicU64,
     stopped: AtomicBool,
     /// The search is over. Stateright now only rebuilds paths, for which it needs every action.
@@ -176,15 +176,15 @@ struct Watched<M: Model> {
     stop: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
 }
 
-impl<M: Model> Watched<M> {
-    fn new(model: M, options: &RunOptions) -> Watched<M> {
+impl<M: Model> MonitoredModel<M> {
+    fn new(model: M, options: &RunOptions) -> MonitoredModel<M> {
         let properties = model.properties();
         assert!(
             properties.len() <= Self::CONDITIONS.len(),
             "a model of {} properties needs more rows in CONDITIONS",
             properties.len()
         );
-        Watched {
+        MonitoredModel {
             discovered: properties.iter().map(|_| AtomicBool::new(false)).collect(),
             model,
             properties,
@@ -264,7 +264,7 @@ impl<M: Model> Watched<M> {
     }
 }
 
-impl<M: Model> Model for Watched<M> {
+impl<M: Model> Model for MonitoredModel<M> {
     type State = M::State;
     type Action = M::Action;
 

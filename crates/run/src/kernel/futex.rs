@@ -4,12 +4,13 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::Kernel;
-use super::call::{Answer, Call, fail, has, require, unsupported};
 use super::process::{ProcessId, ThreadId};
 use super::scheduler::{OnSignal, WaitKey};
+use super::syscall_result::{Answer, Call, fail, has, require, unsupported};
 use super::time::{ClockKind, read_timespec};
 
-/// A waiter's note when it was woken. Otherwise the note is its bit set, which is never empty.
+/// A waiter's `done` value once it is woken. Until then the value is its bit set, which is never
+/// empty.
 const WOKEN: u64 = 0;
 const ANY_BITS: u64 = u32::MAX as u64;
 const PAGE_BYTES: u64 = 4096;
@@ -19,8 +20,8 @@ impl Kernel {
         let [address, operation, value, timeout, other, last] = arguments;
         let (value, last) = (value as u32, last as u32);
         let is_shared = !has(operation, libc::FUTEX_PRIVATE_FLAG);
-        let wake = |kernel: &mut Kernel, address, most, bits| {
-            kernel.wake_futex(call.process, address, most, bits, is_shared)
+        let wake = |kernel: &mut Kernel, address, limit, bits| {
+            kernel.wake_futex(call.process, address, limit, bits, is_shared)
         };
         match operation as i32 & libc::FUTEX_CMD_MASK {
             libc::FUTEX_WAIT => {
@@ -44,7 +45,8 @@ impl Kernel {
             libc::FUTEX_CMP_REQUEUE if call.memory.read_u32(address)? != last => {
                 fail(Errno::EAGAIN)
             }
-            // Waiters must expect to be woken without cause, so those that should move are woken too.
+            // Waiters must expect to be woken without cause, so those that should move are woken
+            // too.
             libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
                 Ok(wake(self, address, value.saturating_add(timeout as u32), ANY_BITS))
             }
@@ -76,12 +78,12 @@ impl Kernel {
         self.block(call, &[key], on_signal)
     }
 
-    /// Wakes up to `most` threads that wait with one of the bits, and returns their number.
+    /// Wakes up to `limit` threads that wait with one of the bits, and returns their number.
     pub(super) fn wake_futex(
         &mut self,
         process: ProcessId,
         address: u64,
-        most: u32,
+        limit: u32,
         bits: u64,
         is_shared: bool,
     ) -> u64 {
@@ -90,13 +92,14 @@ impl Kernel {
         let note =
             |thread: &ThreadId| self.threads[*thread].call.as_ref().map_or(0, |call| call.done);
         waiters.retain(|thread| note(thread) & bits != 0);
-        waiters.truncate(most.max(1) as usize);
+        waiters.truncate(limit.max(1) as usize);
         for thread in &waiters {
             self.threads[*thread].call.as_mut().expect("it waits in a call").done = WOKEN;
             self.wake(*thread);
         }
         if is_shared {
-            // Other processes may have the page at another address. Those that could mean it look again.
+            // Other processes may have the page at another address. Wake every waiter that could be
+            // waiting for this word.
             let could_mean_it = |key: &WaitKey| match *key {
                 WaitKey::Futex(other, at) => {
                     other != space && at % PAGE_BYTES == address % PAGE_BYTES

@@ -4,12 +4,12 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::Kernel;
-use super::call::{Answer, Call, fail, require};
 use super::descriptors::{FileId, FileKind};
+use super::syscall_result::{Answer, Call, fail, require};
 use crate::tracee::Memory;
 
 const MAX_PARTS: u64 = 1024;
-/// The most that one call moves. Callers expect short counts.
+/// The maximum that one call moves. Callers expect short counts.
 const MAX_TRANSFER_BYTES: usize = 0x7fff_f000;
 
 /// Parts of a program's memory that one call reads or fills, as addresses and lengths.
@@ -44,22 +44,22 @@ impl Buffers {
         self.parts.iter().map(|(_, len)| len).sum::<usize>().min(MAX_TRANSFER_BYTES)
     }
 
-    /// The parts that hold up to `most` bytes after the first `skip`.
-    fn range(&self, mut skip: usize, mut most: usize) -> Vec<(u64, usize)> {
+    /// The parts that hold up to `limit` bytes after the first `skip`.
+    fn range(&self, mut skip: usize, mut limit: usize) -> Vec<(u64, usize)> {
         let cut = |(address, len): &(u64, usize)| {
             let skipped = skip.min(*len);
-            let taken = most.min(len - skipped);
-            (skip, most) = (skip - skipped, most - taken);
+            let taken = limit.min(len - skipped);
+            (skip, limit) = (skip - skipped, limit - taken);
             (taken > 0).then_some((address.wrapping_add(skipped as u64), taken))
         };
         self.parts.iter().filter_map(cut).collect()
     }
 
-    pub(super) fn read(&self, skip: usize, most: usize) -> Answer<Vec<u8>> {
-        Ok(self.memory.read_parts(&self.range(skip, most.min(MAX_TRANSFER_BYTES)))?)
+    pub(super) fn read(&self, skip: usize, limit: usize) -> Answer<Vec<u8>> {
+        Ok(self.memory.read_parts(&self.range(skip, limit.min(MAX_TRANSFER_BYTES)))?)
     }
 
-    /// Fills them from `skip` on with as much as fits, and returns how much that is.
+    /// Fills the buffers from `skip` on, and returns the number of bytes that fit.
     pub(super) fn write(&self, skip: usize, bytes: &[u8]) -> Answer {
         let parts = self.range(skip, bytes.len());
         let len = parts.iter().map(|(_, len)| len).sum();

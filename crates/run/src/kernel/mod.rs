@@ -1,16 +1,17 @@
 //! The simulated Linux: machines with processes, clocks, disks and a network between them.
 //!
-//! Real threads run one at a time, and every system call that could reveal the real world ends here. Linux itself
-//! keeps only memory, and the host's files, which are read-only. A run is a function of the [`Config`], the
-//! programs, and what the caller does between two calls of [`Kernel::run_until`].
+//! Real threads run one at a time, and every system call that could reveal the real world ends
+//! here. Linux itself keeps only memory, and the host's files, which are read-only. A run is a
+//! function of the [`Config`], the programs, and what the caller does between two calls of
+//! [`Kernel::run_until`].
 
-mod call;
 mod config;
 mod descriptors;
 mod epoll;
 mod faults;
 mod fs;
 mod futex;
+mod id_map;
 mod io;
 mod jobs;
 mod machine;
@@ -19,9 +20,9 @@ mod notice;
 mod poll;
 mod process;
 mod scheduler;
+mod syscall_result;
 mod syscalls;
-mod system;
-mod table;
+mod system_info;
 mod time;
 mod timers;
 
@@ -32,19 +33,20 @@ use quorate_engine::{EventQueue, NodeId, TraceHash, WorldTime};
 pub(crate) use self::config::{Config, MachineConfig};
 use self::descriptors::{FileId, OpenFile};
 use self::faults::ActiveFault;
+use self::id_map::IdMap;
 use self::jobs::Job;
 pub(crate) use self::jobs::{ExitStatus, JobId};
 use self::machine::Machine;
 pub(crate) use self::notice::{Notice, OutputStream, Refusal};
 use self::process::{Process, ProcessId, Thread, ThreadId};
 use self::scheduler::Scheduler;
-use self::table::Table;
 use self::timers::{Timer, TimerId};
 use crate::settings::Moment;
 use crate::trace::Trace;
 use crate::tracee::{SharedPages, Tracer};
 
-/// All machines of a run. It must stay on the thread that made it, and that thread must have no other children.
+/// All machines of a run. It must stay on the thread that made it, and that thread must have no
+/// other children.
 #[derive(Debug)]
 pub(crate) struct Kernel {
     config: Config,
@@ -52,11 +54,11 @@ pub(crate) struct Kernel {
     events: EventQueue<Event>,
     scheduler: Scheduler,
     machines: Vec<Machine>,
-    jobs: Table<JobId, Job>,
-    processes: Table<ProcessId, Process>,
-    threads: Table<ThreadId, Thread>,
-    files: Table<FileId, OpenFile>,
-    timers: Table<TimerId, Timer>,
+    jobs: IdMap<JobId, Job>,
+    processes: IdMap<ProcessId, Process>,
+    threads: IdMap<ThreadId, Thread>,
+    files: IdMap<FileId, OpenFile>,
+    timers: IdMap<TimerId, Timer>,
     links: net::Links,
     faults: Vec<ActiveFault>,
     /// The numbers of the faults that have changed anything.
@@ -75,7 +77,7 @@ pub(crate) struct Kernel {
     tracer: Tracer,
 }
 
-/// Something that is due at a time. The numbers tell an event that is still wanted from an earlier one.
+/// A scheduled event. The numbers distinguish a current event from a superseded one.
 #[derive(Debug)]
 enum Event {
     Wake(ThreadId, u64),
@@ -91,11 +93,11 @@ impl Kernel {
             events: EventQueue::new(),
             scheduler: Scheduler::new(config.seed),
             machines: nodes.map(|node| Machine::new(node, &config)).collect(),
-            jobs: Table::new(),
-            processes: Table::new(),
-            threads: Table::new(),
-            files: Table::new(),
-            timers: Table::new(),
+            jobs: IdMap::new(),
+            processes: IdMap::new(),
+            threads: IdMap::new(),
+            files: IdMap::new(),
+            timers: IdMap::new(),
             links: net::Links::default(),
             faults: Vec::new(),
             effective_faults: BTreeSet::new(),
@@ -130,7 +132,7 @@ impl Kernel {
         &self.counts
     }
 
-    /// Runs until there is something to tell, or else until `limit`. After a notice no thread has run yet.
+    /// Runs until there is a notice, or else until `limit`. After a notice no thread has run yet.
     pub(crate) fn run_until(&mut self, limit: WorldTime) -> Option<Notice> {
         loop {
             if let Some(notice) = self.notices.pop_front() {

@@ -1,4 +1,4 @@
-//! What the kernel tells its caller.
+//! The kernel's notifications to its caller.
 
 use std::fmt;
 
@@ -42,14 +42,14 @@ pub(crate) enum OutputStream {
 pub(crate) struct Refusal {
     pub(crate) node: NodeId,
     pub(crate) program: String,
-    /// What it did, as the rest of a sentence that begins with its name.
-    pub(crate) deed: String,
+    /// The program's action, as the rest of a sentence that begins with its name.
+    pub(crate) action: String,
     pub(crate) remedy: &'static str,
 }
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "`{}` {}; {}", self.program, self.deed, self.remedy)
+        write!(f, "`{}` {}; {}", self.program, self.action, self.remedy)
     }
 }
 

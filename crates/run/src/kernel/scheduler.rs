@@ -1,31 +1,32 @@
 //! Chooses the thread that runs, lets it take one step, and keeps those that wait.
 //!
-//! A thread alternates between two kinds of steps: it runs until its next system call, and that call is handled.
-//! Another thread may come between any two. A handler that has to wait names what it waits for, and runs again
-//! from its start when the thread is woken, so a wake-up without cause does no harm.
+//! A thread alternates between two kinds of steps: it runs until its next system call, and that
+//! call is handled. Another thread may come between any two. A handler that has to wait names what
+//! it waits for, and runs again from its start when the thread is woken, so a wake-up without cause
+//! does no harm.
 
 use std::collections::BTreeMap;
 
 use nix::errno::Errno;
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
-use super::call::{Answer, Call, NoResult};
 use super::descriptors::FileId;
 use super::process::{ProcessId, ThreadId};
+use super::syscall_result::{Answer, Call, NoResult};
 use super::time::Deadline;
 use super::{Event, ExitStatus, Kernel, Notice, Refusal};
 use crate::tracee::{MAX_CLOCK_READS, Stop, Stuck};
 
 /// The simulated time from one stop of a thread to the next, however much it computes.
 const STEP_TIME: Nanos = Nanos::from_micros(2);
-/// After this many calls in a row that only looked, a thread is taken to spin.
+/// After this many calls in a row that changed nothing, a thread is taken to spin.
 const MAX_IDLE_CALLS: u32 = 16;
-/// The longest pause between two calls of a thread that spins. Without it a simulated second would take a
-/// hundred times as long.
+/// The longest pause between two calls of a thread that spins. Without it a simulated second would
+/// take a hundred times as long.
 const MAX_IDLE_PAUSE: Nanos = Nanos::from_millis(1);
 /// A thread that spins on memory pauses for this long, and for twice as long each further time.
 const FIRST_SPIN_PAUSE: Nanos = Nanos::from_micros(500);
-/// It may do so this often in a row, which takes half a simulated minute.
+/// A thread may spin this often in a row, which takes half a simulated minute.
 const MAX_SPINS: u32 = 16;
 
 #[derive(Debug)]
@@ -48,7 +49,7 @@ pub(super) enum WaitKey {
     Locks(NodeId),
 }
 
-/// What the handler of a signal does to a call that waits.
+/// The effect of a signal handler on a blocked call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OnSignal {
     /// The call begins again if the handler asks for that, and else fails.
@@ -60,10 +61,10 @@ pub(super) enum OnSignal {
 
 /// The state of a system call that is not answered yet.
 #[derive(Debug, Default)]
-pub(super) struct Progress {
+pub(super) struct CallState {
     pub(super) is_retry: bool,
     pub(super) deadline: Option<Deadline>,
-    /// The handler's own note, such as the number of bytes written so far.
+    /// The handler's own state, such as the number of bytes written so far.
     pub(super) done: u64,
     /// The signals that are blocked during the call, if they differ from the thread's.
     pub(super) mask: Option<u64>,
@@ -95,7 +96,7 @@ impl Scheduler {
         self.runnable.push(thread);
     }
 
-    /// Takes a thread out of those that can run.
+    /// Removes a thread from the runnable ones.
     pub(super) fn remove(&mut self, thread: ThreadId) {
         self.runnable.retain(|other| *other != thread);
         self.current.take_if(|(current, _)| *current == thread);
@@ -149,8 +150,8 @@ impl Kernel {
         let settings = self.config.scheduling;
         if self.scheduler.current.is_some() && self.scheduler.chance.chance(settings.stall_ppm) {
             // Each order of magnitude is equally likely.
-            let most = settings.longest_stall.as_nanos() >> self.scheduler.chance.below(10);
-            let stall = Nanos::from_nanos(self.scheduler.chance.below(most + 1));
+            let limit = settings.longest_stall.as_nanos() >> self.scheduler.chance.below(10);
+            let stall = Nanos::from_nanos(self.scheduler.chance.below(limit + 1));
             self.sleep(id, Some(self.now + stall));
             self.set_busy(id);
         }
@@ -180,10 +181,10 @@ impl Kernel {
                 self.sleep(id, Some(self.now + FIRST_SPIN_PAUSE * (1 << spins)));
             }
             Stop::Spinning => {
-                let deed = "spins on memory that no other thread changes".to_owned();
-                self.refuse(process, deed, "look for a deadlock or an endless loop");
+                let action = "spins on memory that no other thread changes".to_owned();
+                self.refuse(process, action, "look for a deadlock or an endless loop");
             }
-            Stop::Call => thread.call = Some(Progress::default()),
+            Stop::Call => thread.call = Some(CallState::default()),
             Stop::Signal(signal) => self.handle_trap(id, signal),
             Stop::Gone(status) => self.handle_death(process, status),
             Stop::CallBoundary | Stop::Spawned(_) | Stop::Exec(_) | Stop::Interrupted => {}
@@ -196,25 +197,25 @@ impl Kernel {
             None => self.end_process(process, ExitStatus(status & !0x80)),
             Some(Stuck::Spinning) => {
                 let limit = self.config.spin_limit;
-                let deed = format!("computes for more than {limit:?} without a system call");
+                let action = format!("computes for more than {limit:?} without a system call");
                 let remedy = "if it waits for another thread, make it yield or sleep; \
                               if it has that much to do, raise `spin_limit`";
-                self.refuse(process, deed, remedy);
+                self.refuse(process, action, remedy);
             }
             Some(Stuck::Asleep) => {
-                let deed = "waits for something outside of the simulation".to_owned();
+                let action = "waits for something outside of the simulation".to_owned();
                 self.refuse(
                     process,
-                    deed,
+                    action,
                     "let it use no pipe, terminal or network drive of the host",
                 );
             }
         }
     }
 
-    pub(super) fn refuse(&mut self, process: ProcessId, deed: String, remedy: &'static str) {
+    pub(super) fn refuse(&mut self, process: ProcessId, action: String, remedy: &'static str) {
         let (node, program) = (self.processes[process].node, self.processes[process].name.clone());
-        self.notices.push_back(Notice::Refused(Refusal { node, program, deed, remedy }));
+        self.notices.push_back(Notice::Refused(Refusal { node, program, action, remedy }));
         self.end_process(process, ExitStatus::KILLED);
     }
 
@@ -232,7 +233,9 @@ impl Kernel {
             Err(NoResult::Failed(errno)) => thread.tracee.answer(-(errno as i64)),
             Err(NoResult::Passed | NoResult::Handled) => {}
             Err(NoResult::Blocked(on_signal)) => return self.suspend_call(id, on_signal),
-            Err(NoResult::Refused { deed, remedy }) => return self.refuse(process, deed, remedy),
+            Err(NoResult::Refused { action, remedy }) => {
+                return self.refuse(process, action, remedy);
+            }
         }
         thread.call = None;
         match thread.wait.idle_calls {
@@ -245,7 +248,7 @@ impl Kernel {
         }
     }
 
-    /// Notes that a call has only looked, and changed nothing.
+    /// Records a call that changed nothing.
     pub(super) fn note_idle_call(&mut self, call: Call) {
         let wait = &mut self.threads[call.thread].wait;
         wait.idle_calls = wait.idle_calls.saturating_add(1);
@@ -279,8 +282,9 @@ impl Kernel {
         }
     }
 
-    /// Ends the slack of the process's other threads. Runtimes poll in short sleeps for a thread that is held up, and
-    /// hand its work to another. At all other times the slack saves half of all stops.
+    /// Ends the slack of the process's other threads. Runtimes poll in short sleeps for a thread
+    /// that is held up, and hand its work to another. At all other times the slack saves half of
+    /// all stops.
     fn set_busy(&mut self, id: ThreadId) {
         self.threads[id].wait.is_busy = true;
         let mut others = self.processes[self.threads[id].process].threads.clone();
@@ -299,7 +303,7 @@ impl Kernel {
         }
     }
 
-    pub(super) fn progress(&mut self, call: Call) -> &mut Progress {
+    pub(super) fn progress(&mut self, call: Call) -> &mut CallState {
         self.threads[call.thread].call.as_mut().expect("it is in a call")
     }
 

@@ -5,14 +5,15 @@ use nix::libc;
 use quorate_engine::{LocalTime, Nanos, WorldTime};
 
 use super::Kernel;
-use super::call::{Answer, Call, fail, has};
 use super::machine::Machine;
 use super::process::ProcessId;
 use super::scheduler::OnSignal;
+use super::syscall_result::{Answer, Call, fail, has};
 use crate::tracee::Memory;
 
 pub(super) const SECOND: u64 = 1_000_000_000;
-/// The clocks of a given thread's or process's processor time have negative ids, and this bit says which.
+/// The clocks of a given thread's or process's processor time have negative ids, and this bit says
+/// which.
 const CLOCK_OF_THREAD: i32 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,4 +1,5 @@
-//! One run of a plan: the nodes start, the clients work while faults strike, and then all has to recover.
+//! One run of a plan: the nodes start, the clients work while faults strike, and then the system
+//! has to recover.
 
 mod actions;
 mod clients;
@@ -20,22 +21,22 @@ use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
 
 use self::actions::StepId;
 use self::clients::Client;
-use self::faults::Waiting;
+use self::faults::PendingTrigger;
 use self::history::HistoryLines;
 use self::jobs::{Job, Role};
 use self::nodes::Node;
 use self::workload::Workload;
-use crate::finding::Finding;
+use crate::early_exit::EarlyExit;
 use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
 use crate::plan::Plan;
 
 /// A run may have this many steps, and as many more for each second in which faults strike.
 const STEP_BUDGET: u64 = 5_000_000;
 const STEPS_PER_SECOND: u64 = 250_000;
-/// How often the budget is looked at.
+/// How often the budget is checked.
 const BUDGET_INTERVAL: Nanos = Nanos::from_millis(100);
 
-/// Where a run is.
+/// The phase of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     Starting,
@@ -48,9 +49,9 @@ enum Phase {
     Over,
 }
 
-/// Something that is due at a time.
+/// A scheduled event.
 #[derive(Debug)]
-enum Due {
+enum ScheduledEvent {
     /// This phase ends, or should have.
     EndOf(Phase),
     /// All nodes have been ready for a moment.
@@ -62,22 +63,22 @@ enum Due {
     /// A step of an action tries again to begin at a node, or to run its command there.
     ActionStep(StepId, NodeId),
     ActionCommand(StepId, NodeId),
-    /// A node that was told to stop has had its time.
+    /// The timeout of a node that was asked to stop has passed.
     Kill(JobId),
-    /// One reason less keeps a node down.
+    /// One hold on a node ends.
     Release(NodeId),
-    /// A client goes on, unless it has since the turn with this number.
+    /// A client continues, unless a later turn has superseded the one with this number.
     Client(usize, u64),
 }
 
-/// Ends a run early.
-type Step = Result<(), Finding>;
+/// An error ends the run early.
+type RunResult = Result<(), EarlyExit>;
 
 struct Simulation<'a> {
     plan: &'a Plan,
     quorate: String,
     kernel: Kernel,
-    agenda: EventQueue<Due>,
+    agenda: EventQueue<ScheduledEvent>,
     phase: Phase,
     /// When the faults have ended.
     healed: WorldTime,
@@ -86,8 +87,9 @@ struct Simulation<'a> {
     jobs: BTreeMap<JobId, Job>,
     /// The plan's faults as they strike, once their nodes are known.
     faults: BTreeMap<usize, quorate_engine::ScheduledFault>,
-    waiting: Vec<Waiting>,
-    /// For each action that is under way, the number of nodes that have not finished its present step.
+    waiting: Vec<PendingTrigger>,
+    /// For each action that is under way, the number of nodes that have not finished its present
+    /// step.
     unfinished_nodes: BTreeMap<usize, usize>,
     workload: Workload,
     history: HistoryLines,
@@ -184,7 +186,7 @@ impl<'a> Simulation<'a> {
 
     fn run(mut self, options: Options<'_>) -> Result<Run, String> {
         let until = options.until.map_or(WorldTime::from_nanos(u64::MAX), |(time, _)| time);
-        let failure = self.go_until(until).err().map(Finding::into_failure).transpose()?;
+        let failure = self.go_until(until).err().map(EarlyExit::into_failure).transpose()?;
         let leave = |folder: &Path| {
             let cannot = |error| {
                 format!("cannot write below {}: {error}; name another folder", folder.display())
@@ -211,9 +213,9 @@ impl<'a> Simulation<'a> {
         Ok(Run { outcome, core_files })
     }
 
-    fn go_until(&mut self, until: WorldTime) -> Step {
+    fn go_until(&mut self, until: WorldTime) -> RunResult {
         let budget = STEP_BUDGET + STEPS_PER_SECOND * self.plan.world.fault_time.as_millis() / 1000;
-        self.after(self.plan.machines.start_timeout, Due::EndOf(Phase::Starting));
+        self.after(self.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
         self.node_ids().try_for_each(|node| self.start_node(node))?;
         while self.phase != Phase::Over && self.kernel.now() < until {
             let limit = self
@@ -233,7 +235,7 @@ impl<'a> Simulation<'a> {
                 let text = format!(
                     "the programs have made more than {budget} system calls, and the run is not over"
                 );
-                return Err(Finding::Storm(text));
+                return Err(EarlyExit::Storm(text));
             }
         }
         Ok(())
@@ -243,7 +245,7 @@ impl<'a> Simulation<'a> {
         (0..self.nodes.len() as u32).map(NodeId)
     }
 
-    fn after(&mut self, time: Nanos, due: Due) {
+    fn after(&mut self, time: Nanos, due: ScheduledEvent) {
         self.agenda.push(self.kernel.now().saturating_add(time), due);
     }
 
@@ -251,7 +253,7 @@ impl<'a> Simulation<'a> {
         self.kernel.trace.event(self.kernel.now(), || Kind::Note { text: text() });
     }
 
-    fn handle_notice(&mut self, notice: Notice) -> Step {
+    fn handle_notice(&mut self, notice: Notice) -> RunResult {
         match notice {
             Notice::Output { job, stream, line } => self.handle_output(job, stream, line),
             Notice::Ended { job, status } => self.handle_end(job, status),
@@ -264,66 +266,76 @@ impl<'a> Simulation<'a> {
                 _ => Ok(()),
             },
             Notice::Moment { node, moment } => self.reach(node, |waiting| waiting.is_for(moment)),
-            Notice::Refused(refusal) => Err(Finding::CannotRun(format!(
+            Notice::Refused(refusal) => Err(EarlyExit::CannotRun(format!(
                 "on {}, {refusal}",
                 self.plan.machine(refusal.node).name()
             ))),
         }
     }
 
-    fn handle_due(&mut self, due: Due) -> Step {
+    fn handle_due(&mut self, due: ScheduledEvent) -> RunResult {
         match due {
-            Due::EndOf(Phase::Starting) if self.phase < Phase::Faults => Err(self.not_ready()),
-            Due::Setup => self.begin_setup(),
-            Due::EndOf(Phase::Faults) => self.end_faults(),
-            Due::EndOf(Phase::Recovery) if self.nodes.iter().any(|node| node.is_lost) => {
+            ScheduledEvent::EndOf(Phase::Starting) if self.phase < Phase::Faults => {
+                Err(self.not_ready())
+            }
+            ScheduledEvent::Setup => self.begin_setup(),
+            ScheduledEvent::EndOf(Phase::Faults) => self.end_faults(),
+            ScheduledEvent::EndOf(Phase::Recovery)
+                if self.nodes.iter().any(|node| node.is_lost) =>
+            {
                 self.phase = Phase::Over;
                 Ok(())
             }
-            Due::EndOf(Phase::Recovery) => Err(self.no_recovery()),
-            Due::Fault(number) if self.phase == Phase::Faults => self.begin_or_wait(number),
-            Due::FaultOver(number) => self.end_fault(number),
-            Due::Action(number) if self.phase == Phase::Faults => self.begin_action(number),
-            Due::ActionStep(step, node) => self.begin_step_at(step, node),
-            Due::ActionCommand(step, node) => self.run_step_command(step, node),
-            Due::Kill(job) => self.kill_stopping(job),
-            Due::Release(node) => self.release(node),
-            Due::Client(client, turn) => self.wake_client(client, turn),
-            Due::EndOf(_) | Due::Fault(_) | Due::Action(_) => Ok(()),
+            ScheduledEvent::EndOf(Phase::Recovery) => Err(self.no_recovery()),
+            ScheduledEvent::Fault(number) if self.phase == Phase::Faults => {
+                self.begin_or_wait(number)
+            }
+            ScheduledEvent::FaultOver(number) => self.end_fault(number),
+            ScheduledEvent::Action(number) if self.phase == Phase::Faults => {
+                self.begin_action(number)
+            }
+            ScheduledEvent::ActionStep(step, node) => self.begin_step_at(step, node),
+            ScheduledEvent::ActionCommand(step, node) => self.run_step_command(step, node),
+            ScheduledEvent::Kill(job) => self.kill_stopping(job),
+            ScheduledEvent::Release(node) => self.release(node),
+            ScheduledEvent::Client(client, turn) => self.wake_client(client, turn),
+            ScheduledEvent::EndOf(_) | ScheduledEvent::Fault(_) | ScheduledEvent::Action(_) => {
+                Ok(())
+            }
         }
     }
 
-    fn begin_setup(&mut self) -> Step {
+    fn begin_setup(&mut self) -> RunResult {
         match &self.plan.setup {
             Some(command) => self.start_job(NodeId(0), Role::Setup, command, 0).map(drop),
             None => self.begin_faults(),
         }
     }
 
-    fn begin_faults(&mut self) -> Step {
+    fn begin_faults(&mut self) -> RunResult {
         self.phase = Phase::Faults;
         self.note(|| {
             "all nodes are ready: the clients start, and the times of faults count from here"
                 .to_owned()
         });
-        // A cluster has mostly been there for a while before its first fault.
+        // A real cluster has usually run for a while before its first fault.
         if !self.plan.machines.strict_disks {
             self.node_ids().for_each(|node| self.kernel.write_back(node));
         }
         let plan = self.plan;
         for (number, fault) in plan.world.faults.iter().enumerate() {
-            self.after(fault.at.since(WorldTime::ZERO), Due::Fault(number));
+            self.after(fault.at.since(WorldTime::ZERO), ScheduledEvent::Fault(number));
         }
         for (number, action) in plan.actions.iter().enumerate() {
-            self.after(action.at.since(WorldTime::ZERO), Due::Action(number));
+            self.after(action.at.since(WorldTime::ZERO), ScheduledEvent::Action(number));
         }
-        self.after(plan.world.fault_time, Due::EndOf(Phase::Faults));
-        (0..self.clients.len()).try_for_each(|client| self.go_on(client))
+        self.after(plan.world.fault_time, ScheduledEvent::EndOf(Phase::Faults));
+        (0..self.clients.len()).try_for_each(|client| self.advance_client(client))
     }
 
-    fn end_faults(&mut self) -> Step {
+    fn end_faults(&mut self) -> RunResult {
         (self.phase, self.healed) = (Phase::Healed, self.kernel.now());
-        self.after(self.plan.machines.recovery_timeout, Due::EndOf(Phase::Recovery));
+        self.after(self.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::Recovery));
         self.heal()?;
         self.recover_after_procedures();
         self.shorten_recovery();
@@ -337,7 +349,7 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    fn begin_check(&mut self) -> Step {
+    fn begin_check(&mut self) -> RunResult {
         self.phase = Phase::Over;
         // Nothing is promised of a cluster that has lost a node.
         let is_whole = self.nodes.iter().all(|node| !node.is_lost);
@@ -346,21 +358,21 @@ impl<'a> Simulation<'a> {
         self.start_job(NodeId(0), Role::Check, command, 0).map(drop)
     }
 
-    fn no_recovery(&self) -> Finding {
+    fn no_recovery(&self) -> EarlyExit {
         let what = match self.procedure_under_way() {
             Some(action) => format!("the procedure '{}' of {}", action.name, action.node),
             None if self.phase == Phase::Check => "`check`".to_owned(),
             None => return self.clients_not_done(),
         };
         let timeout = self.plan.machines.recovery_timeout;
-        Finding::NoRecovery(format!("{timeout} after the faults had ended, {what} had not ended"))
+        EarlyExit::NoRecovery(format!("{timeout} after the faults had ended, {what} had not ended"))
     }
 
-    /// Nothing says that the others can do without a node that is lost, so the run does not wait long for them.
+    /// The other nodes may depend on a lost one, so the run does not wait long for them.
     fn shorten_recovery(&mut self) {
         if self.phase >= Phase::Healed && self.nodes.iter().any(|node| node.is_lost) {
             let timeout = self.plan.machines.recovery_timeout.as_nanos();
-            self.after(Nanos::from_nanos(timeout / 10), Due::EndOf(Phase::Recovery));
+            self.after(Nanos::from_nanos(timeout / 10), ScheduledEvent::EndOf(Phase::Recovery));
         }
     }
 

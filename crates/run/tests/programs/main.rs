@@ -1,4 +1,5 @@
-//! Runs real programs under the supervisor. This executable is both the tests and most of the programs.
+//! Runs real programs under the supervisor. This executable is both the tests and most of the
+//! programs.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -10,7 +11,7 @@
 
 mod bad_input;
 mod linux;
-mod mistakes;
+mod planted_mistakes;
 mod probes;
 mod procedures;
 mod store;
@@ -36,7 +37,7 @@ fn main() {
             let forbidden = quorate_run::check_machine().err();
             forbidden.iter().for_each(|reason| eprintln!("these tests did not run: {reason}"));
             let tests = [
-                mistakes::tests(),
+                planted_mistakes::tests(),
                 linux::tests(),
                 procedures::tests(),
                 transactions::tests(),

@@ -1,13 +1,16 @@
-//! The specification with atomic steps: an election, a replicated entry and a commit are one step each.
+//! The specification with atomic steps: an election, a replicated entry and a commit are one step
+//! each.
 //!
-//! As long as the group stays the same, this covers all behaviours. Take a server that votes, or acknowledges
-//! an entry, in one term and then enters a later term. Its later messages carry the later term, so that their
-//! receivers take no further part in the earlier one. So the server could as well have entered the later term
-//! after the election or the commit that counted its answer, and the model has that order. For the same
-//! reason no server times out in vain, and none stops: a server that does less does not allow the others to
-//! do more. The module [`messages`](crate::messages) has the network and the disk.
+//! As long as the group stays the same, this covers all behaviours. Take a server that votes, or
+//! acknowledges an entry, in one term and then enters a later term. Its later messages carry the
+//! later term, so that their receivers take no further part in the earlier one. So the server could
+//! as well have entered the later term after the election or the commit that counted its answer,
+//! and the model has that order. For the same reason no server times out in vain, and none stops: a
+//! server that does less does not allow the others to do more. The module
+//! [`messages`](crate::messages) has the network and the disk.
 //!
-//! A server knows the commit index at once. So it can propose a change earlier than a real one, never later.
+//! A server knows the commit index at once. So it can propose a change earlier than a real one,
+//! never later.
 
 mod group;
 mod properties;
@@ -17,7 +20,7 @@ mod step;
 pub(crate) use group::interchangeable_runs;
 pub use group::{Change, Group, Servers};
 pub use properties::{ALWAYS, Always};
-pub use state::{Entry, LAST_TERM, LONGEST_LOG, Log, MOST_SERVERS, Packed, Server, State};
+pub use state::{Entry, LAST_TERM, Log, MAX_LOG_ENTRIES, MAX_SERVERS, Packed, Server, State};
 pub use step::Step;
 
 /// A model: the groups of servers, the changes between them, and the size of the space.
@@ -25,7 +28,7 @@ pub use step::Step;
 pub struct Atomic {
     servers: usize,
     last_term: u8,
-    longest_log: usize,
+    max_entries: usize,
     groups: Vec<Group>,
     changes: Vec<Change>,
     /// For each group and server, the quorums that can elect it.
@@ -79,21 +82,21 @@ impl Mistake {
 }
 
 impl Atomic {
-    /// A model. All servers start in the first of `groups`. A change of more than one voter has to go through
-    /// a joint group, unless that is the mistake to look for.
+    /// A model. All servers start in the first of `groups`. A change of more than one voter has to
+    /// go through a joint group, unless that is the mistake to look for.
     ///
     /// # Panics
     /// If the model is larger than a state can hold.
     #[must_use]
-    pub fn new(last_term: u8, longest_log: usize, groups: &[Group], changes: &[Change]) -> Atomic {
-        assert!(last_term <= LAST_TERM && longest_log <= LONGEST_LOG && groups.len() <= 4);
+    pub fn new(last_term: u8, max_entries: usize, groups: &[Group], changes: &[Change]) -> Atomic {
+        assert!(last_term <= LAST_TERM && max_entries <= MAX_LOG_ENTRIES && groups.len() <= 4);
         let everybody = groups.iter().fold(0, |all, group| all | group.members());
         let servers = (Servers::BITS - everybody.leading_zeros()) as usize;
-        assert!(servers <= MOST_SERVERS);
+        assert!(servers <= MAX_SERVERS);
         let mut model = Atomic {
             servers,
             last_term,
-            longest_log,
+            max_entries,
             quorums: Vec::new(),
             groups: groups.to_vec(),
             changes: changes.to_vec(),
@@ -123,8 +126,8 @@ impl Atomic {
         model
     }
 
-    /// The kinds of steps, in the order of [`Step::mark`], each with whether a search has to reach it: a
-    /// model without steps would keep every property.
+    /// The kinds of steps, in the order of [`Step::mark`], each with whether a search has to reach
+    /// it: a model without steps would keep every property.
     #[must_use]
     pub fn marks(&self) -> [(&'static str, bool); 9] {
         let has_joint_group = self.groups.iter().any(|group| group.is_joint());
@@ -161,7 +164,8 @@ impl Atomic {
         State::default()
     }
 
-    /// The same state for all that differ only by a permutation of interchangeable servers.
+    /// The representative of all states that differ only by a permutation of interchangeable
+    /// servers.
     #[must_use]
     pub fn canonical(&self, mut state: State) -> State {
         for run in &self.interchangeable {
@@ -200,3 +204,11 @@ impl Atomic {
         }
     }
 }
+
+/// The old name of [`MAX_SERVERS`].
+#[deprecated(note = "use `MAX_SERVERS`")]
+pub const MOST_SERVERS: usize = MAX_SERVERS;
+
+/// The old name of [`MAX_LOG_ENTRIES`].
+#[deprecated(note = "use `MAX_LOG_ENTRIES`")]
+pub const LONGEST_LOG: usize = MAX_LOG_ENTRIES;

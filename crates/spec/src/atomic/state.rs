@@ -1,19 +1,20 @@
-//! A state of the atomic specification: the durable state of each server, and the history of commits.
+//! A state of the atomic specification: the durable state of each server, and the history of
+//! commits.
 //!
-//! It fits in a few words, so that a search copies, compares and hashes it fast. An entry has no data, only
-//! the term of its leader and the new group, if it changes the group.
+//! It fits in a few words, so that a search copies, compares and hashes it fast. An entry has no
+//! data, only the term of its leader and the new group, if it changes the group.
 
 use std::fmt;
 
-/// The most servers that a state holds.
-pub const MOST_SERVERS: usize = 5;
+/// The maximum number of servers that a state holds.
+pub const MAX_SERVERS: usize = 5;
 /// The last term that a state holds; the first is 1.
 pub const LAST_TERM: u8 = 4;
-/// The most entries that a log holds.
-pub const LONGEST_LOG: usize = 3;
+/// The maximum number of entries that a log holds.
+pub const MAX_LOG_ENTRIES: usize = 3;
 
 const ENTRY_BITS: u32 = 5;
-const ENTRY: u16 = (1 << ENTRY_BITS) - 1;
+const ENTRY_MASK: u16 = (1 << ENTRY_BITS) - 1;
 
 /// An entry of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -24,7 +25,7 @@ pub struct Entry {
     pub brings: u8,
 }
 
-/// Up to [`LONGEST_LOG`] entries, the first in the lowest bits. Unused bits are zero.
+/// Up to [`MAX_LOG_ENTRIES`] entries, the first in the lowest bits. Unused bits are zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Log(u16);
 
@@ -34,7 +35,7 @@ impl Log {
         self.0
     }
 
-    /// The log that was this number.
+    /// The inverse of [`bits`](Self::bits).
     pub(crate) fn from_bits(bits: u16) -> Log {
         Log(bits)
     }
@@ -45,16 +46,16 @@ impl Log {
         (u16::BITS - self.0.leading_zeros()).div_ceil(ENTRY_BITS) as usize
     }
 
-    /// Whether there is none.
+    /// Whether the log has no entries.
     #[must_use]
     pub fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// The entry at a position, from 0; it has to be there.
+    /// The entry at a position, from 0, which must exist.
     #[must_use]
     pub fn entry(self, at: usize) -> Entry {
-        let bits = (self.0 >> (at as u32 * ENTRY_BITS) & ENTRY) as u8;
+        let bits = (self.0 >> (at as u32 * ENTRY_BITS) & ENTRY_MASK) as u8;
         Entry { term: bits & 7, brings: bits >> 3 }
     }
 
@@ -69,10 +70,10 @@ impl Log {
         if self.is_empty() { 0 } else { self.entry(self.len() - 1).term }
     }
 
-    /// The log with another entry.
+    /// The log with `entry` appended.
     #[must_use]
     pub fn and(self, entry: Entry) -> Log {
-        debug_assert!(self.len() < LONGEST_LOG && entry.term > 0);
+        debug_assert!(self.len() < MAX_LOG_ENTRIES && entry.term > 0);
         let bits = u16::from(entry.brings << 3 | entry.term);
         Log(self.0 | bits << (self.len() as u32 * ENTRY_BITS))
     }
@@ -83,7 +84,7 @@ impl Log {
         Log(self.0 & ((1 << (length as u32 * ENTRY_BITS)) - 1))
     }
 
-    /// How many entries the two have in common from the first one on.
+    /// The length of the common prefix.
     #[must_use]
     pub fn common(self, other: Log) -> usize {
         let same = ((self.0 ^ other.0).trailing_zeros() / ENTRY_BITS) as usize;
@@ -111,8 +112,8 @@ impl Log {
         rest.filter(|entry| entry.brings != 0).count()
     }
 
-    /// The group of its latest change, and the position of that entry; the first group and no position if
-    /// there was no change.
+    /// The group of its latest change, and the position of that entry; the first group and no
+    /// position if there was no change.
     #[must_use]
     pub fn group(self) -> (u8, Option<usize>) {
         let changes = (0..self.len()).rev().map(|at| (self.entry(at).brings, Some(at)));
@@ -121,7 +122,7 @@ impl Log {
 }
 
 impl fmt::Display for Log {
-    /// The terms of its entries, a change with its group behind an arrow: `[1 2→g1]`.
+    /// The terms of its entries, a change with its group after an arrow: `[1 2→g1]`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("[")?;
         for (at, entry) in self.entries().enumerate() {
@@ -154,11 +155,11 @@ pub struct Server {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct State {
     /// By number. Those beyond the model's number of servers never change.
-    pub servers: [Server; MOST_SERVERS],
+    pub servers: [Server; MAX_SERVERS],
     /// All entries that were ever committed.
     pub committed: Log,
     /// For each of these entries the term of the leader that committed it.
-    pub committed_in: [u8; LONGEST_LOG],
+    pub committed_in: [u8; MAX_LOG_ENTRIES],
     /// A bit for each term that has had a leader.
     pub had_leader: u8,
     /// A term had a second leader.
@@ -169,7 +170,7 @@ pub struct State {
 
 /// A [`State`] in 24 bytes, for a search that stores many.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Packed([u32; MOST_SERVERS + 1]);
+pub struct Packed([u32; MAX_SERVERS + 1]);
 
 /// Where the fields of a packed server begin, from the log in the lowest bits on.
 mod bits {
@@ -177,7 +178,7 @@ mod bits {
     pub(super) const VOTED: u32 = 19;
     pub(super) const LEADS: u32 = 20;
     pub(super) const GROUP: u32 = 21;
-    /// In the last word, behind the committed log.
+    /// In the last word, after the committed log.
     pub(super) const COMMITTED_IN: u32 = 16;
     pub(super) const HAD_LEADER: u32 = 25;
     pub(super) const SECOND_LEADER: u32 = 29;
@@ -215,7 +216,7 @@ impl State {
         for (at, term) in self.committed_in.iter().enumerate() {
             common |= u32::from(*term) << (bits::COMMITTED_IN + 3 * at as u32);
         }
-        let mut packed = [common; MOST_SERVERS + 1];
+        let mut packed = [common; MAX_SERVERS + 1];
         for (packed, server) in packed.iter_mut().zip(self.servers) {
             *packed = server.pack();
         }

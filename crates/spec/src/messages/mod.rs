@@ -1,12 +1,14 @@
-//! The specification message by message: servers that ask for votes, vote, append, acknowledge and commit, a
-//! network that loses, repeats and reorders messages, slow disks, and crashes.
+//! The specification message by message: servers that ask for votes, vote, append, acknowledge and
+//! commit, a network that loses, repeats and reorders messages, slow disks, and crashes.
 //!
-//! In a step, one server handles one message or none. Before it answers, it writes the state that the answer
-//! depends on. So a crash in the middle of a step equals a crash before it. Only a leader sends its entries
-//! before it has written them itself. The rules are those of the Raft paper and of Ongaro's dissertation.
+//! In a step, one server handles one message or none. Before it answers, it writes the state that
+//! the answer depends on. So a crash in the middle of a step equals a crash before it. Only a
+//! leader sends its entries before it has written them itself. The rules are those of the Raft
+//! paper and of Ongaro's dissertation.
 //!
-//! A server may stand for election at any time. So the steps cover PreVote, which only makes fewer servers
-//! stand. Servers outside the group, like learners, receive the log as well, and count in no quorum.
+//! A server may stand for election at any time. So the steps cover PreVote, which only makes fewer
+//! servers stand. Servers outside the group, like learners, receive the log as well, and count in
+//! no quorum.
 
 mod properties;
 mod state;
@@ -19,7 +21,7 @@ pub use step::Step;
 use state::Order;
 
 use crate::atomic::{
-    Change, Group, LAST_TERM, LONGEST_LOG, MOST_SERVERS, Servers, interchangeable_runs,
+    Change, Group, LAST_TERM, MAX_LOG_ENTRIES, MAX_SERVERS, Servers, interchangeable_runs,
 };
 
 /// A model: the groups of servers, the changes between them, and the size of the space.
@@ -27,12 +29,12 @@ use crate::atomic::{
 pub struct Messages {
     servers: usize,
     last_term: u8,
-    longest_log: usize,
+    max_entries: usize,
     crashes: u8,
     groups: Vec<Group>,
     changes: Vec<Change>,
     /// For each server the first of the neighbours that are interchangeable with it.
-    class: [usize; MOST_SERVERS],
+    class: [usize; MAX_SERVERS],
     mistake: Mistake,
 }
 
@@ -53,7 +55,7 @@ pub enum Mistake {
     CommitsOlderTerm,
     /// A leader counts itself before its entries are on its disk.
     CountsUnsynced,
-    /// A follower truncates its log behind the entries of a message, even of an old one.
+    /// A follower truncates its log after the entries of a message, even of an old one.
     TruncatesAlways,
     /// A follower takes over a commit index without checking that its entries are the leader's.
     CommitsUnmatched,
@@ -80,27 +82,31 @@ impl Mistake {
 }
 
 impl Messages {
-    /// The most crashes that a state counts.
-    pub const MOST_CRASHES: u8 = 3;
+    /// The maximum number of crashes that a state counts.
+    pub const MAX_CRASHES: u8 = 3;
 
-    /// A model. All servers start in the first of `groups`. A change of more than one voter has to go through
-    /// a joint group.
+    /// The old name of [`Messages::MAX_CRASHES`].
+    #[deprecated(note = "use `MAX_CRASHES`")]
+    pub const MOST_CRASHES: u8 = Messages::MAX_CRASHES;
+
+    /// A model. All servers start in the first of `groups`. A change of more than one voter has to
+    /// go through a joint group.
     ///
     /// # Panics
     /// If the model is larger than a state can hold.
     #[must_use]
     pub fn new(
         last_term: u8,
-        longest_log: usize,
+        max_entries: usize,
         crashes: u8,
         groups: &[Group],
         changes: &[Change],
     ) -> Messages {
-        assert!(last_term <= LAST_TERM && longest_log <= LONGEST_LOG && groups.len() <= 4);
-        assert!(crashes <= Messages::MOST_CRASHES);
+        assert!(last_term <= LAST_TERM && max_entries <= MAX_LOG_ENTRIES && groups.len() <= 4);
+        assert!(crashes <= Messages::MAX_CRASHES);
         let everybody = groups.iter().fold(0, |all, group| all | group.members());
         let servers = (Servers::BITS - everybody.leading_zeros()) as usize;
-        assert!(servers <= MOST_SERVERS);
+        assert!(servers <= MAX_SERVERS);
         let mut class = std::array::from_fn(|server| server);
         for run in interchangeable_runs(groups, servers) {
             class[run.clone()].fill(run.start);
@@ -108,7 +114,7 @@ impl Messages {
         Messages {
             servers,
             last_term,
-            longest_log,
+            max_entries,
             crashes,
             groups: groups.to_vec(),
             changes: changes.to_vec(),
@@ -135,7 +141,8 @@ impl Messages {
         State::default()
     }
 
-    /// The packed state, the same for all that differ only by a permutation of interchangeable servers.
+    /// The packed state, the same for all that differ only by a permutation of interchangeable
+    /// servers.
     #[must_use]
     pub fn canonical(&self, state: &State) -> Packed {
         // The part of a server's state that names no server, and so does not depend on their order.
@@ -155,7 +162,8 @@ impl Messages {
         if same.windows(2).all(|pair| pair[0] != pair[1]) {
             return state.in_order(&order).pack();
         }
-        // Servers with equal keys are tried in every order; the least packed state represents all of them.
+        // Servers with equal keys are tried in every order; the least packed state represents all
+        // of them.
         let mut least = None;
         arrange(&mut order, &same, 0, &mut |order| {
             let packed = state.in_order(order).pack();
@@ -164,8 +172,8 @@ impl Messages {
         least.expect("there is one order at least")
     }
 
-    /// The kinds of steps, in the order of [`Step::mark`], each with whether a search has to reach it: a
-    /// model without steps would keep every property.
+    /// The kinds of steps, in the order of [`Step::mark`], each with whether a search has to reach
+    /// it: a model without steps would keep every property.
     #[must_use]
     pub fn marks(&self) -> [(&'static str, bool); 14] {
         let has_joint_group = self.groups.iter().any(|group| group.is_joint());
@@ -214,14 +222,14 @@ impl Messages {
 /// Calls `each` with every order that permutes only servers with equal keys.
 fn arrange<T: PartialEq>(
     order: &mut Order,
-    same: &[T; MOST_SERVERS],
+    same: &[T; MAX_SERVERS],
     from: usize,
     each: &mut impl FnMut(&Order),
 ) {
-    if from == MOST_SERVERS {
+    if from == MAX_SERVERS {
         return each(order);
     }
-    for at in (from..MOST_SERVERS).take_while(|at| same[*at] == same[from]) {
+    for at in (from..MAX_SERVERS).take_while(|at| same[*at] == same[from]) {
         order.swap(from, at);
         arrange(order, same, from + 1, each);
         order.swap(from, at);

@@ -22,7 +22,8 @@ pub trait Group {
     fn has_quorum(&self, agrees: &dyn Fn(ServerId) -> bool) -> bool;
 }
 
-/// The voters of a group. A quorum is a majority of them, and in a joint group also one of the old voters.
+/// The voters of a group. A quorum is a majority of them, and in a joint group also one of the old
+/// voters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Voters {
     /// The voters, in a joint group the new ones.
@@ -42,7 +43,7 @@ impl Group for Voters {
 
 /// The state of a server after an event, as a trace shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Shown {
+pub struct ServerState {
     /// Its term.
     pub term: u64,
     /// The server that it voted for in that term.
@@ -61,16 +62,16 @@ pub struct Shown {
 #[derive(Clone, Debug)]
 pub(super) struct Server {
     pub(super) runs: bool,
-    pub(super) shown: Shown,
+    pub(super) state: ServerState,
     /// The terms of its entries.
     pub(super) log: Vec<u64>,
     /// The number of its entries that were compared with the committed log.
     pub(super) agreed: usize,
-    /// Its earlier logs since its disk last had the whole log. After a crash, it may have one of them, or a
-    /// prefix.
-    former: Vec<Vec<u64>>,
+    /// Its earlier logs since its disk last had the whole log. After a crash, it may have one of
+    /// them, or a prefix.
+    former_logs: Vec<Vec<u64>>,
     /// Its logs before that. Damage to its disk may bring one of them back, or a prefix.
-    buried: Vec<Vec<u64>>,
+    older_logs: Vec<Vec<u64>>,
     /// The servers that voted for it in this term.
     votes: BTreeSet<ServerId>,
     /// As a leader, the index up to which each follower has acknowledged its log in this term.
@@ -79,16 +80,19 @@ pub(super) struct Server {
     same: u64,
     /// The highest commit index that it received from that leader.
     heard: u64,
-    /// By term, the index up to which it has acknowledged the leader's log. It survives crashes, because a
-    /// crash may take the server back into an earlier term: the server loses a term that is not yet on its
-    /// disk, such as one in which it only began to stand for election.
+    /// By term, the index up to which it has acknowledged the leader's log. It survives crashes,
+    /// because a crash may take the server back into an earlier term: the server loses a term that
+    /// is not yet on its disk, such as one in which it only began to stand for election.
     accepted: BTreeMap<u64, u64>,
-    /// The snapshots that a leader has sent it, by their last entries. One may replace its log at any time.
+    /// The snapshots that a leader has sent it, by their last entries. One may replace its log at
+    /// any time.
     offered: BTreeSet<End>,
-    /// The last index of a snapshot that has replaced the log and may not be on the disk yet. Until the
-    /// server acknowledges it, or has written later entries, a crash may bring its former log back.
+    /// The last index of a snapshot that has replaced the log and may not be on the disk yet. Until
+    /// the server acknowledges it, or has written later entries, a crash may bring its former log
+    /// back.
     replacing: u64,
-    /// The state that it has told others: a term, the vote in it, and the end of its entries.
+    /// The state that its messages have promised: a term, the vote in it, and the end of its
+    /// entries.
     promised: (u64, Option<ServerId>, End),
 }
 
@@ -115,10 +119,10 @@ fn has(log: &[u64], end: End) -> bool {
 }
 
 impl Server {
-    /// A server at its first event. The check trusts its log: the entries are committed, or all founders have
-    /// them.
-    pub(super) fn first_seen(shown: &Shown, committed: &[u64]) -> Server {
-        let Shown { end, .. } = *shown;
+    /// A server at its first event. The check trusts its log: the entries are committed, or all
+    /// founders have them.
+    pub(super) fn first_seen(state: &ServerState, committed: &[u64]) -> Server {
+        let ServerState { end, .. } = *state;
         let mut log = committed[..committed.len().min(end.index as usize)].to_vec();
         log.resize(end.index as usize, end.term);
         // The committed log of the others may differ from this server's.
@@ -128,12 +132,12 @@ impl Server {
         }
         Server {
             runs: true,
-            promised: (shown.term, shown.vote, End::default()),
-            shown: *shown,
+            promised: (state.term, state.vote, End::default()),
+            state: *state,
             log,
             agreed: 0,
-            former: Vec::new(),
-            buried: Vec::new(),
+            former_logs: Vec::new(),
+            older_logs: Vec::new(),
             votes: BTreeSet::new(),
             matched: BTreeMap::new(),
             same: 0,
@@ -148,36 +152,37 @@ impl Server {
     pub(super) fn start(
         self,
         id: ServerId,
-        after: &Shown,
+        after: &ServerState,
         committed: &[u64],
     ) -> (Server, Result<(), Divergence>) {
         let (term, vote, end) = self.promised;
         let may_be_kept = |log: &&Vec<u64>| has(log, after.end);
-        let logs = [&self.log].into_iter().chain(&self.former);
+        let logs = [&self.log].into_iter().chain(&self.former_logs);
         let kept =
             logs.clone().filter(may_be_kept).find(|log| has(&log[..after.end.index as usize], end));
-        let result =
-            if after.term < term || after.term == term && vote.is_some() && after.vote != vote {
-                let voted = name(after.vote);
-                let did = format!("n{id} starts in term {} with a vote for {voted}", after.term);
-                diverges(did, format!("to know what it told others in term {term}"))
-            } else if kept.is_none() {
-                let did = format!("n{id} starts with a log that ends {}", after.end);
-                diverges(
-                    did,
-                    format!("what it had when it stopped, and what it told others of, up to {end}"),
-                )
-            } else {
-                Ok(())
-            };
+        let result = if after.term < term
+            || after.term == term && vote.is_some() && after.vote != vote
+        {
+            let voted = name(after.vote);
+            let did = format!("n{id} starts in term {} with a vote for {voted}", after.term);
+            diverges(did, format!("to keep the term and vote that it announced in term {term}"))
+        } else if kept.is_none() {
+            let did = format!("n{id} starts with a log that ends {}", after.end);
+            diverges(
+                did,
+                format!("an earlier log of its own with all that it acknowledged, ending {end}"),
+            )
+        } else {
+            Ok(())
+        };
         let fresh = Server::first_seen(after, committed);
-        let log = kept.or_else(|| logs.chain(&self.buried).find(may_be_kept));
+        let log = kept.or_else(|| logs.chain(&self.older_logs).find(may_be_kept));
         let log = log.map_or(fresh.log, |log| log[..after.end.index as usize].to_vec());
-        let mut buried = self.buried;
-        buried.extend(self.former);
-        buried.push(self.log);
+        let mut older_logs = self.older_logs;
+        older_logs.extend(self.former_logs);
+        older_logs.push(self.log);
         let Server { accepted, promised, .. } = self;
-        (Server { log, accepted, buried, promised, ..fresh }, result)
+        (Server { log, accepted, older_logs, promised, ..fresh }, result)
     }
 
     /// Checks one event of a running server.
@@ -185,7 +190,7 @@ impl Server {
         &mut self,
         id: ServerId,
         event: &Event,
-        after: &Shown,
+        after: &ServerState,
         group: &dyn Group,
         committed: &[u64],
     ) -> Result<(), Divergence> {
@@ -199,18 +204,19 @@ impl Server {
             .and_then(|()| self.append(id, received, after, committed))
             .and_then(|()| self.lead(id, received, after, group))
             .and_then(|()| self.commit(id, received, after, group));
-        self.shown = *after;
+        self.state = *after;
         result
     }
 
-    /// Checks a change of the term: to that of the message, or to the next one, to stand for election.
+    /// Checks a change of the term: to that of the message, or to the next one, to stand for
+    /// election.
     fn enter(
         &mut self,
         id: ServerId,
         received: Option<(ServerId, &Message)>,
-        after: &Shown,
+        after: &ServerState,
     ) -> Result<(), Divergence> {
-        let before = self.shown.term;
+        let before = self.state.term;
         if after.term == before {
             return Ok(());
         }
@@ -223,8 +229,8 @@ impl Server {
         self.votes = if stands { BTreeSet::from([id]) } else { BTreeSet::new() };
         (self.same, self.heard) = (0, 0);
         self.matched.clear();
-        self.shown.vote = stands.then_some(id);
-        self.shown.role = if stands { Role::Candidate } else { Role::Follower };
+        self.state.vote = stands.then_some(id);
+        self.state.role = if stands { Role::Candidate } else { Role::Follower };
         if is_allowed {
             return Ok(());
         }
@@ -236,23 +242,23 @@ impl Server {
         &mut self,
         id: ServerId,
         received: Option<(ServerId, &Message)>,
-        after: &Shown,
+        after: &ServerState,
     ) -> Result<(), Divergence> {
-        if after.vote == self.shown.vote {
+        if after.vote == self.state.vote {
             return Ok(());
         }
         let end = self.end();
         if let (Some((from, Message { term, body: Body::RequestVote { end: asked } })), None) =
-            (received, self.shown.vote)
+            (received, self.state.vote)
             && (*term, after.vote) == (after.term, Some(from))
             && *asked >= end
         {
             return Ok(());
         }
         let did = format!("n{id} votes for {} in term {}", name(after.vote), after.term);
-        let allowed = match self.shown.vote {
+        let allowed = match self.state.vote {
             Some(vote) => format!("its one vote, for n{vote}"),
-            None => format!("Vote for who asks and has a log that ends {end} or later"),
+            None => format!("Vote, for a candidate whose log ends {end} or later"),
         };
         diverges(did, allowed)
     }
@@ -265,7 +271,7 @@ impl Server {
         &mut self,
         id: ServerId,
         received: Option<(ServerId, &Message)>,
-        after: &Shown,
+        after: &ServerState,
         committed: &[u64],
     ) -> Result<(), Divergence> {
         if after.role == Role::Leader {
@@ -334,7 +340,7 @@ impl Server {
     /// Truncates its log. The disk may still have the old entries.
     fn keep_first(&mut self, entries: usize) {
         if entries < self.log.len() {
-            self.former.push(self.log.clone());
+            self.former_logs.push(self.log.clone());
             self.log.truncate(entries);
             self.agreed = self.agreed.min(entries);
             self.promised.2 = self.promised.2.min(self.end());
@@ -345,7 +351,7 @@ impl Server {
         &mut self,
         id: ServerId,
         received: Option<(ServerId, &Message)>,
-        after: &Shown,
+        after: &ServerState,
         group: &dyn Group,
     ) -> Result<(), Divergence> {
         if let Some((from, Message { term, body })) = received
@@ -362,11 +368,11 @@ impl Server {
                 _ => {}
             }
         }
-        if after.role != Role::Leader || self.shown.role == Role::Leader {
+        if after.role != Role::Leader || self.state.role == Role::Leader {
             return Ok(());
         }
         self.votes.insert(id);
-        if self.shown.role == Role::Candidate
+        if self.state.role == Role::Candidate
             && group.has_quorum(&|voter| self.votes.contains(&voter))
         {
             return Ok(());
@@ -379,7 +385,7 @@ impl Server {
         &mut self,
         id: ServerId,
         received: Option<(ServerId, &Message)>,
-        after: &Shown,
+        after: &ServerState,
         group: &dyn Group,
     ) -> Result<(), Divergence> {
         if let Some((_, Message { term, body })) = received
@@ -395,13 +401,13 @@ impl Server {
                 _ => {}
             }
         }
-        let (before, commit) = (self.shown.commit, after.commit);
+        let (before, commit) = (self.state.commit, after.commit);
         if commit == before {
             return Ok(());
         }
         let did = || format!("n{id} went from commit {before} to {commit}");
         // A leader that commits its own removal steps down.
-        if after.role == Role::Leader || self.shown.role == Role::Leader {
+        if after.role == Role::Leader || self.state.role == Role::Leader {
             let holds = |voter: ServerId| match self.matched.get(&voter) {
                 _ if voter == id => after.durable >= commit,
                 matched => matched.is_some_and(|matched| *matched >= commit),
@@ -415,8 +421,8 @@ impl Server {
         }
         let accepted = self.accepted.get(&after.term).copied().unwrap_or_default();
         let known = self.heard.min(self.same.max(accepted));
-        // A snapshot has only committed entries, whichever server leads once all of it has arrived. If the
-        // log has them by then, it stays.
+        // A snapshot has only committed entries, whichever server leads once all of it has arrived.
+        // If the log has them by then, it stays.
         let is_offered = end_at(&self.log, commit).is_some_and(|end| self.offered.contains(&end));
         if commit > before && (commit <= known || is_offered) {
             return Ok(());
@@ -424,22 +430,22 @@ impl Server {
         diverges(did(), format!("Learn, up to {known}"))
     }
 
-    /// Records the state that it has told others, and must not lose.
+    /// Records the state that these messages promise, which the server must not lose.
     pub(super) fn promise(&mut self, sent: &[(ServerId, Message)]) {
         for (_, Message { term, body }) in sent {
             if *term > self.promised.0 {
                 self.promised.0 = *term;
                 self.promised.1 = None;
             }
-            if *term == self.shown.term && *term == self.promised.0 {
+            if *term == self.state.term && *term == self.promised.0 {
                 match body {
                     Body::RequestVote { .. } | Body::Vote { granted: true } => {
-                        self.promised.1 = self.shown.vote;
+                        self.promised.1 = self.state.vote;
                     }
                     _ => {}
                 }
             }
-            if let (Body::Accepted { matched }, true) = (body, *term == self.shown.term) {
+            if let (Body::Accepted { matched }, true) = (body, *term == self.state.term) {
                 if *matched >= self.replacing {
                     self.replacing = 0;
                 }
@@ -449,8 +455,8 @@ impl Server {
                 self.promised.2 = self.promised.2.max(accepted);
             }
         }
-        if self.shown.durable >= self.log.len() as u64 && self.shown.durable > self.replacing {
-            self.former.clear();
+        if self.state.durable >= self.log.len() as u64 && self.state.durable > self.replacing {
+            self.former_logs.clear();
         }
     }
 }

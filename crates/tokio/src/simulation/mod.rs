@@ -10,19 +10,19 @@
 //! ```
 //!
 //! Each seed has faults of its own, which strike the servers and are over in the last third of a
-//! run: dead processes, losses of power that take what was not synced, pauses, partitions, slow
+//! run: dead processes, losses of power that discard unsynced data, pauses, partitions, slow
 //! networks and disks. A seed fails if a server or a client panics, if no store could give the
-//! clients' history, or if two runs of it differ. The fuzzer then shrinks it, writes it down with a
-//! page that shows the run, and ends the test with the command that replays it, as
+//! clients' history, or if two runs of it differ. The fuzzer then shrinks it, saves it with a page
+//! that shows the run, and ends the test with the command that replays it, as
 //! [`quorate_engine::fuzz`] does for every system.
 //!
 //! The simulation leaves out what madsim cannot do: clocks that differ from machine to machine, and
-//! delays of single links. It [warns](Simulation::warnings) where it notices that a program reaches past
-//! it.
+//! delays of single links. It [warns](Simulation::warnings) where it notices that a program reaches
+//! past it.
 
 mod client;
+mod detect_real_io;
 pub(crate) mod disks;
-mod escapes;
 mod faults;
 
 use std::collections::BTreeSet;
@@ -42,8 +42,8 @@ use quorate_engine::history::Model;
 use quorate_engine::{Nanos, NoiseSeed, Seed, WorldTime, fuzz, panics};
 
 pub use self::client::Client;
+use self::detect_real_io::RealIoDetector;
 use self::disks::{Disks, lock};
-use self::escapes::Escapes;
 use self::faults::Machines;
 pub use quorate_engine::fuzz::FaultKind;
 /// The code of the clients, and the model that judges their history.
@@ -131,15 +131,15 @@ impl Simulation {
         self.weigh(kind, 0)
     }
 
-    /// Makes the faults of a kind `weight` times as many.
+    /// Multiplies the frequency of a kind of fault by `weight`.
     #[must_use]
     pub fn weigh(mut self, kind: FaultKind, weight: u32) -> Simulation {
         self.faults.weights.push((kind, weight));
         self
     }
 
-    /// Scales the faults to the time after which the program gives a server up, such as its election
-    /// timeout. Otherwise that is taken to be a thirtieth of a run.
+    /// Scales the faults to the time after which the program gives a server up, such as its
+    /// election timeout. Otherwise that is taken to be a thirtieth of a run.
     #[must_use]
     pub fn time_unit(mut self, unit: Duration) -> Simulation {
         self.faults.unit = Some(nanos(unit));
@@ -168,8 +168,8 @@ impl Simulation {
     }
 
     /// The ways in which the runs so far have reached past the simulation: real files, real sockets
-    /// that stay open, and blocking in real time, all on Linux only; and servers that never wrote to their
-    /// simulated disks. Each is printed when it is first noticed.
+    /// that stay open, and blocking in real time, all on Linux only; and servers that never wrote
+    /// to their simulated disks. Each is printed when it is first noticed.
     #[must_use]
     pub fn warnings(&self) -> Vec<&'static str> {
         lock(&self.warnings).iter().copied().collect()
@@ -177,34 +177,35 @@ impl Simulation {
 
     fn warn_without_files(&self) {
         if !self.faults.diskless && !self.has_files.load(Relaxed) {
-            self.warn(escapes::NO_FILES);
+            self.warn(detect_real_io::NO_FILES);
         }
     }
 
     fn warn(&self, warning: &'static str) {
         if lock(&self.warnings).insert(warning) {
-            // This goes past a test's harness, which would hide what a passing test says.
+            // Bypass the test harness, which would hide the output of a passing test.
             let _ = writeln!(io::stderr(), "warning: quorate-tokio: {warning}");
         }
     }
 
-    /// Returns the outcome of a run, and the ways in which it seems to have reached past the simulation.
-    /// madsim does not show its messages, so every fault that began counts as one that took effect.
+    /// Returns the outcome of a run, and the ways in which it seems to have reached past the
+    /// simulation. madsim does not show its messages, so every fault that began counts as one that
+    /// took effect.
     #[expect(clippy::disallowed_methods, reason = "a run has a thread of its own")]
     fn run_once(&self, plan: &Plan, options: RunOptions) -> (campaign::Outcome, Vec<&'static str>) {
         if let Some(fault) = plan.faults.iter().find(|fault| !faults::can_strike(&fault.fault)) {
             panic!("madsim cannot do this: {fault}");
         }
-        let seen = client::Seen::new(self.model, options.trace);
+        let recording = client::SharedRecording::new(self.model, options.trace);
         let run = || {
-            let escapes = Escapes::begin();
+            let detector = RealIoDetector::begin();
             let runtime =
                 Runtime::with_seed_and_config(plan.noise_seed.0, madsim::Config::default());
             runtime.add_simulator::<Disks>();
             let clock = runtime.block_on(async { TimeHandle::current() });
             let ended =
-                panics::catch(|| runtime.block_on(self.run_plan(plan, &seen, options.trace)));
-            let noticed = escapes.end();
+                panics::catch(|| runtime.block_on(self.run_plan(plan, &recording, options.trace)));
+            let noticed = detector.end();
             let lived = nanos(clock.elapsed());
             // The program's destructors run here, and may panic too.
             let dropped = panics::catch(|| drop(runtime));
@@ -214,7 +215,7 @@ impl Simulation {
         // thread made before.
         let run = std::thread::scope(|scope| scope.spawn(run).join());
         let (ended, lived, noticed) = run.expect("panics are caught");
-        let (history, trace) = seen.take();
+        let (history, trace) = recording.take();
         let mut outcome = campaign::Outcome::default();
         (outcome.lived, outcome.trace) = (lived, trace);
         outcome.events = history.events().len() as u64;
@@ -232,7 +233,12 @@ impl Simulation {
 
     /// Starts the machines, applies the faults, and waits for the end of the run. Returns whether a
     /// server still runs.
-    async fn run_plan(&self, plan: &Plan, seen: &client::Seen, wants_trace: bool) -> bool {
+    async fn run_plan(
+        &self,
+        plan: &Plan,
+        recording: &client::SharedRecording,
+        wants_trace: bool,
+    ) -> bool {
         let handle = Handle::current();
         let disks = madsim::plugin::simulator::<Disks>();
         let mut ids: Vec<Machine> = Vec::new();
@@ -241,7 +247,7 @@ impl Simulation {
             let node = handle.create_node().name(format!("server {number}")).ip(address(number));
             let node = node.init(move || server(number)).build();
             let disk = disks.of(node.id());
-            let log = wants_trace.then(|| seen.clone());
+            let log = wants_trace.then(|| recording.clone());
             lock(&disk).begin(NoiseSeed(plan.noise_seed.0), number, log);
             ids.push(node.id());
         }
@@ -250,17 +256,17 @@ impl Simulation {
             let node = handle.create_node().name(format!("client {number}"));
             let node = node.ip(IpAddr::V4(Ipv4Addr::new(10, 1, high, low)));
             let (client, it) =
-                (self.client.clone(), Client::new(number, self.servers, seen.clone()));
+                (self.client.clone(), Client::new(number, self.servers, recording.clone()));
             node.init(move || client(it.clone())).build();
         }
         let mut machines = Machines::new(ids.clone());
         for (at, index, begins) in Machines::events(&plan.faults) {
             sleep(at.saturating_sub(TimeHandle::current().elapsed())).await;
             if begins {
-                seen.fault(&plan.faults[index]);
+                recording.fault(&plan.faults[index]);
                 machines.begin(index, plan.faults[index].fault.clone());
             } else {
-                seen.event(plan.faults[index].ends());
+                recording.event(plan.faults[index].ends());
                 machines.end(index);
             }
         }
@@ -291,8 +297,8 @@ impl Subject for Simulation {
         let (outcome, mut noticed) = self.run_once(plan, options);
         noticed.retain(|warning| !lock(&self.warnings).contains(warning));
         if !noticed.is_empty() {
-            // The allocator reads some files once in a process, and a loaded machine may stall a thread.
-            // What the program itself does shows in a second run as well.
+            // The allocator reads some files once in a process, and a loaded machine may stall a
+            // thread. What the program itself does shows in a second run as well.
             let again = self.run_once(plan, RunOptions::default()).1;
             noticed.into_iter().filter(|it| again.contains(it)).for_each(|it| self.warn(it));
         }

@@ -3,23 +3,23 @@
 //!
 //! Owns the search for such bits. A member with peers gets the lost entries from them, which is
 //! certain. A single member has only the corrected bytes, which are wrong with the small
-//! probability that the module [`flip`] states.
+//! probability that the module [`bit_flip`] states.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 
+use crate::bit_flip;
 use crate::disk::{DiskPath, DiskView, ReadDisk};
 use crate::error::{Damage, WalError};
-use crate::flip;
-use crate::record::seal::{self, Batch, Place};
-use crate::recovery::survey::{self, Survey};
+use crate::record::seal::{self, Batch, LogPosition};
+use crate::recovery::read_segments::{self, LogReader};
 use crate::recovery::{Contents, FlippedBit};
 use crate::segment::SegmentName;
 use crate::writer::Wal;
 
-/// No header of ours is longer with its seal.
-const LONGEST_HEADER_BYTES: u64 = 8 << 10;
+/// An upper bound for a header that we write, with its seal.
+const MAX_HEADER_BYTES: u64 = 8 << 10;
 
 impl Wal {
     /// Reads a log as [`read`](Wal::read) does, and corrects a damaged batch if it differs from
@@ -45,10 +45,10 @@ impl Wal {
 
 /// Reads a log whose first header is damaged in a single bit. `None` if it is damaged in more.
 pub(super) fn read_past_header(disk: &dyn ReadDisk, dir: &DiskPath) -> Option<Contents> {
-    let first = survey::names(disk, dir).ok()?.first()?.path(dir);
-    let bit = flipped_in_batch(&first, 0..LONGEST_HEADER_BYTES, disk)?;
+    let first = read_segments::names(disk, dir).ok()?.first()?.path(dir);
+    let bit = flipped_in_batch(&first, 0..MAX_HEADER_BYTES, disk)?;
     let seen = Corrected { disk, flipped: std::slice::from_ref(&bit) };
-    let mut contents = Survey::of(&seen, dir).ok()?.finish().ok()?;
+    let mut contents = LogReader::of(&seen, dir).ok()?.finish().ok()?;
     contents.flipped.insert(0, bit);
     Some(contents)
 }
@@ -57,8 +57,8 @@ fn flipped_in(damage: &Damage, disk: &dyn ReadDisk) -> Option<FlippedBit> {
     flipped_in_batch(&damage.segment, damage.start..damage.end, disk)
 }
 
-/// The bit in which a batch differs from what was sealed, if it is one. The range begins with it, and
-/// has its seal.
+/// Finds the single bit in which a batch differs from its seal's checksum. `range` begins with the
+/// batch and includes the seal.
 fn flipped_in_batch(
     segment: &DiskPath,
     range: Range<u64>,
@@ -72,8 +72,8 @@ fn flipped_in_batch(
         return None;
     }
     let batch = &bytes[found.start as usize..found.at as usize];
-    let read = Batch::of(Place { sequence, offset: found.start }, batch);
-    let (byte, mask) = flip::find(batch.len(), read.checksum ^ found.seal.checksum)?;
+    let read = Batch::of(LogPosition { sequence, offset: found.start }, batch);
+    let (byte, mask) = bit_flip::find(batch.len(), read.checksum ^ found.seal.checksum)?;
     Some(FlippedBit { segment, offset: found.start + byte as u64, was: batch[byte] ^ mask })
 }
 

@@ -8,16 +8,16 @@ use quorate_proto::raftpb::Entry;
 use quorate_proto::walpb;
 
 use crate::disk::{Disk, DiskError, DiskOp, DiskPath};
+use crate::entry_range::EntryRange;
 use crate::error::WalError;
-use crate::extent::Extent;
 use crate::record::seal::{Batch, Statement};
-use crate::recovery::survey::Ending;
-use crate::recovery::{Contents, Kept, Recovered, Remainder, Side, SnapshotId, TornTail};
+use crate::recovery::read_segments::SegmentEnd;
+use crate::recovery::{Contents, Recovered, Remainder, Side, SnapshotId, TornTail, UsablePart};
 use crate::segment::{self, SegmentName};
 use crate::writer::{Wal, WalOptions};
 
-/// How much of a log is copied at once, in bytes of entries.
-const COPIED_BYTES: usize = 4 << 20;
+/// The payload bytes that are copied in one batch.
+const COPY_BATCH_BYTES: usize = 4 << 20;
 /// How often the last batch is read before the disk counts as failing.
 const MAX_READS: u32 = 3;
 
@@ -29,11 +29,11 @@ impl Contents {
         snapshot: walpb::Snapshot,
         options: WalOptions,
     ) -> Result<Recovered, WalError> {
-        let Kept { hard_state, doubtful_up_to, .. } = self.kept(id(&snapshot));
+        let UsablePart { hard_state, doubtful_up_to, .. } = self.usable_part(id(&snapshot));
         let Contents { dir, mut segments, replaced, replay, metadata, end, torn, flipped, .. } =
             self;
-        let (mut entries, extent) = (replay.entries, replay.extent);
-        entries.drain(..(snapshot.index - extent.floor()) as usize);
+        let (mut entries, range) = (replay.entries, replay.range);
+        entries.drain(..(snapshot.index - range.floor()) as usize);
         let segment = segments.pop().expect("a log has a segment");
         let file = segment.path(&dir);
         let mut wal = Wal {
@@ -45,7 +45,7 @@ impl Contents {
             file: file.clone(),
             end: end.at,
             chain: end.chain.expect("a log with metadata has a chain"),
-            extent,
+            range,
             hard_state,
             doubtful_up_to,
             opened_in: 0,
@@ -60,11 +60,11 @@ impl Contents {
         }
         wal.opened_in = wal.latest_term();
         if let Some(torn) = &torn {
-            // Later frames must not be followed by pieces of these.
+            // No remains of the torn frames may follow future frames.
             disk.write(&file, torn.offset, &vec![0; torn.bytes as usize])?;
         }
-        // What a process wrote before it died may be in the page cache only: of the earlier segments
-        // that is a bit which was set right.
+        // Writes of a process that died may be in the page cache only. In earlier segments such a
+        // write can only be a corrected bit.
         rewrite_last_batch(disk, &file, &end)?;
         for segment in &wal.earlier {
             disk.sync(&segment.path(&wal.dir))?;
@@ -96,17 +96,17 @@ impl Contents {
         })
     }
 
-    /// Replaces a damaged log by what is kept of it.
+    /// Replaces a damaged log by its usable part.
     pub(super) fn replace(
         mut self,
         disk: &mut dyn Disk,
         snapshot: walpb::Snapshot,
         options: WalOptions,
     ) -> Result<Recovered, WalError> {
-        let Kept { count, hard_state, doubtful_up_to, .. } = self.kept(id(&snapshot));
+        let UsablePart { count, hard_state, doubtful_up_to, .. } = self.usable_part(id(&snapshot));
         let (side, count) = count.expect("a damaged log has two sides");
         let entries = match side {
-            Side::Behind => &mut self.replay.entries,
+            Side::After => &mut self.replay.entries,
             Side::Before => &mut self.before.as_mut().expect("it is damaged").entries,
         };
         let entries = entries.split_off(entries.len() - count);
@@ -117,8 +117,8 @@ impl Contents {
         )
     }
 
-    /// Replaces a log by something else: in a segment that says of itself that the log begins with
-    /// it. Its name is what makes it so; only then are the others set aside.
+    /// Replaces the log by one new segment, whose seal has `begins_log` set. Renaming that segment
+    /// commits the replacement; only then are the old segments set aside.
     pub(super) fn replace_with(
         self,
         disk: &mut dyn Disk,
@@ -128,14 +128,14 @@ impl Contents {
         let Remainder { snapshot, entries, hard_state, doubtful_up_to } = remainder;
         let Contents { dir, segments, replaced, damage, flipped, metadata, .. } = self;
         let last = *segments.last().expect("a log has a segment");
-        // Also behind a segment that was being created, and had no entry yet.
+        // Also skip the number of a half-created segment.
         let half_created = self.half_created.iter().count() as u64;
         let name =
             SegmentName { sequence: last.sequence + half_created + 1, first_index: snapshot.index };
         remove_temporaries(disk, &dir)?;
         let mut wal = Wal {
             metadata: metadata.clone(),
-            // Everything goes into one segment, so that one name makes it count.
+            // Everything goes into one segment, so that one rename commits it.
             segment_bytes: u64::MAX,
             earlier: Default::default(),
             segment: name,
@@ -143,7 +143,7 @@ impl Contents {
             file_len: 0,
             end: 0,
             chain: 0,
-            extent: Extent::beginning_at(snapshot.index),
+            range: EntryRange::beginning_at(snapshot.index),
             hard_state,
             doubtful_up_to,
             opened_in: 0,
@@ -176,10 +176,14 @@ impl Contents {
     }
 }
 
-/// Writes the last batch again, with the same bytes. If its sync has failed, the page cache may show
-/// it as written, and no sync would ever bring it to the medium. Each earlier batch was durable
-/// before the next one was written.
-fn rewrite_last_batch(disk: &mut dyn Disk, file: &DiskPath, end: &Ending) -> Result<(), DiskError> {
+/// Writes the last batch again, with the same bytes. If its sync has failed, the page cache may
+/// show it as written, and no sync would ever bring it to the medium. Each earlier batch was
+/// durable before the next one was written.
+fn rewrite_last_batch(
+    disk: &mut dyn Disk,
+    file: &DiskPath,
+    end: &SegmentEnd,
+) -> Result<(), DiskError> {
     let last = if end.unsealed.len > 0 { Some(end.unsealed) } else { end.sealed };
     let Some(Batch { start, len, checksum, .. }) = last else { return Ok(()) };
     for _ in 0..MAX_READS {
@@ -194,7 +198,7 @@ fn rewrite_last_batch(disk: &mut dyn Disk, file: &DiskPath, end: &Ending) -> Res
     Err(DiskError::Io { path: file.clone(), operation: "read the file", message })
 }
 
-/// Writes a log's only segment, and gives it its name. Durable on return.
+/// Writes a log's only segment, and renames it to its final name. Durable on return.
 fn copy(
     disk: &mut dyn Disk,
     wal: &mut Wal,
@@ -202,7 +206,7 @@ fn copy(
     entries: &[Entry],
     options: WalOptions,
 ) -> Result<(), WalError> {
-    let _ = wal.extent.snapshot(snapshot.index, snapshot.term);
+    let _ = wal.range.snapshot(snapshot.index, snapshot.term);
     let statement = Statement { begins_log: true, ..wal.statement() };
     let header =
         segment::header(wal.segment, &mut wal.chain, &wal.metadata, Some(snapshot), &statement);
@@ -216,11 +220,11 @@ fn copy(
         let mut bytes = 0;
         let is_within = |entry: &&Entry| {
             bytes += entry.data.as_ref().map_or(0, |data| data.len());
-            bytes <= COPIED_BYTES
+            bytes <= COPY_BATCH_BYTES
         };
         let count = rest.iter().take_while(is_within).count().max(1);
-        let (piece, others) = rest.split_at(count);
-        wal.append(None, piece);
+        let (batch, others) = rest.split_at(count);
+        wal.append(None, batch);
         DiskOp::execute_all(&wal.take_ops(), disk)?;
         rest = others;
     }
@@ -228,8 +232,7 @@ fn copy(
     Ok(())
 }
 
-/// Renames segments that do not count any more. Durable on return, with all that was removed
-/// before.
+/// Renames obsolete segments. On return the renames and all earlier removals are durable.
 fn set_aside(
     disk: &mut dyn Disk,
     dir: &DiskPath,

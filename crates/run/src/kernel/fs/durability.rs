@@ -1,4 +1,4 @@
-//! Syncs, the faults of a disk, and what a loss of power leaves.
+//! Syncs, the faults of a disk, and the effects of a power loss.
 
 use std::io;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
@@ -11,21 +11,21 @@ use quorate_vfs::{MemFile, SECTOR_BYTES};
 
 use super::inode::{InodeKind, InodeRef};
 use crate::DATA_DIRECTORY;
-use crate::kernel::call::{Answer, Call, fail};
 use crate::kernel::scheduler::OnSignal;
+use crate::kernel::syscall_result::{Answer, Call, fail};
 use crate::kernel::time::Deadline;
 use crate::kernel::{Kernel, Moment};
 use crate::settings::FileSystem;
 use crate::trace::shown_path;
 
-/// A sync covers what was written before it began. Of later writes it mostly covers some too, but programs
-/// must not count on that: so this many of a million syncs take effect at their start.
+/// A sync covers what was written before it began. Of later writes it mostly covers some too, but
+/// programs must not count on that: so this many of a million syncs take effect at their start.
 const EARLY_SYNC_PPM: u32 = 250_000;
-/// A sync's note of how far it is, while its caller waits.
-const EARLY: u64 = 0;
-const LATE: u64 = 1;
-const DONE: u64 = 2;
-const FAILED: u64 = 3;
+/// The stages of a sync while its caller waits.
+const SYNC_EARLY: u64 = 0;
+const SYNC_LATE: u64 = 1;
+const SYNC_DONE: u64 = 2;
+const SYNC_FAILED: u64 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Space {
@@ -74,22 +74,22 @@ impl Kernel {
             self.reach(call.node, Moment::Sync);
             let is_early = self.machine(call.node).disk_chance.chance(EARLY_SYNC_PPM);
             let takes = if is_early { Nanos::ZERO } else { self.sync_time(call.node) };
-            self.progress(call).done = if is_early { EARLY } else { LATE };
+            self.progress(call).done = if is_early { SYNC_EARLY } else { SYNC_LATE };
             return self.wait_for_disk(call, takes);
         }
         if !self.is_timed_out(call) {
             return self.block(call, &[], OnSignal::Ignore);
         }
         let stage = self.progress(call).done;
-        if matches!(stage, EARLY | LATE) {
+        if matches!(stage, SYNC_EARLY | SYNC_LATE) {
             self.progress(call).done =
-                if self.make_durable(call.node, inode) { DONE } else { FAILED };
+                if self.make_durable(call.node, inode) { SYNC_DONE } else { SYNC_FAILED };
         }
-        if stage == EARLY {
+        if stage == SYNC_EARLY {
             let takes = self.sync_time(call.node);
             return self.wait_for_disk(call, takes);
         }
-        let failure = (self.progress(call).done == FAILED).then_some(Errno::EIO);
+        let failure = (self.progress(call).done == SYNC_FAILED).then_some(Errno::EIO);
         let action =
             if inode.borrow().is_directory() { DiskAction::SyncDir } else { DiskAction::Sync };
         self.note_operation(
@@ -107,8 +107,8 @@ impl Kernel {
         self.block(call, &[], OnSignal::Ignore)
     }
 
-    /// Returns whether that has worked. After a failure some of the data is not on the disk and never will be,
-    /// though the cache may still show it.
+    /// Returns whether the sync succeeded. After a failure some of the data is not on the disk and
+    /// never will be, though the cache may still show it.
     fn make_durable(&mut self, node: NodeId, inode: &InodeRef) -> bool {
         let fails = self.strikes(&Fault::SyncError { node });
         let machine = &mut self.machines[node.index()];
@@ -135,7 +135,7 @@ impl Kernel {
         Ok(0)
     }
 
-    /// Makes all on a machine's disk durable, as Linux does by itself after a while.
+    /// Makes all data on a machine's disk durable, as Linux does by itself after a while.
     pub(crate) fn write_back(&mut self, node: NodeId) {
         let tree = &mut self.machine(node).tree;
         tree.sync_all_names();
@@ -193,7 +193,8 @@ impl Kernel {
     }
 }
 
-/// Undoes some of what a file has not synced, and adds that to `lost`. Returns how many writes are torn.
+/// Rolls back some of a file's unsynced changes, and adds them to `lost`. Returns the number of
+/// torn writes.
 fn lose_data(
     file: &mut MemFile,
     file_system: FileSystem,
@@ -217,7 +218,7 @@ fn lose_data(
             file.sync();
         }
     }
-    // A file that was cut off and written anew may keep the cut alone.
+    // A file that was truncated and rewritten may keep only the truncation.
     if shortest < len.min(durable_len) && chance.chance(333_333) {
         file.set_len(shortest);
         file.sync();

@@ -8,18 +8,18 @@ use quorate_engine::NodeId;
 
 use super::address::{Address, write_sized};
 use super::socket::{Protocol, State};
-use crate::kernel::call::{Answer, Call, fail, require};
 use crate::kernel::descriptors::FileId;
 use crate::kernel::fs::{Follow, Target};
 use crate::kernel::scheduler::{OnSignal, WaitKey};
+use crate::kernel::syscall_result::{Answer, Call, fail, require};
 use crate::kernel::{Kernel, Notice};
 
-/// The ports that a socket gets which names none.
+/// The range of ephemeral ports.
 const FIRST_FREE_PORT: u16 = 32_768;
 const FREE_PORTS: u16 = 28_232;
 
 impl Kernel {
-    /// The socket of a machine that gets what is sent to an address.
+    /// The socket of a machine that receives packets for an address.
     pub(super) fn bound_to(
         &self,
         node: NodeId,
@@ -154,7 +154,8 @@ impl Kernel {
         Ok(descriptor)
     }
 
-    /// The address to which a program's words lead, and its machine. An internet socket gets an address for the way.
+    /// Resolves the address that a program passed, and its machine. Binds an internet socket if
+    /// necessary.
     pub(super) fn destination(
         &mut self,
         call: Call,
@@ -209,7 +210,9 @@ impl Kernel {
         match socket.state {
             State::Broken => return fail(socket.error.take().unwrap_or(Errno::ECONNABORTED)),
             State::Connecting => return self.wait_for_connection(call, id, Errno::EALREADY),
-            State::Connected if std::mem::take(&mut socket.flow.is_news) => return Ok(0),
+            State::Connected if std::mem::take(&mut socket.flow.connect_unreported) => {
+                return Ok(0);
+            }
             State::Connected | State::Listening if !socket.protocol.has_datagrams() => {
                 return fail(Errno::EISCONN);
             }

@@ -1,4 +1,4 @@
-//! Options of sockets, and what `ioctl` tells about them and about the machine's interfaces.
+//! Socket options, and the `ioctl` queries about sockets and network interfaces.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
@@ -10,8 +10,8 @@ use super::address::Address;
 use super::socket::{Protocol, Socket, State};
 use super::tcp::BUFFER_BYTES;
 use crate::kernel::Kernel;
-use crate::kernel::call::{Answer, Call, fail, require};
 use crate::kernel::descriptors::FileId;
+use crate::kernel::syscall_result::{Answer, Call, fail, require};
 use crate::kernel::time::nanoseconds;
 
 const MAX_OPTION_BYTES: u32 = 1024;
@@ -133,7 +133,7 @@ impl Kernel {
             return Ok(call.memory.write_u32(argument, list.len() as u32).map(|()| 0)?);
         }
         require(request >> 8 == libc::SIOCGIFCONF >> 8, Errno::ENOTTY)?;
-        let name = call.memory.read_text(argument)?;
+        let name = call.memory.read_c_string(argument)?;
         let index =
             interfaces.iter().position(|(own, _)| own.as_bytes() == name).ok_or(Errno::ENODEV)?;
         let number = |number: i32| number.to_le_bytes().to_vec();

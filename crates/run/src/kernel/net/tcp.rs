@@ -1,8 +1,9 @@
-//! TCP, as far as programs can tell it.
+//! TCP, as far as programs can observe it.
 //!
-//! Each end of a connection has a queue of segments, which arrive in order. One that is lost or blocked holds up the
-//! others, and is tried again after a time that doubles. A machine that does not know the connection answers with a
-//! reset. One without power does not answer, so the other end notices only when it sends.
+//! Each end of a connection has a queue of segments, which arrive in order. One that is lost or
+//! blocked holds up the others, and is tried again after a time that doubles. A machine that does
+//! not know the connection answers with a reset. One without power does not answer, so the other
+//! end notices only when it sends.
 
 use std::collections::VecDeque;
 
@@ -31,24 +32,24 @@ const DATA_TIMEOUT: Nanos = Nanos::from_secs(925);
 /// How many segments arrive while no acknowledgement gets back.
 const MAX_UNACKNOWLEDGED: u32 = 10;
 
-/// What one end of a connection has sent and the other has not got.
+/// The segments that one end of a connection has sent and the other has not received.
 #[derive(Debug, Default)]
 pub(super) struct Flow {
     to: NodeId,
     segments: VecDeque<Segment>,
     pub(super) bytes: usize,
-    /// Counts the events that were queued for it. Only the last one is wanted.
+    /// Counts the events queued for this flow. Only the last one is valid.
     attempt: u64,
     /// Since when the oldest segment fails to arrive, and how long the last wait was.
     stuck: Option<(WorldTime, Nanos)>,
     unacknowledged: u32,
-    /// Whether the other end has no space, and has to say when it has.
+    /// Whether the sender waits for the receiver's window to open.
     waits_for_space: bool,
     keeps_alive: bool,
     /// Whether it has been idle for its first interval, after which the probes begin.
     has_waited: bool,
-    /// Whether `connect` has yet to tell that the connection stands.
-    pub(super) is_news: bool,
+    /// Whether `connect` has yet to report that the connection is established.
+    pub(super) connect_unreported: bool,
 }
 
 #[derive(Debug)]
@@ -82,8 +83,8 @@ impl Socket {
         format!("port {} to {}, {what}", port(&self.local), port(&self.remote))
     }
 
-    /// How long it tries to get a segment across.
-    fn patience(&self, payload: &Payload) -> Nanos {
+    /// How long the socket retransmits a segment before it gives up.
+    fn retransmit_timeout(&self, payload: &Payload) -> Nanos {
         let option = |name| {
             self.number_option(libc::IPPROTO_TCP, name).filter(|value| *value > 0).map(u64::from)
         };
@@ -130,7 +131,7 @@ impl Kernel {
             return;
         }
         let retry = if payload == Payload::Open { FIRST_RETRY_OF_OPEN } else { FIRST_RETRY };
-        let arrives = self.now + self.fate(from, to).arrives.unwrap_or(retry);
+        let arrives = self.now + self.packet_outcome(from, to).arrives.unwrap_or(retry);
         let describe = |kernel: &Kernel| {
             kernel.find_socket(id).map(|it| it.describe(&payload)).unwrap_or_default()
         };
@@ -149,7 +150,7 @@ impl Kernel {
         self.queue_network_event(at, event);
     }
 
-    /// Lets those of a connection's segments arrive whose time has come.
+    /// Delivers a connection's segments that are due.
     pub(super) fn transmit(&mut self, id: FileId, attempt: u64) {
         if self.find_socket(id).is_none_or(|socket| socket.flow.attempt != attempt) {
             return;
@@ -193,7 +194,7 @@ impl Kernel {
             .flow
             .stuck
             .map_or((now, first), |(since, last)| (since, (last * 2).min(MAX_RETRY)));
-        let gives_up = since + socket.patience(payload);
+        let gives_up = since + socket.retransmit_timeout(payload);
         if now >= gives_up {
             return self.break_connection(id, Errno::ETIMEDOUT);
         }
@@ -231,7 +232,7 @@ impl Kernel {
                 self.start_keep_alive(accepted);
             }
             (Payload::Accept, Some(peer)) => {
-                (self.socket(peer).state, self.socket(peer).flow.is_news) =
+                (self.socket(peer).state, self.socket(peer).flow.connect_unreported) =
                     (State::Connected, true);
                 self.notify(peer, libc::EPOLLOUT);
                 self.start_keep_alive(peer);
@@ -268,7 +269,7 @@ impl Kernel {
         else {
             return;
         };
-        let delay = self.fate(from, node).arrives.unwrap_or(FIRST_RETRY);
+        let delay = self.packet_outcome(from, node).arrives.unwrap_or(FIRST_RETRY);
         self.queue_network_event(self.now + delay, Event::Reset { from, to });
     }
 
@@ -316,7 +317,8 @@ impl Kernel {
         })
     }
 
-    /// Resets the connections between a machine and others at both ends, as a middlebox does. Returns their number.
+    /// Resets the connections between a machine and others at both ends, as a middlebox does.
+    /// Returns their number.
     pub(crate) fn reset_connections(&mut self, node: NodeId) -> usize {
         let ends = self.connections(|own, socket| {
             socket.state == State::Connected

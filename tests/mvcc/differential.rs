@@ -1,6 +1,6 @@
-//! Random operations on a store in memory and on a model that keeps every keyspace whole: they must
-//! answer alike, refusals included, and a second store, which applies the same to a disk, and now
-//! and then starts again from there, must stay the same.
+//! Random operations on an in-memory store and on a model that keeps every keyspace whole: they
+//! must answer alike, refusals included, and a second store, which applies the same to a disk, and
+//! now and then starts again from there, must stay the same.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -325,7 +325,7 @@ impl Replica {
     }
 }
 
-/// The answer of a store on a disk without damage.
+/// The response of a store on a disk without damage.
 fn intact<T>(answer: Result<T, Failure>) -> Result<T, Error> {
     answer.map_err(|failure| match failure {
         Failure::Refused(error) => error,

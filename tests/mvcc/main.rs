@@ -1,5 +1,5 @@
-//! The store as its users see it: beside a simple model, on disks that crash and rot, and guarantee by
-//! guarantee.
+//! The store as its users see it: beside a simple model, on disks that crash and rot, and guarantee
+//! by guarantee.
 
 mod differential;
 mod disk;

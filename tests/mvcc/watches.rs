@@ -1,5 +1,5 @@
-//! The guarantees of watches, each by the number that it has in `docs/guarantees.md`, and etcd's own
-//! bugs that broke them. `disk/watches.rs` has all of them at once, at random.
+//! The guarantees of watches, each by the number that it has in `docs/guarantees.md`, and etcd's
+//! own bugs that broke them. `disk/watches.rs` has all of them at once, at random.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use quorate_vfs::MemDisk;
 const STREAM: StreamId = StreamId(1);
 const OTHER: StreamId = StreamId(2);
 
-/// A store in memory with its watches.
+/// An in-memory store with its watches.
 struct Watched {
     store: Store,
     watches: Watches,
@@ -195,7 +195,7 @@ fn guarantee_20_and_bug_15220_progress_is_sent_after_all_events_before_it() {
     assert_eq!(watched.sent(), ["1.0: created", "1.1: created"], "one is behind");
     watched.catch_up();
     assert_eq!(watched.sent(), ["1.0: 2:a+ 3:a+", "1.-1: at 3"]);
-    // Without room an event waits, and so does the progress that comes after it.
+    // Without credit an event waits, and so does the progress that comes after it.
     watched.watches.ask_progress(OTHER);
     watched.watch(OTHER, keys("a", ""));
     watched.write("a+");
@@ -257,7 +257,7 @@ fn guarantee_22_and_bugs_18089_and_19179_a_watch_is_canceled_below_the_compactio
     watched.catch_up();
     let expected = ["1.0: created", "1.0: oldest 4", "1.1: created", "1.1: 4:a- 5:b+(3)"];
     assert_eq!(watched.sent(), expected, "what was before revision 4 nobody knows any more");
-    // One that waits for room loses what it needs later on.
+    // One that waits for credit loses what it needs later on.
     watched.watch(OTHER, keys("a", "z"));
     watched.write("a+ a+ a+");
     watched.compact(7);
@@ -345,8 +345,8 @@ fn guarantee_24_a_stream_without_room_causes_no_work_however_many_of_its_watches
     assert!(!watched.watches.is_behind(), "299 watches wait, and nothing can be done for them");
 }
 
-/// The client reads one response at a time. Whenever it has, a write comes before the turn of the watch that
-/// waits, so the watch in step could take all the room that there ever is.
+/// The client reads one response at a time. Whenever it has, a write comes before the turn of the
+/// watch that waits, so the watch synced could take all the credit that there ever is.
 #[test]
 fn guarantee_24_a_busy_watch_does_not_starve_another_of_its_stream() {
     let mut watched = Watched::new();
@@ -369,7 +369,7 @@ fn guarantee_24_a_busy_watch_does_not_starve_another_of_its_stream() {
 }
 
 proptest! {
-    /// A client need not make more room while it has some, so nothing may wait for that.
+    /// A client need not make more credit while it has some, so nothing may wait for that.
     #[test]
     fn guarantee_24_no_watch_waits_while_its_stream_has_room(
         steps in prop::collection::vec((0..8_u8, 0..6_usize, 0..600_u64), 0..120),

@@ -6,15 +6,15 @@ use crate::reach::Reach;
 use crate::request::Identity;
 use crate::store::AuthStore;
 
-/// What the sender of a request may do with keys.
+/// The key permissions of a request's sender.
 #[derive(Clone, Copy, Debug)]
 pub struct Access<'a> {
-    /// `None` for everything.
+    /// `None` allows all keys.
     reach: Option<&'a Reach>,
 }
 
 impl Access<'_> {
-    /// Whether the keys of a range may be seen.
+    /// Checks the permission to read a range.
     ///
     /// # Errors
     /// [`Error::PermissionDenied`].
@@ -22,7 +22,7 @@ impl Access<'_> {
         self.judge(|reach| &reach.read, key, range_end)
     }
 
-    /// Whether the keys of a range may be written and deleted.
+    /// Checks the permission to write and delete a range.
     ///
     /// # Errors
     /// [`Error::PermissionDenied`].
@@ -48,7 +48,7 @@ impl Access<'_> {
 }
 
 impl AuthStore {
-    /// Looks up what the sender of a request may do with keys, now.
+    /// Looks up the current key permissions of a request's sender.
     ///
     /// # Errors
     /// While authentication is on: [`Error::UserEmpty`] without an identity, [`Error::OldRevision`]
@@ -66,11 +66,10 @@ impl AuthStore {
         Ok(Access { reach: (!user.is_root()).then_some(&user.reach) })
     }
 
-    /// Whether the sender of a request may administrate: users, roles, the cluster, the history of
+    /// Checks that a request's sender may administrate users, roles, the cluster and the history of
     /// all keys. Changes to other users since the sender was identified do not matter, or no two
-    /// changes could be under way at once. But a sender who logged in with a password that was
-    /// changed since is refused, also where the member that identified them had not applied that
-    /// change yet.
+    /// changes could be concurrent. But a sender whose password has changed since the login is
+    /// refused, even if the member that identified them had not applied that change yet.
     ///
     /// # Errors
     /// While authentication is on: [`Error::UserEmpty`] without an identity,

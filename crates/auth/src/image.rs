@@ -56,7 +56,7 @@ impl AuthStore {
 }
 
 impl Permission {
-    /// As etcd's message.
+    /// Converts to etcd's message.
     #[must_use]
     pub fn to_wire(&self) -> authpb::Permission {
         let kind = match self.kind {
@@ -68,7 +68,7 @@ impl Permission {
         authpb::Permission { perm_type: kind as i32, key, range_end }
     }
 
-    /// From etcd's message; `None` if it is of a kind that etcd's API does not define.
+    /// Converts etcd's message; `None` for an unknown permission type.
     #[must_use]
     pub fn from_wire(permission: authpb::Permission) -> Option<Permission> {
         let kind = match authpb::permission::Type::try_from(permission.perm_type).ok()? {

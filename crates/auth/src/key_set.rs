@@ -1,9 +1,9 @@
-//! Sets of keys, as permissions name them: ranges that are merged, so that one look-up says whether
-//! a range lies within them, however many permissions it takes to cover it.
+//! A set of keys as merged ranges. One lookup decides whether it covers a range, even if that takes
+//! several permissions.
 
 use bytes::Bytes;
 
-/// Keys from `start` up to, without it, `end`; without an end, all from `start` on.
+/// The half-open range `start..end`, unbounded if `end` is `None`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Span {
     start: Bytes,
@@ -13,12 +13,13 @@ struct Span {
 /// A set of keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct KeySet {
-    /// In order; between two of them there are keys that are not in the set.
+    /// Sorted ranges that neither overlap nor touch.
     spans: Vec<Span>,
 }
 
 impl Span {
-    /// Reads etcd's convention: no end is one key, a zero byte is no bound, else half-open.
+    /// An empty `range_end` means one key, a zero byte no upper bound, and any other a half-open
+    /// range.
     fn new(key: &Bytes, range_end: &Bytes) -> Span {
         let end = match range_end.as_ref() {
             [] => Some([key.as_ref(), &[0]].concat().into()),
@@ -30,7 +31,7 @@ impl Span {
 }
 
 impl KeySet {
-    /// All keys of these ranges, each given as its key and its end.
+    /// The union of ranges, each given as `(key, range_end)`.
     pub(crate) fn of<'a>(ranges: impl Iterator<Item = (&'a Bytes, &'a Bytes)>) -> KeySet {
         let mut all: Vec<Span> = ranges.map(|(key, end)| Span::new(key, end)).collect();
         all.sort_unstable_by(|one, other| one.start.cmp(&other.start));

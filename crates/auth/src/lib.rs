@@ -5,9 +5,9 @@
 //! looks up the [`Access`] of a request's sender where it applies the request, never earlier:
 //! permissions may have changed since the request was proposed.
 //!
-//! It hashes no password and makes no random number. A password arrives as an opaque hash, which
-//! only drivers compute and compare, with [`passwords`]; a token's random part comes from them as
-//! well. Which tokens are valid is no replicated state but each member's own: [`Tokens`].
+//! The store hashes no passwords and draws no random numbers. Drivers compute and compare hashes
+//! with [`passwords`], and supply the random part of each token. Tokens are not replicated state:
+//! each member has its own [`Tokens`].
 
 mod access;
 mod error;

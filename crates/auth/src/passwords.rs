@@ -9,7 +9,6 @@ use argon2::{Algorithm, Argon2, Block, Params, Version};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 
-/// How long a hash is, in bytes.
 const HASH_BYTES: usize = 32;
 
 /// The cost of computing a hash, for a driver as for an attacker who guesses.
@@ -25,14 +24,14 @@ impl Cost {
     /// For servers: the least that OWASP recommends for Argon2id (Password Storage Cheat Sheet), a
     /// few hundredths of a second.
     pub const RECOMMENDED: Cost = Cost { memory_kib: 19 * 1024, passes: 2 };
-    /// The least there is, a few microseconds, for simulations. It protects nothing.
+    /// The minimum cost, a few microseconds, for simulations. It protects nothing.
     pub const LEAST: Cost = Cost { memory_kib: 8, passes: 1 };
 }
 
-/// Hashes a password. No two should have the same `salt`, which takes 16 random bytes.
+/// Hashes a password. `salt` should be 16 fresh random bytes.
 ///
 /// # Panics
-/// If the salt has less than 8 bytes, or nothing can cost that.
+/// If the salt is shorter than 8 bytes, or Argon2 rejects the cost.
 #[must_use]
 pub fn hash(password: &str, salt: &[u8], cost: Cost) -> String {
     let digest = digest(password, salt, cost).expect("the salt is long enough, the cost possible");
@@ -41,8 +40,7 @@ pub fn hash(password: &str, salt: &[u8], cost: Cost) -> String {
     format!("$argon2id$v=19$m={memory_kib},t={passes},p=1${salt}${digest}")
 }
 
-/// Whether a hash is that of this password. Text that [`hash`] cannot have made matches no
-/// password.
+/// Whether a password matches a hash. A malformed hash matches no password.
 #[must_use]
 pub fn verify(password: &str, hash: &str) -> bool {
     let Some((cost, salt, expected)) = parse(hash) else { return false };

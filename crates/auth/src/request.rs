@@ -15,7 +15,7 @@ pub struct AuthRevision(pub u64);
 pub struct Identity {
     /// The user's name.
     pub user: String,
-    /// The store's revision when their token, or password, was found to be good.
+    /// The auth revision at which the token or password was verified.
     pub revision: AuthRevision,
 }
 
@@ -30,22 +30,22 @@ impl Identity {
 /// What a permission allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PermissionKind {
-    /// To see keys.
+    /// Reading keys.
     Read,
-    /// To change keys without seeing them.
+    /// Changing keys without reading them.
     Write,
-    /// Both.
+    /// Reading and changing keys.
     ReadWrite,
 }
 
-/// Allows something with one key, or with those of a range.
+/// A permission for one key or a range of keys.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Permission {
-    /// What it allows.
+    /// The allowed access.
     pub kind: PermissionKind,
     /// The key, or the first one.
     pub key: Bytes,
-    /// Empty for `key` alone, one zero byte for all from `key` on, else the first key behind them.
+    /// Empty for `key` alone, one zero byte for all keys from `key` on, else the exclusive end.
     pub range_end: Bytes,
 }
 
@@ -56,130 +56,130 @@ pub enum Request {
     Enable,
     /// Turns authentication off: from now on every request is allowed, and all tokens are void.
     Disable,
-    /// Whether it is on.
+    /// Returns whether authentication is on.
     Status,
     /// Asks for the hash with which a driver compares a password. Not for clients.
     Password {
-        /// Whose.
+        /// The user's name.
         name: String,
     },
-    /// Gives a token to a user whose password the driver has found to be right.
+    /// Issues a token to a user whose password the driver has verified.
     Authenticate {
-        /// Who.
+        /// The user's name.
         name: String,
         /// The revision at which the password was checked: it may have been changed since.
         checked: AuthRevision,
         /// The token's random part.
         nonce: String,
     },
-    /// A new user, without roles.
+    /// Adds a user without roles.
     UserAdd {
-        /// Their name.
+        /// The user's name.
         name: String,
         /// Their password's hash, opaque here; without one they cannot log in by a password.
         password: Option<String>,
     },
     /// Removes a user.
     UserDelete {
-        /// Whom.
+        /// The user's name.
         name: String,
     },
-    /// A user's roles. Users may ask for their own.
+    /// Returns a user's roles. Users may query their own.
     UserGet {
-        /// Whose.
+        /// The user's name.
         name: String,
     },
-    /// All users' names.
+    /// Lists the names of all users.
     UserList,
     /// Gives a user another password, if they have one, and makes their tokens void.
     UserChangePassword {
-        /// Whom.
+        /// The user's name.
         name: String,
-        /// Its hash.
+        /// The new password's hash.
         password: String,
     },
     /// Gives a user a role.
     UserGrantRole {
-        /// Whom.
+        /// The user's name.
         name: String,
-        /// Which.
+        /// The role's name.
         role: String,
     },
     /// Takes a role from a user.
     UserRevokeRole {
-        /// From whom.
+        /// The user's name.
         name: String,
-        /// Which.
+        /// The role's name.
         role: String,
     },
-    /// A new role, without permissions.
+    /// Adds a role without permissions.
     RoleAdd {
-        /// Its name.
+        /// The role's name.
         name: String,
     },
     /// Removes a role, from all users too.
     RoleDelete {
-        /// Which.
+        /// The role's name.
         name: String,
     },
-    /// A role's permissions. Users may ask for their own roles'.
+    /// Returns a role's permissions. Users may query their own roles.
     RoleGet {
-        /// Which.
+        /// The role's name.
         name: String,
     },
-    /// All roles' names.
+    /// Lists the names of all roles.
     RoleList,
-    /// Adds a permission to a role, in place of the one that it may have for just these keys.
+    /// Adds a permission to a role, and replaces any for exactly the same range.
     RoleGrantPermission {
-        /// Which role.
+        /// The role's name.
         name: String,
-        /// What it allows. A client may have left it out, which is refused.
+        /// The permission. The store refuses `None`.
         permission: Option<Permission>,
     },
-    /// Takes the permission for just these keys from a role.
+    /// Revokes a role's permission for exactly this range.
     RoleRevokePermission {
-        /// Which role.
+        /// The role's name.
         name: String,
-        /// As it was granted.
+        /// The key of the granted permission.
         key: Bytes,
-        /// As it was granted.
+        /// The range end of the granted permission.
         range_end: Bytes,
     },
 }
 
-/// An answer.
+/// The response to a [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
     /// The request was carried out.
     Done,
-    /// To [`Request::Status`].
+    /// Answers [`Request::Status`].
     Status {
         /// Whether authentication is on.
         enabled: bool,
         /// The store's revision.
         revision: AuthRevision,
     },
-    /// To [`Request::Password`].
+    /// Answers [`Request::Password`].
     Password {
         /// The hash; `None` if there is no such user, or they have no password.
         hash: Option<String>,
         /// The store's revision, to be handed in as [`Request::Authenticate::checked`].
         revision: AuthRevision,
     },
-    /// To [`Request::Authenticate`]: the token that the user sends from now on.
+    /// Answers [`Request::Authenticate`]: the token that the user sends from now on.
     Token(String),
-    /// To [`Request::UserGet`]: the user's roles.
+    /// Answers [`Request::UserGet`]: the user's roles.
     User(Vec<String>),
-    /// To [`Request::UserList`].
+    /// Answers [`Request::UserList`].
     Users(Vec<String>),
-    /// To [`Request::RoleGet`]: the role's permissions, by key.
+    /// Answers [`Request::RoleGet`]: the role's permissions, by key.
     Role(Vec<Permission>),
-    /// To [`Request::RoleList`].
+    /// Answers [`Request::RoleList`].
     Roles(Vec<String>),
 }
 
 impl Request {
-    /// Whether it changes nothing, so that it need not go through the log.
+    /// Whether the request changes nothing, and so needs no log entry.
     #[must_use]
     pub fn is_read_only(&self) -> bool {
         match self {

@@ -1,9 +1,8 @@
 //! The store: users and roles, and the requests that change them.
 //!
-//! Everything follows from the requests and their order. A user's permissions follow from their
-//! roles: they are [merged](AuthStore::merge) whenever roles change, and whenever a store is
-//! created or decoded. (A member of etcd that had restarted did not do that, refused what the
-//! others applied, and held other data from then on: its bug 14571.)
+//! The state depends only on the requests and their order. The permissions of a user's roles are
+//! [merged](AuthStore::merge) whenever roles change, and when a store is decoded. (In etcd's bug
+//! 14571 a restarted member skipped that, refused entries that the others applied, and diverged.)
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +36,7 @@ pub(crate) struct User {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Role {
-    /// By first key, then in the order in which they were granted.
+    /// Sorted by first key, then in the order of their grants.
     pub(crate) permissions: Vec<Permission>,
 }
 
@@ -72,20 +71,21 @@ impl AuthStore {
         self.enabled
     }
 
-    /// Grows with each change.
+    /// The auth revision, which each change increments.
     #[must_use]
     pub fn revision(&self) -> AuthRevision {
         self.revision
     }
 
-    /// Whether a token that a user was given at a revision is still good, but for its age.
+    /// Whether a token that was issued to `user` at revision `given` is still valid, ignoring its
+    /// age.
     #[must_use]
     pub fn honours(&self, user: &str, given: AuthRevision) -> bool {
         let user = self.users.get(user);
         given >= self.tokens_since && user.is_some_and(|user| given >= user.since)
     }
 
-    /// Applies a request: the entry `index` of the log, after which a token is named.
+    /// Applies the request of log entry `index`. A new token contains that index.
     ///
     /// # Errors
     /// etcd's refusals. Nothing was changed then.
@@ -115,7 +115,7 @@ impl AuthStore {
     /// etcd's refusals.
     ///
     /// # Panics
-    /// If it does change something.
+    /// If the request is not read-only.
     pub fn read(&self, by: Option<&Identity>, request: &Request) -> Result<Response, Error> {
         let is_self = |name: &String| by.is_some_and(|by| by.user == *name);
         Ok(match request {
@@ -296,11 +296,11 @@ impl AuthStore {
         Ok(())
     }
 
-    /// Recomputes the permissions of these users.
+    /// Recomputes the permitted keys of the users that `concerned` selects.
     pub(crate) fn merge(&mut self, mut concerned: impl FnMut(&str, &mut User) -> bool) {
         for (name, user) in &mut self.users {
             if concerned(name, user) {
-                // The role `root` may be held without being there.
+                // A user can hold the role `root` although it was never added.
                 let roles = user.roles.iter().filter_map(|role| self.roles.get(role));
                 user.reach = Reach::of(roles.flat_map(|role| &role.permissions));
             }
@@ -316,7 +316,7 @@ impl AuthStore {
         self.users.get_mut(name).ok_or(Error::UserNotFound)
     }
 
-    /// The revision after the change under way.
+    /// The revision after the change in progress.
     fn next_revision(&self) -> AuthRevision {
         AuthRevision(self.revision.0 + 1)
     }

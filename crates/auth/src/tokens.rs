@@ -18,7 +18,7 @@ use crate::store::AuthStore;
 /// reaches the limit.
 const MOST: usize = 65_536;
 
-/// No header, and so no token that a client shows, has this character.
+/// Marks a vouched token. No client can forge one, since no header can contain this character.
 const VOUCHED: char = '\0';
 
 /// Makes the token for a user whom the driver has identified itself: by a certificate, or by a
@@ -51,12 +51,12 @@ pub struct Tokens {
 struct Token {
     user: String,
     given: AuthRevision,
-    /// When it was made or shown last, in nanoseconds.
+    /// The time of the token's creation or last use, in nanoseconds.
     shown: u64,
 }
 
 impl Tokens {
-    /// Adds a token that a user was given at a revision, at this time in nanoseconds.
+    /// Adds a token that was issued at revision `given`. `now` is in nanoseconds.
     pub fn learn(&mut self, token: String, user: String, given: AuthRevision, now: u64) {
         if self.known.len() >= MOST {
             let longest = self.known.iter().min_by_key(|(_, token)| token.shown);
@@ -66,8 +66,7 @@ impl Tokens {
         self.known.insert(token, Token { user, given, shown: now });
     }
 
-    /// The user of a token, at this time. A token that was not used for `ttl` nanoseconds is
-    /// forgotten.
+    /// Returns the token's user. A token that was unused for `ttl` nanoseconds has expired.
     ///
     /// # Errors
     /// [`Error::InvalidToken`].

@@ -1,13 +1,13 @@
-//! Backups of a store in etcd's format: a database file of its store (bbolt), with a checksum at its end.
+//! Backups of a store in etcd's format: a database file of its store (bbolt), with a checksum at
+//! its end.
 //!
-//! Owns that format, both ways: [`Writer`] makes such a file of a store's
-//! [history](quorate_mvcc::Change), and [`Backup`] reads one, whoever made it. Revisions, all that
-//! can still be read at them, leases, users and roles survive. The state of a cluster that is not
-//! data (its members, its log) is not in it.
+//! [`Writer`] writes such a file from a store's [history](quorate_mvcc::Change), and [`Backup`]
+//! reads one of ours or of etcd's. A backup holds the uncompacted revisions, leases, users and
+//! roles. It holds neither the cluster's members nor its log.
 //!
 //! ```text
 //! bucket       key                                      value
-//! key          revision u64 · '_' · place in it u64     KeyValue; of a deletion the key alone
+//! key          revision u64 · '_' · sub revision u64     KeyValue; of a deletion the key alone
 //!              · 't' for a deletion                     empty at a revision that was bumped to
 //! lease        id u64                                   Lease
 //! auth         authEnabled, authRevision                u8, u64
@@ -38,7 +38,7 @@ pub use reading::Backup;
 pub use stream::{Layout, Stream};
 pub use writing::{Beside, Writer};
 
-/// How long the checksum is that ends a snapshot.
+/// The size of the checksum that ends a snapshot.
 const CHECKSUM_BYTES: u64 = 32;
 
 /// The highest revision that a backup can be bumped to: half of what a store can reach.
@@ -48,24 +48,24 @@ const MAX_BUMPED_REVISION: i64 = 1 << 61;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BackupError {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// It is no database of etcd's.
+    /// The file is not an etcd database.
     #[error("this is no snapshot of etcd's: {0}")]
     Foreign(&'static str),
     /// The checksum does not match.
     #[error("the file is damaged: its checksum is another one")]
     Checksum,
-    /// A part of it cannot be understood.
+    /// A part of the file cannot be decoded.
     #[error("the file is damaged: {0}")]
     Damaged(String),
-    /// No store has such a history.
+    /// The history violates an invariant of the store.
     #[error("at revision {revision} of the backup {reason}")]
     History {
-        /// Where.
+        /// The revision of the invalid change.
         revision: i64,
-        /// What is wrong.
+        /// The violation.
         reason: &'static str,
     },
     /// The revision cannot be raised that far.

@@ -14,7 +14,7 @@ use crate::bolt::reader::BoltReader;
 use crate::records::{self, parse_revision};
 use crate::{BackupError, CHECKSUM_BYTES, Checksum, MAX_BUMPED_REVISION};
 
-/// A backup, or the database of an etcd that does not run.
+/// A backup, or the database of a stopped etcd.
 #[derive(Debug)]
 pub struct Backup {
     bolt: BoltReader,
@@ -26,10 +26,11 @@ pub struct Backup {
 }
 
 impl Backup {
-    /// Opens one, and verifies its checksum if it has one: the database of a stopped etcd has none.
+    /// Opens a backup, and verifies its checksum if it has one. The database of a stopped etcd has
+    /// none.
     ///
     /// # Errors
-    /// If it is none, or damaged.
+    /// If the file is damaged, or not an etcd database.
     pub fn open(file: File) -> Result<Backup, BackupError> {
         if has_checksum(&file)? {
             verify(&file)?;
@@ -37,10 +38,10 @@ impl Backup {
         Backup::open_unverified(file)
     }
 
-    /// Opens one whatever its checksum says.
+    /// Opens a backup without verifying its checksum.
     ///
     /// # Errors
-    /// If it is none, or cannot be understood.
+    /// If the file cannot be decoded as an etcd database.
     pub fn open_unverified(file: File) -> Result<Backup, BackupError> {
         let has_checksum = has_checksum(&file)?;
         let bolt = BoltReader::open(file)?;
@@ -125,7 +126,7 @@ impl Backup {
         self.compacted
     }
 
-    /// Leases, and what each had left.
+    /// The leases, with their remaining TTLs.
     #[must_use]
     pub fn leases(&self) -> &[(LeaseGrantRequest, Option<Ttl>)] {
         &self.leases
@@ -137,7 +138,7 @@ impl Backup {
         &self.auth
     }
 
-    /// The last log entry that was applied to it.
+    /// The index of the last applied log entry.
     #[must_use]
     pub fn applied(&self) -> u64 {
         self.applied
@@ -146,7 +147,7 @@ impl Backup {
     /// Calls `enter` with each change, in the order in which they were made.
     ///
     /// # Errors
-    /// If one cannot be read, or is not taken.
+    /// If a change is unreadable, or `enter` fails.
     pub fn each_change<E: From<BackupError>>(
         &self,
         mut enter: impl FnMut(Change) -> Result<(), E>,
@@ -154,8 +155,8 @@ impl Backup {
         self.bolt.each("key", |key, value| {
             let (revision, sub, is_deletion) =
                 parse_revision(key).ok_or_else(|| wrong("a revision"))?;
-            // etcdutl marks a bumped revision with an empty record, and compacts up to there. etcd's
-            // compactions keep the record for ever.
+            // etcdutl marks a bumped revision with an empty record, and compacts up to there.
+            // etcd's compactions keep the record for ever.
             if value.is_empty() && revision <= self.compacted {
                 return Ok(());
             }
@@ -189,7 +190,7 @@ fn text(bytes: Vec<u8>) -> Result<String, BackupError> {
     String::from_utf8(bytes).map_err(|_| wrong("a name"))
 }
 
-/// A database has whole pages, so that a checksum behind it shows in the length.
+/// A database consists of whole pages, so the file's length reveals a trailing checksum.
 fn has_checksum(file: &File) -> Result<bool, BackupError> {
     Ok(file.metadata()?.len() % 512 == CHECKSUM_BYTES)
 }

@@ -12,7 +12,7 @@ pub(crate) struct Lease {
     pub(crate) id: i64,
     #[prost(int64, tag = "2")]
     pub(crate) ttl: i64,
-    /// 0: all of it.
+    /// The remaining TTL; 0 for the full TTL.
     #[prost(int64, tag = "3")]
     pub(crate) remaining: i64,
 }
@@ -50,7 +50,7 @@ pub(crate) fn revision_key(revision: Revision, sub: u32, is_deletion: bool) -> V
     key
 }
 
-/// The revision, the place in it, and whether the change is a deletion.
+/// Decodes a change's key: main revision, sub revision, and whether it is a deletion.
 pub(crate) fn parse_revision(mut key: Bytes) -> Option<(Revision, u32, bool)> {
     if key.len() < 17 || key[8] != b'_' {
         return None;

@@ -1,7 +1,8 @@
 //! Sends a backup from its first byte to its last without keeping it in a file.
 //!
-//! The first pages of a database name its size and its root, which a [`Writer`](crate::Writer) knows only
-//! at the end. So the same backup is written twice: into a [`Layout`], and then into a [`Stream`].
+//! The first pages of a database name its size and its root, which a [`Writer`](crate::Writer)
+//! knows only at the end. So the same backup is written twice: into a [`Layout`], and then into a
+//! [`Stream`].
 
 use std::io::{self, Seek, SeekFrom, Write};
 
@@ -29,7 +30,7 @@ impl Layout {
         self.size
     }
 
-    /// Takes these bytes, and returns those that lie behind the first pages.
+    /// Records a write, and returns its bytes after the first pages.
     fn advance<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
         let room = &mut self.head[self.position.min(HEAD_BYTES as u64) as usize..];
         let (head, rest) = bytes.split_at(room.len().min(bytes.len()));
@@ -52,7 +53,7 @@ impl Write for Layout {
 }
 
 impl Seek for Layout {
-    /// It only goes back to the beginning.
+    /// Supports only seeking to the start.
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         if to != SeekFrom::Start(0) {
             return Err(io::ErrorKind::Unsupported.into());
@@ -62,7 +63,7 @@ impl Seek for Layout {
     }
 }
 
-/// A file whose bytes are taken in their order while it is written.
+/// A file whose bytes the caller drains in order while it is written.
 #[derive(Debug)]
 pub struct Stream {
     expected: Layout,

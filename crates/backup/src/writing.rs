@@ -10,10 +10,11 @@ use quorate_proto::{authpb, mvccpb};
 use crate::bolt::writer::BoltWriter;
 use crate::records::{self, revision_key};
 
-/// The version of etcd whose buckets and fields a backup has. An etcd refuses a newer one than its own.
+/// The version of etcd whose buckets and fields a backup has. An etcd refuses a newer one than its
+/// own.
 const STORAGE_VERSION: &str = "3.6.0";
 
-/// The content of a backup beside the changes of the keys.
+/// The content of a backup other than the changes of keys.
 #[derive(Clone, Debug)]
 pub struct Beside {
     /// The last compaction.
@@ -38,10 +39,10 @@ pub struct Writer<W> {
 }
 
 impl<W: Write + Seek> Writer<W> {
-    /// Begins one in an empty file.
+    /// Begins a backup in an empty file.
     ///
     /// # Errors
-    /// If it cannot be written.
+    /// If the file cannot be written.
     pub fn begin(file: W, beside: Beside) -> io::Result<Writer<W>> {
         Ok(Writer { bolt: BoltWriter::begin(file)?, beside, last: Revision::INITIAL })
     }
@@ -49,7 +50,7 @@ impl<W: Write + Seek> Writer<W> {
     /// Adds a change that is newer than those before.
     ///
     /// # Errors
-    /// If it cannot be written.
+    /// If the file cannot be written.
     pub fn add(&mut self, change: &Change) -> io::Result<()> {
         let Change { sub, is_deletion, kv } = change;
         self.last = kv.mod_revision;
@@ -68,7 +69,8 @@ impl<W: Write + Seek> Writer<W> {
         self.bolt.put(key, message.encode_to_vec())
     }
 
-    /// The file that is being written, such as a [`Stream`](crate::Stream) whose bytes are to be taken.
+    /// The file that is being written, such as a [`Stream`](crate::Stream) whose bytes are to be
+    /// taken.
     pub fn file_mut(&mut self) -> &mut W {
         self.bolt.file_mut()
     }
@@ -76,7 +78,7 @@ impl<W: Write + Seek> Writer<W> {
     /// Writes the rest. Returns the file.
     ///
     /// # Errors
-    /// If it cannot be written.
+    /// If the file cannot be written.
     pub fn finish(self) -> io::Result<W> {
         let Writer { mut bolt, beside, last } = self;
         if beside.compacted > last {

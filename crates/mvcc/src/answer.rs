@@ -1,20 +1,20 @@
-//! How much memory the answer to a request may take.
+//! Limits the memory that a response may take.
 //!
-//! Guarantees that an answer which would be too large is not built. The index knows how long each
-//! record is, so that this is noticed before any of them is read. Never decides whether a request
-//! takes effect: members may have different limits, and apply the same requests alike.
+//! The index knows each record's size, so the store detects an oversized response before it reads a
+//! record. The limit never decides whether a request takes effect: members with different limits
+//! must apply requests alike.
 
 use crate::error::Failure;
 use crate::response::KeyValue;
 
-/// Whether an answer is wanted, and how large it may still become.
+/// Whether a response is wanted, and how large it may still become.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Answer {
-    /// The answer is wanted, and may take this many bytes more.
+    /// The response is wanted, and may take this many bytes more.
     Within(u64),
-    /// Nobody waits for the answer.
+    /// Nobody waits for the response.
     Unwanted,
-    /// The answer was wanted, and has become too large.
+    /// The response was wanted, and has become too large.
     TooLarge,
 }
 
@@ -25,7 +25,7 @@ impl Answer {
         self.room().is_some()
     }
 
-    /// How many bytes may still come.
+    /// The remaining bytes, if the response is wanted.
     pub(crate) fn room(self) -> Option<u64> {
         match self {
             Answer::Within(left) => Some(left),
@@ -33,7 +33,7 @@ impl Answer {
         }
     }
 
-    /// Makes room for some bytes more. If there is none, the answer is given up.
+    /// Charges `bytes` to the limit. If they exceed it, abandons the response and returns false.
     pub(crate) fn take(&mut self, bytes: u64) -> bool {
         let Answer::Within(left) = self else { return false };
         match left.checked_sub(bytes) {
@@ -43,16 +43,16 @@ impl Answer {
         self.is_wanted()
     }
 
-    /// The response, unless something is missing in it.
+    /// Returns the response, unless it exceeded the limit.
     pub(crate) fn complete<T>(self, response: T) -> Result<T, Failure> {
         if self == Answer::TooLarge { Err(Failure::TooLarge) } else { Ok(response) }
     }
 }
 
-/// The size of a key in an answer, without its name and value.
+/// The size of a key in a response, without its name and value.
 pub(crate) const KEY_VALUE_BYTES: u64 = size_of::<KeyValue>() as u64;
 
-/// The size of a key in an answer.
+/// The size of a key in a response.
 pub(crate) fn cost(kv: &KeyValue) -> u64 {
     KEY_VALUE_BYTES + (kv.key.len() + kv.value.len()) as u64
 }

@@ -2,11 +2,11 @@
 
 use crate::store::Store;
 
-/// How much work a step may do. The step asks between two keys or records whether it is spent, and so
-/// exceeds it by one of them.
+/// The work that one step may do. A step checks its budget between keys or records, so it may
+/// exceed it by one of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// The value of [`Store::work_done`] at which it is spent.
+    /// The value of [`Store::work_done`] at which the budget is spent.
     end: u64,
 }
 
@@ -14,13 +14,13 @@ impl Budget {
     /// A budget that is never spent.
     pub const UNLIMITED: Budget = Budget { end: u64::MAX };
 
-    /// How much of it the store has not used yet.
+    /// The work that remains.
     #[must_use]
     pub fn left(self, store: &Store) -> u64 {
         self.end.saturating_sub(store.work_done())
     }
 
-    /// Whether the store has used all of it.
+    /// Whether no work remains.
     #[must_use]
     pub fn is_spent(self, store: &Store) -> bool {
         self.left(store) == 0
@@ -28,8 +28,8 @@ impl Budget {
 }
 
 impl Store {
-    /// How much work the store has done since it was opened: keys that it has passed, and records that
-    /// it has read or written. A unit takes about a nanosecond. It never decreases.
+    /// The work since the store was opened: visited keys, and records read or written. A unit takes
+    /// about a nanosecond. Never decreases.
     #[must_use]
     pub fn work_done(&self) -> u64 {
         self.index.meter.total() + self.log.meter.total()
@@ -40,7 +40,7 @@ impl Store {
         self.log.meter.add(work);
     }
 
-    /// A budget of so much work from now on.
+    /// A budget of `work` units from now on.
     #[must_use]
     pub fn budget(&self, work: u64) -> Budget {
         Budget { end: self.work_done().saturating_add(work) }

@@ -1,7 +1,7 @@
 //! Compaction: the store gives up the history below a revision.
 //!
 //! Owns when a compaction is refused. It takes effect for all reads at once. Memory and disk space
-//! are freed step by step, as [`Store::work`] is called; a store in memory frees everything at
+//! are freed step by step, as [`Store::work`] is called; an in-memory store frees everything at
 //! once. The key index decides which changes of a key stay. A compaction takes no revision, since
 //! it changes no key.
 
@@ -13,8 +13,9 @@ use crate::response::CompactResponse;
 use crate::store::Store;
 
 impl Store {
-    /// Makes a revision the oldest readable one. In memory it visits every key; of a store with a
-    /// directory, [`work`](Store::work) has something to do from then on.
+    /// Makes a revision the oldest readable one, at once for all new reads. Takes no revision. An
+    /// in-memory store visits every key now; a store on a disk frees its space later, in
+    /// [`work`](Store::work).
     ///
     /// # Errors
     /// [`Error::Compacted`] at or below the last compaction, [`Error::FutureRevision`] above the

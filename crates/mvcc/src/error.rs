@@ -7,8 +7,8 @@ use std::fmt;
 
 use crate::revision_log::damage::Damage;
 
-/// A refusal. The request had no effect at all, and every member that applies it at the same
-/// place in the log refuses it alike.
+/// A refusal. The request had no effect, and every member that applies it at the same log index
+/// refuses it alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Error {
@@ -17,12 +17,12 @@ pub enum Error {
     /// A put that keeps the key's value (`ignore_value`) or lease (`ignore_lease`) found no such
     /// key; or a transaction holds an operation without a request.
     KeyNotFound,
-    /// A put says `ignore_value` and brings a value.
+    /// A put sets `ignore_value` and has a value.
     ValueProvided,
-    /// A put says `ignore_lease` and brings a lease.
+    /// A put sets `ignore_lease` and has a lease.
     LeaseProvided,
-    /// A transaction has a list longer than the configured limit, nested ones counted on top of
-    /// those around them.
+    /// A list of a transaction exceeds the configured limit. A nested list counts together with
+    /// those around it.
     TooManyOperations,
     /// One run of a transaction could write a key twice.
     DuplicateKey,
@@ -34,9 +34,9 @@ pub enum Error {
     FutureRevision,
     /// There is no such lease (any more).
     LeaseNotFound,
-    /// There is a lease of that id already.
+    /// A lease with this id exists.
     LeaseExists,
-    /// A lease is to live longer than any may.
+    /// The TTL exceeds [`Ttl::MAX`](crate::Ttl::MAX).
     TtlTooLarge,
 }
 
@@ -68,23 +68,23 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// Why a request got no answer. It had no effect, unless its answer alone was too large.
+/// Why a request has no response. It had no effect, unless the failure is `TooLarge`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// The store refuses it, as every member does that applies it at the same place in the log.
+    /// The store refuses the request, as every member does at the same log index.
     Refused(Error),
-    /// A record that it needs cannot be read here. It can be tried again once that is repaired.
+    /// A needed record is unreadable on this member. The request can be retried after a repair.
     Damaged(Damage),
-    /// The answer would take more memory than it [may](crate::Applier::answering_within). The
-    /// request's changes took effect, as at every other member.
+    /// The response exceeds its [limit](crate::Applier::answering_within). The request's changes
+    /// took effect, as on every other member.
     TooLarge,
 }
 
 impl Failure {
-    /// The refusal by a store that is all in memory.
+    /// Unwraps the refusal of an in-memory store.
     ///
     /// # Panics
-    /// If it is none: memory is not damaged.
+    /// On any other failure, which needs a disk or a response limit.
     pub(crate) fn refusal(self) -> Error {
         match self {
             Failure::Refused(error) => error,

@@ -1,8 +1,8 @@
-//! The hash function by which members compare what they hold.
+//! The hash function by which members compare their stores.
 //!
-//! Owns how each kind of change enters the hash. The function is made for speed (about 0.3 ns a byte)
-//! and for finding mistakes, not for withstanding an adversary: a client that can write to a store
-//! could construct two that collide.
+//! Owns how each kind of change enters the hash. The function is made for speed (about 0.3 ns a
+//! byte) and for finding mistakes, not for withstanding an adversary: a client that can write to a
+//! store could construct two that collide.
 
 use crate::lease_table::Lease;
 use crate::revision::{LeaseId, Revision};
@@ -72,7 +72,7 @@ impl Fingerprint {
         self.lease(Kind::Revocation, id);
     }
 
-    /// Absorbs what a lease has left.
+    /// Absorbs a lease's remaining TTL.
     pub(crate) fn remaining(&mut self, id: LeaseId, lease: &Lease) {
         self.lease(Kind::Remaining, id);
         self.word(lease.remaining.map_or(0, |left| left.0 + 1));
@@ -83,7 +83,7 @@ impl Fingerprint {
         self.word(LeaseId::to_wire(Some(id)) as u64);
     }
 
-    /// The length goes first: the bytes of two neighbouring fields cannot trade places.
+    /// Absorbs the length first, so that the boundary between two fields affects the hash.
     pub(crate) fn bytes(&mut self, bytes: &[u8]) {
         self.word(bytes.len() as u64);
         let mut chunks = bytes.chunks_exact(8);

@@ -12,8 +12,8 @@ use crate::revision::Revision;
 use crate::store::Store;
 
 impl Store {
-    /// Hashes all that a read at or above the last compaction can see of the history up to a
-    /// revision, the current one if not given: etcd's HashKV. Walks the whole store.
+    /// Hashes the uncompacted history up to `revision`, by default the current one: etcd's HashKV.
+    /// Reads the whole store.
     ///
     /// # Errors
     /// [`Error::Compacted`] below the last compaction, [`Error::FutureRevision`] above the
@@ -33,7 +33,7 @@ impl Store {
 }
 
 impl KvHash {
-    /// A hash of this one and of the state that is replicated beside the keys.
+    /// Combines this hash with the owner's other replicated state.
     #[must_use]
     pub fn and(&self, beside: &[u8]) -> u64 {
         let mut hash = Fingerprint::from_value(self.hash);
@@ -51,8 +51,7 @@ pub struct Hashing {
 }
 
 impl Hashing {
-    /// Begins the hash of all that a read at or above the last compaction can see of the history up to
-    /// a revision, the current one if not given.
+    /// Begins to hash the uncompacted history up to `revision`, by default the current one.
     ///
     /// # Errors
     /// [`Error::Compacted`] below the last compaction, [`Error::FutureRevision`] above the current
@@ -62,12 +61,11 @@ impl Hashing {
         Ok(Hashing { history: HistoryReader::up_to(store, through), hash: Fingerprint::new() })
     }
 
-    /// Reads about `budget` bytes more; the hash once all is read.
+    /// Reads about `budget` more bytes. Returns the hash after the last record.
     ///
     /// # Errors
-    /// Refused: [`Error::Compacted`] if the store has been compacted since the beginning, so that
-    /// there is another history. Damaged: a record that is part of it cannot be read; it can
-    /// continue once that is repaired.
+    /// Refused: [`Error::Compacted`] if a compaction has changed the history since the beginning.
+    /// Damaged: a record is unreadable; hashing can continue after its repair.
     pub fn step(
         &mut self,
         store: &Store,

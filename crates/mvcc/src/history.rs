@@ -19,15 +19,15 @@ use crate::store::Store;
 /// One change of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Its number among the changes of its transaction, whose revision is in `kv`.
+    /// The sub revision. The main revision is `kv.mod_revision`.
     pub sub: u32,
-    /// The key was deleted: `kv` says which, and when.
+    /// Whether the change deleted the key in `kv`.
     pub is_deletion: bool,
-    /// The key as the change left it.
+    /// The key after the change.
     pub kv: KeyValue,
 }
 
-/// The result of one step of reading.
+/// The changes that one step of a [`HistoryReader`] has read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Part {
     /// The changes in their order; none if all records that the step read are dead.
@@ -41,7 +41,7 @@ pub struct Part {
 pub struct HistoryReader {
     through: Revision,
     compacted: Revision,
-    /// The newest change that was looked at, and where the walk goes on.
+    /// The last visited change, and the position after it.
     done: Option<(ChangeRevision, WalkPlace)>,
     pin: Option<Pin>,
 }
@@ -71,13 +71,14 @@ impl HistoryReader {
         self.through
     }
 
-    /// The last compaction of the store.
+    /// The store's last compaction when the reader began.
     #[must_use]
     pub fn compacted(&self) -> Revision {
         self.compacted
     }
 
-    /// Reads about `budget` bytes more, and fewer of small records, which take longer for their size.
+    /// Reads about `budget` bytes more, and fewer of small records, which take longer for their
+    /// size.
     ///
     /// # Errors
     /// Refused: [`Error::Compacted`] if the store has been compacted since the beginning, and no
@@ -120,7 +121,7 @@ impl HistoryReader {
             if record.revision.main > self.through {
                 break;
             }
-            // After a merge the walk begins before its last place. Passing over records is work, too.
+            // After a merge the walk restarts at an earlier record. Skipped records count as work.
             let seen = self.done.map(|(last, _)| last).filter(|last| record.revision <= *last);
             self.done = Some((seen.unwrap_or(record.revision), walk.place()));
             let lookup = if record.revision.main > self.compacted { 0 } else { CHANGE_WORK };
@@ -142,7 +143,7 @@ impl Store {
     /// returns the writes.
     ///
     /// # Errors
-    /// The reason why no store can have this change at this place.
+    /// The reason why this change cannot follow the earlier ones.
     pub fn enter(&mut self, change: Change, compacted: Revision) -> Result<(), &'static str> {
         let Change { sub, is_deletion, kv } = change;
         let revision = ChangeRevision { main: kv.mod_revision, sub };
@@ -167,11 +168,11 @@ impl Store {
         Ok(())
     }
 
-    /// Completes an import: sets the last compaction, and grants the leases with the time that each
-    /// has left.
+    /// Completes an import: sets the last compaction, and grants the leases with their remaining
+    /// TTLs.
     ///
     /// # Errors
-    /// If no store can have these leases.
+    /// Those of [`grant_lease`](Store::grant_lease).
     pub fn finish_entering(
         &mut self,
         compacted: Revision,

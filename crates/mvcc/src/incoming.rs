@@ -1,13 +1,12 @@
 //! A store that is being received, segment by segment, in chunks.
 //!
-//! Guarantees that everything is verified before the store can be opened from it: each record as it
-//! arrives, and each segment as a whole against the checksum in the manifest. Fetches the records
-//! only, and writes the keys' files from them. Records that have arrived stay when the transfer
-//! breaks off or the process dies, and the next transfer continues behind them. Segments that the
-//! store here has already, from an earlier transfer or of its own, are not fetched again.
+//! Verifies each record as it arrives, and each segment against the manifest's checksum, before the
+//! store can be opened. Fetches only data files, and builds the keys files from them. Received
+//! records survive an interrupted transfer or a crash, and the next transfer resumes after them.
+//! Segments that the local store already has are not fetched.
 //!
-//! While a segment arrives, its files have names of their own: `in-`, the transfer, and what the
-//! manifest says of the segment. They get the store's names when all are complete.
+//! Incoming files have temporary names: `in-`, the transfer's id, and the segment's id, checksum
+//! and length. They are renamed when all are complete.
 
 use bytes::{Bytes, BytesMut};
 use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath};
@@ -22,38 +21,38 @@ use crate::store::{Reader, Store};
 
 const PREFIX: &str = "in-";
 
-/// A part of a segment's data, as one member asks another for it.
+/// A byte range of a segment's data file, which one member requests from another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChunkId {
-    /// The segment, by its name at the sender.
+    /// The sender's id of the segment.
     pub segment: SegmentId,
-    /// Where in its data, in bytes.
+    /// The byte offset in the data file.
     pub offset: u64,
-    /// How many bytes.
+    /// The length in bytes.
     pub len: u32,
 }
 
-/// Why a chunk was not taken. [`Incoming::next_missing`] says which one to ask for instead.
+/// Why a chunk was rejected. [`Incoming::next_missing`] returns the one to request instead.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ChunkError {
-    /// It is not the one that is missing next: it came late, or twice.
+    /// The chunk is not the next missing one: it is late, or a duplicate.
     #[error("it is not the chunk that is missing next")]
     Unexpected,
-    /// The record at an offset is not one that a store wrote there.
+    /// A record in the chunk is damaged.
     #[error("segment {segment}: the record at byte {offset} is damaged: {what}; ask for it again")]
     Damaged {
-        /// The segment, by its name at the sender.
+        /// The sender's id of the segment.
         segment: SegmentId,
-        /// Where in its data.
+        /// The byte offset in the data file.
         offset: u64,
-        /// What is wrong.
+        /// The kind of damage.
         what: Defect,
     },
-    /// All records are sound, but they are not those of the segment. It is fetched anew.
+    /// All records are intact, but the segment does not match the manifest. It is fetched again.
     #[error("segment {segment} is not the one that the manifest names; it is fetched anew")]
     Different {
-        /// The segment, by its name at the sender.
+        /// The sender's id of the segment.
         segment: SegmentId,
     },
 }
@@ -63,17 +62,17 @@ pub enum ChunkError {
 pub struct Incoming {
     dir: DiskPath,
     manifest: Manifest,
-    /// The name that the first segment gets here; the others follow.
+    /// The local id of the first segment; the others follow consecutively.
     first_id: SegmentId,
-    /// Which segments are here already.
+    /// For each segment of the manifest, its local info once it is complete.
     complete: Vec<Option<SegmentInfo>>,
-    /// The one that is being fetched.
+    /// The segment that is being fetched.
     arriving: Option<Arriving>,
-    /// Operations for the disk that go out with the next chunk.
+    /// Disk operations to return with the next chunk.
     owed: Vec<DiskOp>,
-    /// Where the data of each segment that is fetched is written.
+    /// The local data file of each fetched segment.
     data_files: Vec<Option<DiskPath>>,
-    /// For which segments a keys' file is there.
+    /// Whether each segment's keys file exists.
     keys_files: Vec<bool>,
     max_chunk: u32,
 }
@@ -81,26 +80,26 @@ pub struct Incoming {
 /// A segment that is being received.
 #[derive(Clone, Debug)]
 struct Arriving {
-    /// Which of the manifest.
+    /// The segment's index in the manifest.
     number: usize,
-    /// The part that was taken so far.
+    /// The records that were accepted so far.
     info: SegmentInfo,
     keys: KeysWriter,
-    /// The blocks of its keys' file, which is written when all is here.
+    /// The blocks of the keys file, which is written when the segment is complete.
     blocks: Vec<u8>,
-    /// The beginning of a record that is not all here, behind what was taken.
+    /// The received bytes of an incomplete record, after the accepted ones.
     rest: BytesMut,
-    /// Its data's file is there.
+    /// Whether the data file exists.
     has_file: bool,
 }
 
 impl Reader<'_> {
-    /// A part of a segment's data, for a member that is far behind: fewer bytes only where it ends.
-    /// The bytes are as the disk has them; the receiver verifies them. The segment stays as long as
-    /// a manifest that is [retained](Store::retain) names it.
+    /// Reads a chunk for a member that is far behind. It is shorter than requested only at the end
+    /// of the file. The receiver verifies the bytes. A segment stays readable while a
+    /// [retained](Store::retain) manifest names it.
     ///
     /// # Errors
-    /// If it is not there (any more), or cannot be read.
+    /// If the file is missing or unreadable.
     pub fn chunk(&self, chunk: &ChunkId) -> Result<Bytes, DiskError> {
         let Some(place) = &self.store.log.place else {
             return Err(DiskError::NotFound { path: DiskPath::root() });
@@ -111,12 +110,11 @@ impl Reader<'_> {
 }
 
 impl Store {
-    /// Begins or resumes to receive the store that a manifest of another member names. Segments
-    /// that are known to be damaged here are fetched anew. `max_chunk` is the size of the largest
-    /// chunk to ask for, in bytes.
+    /// Begins or resumes receiving the store of another member's manifest. The local segments in
+    /// `damaged` are not reused. `max_chunk` is the maximum size of a chunk in bytes.
     ///
     /// # Panics
-    /// If the store is all in memory, or `max_chunk` is zero.
+    /// If the store has no directory, or `max_chunk` is zero.
     pub fn receive(
         &mut self,
         manifest: Manifest,
@@ -151,8 +149,8 @@ impl Store {
         }
     }
 
-    /// Returns the operations that remove the files of interrupted transfers. No transfer may be
-    /// under way, nor any of its operations.
+    /// Returns the operations that remove the files of interrupted transfers. No transfer may be in
+    /// progress, nor any of its operations.
     ///
     /// # Errors
     /// If the disk cannot be read.
@@ -171,12 +169,12 @@ impl Incoming {
         &self.manifest
     }
 
-    /// The segments of the store here that it shares. They must stay.
+    /// The local segments that the incoming store reuses. Their files must stay.
     pub(crate) fn shared(&self) -> impl Iterator<Item = SegmentId> {
         self.complete.iter().flatten().map(|info| info.id)
     }
 
-    /// How many bytes are here, and how many there will be.
+    /// The received bytes, and the total.
     #[must_use]
     pub fn received(&self) -> (u64, u64) {
         let complete = self.complete.iter().flatten().map(|info| info.data.len);
@@ -185,8 +183,8 @@ impl Incoming {
         (complete.sum::<u64>() + arriving, total)
     }
 
-    /// The chunk to ask for next, `None` once all is here. Records that an earlier transfer left on
-    /// the disk are read and verified first.
+    /// The next chunk to request, or `None` if the transfer is complete. First reads and verifies
+    /// the records that an earlier transfer left on the disk.
     ///
     /// # Errors
     /// If the disk cannot be read.
@@ -198,7 +196,7 @@ impl Incoming {
             let resumed = self.resume(number, disk)?;
             let arriving = self.rewrite_unless_synced(resumed, disk)?;
             if arriving.is(&self.manifest.segments[number]) {
-                // Perhaps it was never synced.
+                // The earlier transfer may not have synced the segment.
                 let operations = self.complete(arriving);
                 self.owed.extend(operations);
             } else {
@@ -213,11 +211,10 @@ impl Incoming {
         Ok(Some(ChunkId { segment: remote.id, offset, len }))
     }
 
-    /// Takes a chunk, and returns the operations for the disk that have to be carried out before it
-    /// counts.
+    /// Verifies a chunk, and returns the disk operations that store it.
     ///
     /// # Errors
-    /// If it is not the one that is missing next, or is damaged. Nothing of it was taken then.
+    /// If the chunk is damaged or not the next missing one. None of it is accepted then.
     pub fn accept(&mut self, chunk: &ChunkId, data: &[u8]) -> Result<Vec<DiskOp>, ChunkError> {
         let mut arriving = self.arriving.take().ok_or(ChunkError::Unexpected)?;
         let remote = self.manifest.segments[arriving.number];
@@ -234,7 +231,7 @@ impl Incoming {
         let sound = match sound {
             Ok(sound) => sound,
             Err((offset, what)) => {
-                // What came before of the same record may be what is damaged.
+                // The damage may be in the record's bytes from an earlier chunk.
                 arriving.rest.clear();
                 self.arriving = Some(arriving);
                 return Err(ChunkError::Damaged { segment: remote.id, offset, what });
@@ -263,11 +260,11 @@ impl Incoming {
         Ok(operations)
     }
 
-    /// Returns the operations that make a complete and sound segment durable.
+    /// Returns the operations that make a complete and intact segment durable.
     fn complete(&mut self, arriving: Arriving) -> Vec<DiskOp> {
         let Arriving { number, mut info, mut keys, mut blocks, .. } = arriving;
         let (data_file, keys_file) = self.files(number);
-        // The data come first: a keys' file tells a later transfer that their sync has succeeded.
+        // Sync the data first: a later transfer takes the keys file as proof of that sync.
         let mut operations = vec![
             DiskOp::SetLen { file: data_file.clone(), len: info.data.len },
             DiskOp::Sync { file: data_file },
@@ -286,12 +283,12 @@ impl Incoming {
         operations
     }
 
-    /// Ends a complete transfer. Returns the manifest by which the store can be
-    /// [opened](Store::open) once these operations were carried out, after all those before. The
-    /// store here has to be [notified](Store::note_arrival) of that.
+    /// Ends a complete transfer. Returns the local manifest and the last disk operations. Once
+    /// these and all earlier ones have completed, call [`Store::note_arrival`]; the manifest can
+    /// then be [opened](Store::open).
     ///
     /// # Panics
-    /// If something is missing.
+    /// If a segment is incomplete.
     #[must_use]
     pub fn finish(self) -> (Manifest, Vec<DiskOp>) {
         let mut operations = self.owed.clone();
@@ -328,8 +325,8 @@ impl Incoming {
         Ok(others.map(|file| DiskOp::Remove { file }).collect())
     }
 
-    /// The files of a segment on its way. Their names are this transfer's own, since the files of
-    /// another one of the same segment may be about to be created.
+    /// The temporary files of a segment. Their names are unique to this transfer, because another
+    /// transfer may still have queued the creation of its files.
     fn own_files(&self, number: usize) -> (DiskPath, DiskPath) {
         let stem = format!("{PREFIX}{}", self.first_id);
         let end = name_end(&self.manifest.segments[number]);
@@ -357,8 +354,7 @@ impl Incoming {
         (data.expect("its file was chosen when its fetching began"), keys)
     }
 
-    /// The part of a segment that is here already: the records of its data up to the first one that
-    /// is not sound.
+    /// Recovers the intact prefix of a segment that an earlier transfer left.
     fn resume(&mut self, number: usize, disk: &dyn Disk) -> Result<Arriving, DiskError> {
         let remote = self.manifest.segments[number];
         let (own_data, keys_file) = self.own_files(number);
@@ -388,8 +384,8 @@ impl Incoming {
         Ok(arriving)
     }
 
-    /// Has the records that an earlier transfer left written again, unless it has synced them. If
-    /// its sync has failed, the page cache may show records that no sync would bring to the medium.
+    /// Rewrites the records of an earlier transfer, unless it synced them. After a failed sync, the
+    /// page cache may show records that no later sync would persist.
     fn rewrite_unless_synced(
         &mut self,
         resumed: Arriving,
@@ -410,7 +406,7 @@ impl Incoming {
     }
 }
 
-/// How the names of a segment's files end while it is on its way.
+/// The suffix that identifies a segment in the names of temporary files.
 fn name_end(remote: &SegmentInfo) -> String {
     let Extent { len, crc } = remote.data;
     format!("-{}-{crc:08x}-{len}", remote.id)
@@ -432,7 +428,7 @@ impl Arriving {
         }
     }
 
-    /// The records that are all in the rest.
+    /// Decodes and verifies the complete records in `rest`.
     fn sound_records(&self) -> Result<Vec<Scanned>, (u64, Defect)> {
         let rest = Bytes::copy_from_slice(&self.rest);
         let mut sound: Vec<Scanned> = Vec::new();
@@ -468,7 +464,7 @@ impl Arriving {
         Ok(sound)
     }
 
-    /// Takes records off the rest. The result is their bytes.
+    /// Accepts these records, and returns their bytes from `rest`.
     fn take(&mut self, sound: Vec<Scanned>) -> Bytes {
         let len: usize = sound.iter().map(|scanned| scanned.record.frame_len() as usize).sum();
         let data = self.rest.split_to(len).freeze();
@@ -494,7 +490,7 @@ impl Arriving {
         }
     }
 
-    /// Whether what was taken is all of a segment of the manifest.
+    /// Whether the accepted records are exactly the segment `remote`.
     fn is(&self, remote: &SegmentInfo) -> bool {
         let SegmentInfo { last, records, data, .. } = self.info;
         self.rest.is_empty() && (last, records, data) == (remote.last, remote.records, remote.data)

@@ -1,24 +1,21 @@
-//! From keys to their histories, in the order of the keys, with the number of living keys before
-//! each place.
+//! The in-memory index: an ordered map from keys to their histories, with counts of living keys.
 //!
 //! Owns the lookup structure, and hides it. Never sees a value.
 //!
-//! The keys lie in *chunks* of at most 256 neighbours, and the chunks in a vector. Between two
-//! chunks stands a *fence*, a key that is above all before it and not above any behind it: a
-//! lookup searches the fences and then one chunk, in both cases by halving. A Fenwick tree over
-//! the chunks' numbers of living keys tells how many live before a chunk, so the exact count of a
-//! range at the current revision looks into two chunks and no further. At an older revision a
-//! chunk counts as a whole unless one of its keys was created or deleted since; only those are walked.
+//! The keys lie in a vector of *chunks* of at most 256 adjacent keys. A *fence* key separates two
+//! chunks. A lookup is a binary search of the fences, and then of one chunk. A Fenwick tree sums
+//! the living keys before each chunk, so counting a range at the current revision visits only two
+//! chunks. A count at an older revision also walks the chunks in which a key was created or deleted
+//! since.
 //!
-//! Measured with keys of 31 bytes like `/registry/pods/default/00012345`, by a counting allocator:
-//! 56 bytes a key that came in order and 61 a key that did not, of 100,000 as of 1,000,000; the
-//! map of vectors before it took some 250. A million keys so take 61 MB, and half of that again
-//! for each older change of each key that no compaction has dropped yet. The count of a range of
-//! a million keys takes 2 µs, a page of 500 keys without their values 70 µs.
+//! With keys of 31 bytes like `/registry/pods/default/00012345`, a counting allocator measures 56
+//! bytes a key for ordered insertion and 61 for random insertion, at 100,000 and at 1,000,000 keys.
+//! Each uncompacted older change adds half of that. Counting a million keys takes 2 µs, and listing
+//! 500 keys without values 70 µs.
 //!
-//! Why not a B-tree with counts: two levels are enough (a million keys are some 5,000 chunks), a
-//! chunk as one run of memory is what a range wants to walk, and a vector of pointers moves fast
-//! enough at a split, which a few hundred insertions share.
+//! A counted B-tree is not needed: two levels suffice (a million keys are about 5,000 chunks),
+//! ranges scan contiguous memory, and a few hundred insertions share the cost of shifting the
+//! vector at a split.
 
 use std::ops::{Bound, Range};
 
@@ -46,30 +43,29 @@ pub(crate) const BYTES_A_CHANGE: u64 = 64;
 /// All keys that a read at or above the last compaction can see, deleted ones included.
 #[derive(Clone, Debug)]
 pub(crate) struct Index {
-    /// The lower bound of each chunk: its keys are not below it, and the keys of earlier chunks are. The
-    /// first is empty.
+    /// The lower bound of each chunk: its keys are not below it, and the keys of earlier chunks
+    /// are. The first is empty.
     fences: Vec<Box<[u8]>>,
     /// Never empty: an index without keys has one chunk without keys.
     #[expect(clippy::vec_box, reason = "a split moves what lies behind: pointers, not chunks")]
     chunks: Vec<Box<Chunk>>,
     living: LivingCounts,
-    /// For each chunk the revision at which a key was last created or deleted, or more: at this
-    /// revision and above it has the keys that it has now.
+    /// For each chunk, an upper bound of the last revision that created or deleted one of its keys.
     changed: Vec<Revision>,
-    /// The same of the whole index.
+    /// The same bound for the whole index.
     newest: Revision,
     pub(crate) meter: Meter,
 }
 
-/// A place between two keys, or at the later of them.
+/// The position of a key, or the end of a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     chunk: usize,
-    /// Among the keys of the chunk, or behind its last.
+    /// The index within the chunk; at most its length.
     at: usize,
 }
 
-/// A key that a read passes.
+/// A key that a read visits, which need not exist at the read's revision.
 pub(crate) struct Entry<'a> {
     chunk: &'a Chunk,
     at: usize,
@@ -97,23 +93,21 @@ pub(crate) struct Found<'a> {
 }
 
 impl Found<'_> {
-    /// The key's name, copied.
+    /// A copy of the key.
     pub(crate) fn key(&self) -> Bytes {
         Bytes::from(self.chunk.key(self.at))
     }
 
-    /// How long the key's name is.
     pub(crate) fn key_len(&self) -> usize {
         self.chunk.key_len(self.at)
     }
 
-    /// Where the write in force lies.
+    /// The location of the visible write.
     pub(crate) fn location(&self) -> Location {
         self.visible.location
     }
 
-    /// All but the value of that write, if it is the key's newest: the index knows no more of older
-    /// ones.
+    /// The metadata of the visible write, which the index has only for a key's newest change.
     pub(crate) fn summary(&self) -> Option<Summary> {
         let newest = self.visible.is_newest.then(|| self.chunk.history(self.at))?;
         newest.summary()
@@ -139,7 +133,7 @@ impl Index {
         self.get(key)?.newest()
     }
 
-    /// How a key lives now, `None` if it does not exist.
+    /// The key's current generation and lease, `None` if it does not exist.
     pub(crate) fn life(&self, key: &[u8]) -> Option<Life> {
         self.get(key)?.life()
     }
@@ -149,14 +143,14 @@ impl Index {
         self.living.before(self.chunks.len())
     }
 
-    /// How many keys of a range exist at a revision. In logarithmic time where no key of the range was
-    /// created or deleted since; else the chunks of such keys are walked.
+    /// Counts the keys of a range at a revision. Takes logarithmic time, plus a walk of each chunk
+    /// in which a key was created or deleted since.
     pub(crate) fn count(&self, range: KeyRange<'_>, revision: Revision) -> u64 {
         self.count_some(range, revision, u64::MAX).0
     }
 
-    /// The same, but walks at most `max_keys`. If that is too few, it also returns the first key that
-    /// it has not counted.
+    /// Like `count`, but walks at most `max_keys`. If that is too few, also returns the first
+    /// uncounted key.
     pub(crate) fn count_some(
         &self,
         range: KeyRange<'_>,
@@ -172,7 +166,7 @@ impl Index {
         if self.newest <= revision {
             return (living_up_to(end), None);
         }
-        // Of the keys that were walked.
+        // How many of the walked keys existed at the revision, and how many exist now.
         let (mut then, mut now) = (0, 0);
         for chunk in (start.chunk..=end.chunk).filter(|chunk| self.changed[*chunk] > revision) {
             let (part, keys) = (self.part(chunk, start, end), &self.chunks[chunk]);
@@ -189,7 +183,7 @@ impl Index {
         (living_up_to(end) + then - now, None)
     }
 
-    /// The writes in force at a revision, in the order of the keys.
+    /// The locations of the writes that are visible at a revision, in key order.
     pub(crate) fn visible<'a>(
         &'a self,
         range: KeyRange<'a>,
@@ -198,8 +192,7 @@ impl Index {
         self.find(range, revision).map(|found| found.location())
     }
 
-    /// The keys that exist at a revision, in their order. Nothing is walked but what is taken,
-    /// from either end, and deleted keys between.
+    /// The keys that exist at a revision, in order. The iterator is lazy at both ends.
     pub(crate) fn find<'a>(
         &'a self,
         range: KeyRange<'a>,
@@ -208,14 +201,14 @@ impl Index {
         self.entries(range, revision).filter_map(|entry| entry.found())
     }
 
-    /// The same with the keys between them that do not exist at the revision, so that a walk can pause
-    /// among these.
+    /// Like `find`, but includes keys that do not exist at the revision, so that a walk can pause
+    /// among them.
     pub(crate) fn entries<'a>(
         &'a self,
         range: KeyRange<'_>,
         revision: Revision,
     ) -> impl DoubleEndedIterator<Item = Entry<'a>> + use<'a> {
-        // One key is found by one descent, the ends of a range by two.
+        // A single key needs one lookup, a range two.
         let places = match range {
             KeyRange::Key(key) => {
                 let place = self.locate(key).ok();
@@ -223,7 +216,7 @@ impl Index {
             }
             KeyRange::From(_) | KeyRange::Between(..) => self.places(range),
         };
-        // An inverted range is one that is empty.
+        // An inverted range is empty.
         let nowhere = Place { chunk: 0, at: 0 };
         let (start, end) = places.unwrap_or((nowhere, nowhere));
         let visited = (start.chunk..end.chunk + 1).filter(move |&chunk| {
@@ -238,8 +231,8 @@ impl Index {
         })
     }
 
-    /// Enters a write, whose record lies or will lie at `location`. Returns the generation as it is
-    /// now, and the key's life before.
+    /// Adds a write whose record is at `location`. Returns the new generation, and the key's
+    /// previous state.
     pub(crate) fn put(
         &mut self,
         key: &[u8],
@@ -262,8 +255,8 @@ impl Index {
         }
     }
 
-    /// Enters a change that was entered before, in another store, which was compacted at a
-    /// revision. The error says why no store holds such a change behind those entered so far.
+    /// Adds a stored change of a store that was compacted at `compacted`. The error says why it
+    /// cannot follow the earlier changes.
     pub(crate) fn restore(
         &mut self,
         record: &Record,
@@ -285,9 +278,8 @@ impl Index {
         }
     }
 
-    /// Ends the generations of all existing keys of a range, in their order. Calls
-    /// `write_tombstone` with each key, its life and its newest write; it returns the tombstone's
-    /// location.
+    /// Deletes all existing keys of a range, in order. `write_tombstone` gets each key, its state
+    /// and its newest write, and returns the tombstone's location.
     pub(crate) fn delete(
         &mut self,
         range: KeyRange<'_>,
@@ -311,9 +303,9 @@ impl Index {
         }
     }
 
-    /// Where to cut a range so that changing the keys before the cut takes about as much work as is
-    /// `left`, which is reduced by that. `None` if it is enough for all; the first key always fits. A key's
-    /// value counts too, since an answer or a watcher may want it.
+    /// Returns the key at which changing a range would use up the work in `left`, and subtracts
+    /// that work. `None` if the whole range fits; the first key always does. Values count too,
+    /// since a response or a watcher may need them.
     pub(crate) fn cut(&self, range: KeyRange<'_>, left: &mut u64) -> Option<Bytes> {
         if matches!(range, KeyRange::Key(_)) {
             return None;
@@ -339,7 +331,7 @@ impl Index {
         Some(self.chunks[place.chunk].history(place.at))
     }
 
-    /// Where a key is, or else where it would have to be inserted.
+    /// The position of a key, or else its insertion point.
     fn locate(&self, key: &[u8]) -> Result<Place, Place> {
         let not_above = self.fences.partition_point(|fence| **fence <= *key);
         let chunk = not_above.checked_sub(1).expect("the first fence is below every key");
@@ -349,7 +341,7 @@ impl Index {
         }
     }
 
-    /// The place of the first key that is not below one.
+    /// The position of the first key that is not below `key`.
     fn lower_bound(&self, key: &[u8]) -> Place {
         self.locate(key).unwrap_or_else(|place| place)
     }
@@ -359,7 +351,7 @@ impl Index {
         Place { chunk, at: self.chunks[chunk].len() }
     }
 
-    /// The place of a range's first key and that behind its last, `None` if no key can lie within.
+    /// The half-open positions of a range, `None` if it is inverted.
     fn places(&self, range: KeyRange<'_>) -> Option<(Place, Place)> {
         let (first, last) = range.bounds()?;
         let before = |key: &[u8]| self.lower_bound(key);
@@ -380,14 +372,14 @@ impl Index {
         Some((start, end))
     }
 
-    /// The part of a chunk between two places.
+    /// The part of a chunk between two positions.
     fn part(&self, chunk: usize, start: Place, end: Place) -> Range<usize> {
         let first = if chunk == start.chunk { start.at } else { 0 };
         let last = if chunk == end.chunk { end.at } else { self.chunks[chunk].len() };
         first..last
     }
 
-    /// How many keys before a place exist now.
+    /// How many keys before a position exist now.
     fn living_before(&self, place: Place) -> u64 {
         let within = self.chunks[place.chunk].living_within(0..place.at);
         self.living.before(place.chunk) + within as u64
@@ -422,16 +414,15 @@ impl Index {
         self.chunks[chunk].insert(at, key, history);
     }
 
-    /// Splits chunks until the one in which a key has its place has room for it. Three splits
-    /// are enough: one in the middle, if there are too many keys, one at the place, behind which
-    /// the key is at an edge, and one at the edge, behind which it is alone.
+    /// Splits chunks until the key fits into its chunk. Three splits suffice: one in the middle of
+    /// a full chunk, one at the insertion point, and one that gives the key a chunk of its own.
     fn with_room(&mut self, mut place: Place, key: &[u8]) -> Place {
         for _ in 0..4 {
             let chunk = &self.chunks[place.chunk];
             if chunk.has_room_for(key) {
                 return place;
             }
-            // Keys that come in their order fill one chunk behind the other.
+            // Ordered insertion fills each chunk completely.
             let appends = place == self.end();
             let at = if chunk.len() < MAX_KEYS || appends { place.at } else { chunk.len() / 2 };
             self.split(Place { at, ..place }, key);
@@ -440,8 +431,8 @@ impl Index {
         unreachable!("a chunk without keys has room for any one");
     }
 
-    /// Splits a chunk at a place. At one of its ends one part is empty; the key that is to be
-    /// inserted belongs there, and the fence lets it in.
+    /// Splits a chunk at a position. A split at either end makes an empty chunk, whose fence admits
+    /// `key`.
     fn split(&mut self, Place { chunk, at }: Place, key: &[u8]) {
         let split = &mut self.chunks[chunk];
         let lesser = if at == 0 { key.to_vec() } else { split.key(at - 1) };

@@ -25,18 +25,18 @@ pub struct Survey {
     pub segments: Vec<SegmentUse>,
     /// How many keys exist at the store's revision; `None` if too much is damaged to say.
     pub keys: Option<u64>,
-    /// What is damaged.
+    /// The damaged records and keys files.
     pub damage: Vec<Damage>,
-    /// Segments of which both files are damaged, so that it is not known what they hold.
+    /// Segments whose content is unknown, because both files are damaged.
     pub lost: Vec<SegmentId>,
-    /// The first thing that no store can have written, though it is intact.
+    /// The first record that is intact but violates an invariant of the store.
     pub incoherent: Option<(SegmentId, &'static str)>,
     /// Files in the directory that the manifest does not name: written after it, or left over.
     pub others: Vec<DiskPath>,
 }
 
 impl Survey {
-    /// Whether everything is as it was written.
+    /// Whether the survey found no problem.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.damage.is_empty() && self.lost.is_empty() && self.incoherent.is_none()
@@ -78,7 +78,7 @@ pub fn survey(disk: &dyn Disk, dir: &DiskPath, manifest: &Manifest) -> Result<Su
     Ok(survey)
 }
 
-/// The entries of a segment, from its keys' file or, if that is damaged, from its data.
+/// The entries of a segment, from its keys file or, if that is damaged, from its data.
 fn entries(
     disk: &dyn Disk,
     dir: &DiskPath,

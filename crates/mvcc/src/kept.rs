@@ -12,17 +12,17 @@ use crate::manifest::Manifest;
 use crate::revision_log::segment::{Extent, SegmentId};
 use crate::store::Store;
 
-/// Reads the files that only snapshots keep, again and again, a little at a time.
+/// Verifies the files that only snapshots refer to, in repeated rounds of small steps.
 #[derive(Clone, Debug, Default)]
 pub struct KeptScrubber {
-    /// All segments up to this one were looked at in this round.
+    /// The last segment that this round has verified.
     done: Option<SegmentId>,
-    /// How much of the present file was read.
+    /// The part of the current file that was read.
     read: Extent,
-    /// Of its segment, the present file is that of the keys, the second one.
+    /// Whether the current file is the keys file, which follows the data file.
     is_of_keys: bool,
-    /// The file did not match the snapshot. It is read once more, since only the read may have been
-    /// wrong.
+    /// Whether this is the second read of a file that did not match. The first read may have been
+    /// misdirected.
     is_in_doubt: bool,
 }
 
@@ -41,7 +41,7 @@ impl KeptScrubber {
         let left = named.filter(|info| {
             self.done.is_none_or(|done| info.id > done) && store.log.slot_of(info.id).is_none()
         });
-        // The same one may be named at several lengths.
+        // Several manifests may name a segment, with different lengths.
         let Some(info) = left.min_by_key(|info| (info.id, Reverse(info.data.len))) else {
             *self = KeptScrubber::default();
             return false;

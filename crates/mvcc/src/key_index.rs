@@ -1,14 +1,13 @@
-//! One key's history: its generations of revisions and where each lies.
+//! One key's history: the revision and the location of each change.
 //!
 //! Owns which change of a key is visible at a revision and which a compaction may drop. Holds no
 //! values. A *generation* is a key's life from its creation to the tombstone that ends it: here a
 //! run of changes in one flat list, of which a tombstone is the last, so that a lookup is one
 //! binary search.
 //!
-//! Most keys have one change. The newest lies in the index itself, with what else a read answers
-//! about it; those before it, which only a compaction's lag keeps, lie apart and know no more than
-//! where they are. A key so costs 48 bytes and no allocation; its first older change 48
-//! more, each further one 16.
+//! Most keys have one change. The newest change is stored inline, with its metadata. Older changes,
+//! which exist only until a compaction, are on the heap and hold only revision and location. So a
+//! key costs 48 bytes and no allocation, its first older change 48 more, and each further one 16.
 
 use std::collections::VecDeque;
 
@@ -24,7 +23,7 @@ pub(crate) struct KeyIndex {
     generation: Generation,
     /// The lease of the newest write; without meaning while the key is deleted.
     lease: Option<LeaseId>,
-    /// Absent when it would be empty.
+    /// `None` if there are no older changes.
     older: Option<Box<Older>>,
 }
 
@@ -32,8 +31,8 @@ pub(crate) struct KeyIndex {
 /// writes a key twice.
 #[derive(Clone, Debug)]
 struct Older {
-    /// A queue, as compactions take from the front: of a key that is written all the time they
-    /// would otherwise move the whole past at each step.
+    /// A queue, because compactions remove from the front: a vector would shift a hot key's whole
+    /// history at each step.
     changes: VecDeque<Change>,
 }
 
@@ -47,16 +46,16 @@ pub(crate) struct Generation {
 }
 
 impl Generation {
-    /// Without a living generation these are never read.
+    /// The placeholder for a deleted key, which is never read.
     const ENDED: Generation = Generation { created: Revision(0), version: 0 };
 
-    /// As a write says that it left its generation.
+    /// The generation after a stored write.
     fn of(record: &Record) -> Generation {
         Generation { created: record.kv.create_revision, version: record.kv.version }
     }
 }
 
-/// How a key lives between two of its changes.
+/// The generation and the lease of an existing key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Life {
     generation: Generation,
@@ -75,7 +74,7 @@ impl Life {
     }
 }
 
-/// All that a read answers about a key besides its name and its value.
+/// A key's metadata: all fields of a [`KeyValue`] except key and value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Summary {
     pub(crate) create_revision: Revision,
@@ -96,11 +95,11 @@ impl Summary {
     }
 }
 
-/// A write that is in force at the revision of a read.
+/// The write that a read at some revision sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Visible {
     pub(crate) location: Location,
-    /// It is the key's newest change, of which the index knows all but the value.
+    /// Whether this is the key's newest change, whose metadata the index has.
     pub(crate) is_newest: bool,
 }
 
@@ -143,10 +142,10 @@ impl Change {
     }
 }
 
-/// How far a compaction of one key came.
+/// The result of one call of [`KeyIndex::compact`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Compacted {
-    /// The changes that were dropped.
+    /// The number of dropped changes.
     pub(crate) dropped: usize,
     pub(crate) outcome: Outcome,
 }
@@ -154,11 +153,11 @@ pub(crate) struct Compacted {
 /// The result of compacting a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// Whatever reads may still see.
+    /// Reads can still see some changes.
     Kept,
-    /// Nothing: the key has to go.
+    /// No change is left, and the caller has to remove the key.
     Gone,
-    /// There is more to drop than was allowed in one go.
+    /// The limit was reached before all dead changes were dropped.
     Unfinished,
 }
 
@@ -195,8 +194,8 @@ impl KeyIndex {
         self.lease = None;
     }
 
-    /// The index of a key of which this is the oldest change that a store, compacted at a
-    /// revision, holds. The error says why it cannot be.
+    /// Restores a key from its oldest stored change. The error says why a store that was compacted
+    /// at `compacted` cannot begin a key with it.
     pub(crate) fn restore_first(
         record: &Record,
         location: Location,
@@ -205,7 +204,7 @@ impl KeyIndex {
         let revision = storable(record)?;
         let newest = Change::new(revision, record.is_tombstone, location);
         if record.is_tombstone {
-            // Any other has a write before it, or was dropped.
+            // Any other tombstone follows a write, or was dropped.
             let stays = revision == compacted;
             let index =
                 KeyIndex { newest, generation: Generation::ENDED, lease: None, older: None };
@@ -213,7 +212,7 @@ impl KeyIndex {
         }
         let generation = Generation::of(record);
         let is_first = generation.created == revision && generation.version == 1;
-        // Each write before it took a revision of its own, and none is the initial one's.
+        // Each earlier write took its own revision, above the initial one.
         let has_past = generation.version > 1
             && generation.created > Revision::INITIAL
             && revision.0 - generation.created.0 >= generation.version - 1;
@@ -224,8 +223,7 @@ impl KeyIndex {
         }
     }
 
-    /// Adds a change behind those of this key that were restored. The error says why it cannot
-    /// follow them in a store that was compacted at a revision.
+    /// Restores the key's next change. The error says why it cannot follow the earlier ones.
     pub(crate) fn restore_next(
         &mut self,
         record: &Record,
@@ -257,7 +255,7 @@ impl KeyIndex {
     fn push(&mut self, change: Change) {
         assert!(self.newest.revision() < change.revision(), "a key is written once a revision");
         let older = std::mem::replace(&mut self.newest, change);
-        // Not the four that a queue would begin with: most keys are written rarely.
+        // The default capacity of four would be wasted: most keys are written rarely.
         let empty = || Box::new(Older { changes: VecDeque::with_capacity(1) });
         self.older.get_or_insert_with(empty).changes.push_back(older);
     }
@@ -272,7 +270,7 @@ impl KeyIndex {
         self.is_living().then_some(self.generation)
     }
 
-    /// How the key lives now, `None` if it is deleted.
+    /// The key's current generation and lease, `None` if it does not exist.
     pub(crate) fn life(&self) -> Option<Life> {
         let generation = self.generation()?;
         Some(Life { generation, lease: self.lease })
@@ -297,7 +295,7 @@ impl KeyIndex {
         true
     }
 
-    /// Makes the newest change a tombstone, of a key that is about to go.
+    /// Turns the newest change into a tombstone, before the key is removed.
     pub(crate) fn mark_deleted(&mut self) {
         self.newest.stamp = Stamp::new(self.newest.revision(), true);
     }
@@ -312,9 +310,9 @@ impl KeyIndex {
         self.is_living().then_some(self.newest.location)
     }
 
-    /// The change that is in force at a revision, `None` if the key does not exist there.
+    /// The write that is visible at a revision, `None` if the key does not exist there.
     pub(crate) fn visible_at(&self, revision: Revision) -> Option<Visible> {
-        // Almost every read is of the newest.
+        // Almost every read sees the newest change.
         if self.newest.revision() <= revision {
             return self.newest().map(|location| Visible { location, is_newest: true });
         }
@@ -334,7 +332,7 @@ impl KeyIndex {
         self.older.as_ref().map(|older| &older.changes)
     }
 
-    /// How many of the changes before the newest have at most a revision.
+    /// The number of older changes at or below `revision`.
     fn older_up_to(&self, revision: Revision) -> usize {
         self.older_changes()
             .map_or(0, |changes| changes.partition_point(|change| change.revision() <= revision))
@@ -353,13 +351,13 @@ impl KeyIndex {
         older.chain(newest).map(|change| (change.revision(), change.location))
     }
 
-    /// Drops what no read at or above a revision can see, at most so many changes, oldest first,
-    /// telling each dropped location.
+    /// Drops up to `limit` changes that no read at or above `revision` can see, oldest first, and
+    /// calls `drop` with each location.
     ///
-    /// The newest change at or below the revision stays, unless it is a tombstone. A tombstone
-    /// *at* the revision stays as well, until the next compaction: a watch may begin there, and
-    /// has to see the delete (etcd's bugs 18089 and 19179). What earlier compactions left undone
-    /// makes no difference to what this one leaves.
+    /// The newest change at or below the revision stays, unless it is a tombstone. A tombstone *at*
+    /// the revision stays until the next compaction: a watch may begin there, and has to see the
+    /// delete (etcd's bugs 18089 and 19179). The result does not depend on whether earlier
+    /// compactions finished.
     pub(crate) fn compact(
         &mut self,
         revision: Revision,
@@ -400,7 +398,7 @@ impl KeyIndex {
         }
     }
 
-    /// Where the change of exactly this revision is noted to lie, tombstones included.
+    /// The location of the key's change at exactly this revision, tombstones included.
     pub(crate) fn location_mut(&mut self, revision: Revision) -> Option<&mut Location> {
         if self.newest.revision() == revision {
             return Some(&mut self.newest.location);

@@ -1,6 +1,6 @@
-//! etcd's range convention, parsed: what a `key` and a `range_end` mean together.
+//! Parses etcd's `key` and `range_end` into a range of keys.
 //!
-//! Owns which keys a request names. Never looks any up.
+//! Never looks a key up.
 
 use std::ops::Bound;
 
@@ -14,12 +14,13 @@ pub(crate) enum KeyRange<'a> {
     Key(&'a [u8]),
     /// This key and all that follow.
     From(&'a [u8]),
-    /// From the first key up to, without it, the second. Empty if the second is not the greater.
+    /// A half-open range. It is empty unless the second key is greater.
     Between(&'a [u8], &'a [u8]),
 }
 
 impl<'a> KeyRange<'a> {
-    /// Reads the convention: no end is one key, a zero byte is no bound, else half-open.
+    /// An empty `range_end` means one key, a zero byte no upper bound, and any other a half-open
+    /// range.
     pub(crate) fn new(key: &'a [u8], range_end: &'a [u8]) -> KeyRange<'a> {
         match range_end {
             [] => KeyRange::Key(key),

@@ -1,8 +1,9 @@
-//! Requests that grant, renew and end leases: a lease lives for a time, and its keys are deleted with it.
+//! Requests that grant, checkpoint and revoke leases. Revoking a lease deletes its keys.
 //!
-//! Knows no clock: a lease ends when a request says so, a client's or that of the leader, which counts
-//! its time. From time to time the leader replicates how long each lease has *remaining*, so that the
-//! next leader need not count from the beginning. The store keeps that number and never acts on it.
+//! The store has no clock: a lease ends by a request from a client, or from the leader, which
+//! tracks its deadline. The leader periodically replicates each lease's *remaining* TTL, so that
+//! the next leader need not start from the full TTL. The store keeps that number and never acts on
+//! it.
 
 use bytes::Bytes;
 use quorate_vfs::{Disk, MemDisk};
@@ -18,30 +19,30 @@ use crate::store::{Applier, Store};
 /// Grants a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseGrantRequest {
-    /// Its id, which no other lease has.
+    /// An id that no existing lease has.
     pub id: LeaseId,
-    /// How long it lives after the grant and after each renewal.
+    /// The lease's lifetime after the grant and after each renewal.
     pub ttl: Ttl,
 }
 
 /// Ends a lease, and deletes all keys that are attached to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseRevokeRequest {
-    /// Which lease.
+    /// The lease's id.
     pub id: LeaseId,
     /// If given, the request has no effect on the lease of another grant. A leader that expires a
     /// lease names its grant.
     pub grant: Option<GrantNumber>,
 }
 
-/// Notes how long a lease has left.
+/// Records a lease's remaining TTL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseCheckpoint {
-    /// Which lease.
+    /// The lease's id.
     pub id: LeaseId,
     /// The request has no effect on the lease of another grant.
     pub grant: GrantNumber,
-    /// How long it has left; `None` for all of its time.
+    /// The remaining TTL; `None` for the full TTL.
     pub remaining: Option<Ttl>,
 }
 
@@ -50,9 +51,9 @@ pub struct LeaseCheckpoint {
 pub struct LeaseGrantResponse {
     /// The header's revision: a grant takes none.
     pub revision: Revision,
-    /// The lease.
+    /// The lease's id.
     pub id: LeaseId,
-    /// How long it lives.
+    /// The granted TTL.
     pub ttl: Ttl,
 }
 
@@ -80,13 +81,13 @@ impl Store {
         Ok(LeaseGrantResponse { revision: self.current, id, ttl })
     }
 
-    /// Ends a lease of a store in memory.
+    /// Revokes a lease of an in-memory store.
     ///
     /// # Errors
-    /// [`Error::LeaseNotFound`], also if the lease is of another grant than the one that is named.
+    /// [`Error::LeaseNotFound`], also if the request names another grant.
     ///
     /// # Panics
-    /// If the store has a directory, and what is read lies there.
+    /// If the request needs a record that is on a disk.
     pub fn revoke_lease(
         &mut self,
         request: &LeaseRevokeRequest,
@@ -94,7 +95,7 @@ impl Store {
         self.applier(&MemDisk::new()).revoke_lease(request).map_err(Failure::refusal)
     }
 
-    /// Stores how long leases have left. Leases that have ended are skipped.
+    /// Records the remaining TTLs of leases. Skips leases that have ended.
     pub fn checkpoint_leases(&mut self, checkpoints: &[LeaseCheckpoint]) {
         for &LeaseCheckpoint { id, grant, remaining } in checkpoints {
             if let Some(lease) = self.leases.set_remaining(id, grant, remaining) {
@@ -124,7 +125,7 @@ impl Store {
         Ok(LeaseRevokeResponse { revision, deleted })
     }
 
-    /// Whether the lease is there, and of the grant that the request names.
+    /// Checks that the lease exists, and belongs to the grant that the request names.
     pub(crate) fn check_revocation(&self, request: &LeaseRevokeRequest) -> Result<(), Error> {
         let lease = self.leases.get(request.id).ok_or(Error::LeaseNotFound)?;
         if request.grant.is_some_and(|grant| grant != lease.grant) {
@@ -133,7 +134,7 @@ impl Store {
         Ok(())
     }
 
-    /// Whether a key may be attached to a lease.
+    /// Checks that the lease of a put exists.
     pub(crate) fn check_lease(&self, lease: Option<LeaseId>) -> Result<(), Error> {
         match lease {
             Some(id) if self.leases.get(id).is_none() => Err(Error::LeaseNotFound),
@@ -143,12 +144,11 @@ impl Store {
 }
 
 impl Applier<'_> {
-    /// Ends a lease, and deletes all keys that are attached to it, at one revision, if there are
-    /// any.
+    /// Revokes a lease, and deletes its keys. Takes one revision if it has any.
     ///
     /// # Errors
-    /// Refused: [`Error::LeaseNotFound`], also if the lease is of another grant than the one that
-    /// is named. Damaged: a record that is needed cannot be read.
+    /// Refused: [`Error::LeaseNotFound`], also if the request names another grant. Damaged: a
+    /// needed record is unreadable.
     pub fn revoke_lease(
         &mut self,
         request: &LeaseRevokeRequest,

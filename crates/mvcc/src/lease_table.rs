@@ -1,11 +1,11 @@
 //! The replicated table of leases, and the keys that are attached to each.
 //!
-//! **Attached keys are not written down.** Each write names its key's lease, so the index knows them
-//! all, after a restart as before.
+//! **The attached keys are not persisted.** Each record names its key's lease, so the store
+//! rebuilds the attachments from the index when it opens.
 //!
-//! **Grants are numbered.** A lease may be revoked and granted again under the same id while an expiry
-//! of the first grant is still on its way through the log. The expiry names its grant, and has no effect
-//! on another one.
+//! **Grants are numbered.** A lease may be revoked and granted again under the same id while an
+//! expiry of the first grant is still on its way through the log. The expiry names its grant, and
+//! has no effect on another one.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,34 +22,34 @@ use crate::revision::LeaseId;
 pub struct Ttl(pub u64);
 
 impl Ttl {
-    /// The longest that a lease may be granted for: etcd's limit, some 285 years.
+    /// The maximum TTL: etcd's limit, about 285 years.
     pub const MAX: Ttl = Ttl(9_000_000_000);
 
-    /// From a field of etcd's protocol. A negative time counts as zero.
+    /// Converts a field of etcd's protocol. A negative time counts as zero.
     #[must_use]
     pub fn from_wire(seconds: i64) -> Ttl {
         Ttl(u64::try_from(seconds).unwrap_or(0))
     }
 
-    /// As a field of etcd's protocol.
+    /// Converts to a field of etcd's protocol.
     #[must_use]
     pub fn to_wire(self) -> i64 {
         i64::try_from(self.0).unwrap_or(i64::MAX)
     }
 }
 
-/// The number of a grant among all grants. It tells leases apart that were granted under one id.
+/// The sequence number of a grant. It distinguishes leases that were granted under the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GrantNumber(pub u64);
 
-/// A lease as all members know it.
+/// The replicated state of a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lease {
-    /// Which grant it came from.
+    /// The grant that created the lease.
     pub grant: GrantNumber,
-    /// How long it lives after its grant and after each renewal.
+    /// The lease's lifetime after the grant and after each renewal.
     pub ttl: Ttl,
-    /// How long it had left at a leader's last report, if it was not renewed since.
+    /// The remaining TTL at the last lease checkpoint, unless the lease was renewed since.
     pub remaining: Option<Ttl>,
 }
 
@@ -65,25 +65,25 @@ pub struct Leases {
 }
 
 impl Leases {
-    /// A lease, if it is there.
+    /// Looks up a lease.
     #[must_use]
     pub fn get(&self, id: LeaseId) -> Option<&Lease> {
         self.granted.get(&id)
     }
 
-    /// How many there are.
+    /// The number of leases.
     #[must_use]
     pub fn len(&self) -> usize {
         self.granted.len()
     }
 
-    /// Whether there is none.
+    /// Whether the table is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.granted.is_empty()
     }
 
-    /// All leases behind one, or from the first on, in the order of their ids.
+    /// The leases with ids above `id`, or all for `None`, in order of their ids.
     pub fn after(&self, id: Option<LeaseId>) -> impl Iterator<Item = (LeaseId, &Lease)> {
         let first = id.map_or(Bound::Unbounded, Bound::Excluded);
         self.granted.range((first, Bound::Unbounded)).map(|(id, lease)| (*id, lease))
@@ -114,7 +114,7 @@ impl Leases {
         self.granted.remove(&id);
     }
 
-    /// Stores how long a lease has left, `None` for all of its time. Returns the lease if that changed it.
+    /// Sets the remaining TTL, `None` for the full one. Returns the lease if it changed.
     pub(crate) fn set_remaining(
         &mut self,
         id: LeaseId,
@@ -163,8 +163,7 @@ impl Leases {
         Bytes::from(bytes)
     }
 
-    /// Decodes the bytes of [`encode`](Self::encode). The error says why it cannot have written
-    /// them.
+    /// Decodes the output of [`encode`](Self::encode). The error says why the bytes are invalid.
     pub(crate) fn decode(mut bytes: Bytes) -> Result<Leases, &'static str> {
         let number = |bytes: &mut Bytes| get_number(bytes).ok_or("its leases are cut off");
         let mut leases = Leases { grants: number(&mut bytes)?, ..Leases::default() };

@@ -1,9 +1,9 @@
 //! The replicated state machine: revisions, generations, transactions, compaction, watches.
 //!
-//! A [`Store`] is what a cluster's members agree on. Committed requests change it, each as a
-//! whole or not at all; reads see it at any revision that was not compacted. It answers as etcd's
-//! KV service does, down to the texts of its refusals, and knows nothing of the protocol, of Raft
-//! or of time: equal requests in equal order make equal stores.
+//! A [`Store`] is the state that a cluster's members agree on. Committed requests change it
+//! atomically, and reads see it at any revision that is not compacted. It responds like etcd's KV
+//! service, error texts included. It knows nothing of protobuf, Raft or time: the same requests in
+//! the same order produce the same store.
 //!
 //! ```
 //! use quorate_mvcc::{PutRequest, RangeRequest, Revision, Store};

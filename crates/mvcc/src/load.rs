@@ -1,6 +1,6 @@
-//! Fills an empty store from the keys' files that a manifest names, in steps.
+//! Fills an empty keyspace from the keys files that a manifest names, in steps.
 //!
-//! Guarantees that the files are those of the manifest. Never writes or repairs one.
+//! Checks that the files match the manifest. Never writes or repairs one.
 
 use bytes::Bytes;
 use quorate_vfs::Disk;
@@ -15,13 +15,13 @@ use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo};
 use crate::revision_log::{Location, Slot};
 use crate::store::Store;
 
-/// A store that is being filled.
+/// A keyspace that is being loaded.
 #[derive(Debug)]
 pub(crate) struct Loader {
     pub(crate) store: Store,
-    /// The bytes of the keys' files that were read to their end.
+    /// The total size of the keys files that were read completely.
     pub(crate) read_bytes: u64,
-    /// The segments that have not begun.
+    /// The segments after the current one.
     segments: std::vec::IntoIter<SegmentInfo>,
     segment: Option<SegmentLoader>,
     /// The first key that is not attached to its lease yet; `None` once all are.
@@ -35,14 +35,14 @@ struct SegmentLoader {
     info: SegmentInfo,
     reader: KeysReader,
     block: std::vec::IntoIter<KeysEntry>,
-    /// The last record so far, where it ends, and how many there were.
+    /// The last loaded record, its end offset, and the number of loaded records.
     newest: Option<ChangeRevision>,
     end: u64,
     records: u64,
 }
 
 impl Loader {
-    /// `segments` are the manifest's, but for keys' files that were written anew.
+    /// `segments` are the manifest's, with new extents for rebuilt keys files.
     pub(crate) fn new(mut store: Store, manifest: &Manifest, segments: Vec<SegmentInfo>) -> Loader {
         store.current = manifest.current;
         store.compacted = manifest.compacted;
@@ -52,8 +52,8 @@ impl Loader {
         Loader { store, read_bytes: 0, segments, segment: None, unattached }
     }
 
-    /// Does about this much work, and returns whether the store is complete. The error names a segment,
-    /// and what is wrong with it.
+    /// Loads for about `work` units, and returns whether the keyspace is complete. The error names
+    /// a segment and its inconsistency.
     pub(crate) fn step(
         &mut self,
         disk: &dyn Disk,
@@ -89,7 +89,7 @@ impl SegmentLoader {
         SegmentLoader { slot, info, reader, block, newest: None, end: 0, records: 0 }
     }
 
-    /// Returns whether all records are entered.
+    /// Returns whether the index has all records of the segment.
     fn step(
         &mut self,
         store: &mut Store,

@@ -1,12 +1,14 @@
 //! Writes that delete too many keys for one step: deletes, transactions and revocations.
 //!
-//! A long write makes the same changes in the same order as one that takes a single step, a *part* at
-//! a time, so the records and the digest are the same. All parts are entered at the next revision, which
-//! no read can see before the last part makes it the current one. No other write comes in between,
-//! and no checkpoint: after a crash the parts are cut off, and the request is applied again.
+//! A long write makes the same changes in the same order as one that takes a single step, a *part*
+//! at a time, so the records and the digest are the same. All parts are entered at the next
+//! revision, which no read can see before the last part makes it the current one. No other write
+//! comes in between, and no checkpoint: after a crash the parts are cut off, and the request is
+//! applied again.
 //!
-//! Parts go to the disk as they come, so a long write cannot be rolled back. It therefore reads all
-//! that its effect depends on before it begins. Later, damage can only hold up its answer.
+//! Each part is queued for the disk at once, so a long write cannot be rolled back. It therefore
+//! reads every record that its effect depends on before it begins. After that, damage can only
+//! delay its response.
 
 use std::collections::VecDeque;
 
@@ -36,7 +38,7 @@ pub enum Deletion<'a> {
     Range(&'a DeleteRangeRequest),
     /// A transaction.
     Txn(&'a TxnRequest),
-    /// The end of a lease.
+    /// The revocation of a lease.
     Revocation(&'a LeaseRevokeRequest),
 }
 
@@ -44,17 +46,16 @@ pub enum Deletion<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Deleted {
-    /// To a delete of a range.
+    /// The response to a delete.
     Range(DeleteRangeResponse),
-    /// To a transaction.
+    /// The response to a transaction.
     Txn(TxnResponse),
-    /// To the end of a lease.
+    /// The response to a revocation.
     Revocation(LeaseRevokeResponse),
 }
 
 impl Store {
-    /// Whether a request may have to do more than this much work for the keys that it deletes. Finding
-    /// that out takes less.
+    /// Whether a request's deletions may take more than `work` units. The check itself takes less.
     #[must_use]
     pub fn is_long(&self, deletion: Deletion<'_>, work: u64) -> bool {
         self.exceeds(deletion, &mut { work })
@@ -79,23 +80,23 @@ impl Store {
         }
     }
 
-    /// Whether a [long write](Applier::begin_long_write) is under way. Reads see nothing of it, but the
-    /// [keys of leases](crate::Leases::keys) change as it goes on.
+    /// Whether a [long write](Applier::begin_long_write) is in progress. Reads see nothing of it,
+    /// but the [keys of leases](crate::Leases::keys) change as it continues.
     #[must_use]
     pub fn is_in_long_write(&self) -> bool {
         self.long_write.is_some()
     }
 
-    /// Whether a long write should wait until the disk has carried out the next batch: its records are in
-    /// memory until then.
+    /// Whether a long write should wait until the disk has carried out the next batch: its records
+    /// are in memory until then.
     #[must_use]
     pub fn is_ahead_of_disk(&self) -> bool {
-        // One batch is under way while the next one gathers.
+        // One batch is in flight while the next one fills.
         let most = self.log.place.as_ref().map(|place| 2 * u64::from(place.options.flush_bytes));
         most.is_some_and(|most| self.unwritten_bytes() > most)
     }
 
-    /// The first keys of a lease that this much work can delete, and at least one. Values count as in
+    /// The first keys of a lease that `work` units can delete, and at least one. Values count as in
     /// [`Index::cut`](crate::index::Index::cut).
     fn first_keys(&self, id: LeaseId, work: u64) -> impl Iterator<Item = &[u8]> {
         let mut left = work.max(1);
@@ -107,8 +108,8 @@ impl Store {
         })
     }
 
-    /// The same operation, with the value and the lease that it keeps written out. No earlier operation
-    /// of a valid transaction changes the key of a put.
+    /// Replaces a put's `ignore_value` and `ignore_lease` by the key's current value and lease. No
+    /// earlier operation of a valid transaction changes that key.
     fn resolve(&self, operation: &RequestOp, disk: &dyn Disk) -> Result<RequestOp, Damage> {
         match operation {
             RequestOp::Put(put) if put.ignore_value || put.ignore_lease => {
@@ -128,15 +129,15 @@ impl Store {
 }
 
 impl Applier<'_> {
-    /// Begins to apply a request in parts. Until [`write_part`](Self::write_part) has ended it, no other
-    /// request may change the store, and no checkpoint may be taken.
+    /// Begins to apply a request in parts. Until [`write_part`](Self::write_part) has ended it, no
+    /// other request may change the store, and no checkpoint may be taken.
     ///
     /// # Errors
-    /// Refused: as if the request took one step. Damaged: a record that its effect depends on cannot be
-    /// read. Nothing has begun then.
+    /// Refused: as if the request took one step. Damaged: a record that its effect depends on
+    /// cannot be read. Nothing has begun then.
     ///
     /// # Panics
-    /// If a long write is under way.
+    /// If a long write is in progress.
     pub fn begin_long_write(&mut self, deletion: Deletion<'_>) -> Result<(), Failure> {
         let (store, disk) = (&mut *self.store, self.disk);
         assert!(!store.is_in_long_write(), "requests are applied one after the other");
@@ -173,15 +174,16 @@ impl Applier<'_> {
         Ok(())
     }
 
-    /// Goes on with the long write, for about this much [work](Store::work_done) at most. Returns the
-    /// response once it has ended. Watches have to [follow](crate::Watches::follow) each part.
+    /// Continues the long write for about `work` [units](Store::work_done). Returns the response
+    /// after the last part. Watches have to [follow](crate::Watches::follow) each part.
     ///
     /// # Errors
-    /// Damaged: a record of the answer cannot be read. The write can go on once that is repaired, or
-    /// [without its answer](Self::without_answers). Too large: the answer is, and the write has ended.
+    /// Damaged: a record of the response is unreadable. The write can continue after a repair, or
+    /// [without its response](Self::without_answers). Too large: the write has ended, and its
+    /// response exceeds the limit.
     ///
     /// # Panics
-    /// If no long write is under way.
+    /// If no long write is in progress.
     pub fn write_part(&mut self, work: u64) -> Result<Option<Deleted>, Failure> {
         let store = &mut *self.store;
         let mut write = store.long_write.take().expect("a long write has begun");
@@ -203,7 +205,7 @@ impl Applier<'_> {
 }
 
 impl LongWrite {
-    /// Returns whether nothing is left. After an error the same part comes next.
+    /// Returns whether this part was the last. After an error the next call repeats the part.
     fn next_part(&mut self, writer: &mut Writer<'_>, work: u64) -> Result<bool, Failure> {
         if let Kind::Revocation(id) = self.kind {
             let keys = writer.store.first_keys(id, work).map(Bytes::copy_from_slice);
@@ -237,7 +239,7 @@ impl LongWrite {
         Ok(self.operations.is_empty())
     }
 
-    /// Shows readers all parts at once.
+    /// Makes all parts visible to readers at once.
     fn finish(self, store: &mut Store) -> Result<Deleted, Failure> {
         if self.changes > 0 {
             store.current = store.current.next();

@@ -11,16 +11,16 @@ use crate::revision::LeaseId;
 #[derive(Clone, Debug)]
 pub(crate) struct LongWrite {
     pub(crate) kind: Kind,
-    /// The operations that are left. Of a delete that has begun, the rest of its range.
+    /// The remaining operations. A delete in progress holds the rest of its range.
     pub(crate) operations: VecDeque<RequestOp>,
     /// The responses to the operations that are done.
     pub(crate) responses: Vec<ResponseOp>,
-    /// The response so far to the delete that has begun.
+    /// The partial response of the delete in progress.
     pub(crate) deleted: DeleteRangeResponse,
     pub(crate) answer: Answer,
     /// How many changes the parts so far have made.
     pub(crate) changes: u32,
-    /// The store's digest and its number of keys at its current revision.
+    /// The digest and the number of keys before the write, which readers see until it ends.
     pub(crate) digest: u64,
     pub(crate) key_count: u64,
 }
@@ -28,7 +28,7 @@ pub(crate) struct LongWrite {
 #[derive(Clone, Debug)]
 pub(crate) enum Kind {
     Range,
-    /// With the branches that it takes.
+    /// The request, and the branches that it takes.
     Txn(TxnRequest, Vec<bool>),
     Revocation(LeaseId),
 }

@@ -14,7 +14,8 @@
 //! key would be back after a restart. So each tombstone names the revision that created the
 //! generation which it ended, and each merged segment names the compaction whose dead records it no
 //! longer has. A dead tombstone is dropped only if all segments since that creation are merged with
-//! it, or were cleaned since. Until then it counts as alive, or its segment would be merged in vain.
+//! it, or were cleaned since. Until then it counts as alive, or its segment would be merged in
+//! vain.
 //!
 //! A damaged record stops the merge, not the store.
 
@@ -34,30 +35,29 @@ use crate::revision_log::segment::{KeptTombstones, Segment};
 use crate::revision_log::{Location, Record, Slot};
 use crate::store::Store;
 
-/// A step of a merge looks up so many times fewer records in the index than a step of a sweep looks at. A sweep
-/// walks through the index; here each record is at another place, which takes microseconds among a million keys:
-/// four thousand took 25 ms.
+/// A merge step handles a quarter as many records as a sweep step, because its index lookups are
+/// random. Each takes microseconds among a million keys.
 const DEARER_LOOKUPS: usize = 4;
-/// This many small neighbours are merged even if nothing in them is dead.
+/// This many small adjacent segments are merged even if they have no dead records.
 const SMALL_NEIGHBOURS: usize = 4;
-/// The tail is ended early for no less than this part of a segment: otherwise each compaction would
-/// leave another small one.
+/// The tail ends early only if its dead bytes reach `segment_bytes / MIN_DEAD_DIVISOR`: otherwise
+/// each compaction would leave another small segment. When space is short, the same dead fraction
+/// of any segment justifies a merge.
 const LEAST_DEAD_PART: u64 = 16;
 
-/// The result of a step.
+/// The result of a step of [`Store::work`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// Nothing is left to do until the next compaction, or until the reads have ended that
     /// [delay](Store::delayed_compaction) the last one.
     pub is_idle: bool,
-    /// Nothing can be done before the batch of operations that is under way, or that
-    /// [`Store::take_ops`] hands out next, was carried out.
+    /// The work waits for the batch in flight, or for the next one of [`Store::take_ops`].
     pub waits_for_disk: bool,
     /// A damaged record that blocks the work, until it is repaired or until the next compaction.
     pub damage: Option<Damage>,
 }
 
-/// What a step adds to a target.
+/// The bytes that one step appends to the target's files.
 #[derive(Default)]
 struct Copied {
     data: Vec<u8>,
@@ -67,7 +67,7 @@ struct Copied {
 impl Store {
     /// Does a bounded part of the work that compactions left: reads and writes about `budget` bytes
     /// at most, or looks at a few thousand changes. [`take_ops`](Store::take_ops) returns the
-    /// writes. A store in memory never has such work.
+    /// writes. An in-memory store never has such work.
     pub fn work(&mut self, disk: &dyn Disk, budget: usize) -> Progress {
         if !self.maintenance.merges_first && self.delayed_compaction().is_some() {
             return Progress { is_idle: true, ..Progress::default() };
@@ -87,21 +87,21 @@ impl Store {
         Progress { is_idle: progress.is_idle && self.maintenance.sweep.is_none(), ..progress }
     }
 
-    /// Whether a compaction still has dead changes to find, or a merge is under way.
+    /// Whether a compaction still has dead changes to find, or a merge is in progress.
     #[must_use]
     pub fn is_at_work(&self) -> bool {
         self.maintenance.sweep.is_some() || self.maintenance.merge.is_some()
     }
 
-    /// Whether [`work`](Store::work) has carried out the compaction at this revision: the index has dropped
-    /// its dead changes, and the segments that were worth it are merged, unless damage is in the way.
+    /// Whether [`work`](Store::work) has completed the compaction at this revision: the index has
+    /// dropped its dead changes, and all worthwhile merges are done or blocked by damage.
     #[must_use]
     pub fn has_carried_out(&self, compaction: Revision) -> bool {
         let is_done = self.maintenance.sweep.is_none() && !self.maintenance.merges_first;
         compaction <= if is_done { self.compacted } else { self.maintenance.merged }
     }
 
-    /// A step of a merge, if one is under way or worth it.
+    /// Continues the current merge, or begins a worthwhile one.
     fn merge(&mut self, disk: &dyn Disk, budget: usize) -> Progress {
         if self.maintenance.is_blocked {
             return Progress { is_idle: true, ..Progress::default() };
@@ -123,7 +123,7 @@ impl Store {
                 self.maintenance.has_candidates = true;
                 match merge.phase {
                     Phase::Copying(_) => self.abandon_merge(merge),
-                    // Some of the index leads to the target already.
+                    // Some index entries already point to the target.
                     _ => self.maintenance.merge = Some(merge),
                 }
                 return Progress { damage: Some(damage), ..Progress::default() };
@@ -135,7 +135,7 @@ impl Store {
     /// Schedules the sweep for a compaction.
     pub(crate) fn begin_sweep(&mut self) {
         self.maintenance.is_blocked = false;
-        // A sweep under way continues with the new revision, and then starts from the beginning
+        // A sweep in progress continues with the new revision, and then starts from the beginning
         // once more.
         let begin = (Cursor::default(), self.compacted);
         self.maintenance.sweep.get_or_insert(begin);
@@ -153,7 +153,7 @@ impl Store {
         (self.maintenance.is_defragmenting, self.maintenance.has_candidates) = (true, true);
     }
 
-    /// Ends a [defragmentation](Store::defragment) after the merge that is under way.
+    /// Ends a [defragmentation](Store::defragment) after the merge that is in progress.
     pub fn cancel_defragmentation(&mut self) {
         self.maintenance.is_defragmenting = false;
     }
@@ -169,14 +169,13 @@ impl Store {
         segment.is_mostly_dead() || (self.maintenance.is_space_wanted() && is_partly_dead)
     }
 
-    /// Resumes the merges: a damaged record is being repaired, or the store was just opened and had
-    /// merges left from before.
+    /// Resumes merging, after a repair or after the store was opened.
     pub(crate) fn resume_work(&mut self) {
         self.maintenance.is_blocked = false;
         self.maintenance.has_candidates = true;
         let merge = self.maintenance.merge.as_ref().map(|merge| (&merge.phase, merge.target));
         if let Some((Phase::Switching(_), Some(target))) = merge {
-            // From the beginning: changes that were switched before are skipped.
+            // Restart the phase. It skips the changes that already point to the target.
             let phase = Phase::Switching(Switching { reader: self.keys_reader(target) });
             self.maintenance.merge.as_mut().expect("it is under way").phase = phase;
         }
@@ -192,12 +191,12 @@ impl Store {
     }
 
     fn sweep(&mut self, cursor: &Cursor, began: Revision) {
-        // Large on purpose. glibc joins the small blocks that were freed only when a large one is:
-        // without one in each step, the first later step with a large buffer paid for the whole
-        // sweep (measured: 130 ms after a million keys, where other steps take 0.5 ms).
+        // The buffer is large on purpose. glibc coalesces freed small blocks only when a large one
+        // is freed. Without that in each step, one later step would pay for the whole sweep: 130 ms
+        // after a million keys, where other steps take 0.5 ms.
         let changes = self.changes_a_step();
         let mut dead = Vec::with_capacity(2 * changes);
-        // Reads that began during this sweep may need what a later compaction drops.
+        // Reads that began during this sweep may need changes that a later compaction drops.
         let is_pinned = self.maintenance.pins.any_below(self.compacted);
         let revision = if is_pinned { began } else { self.compacted };
         self.maintenance.intact_from = self.maintenance.intact_from.max(revision);
@@ -215,7 +214,7 @@ impl Store {
         };
     }
 
-    /// Begins to merge the first segments that are worth it. False if there are none.
+    /// Begins the first worthwhile merge. Returns false if there is none.
     fn begin_merge(&mut self) -> bool {
         if !std::mem::take(&mut self.maintenance.has_candidates) {
             return false;
@@ -224,7 +223,7 @@ impl Store {
         self.end_dead_tail();
         let Some(place) = &self.log.place else { return false };
         let Some(sources) = self.worth_merging(place.options.segment_bytes) else {
-            // Segments that are not on the disk yet may be worth it later.
+            // Segments that are not on the disk yet may become candidates later.
             let (_, sealed) = self.log.order.split_last().expect("a log always has a tail");
             self.maintenance.has_candidates = !sealed.iter().all(|slot| self.log.is_on_disk(*slot));
             return false;
@@ -244,8 +243,8 @@ impl Store {
         true
     }
 
-    /// Only segments that have ended are merged: where little is written, the tail would otherwise
-    /// keep its space for ever.
+    /// Ends the tail if much of it is dead. The tail is never merged, so a store with few writes
+    /// would otherwise never free its space.
     fn end_dead_tail(&mut self) {
         let Some(place) = &self.log.place else { return };
         let tail = self.log.segment(self.log.tail_slot());
@@ -322,7 +321,7 @@ impl Store {
         KeysReader::new(&place.dir, &self.log.segment(slot).info)
     }
 
-    /// Copies the live ones of the next records, and enters the next phase after the last one.
+    /// Copies the next live records, and enters the next phase after the last one.
     fn copy_step(
         &mut self,
         merge: &mut Merge,
@@ -369,7 +368,7 @@ impl Store {
             add(self.log.segment_mut(slot), keys, &entry, &body, &mut copied);
         };
         let mut batch = 0;
-        // A step that met nothing alive writes nothing: a batch to wait for might never come.
+        // A step without live records queues nothing, so it must not wait for a batch.
         if let Some(slot) = *target
             && (is_last || !copied.data.is_empty())
         {
@@ -387,9 +386,9 @@ impl Store {
         Ok(Step::More)
     }
 
-    /// Whether a dead record is a tombstone that may still hide a write: in a segment older than a merge's first
-    /// source, or in the merge's target. The target has writes that were alive when they were copied, and a
-    /// compaction since then may have ended them.
+    /// Whether a dead record is a tombstone that may still hide a write: in a segment older than a
+    /// merge's first source, or in the merge's target. The target has writes that were alive when
+    /// they were copied, and a compaction since then may have ended them.
     fn is_needed(&self, record: &Record, first: Slot, target: Option<Slot>) -> bool {
         if !record.is_tombstone {
             return false;
@@ -406,7 +405,7 @@ impl Store {
         older.take_while(buries).any(is_uncleaned)
     }
 
-    /// The body of a live record, checked.
+    /// Reads and verifies the body of a record.
     fn copy_body(
         &self,
         slot: Slot,
@@ -478,7 +477,7 @@ impl Store {
         (kept.since, kept.newest) = (kept.since.min(since), kept.newest.max(newest));
     }
 
-    /// Counts the tombstones that a segment has kept as dead, once the next merge would drop them all.
+    /// Counts a segment's kept tombstones as dead, once the next merge would drop them all.
     fn release_tombstones(&mut self) {
         if self.maintenance.sweep.is_some() {
             return;
@@ -515,7 +514,7 @@ enum Step {
     Done,
 }
 
-/// Adds a record to a target.
+/// Appends a record to the target segment.
 fn add(
     target: &mut Segment,
     keys: &mut KeysWriter,

@@ -1,4 +1,5 @@
-//! How far a store's background work has come, as data: [`maintenance`](crate::maintenance) does the work.
+//! How far a store's background work has come, as data: [`maintenance`](crate::maintenance) does
+//! the work.
 
 use std::collections::VecDeque;
 use std::sync::Weak;
@@ -10,14 +11,14 @@ use crate::revision::Revision;
 use crate::revision_log::Slot;
 use crate::revision_log::keys::{KeysEntry, KeysReader, KeysWriter};
 
-/// The work under way.
+/// Schedules and runs the sweeps and merges that compactions require.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Maintenance {
     /// Where the sweep continues, and the compaction at which it began.
     pub(crate) sweep: Option<(Cursor, Revision)>,
-    /// The compaction that the last sweep has carried out in the index.
+    /// The revision of the last compaction that was swept completely.
     pub(crate) swept: Revision,
-    /// While there is a sweep: the oldest revision of which the index has lost nothing.
+    /// During a sweep, the oldest revision that the index can still serve.
     pub(crate) intact_from: Revision,
     pub(crate) pins: Pins,
     /// The last compaction whose merges have ended as well.
@@ -27,18 +28,18 @@ pub(crate) struct Maintenance {
     /// by the same compaction.
     pub(crate) merges_first: bool,
     pub(crate) merge: Option<Merge>,
-    /// Something may be worth merging.
+    /// Whether any segment may be worth merging.
     pub(crate) has_candidates: bool,
-    /// Space is short: segments are merged for less.
+    /// Whether disk space is short.
     pub(crate) is_thrifty: bool,
-    /// An operator has asked for all space that can be freed: the same holds until no work is left.
+    /// Whether an operator has requested a defragmentation, which lasts until no work is left.
     pub(crate) is_defragmenting: bool,
-    /// A damaged record stands in the way.
+    /// Whether a damaged record blocks merges.
     pub(crate) is_blocked: bool,
 }
 
 impl Maintenance {
-    /// Whether segments are merged for less than usual.
+    /// Whether a small dead fraction justifies a merge.
     pub(crate) fn is_space_wanted(&self) -> bool {
         self.is_thrifty || self.is_defragmenting
     }
@@ -47,9 +48,9 @@ impl Maintenance {
 /// Segments that are being merged into one.
 #[derive(Clone, Debug)]
 pub(crate) struct Merge {
-    /// Neighbours, oldest first.
+    /// Adjacent segments, oldest first.
     pub(crate) sources: Vec<Slot>,
-    /// The compaction that was carried out in the index when it began.
+    /// The last compaction that was swept completely when the merge began.
     pub(crate) cleaned: Revision,
     /// The new segment; `None` until a live record was found.
     pub(crate) target: Option<Slot>,
@@ -60,20 +61,20 @@ pub(crate) struct Merge {
 #[derive(Clone, Debug)]
 pub(crate) enum Phase {
     Copying(Copying),
-    /// The target is written and synced in this batch.
+    /// The merge waits for this batch, which writes and syncs the target.
     Written(u64),
     Switching(Switching),
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Copying {
-    /// Which source.
+    /// The index of the current segment in `sources`.
     pub(crate) source: usize,
     pub(crate) reader: KeysReader,
     pub(crate) entries: VecDeque<KeysEntry>,
-    /// The part of the source's data that was read, and its offset.
+    /// The read buffer: an offset in the data file, and the bytes from there.
     pub(crate) piece: (u32, Bytes),
-    /// The batch with what was copied last.
+    /// The batch that writes the records which were copied last.
     pub(crate) batch: u64,
 }
 

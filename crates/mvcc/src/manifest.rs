@@ -1,8 +1,8 @@
 //! The manifest of a checkpoint: which files, and how much of each, are the store at one moment.
 //!
-//! Owns its encoding. It is the whole of what a member keeps in its snapshots and sends to one that
-//! is far behind, and grows with the number of segments and of leases only. Equal manifests have
-//! equal bytes.
+//! Owns the encoding. A member's snapshot holds only this of the store, and sends it to a member
+//! that is far behind. It grows with the number of segments and leases. Equal manifests have equal
+//! bytes.
 //!
 //! ```text
 //! header    magic "qr-manif" · version u32 · length in all u32
@@ -10,7 +10,7 @@
 //! beside    length u32 · the bytes
 //! leases    length u32 · the table of leases
 //! segments  number u32, and for each: name u64 · number of records u64
-//!           first revision i64 · place in it u32 · last revision i64 · place in it u32
+//!           first revision i64 · sub revision u32 · last revision i64 · sub revision u32
 //!           cleaned at revision i64
 //!           length of its data u64 · checksum u32 · length of its keys u64 · checksum u32
 //! checksum  u32, CRC-32C of all before
@@ -43,43 +43,42 @@ pub struct Manifest {
     pub beside: Bytes,
     /// The [leases](Leases), encoded.
     pub(crate) leases: Bytes,
-    /// Oldest first. The last one may have been appended to since.
+    /// The segments, oldest first. The last one may have grown since.
     pub segments: Vec<SegmentInfo>,
 }
 
-/// Why bytes are no manifest.
+/// Why a manifest cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ManifestError {
-    /// They begin as no manifest does.
+    /// The magic number is missing.
     #[error("these bytes are no manifest of a store")]
     Foreign,
-    /// They are of a version that this program does not know.
+    /// The format version is unknown.
     #[error(
         "the manifest is of version {found}, but this program reads version {VERSION}: start the one \
          that wrote it"
     )]
     Version {
-        /// The version that they say.
+        /// The version in the header.
         found: u32,
     },
-    /// There are fewer or more of them than there should be, or some of them changed.
+    /// The length or the checksum does not match.
     #[error("the manifest is damaged: {0}; an older snapshot, or a peer, has another one")]
     Damaged(&'static str),
-    /// They are intact, but no store can have written them.
+    /// The checksum matches, but the content violates an invariant.
     #[error("the manifest is intact, but no store wrote it: {0}")]
     Incoherent(&'static str),
 }
 
 impl Manifest {
-    /// How many bytes of data and keys it names.
+    /// The total size of the data and keys files.
     #[must_use]
     pub fn total_bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.data.len + segment.keys.len).sum()
     }
 
-    /// # Panics
-    /// If they were never checked: only what was decoded or made by a store is a manifest.
+    /// Decodes the leases. They are valid, since a store encoded them or `decode` checked them.
     pub(crate) fn leases(&self) -> Leases {
         Leases::decode(self.leases.clone()).expect("a manifest's leases were checked")
     }
@@ -122,7 +121,7 @@ impl Manifest {
     /// Decodes the bytes of [`encode`](Self::encode).
     ///
     /// # Errors
-    /// If they are not such bytes, whatever else they are.
+    /// If the bytes are not a valid manifest.
     pub fn decode(bytes: &[u8]) -> Result<Manifest, ManifestError> {
         let Some(mut rest) = bytes.strip_prefix(MAGIC) else { return Err(ManifestError::Foreign) };
         if bytes.len() < FIXED_BYTES {
@@ -188,7 +187,7 @@ impl Manifest {
     }
 }
 
-/// A part that says how long it is, before the number of segments and the checksum.
+/// Reads a length-prefixed section. The segment count and the checksum must fit after it.
 fn section(bytes: &mut &[u8]) -> Result<Bytes, ManifestError> {
     const TOO_LONG: ManifestError = ManifestError::Incoherent("a part of it is longer than all");
     let len = bytes.try_get_u32_le().map_err(|_| TOO_LONG)? as usize;

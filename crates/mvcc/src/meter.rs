@@ -1,12 +1,12 @@
-//! Counts the work that a store does, so that long work can go on in bounded steps.
+//! Counts the work that a store does, so that long work can continue in bounded steps.
 //!
-//! The index and the log count where they touch a key or a record, whoever asks them to. So the count
-//! also shows work that keeps to no budget. A unit is a byte that is read or written, which takes
-//! about a nanosecond. The count is no part of the replicated state.
+//! The index and the log count every key and record that they touch, so the count also reveals work
+//! that ignores its budget. A unit is a byte read or written, about a nanosecond. The count is not
+//! replicated state.
 
 use std::cell::Cell;
 
-/// The work of passing a key in the index.
+/// The work of visiting a key in the index.
 pub(crate) const KEY_WORK: u64 = 32;
 /// The work of fetching a record, without its bytes.
 pub(crate) const RECORD_WORK: u64 = 256;

@@ -10,7 +10,7 @@ pub(crate) fn put_number(mut number: u64, bytes: &mut Vec<u8>) {
     bytes.push(number as u8);
 }
 
-/// `None` if the bytes begin with no number.
+/// Returns `None` if the varint is truncated or too long.
 pub(crate) fn get_number(bytes: &mut Bytes) -> Option<u64> {
     let mut number = 0_u64;
     for shift in (0..64).step_by(7) {

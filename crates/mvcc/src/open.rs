@@ -1,9 +1,9 @@
-//! Opening a store: from a manifest, and the keys' files that it names.
+//! Opens a keyspace from a manifest and the keys files that it names.
 //!
-//! Guarantees that an opened store matches its manifest in every byte that was read. Reads no
-//! value: the keys' files have everything else, and the manifest has their checksums. A damaged
-//! keys' file is written anew from its data. Bytes beyond the manifest's lengths are cut off: they
-//! were written after the checkpoint, and their changes are applied again.
+//! Checks every byte that it reads against the manifest. Reads no values: the keys files hold
+//! everything else. A damaged keys file is rebuilt from its data file. Files are truncated to the
+//! manifest's lengths: later bytes were written after the checkpoint, and the member applies their
+//! entries again.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use crate::revision_log::segment::{SegmentId, SegmentInfo};
 use crate::revision_log::{Place, RevisionLog, rebuild_keys};
 use crate::store::Store;
 
-/// How often a replacement begins anew: a read may have gone wrong although the file is sound.
+/// How often loading a replacement restarts: a read can fail although the file is intact.
 const MAX_RESTARTS: u32 = 3;
 
 /// A received store that is opened in steps, while the one that it will replace still serves.
@@ -30,22 +30,23 @@ pub struct Replacement {
 }
 
 impl Replacement {
-    /// The store that a manifest names, whose files are all here and durable, and stay.
+    /// Begins to open the store of a manifest. Its files must be local and durable, and must not be
+    /// removed meanwhile.
     #[must_use]
     pub fn new(manifest: Manifest) -> Replacement {
         Replacement { manifest, loader: None, restarts: 0 }
     }
 }
 
-/// The work that opening a store needed.
+/// A report of the reads and repairs that opening a store needed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Opened {
     /// Bytes that were read.
     pub read_bytes: u64,
-    /// Segments whose keys' file was damaged and is written anew.
+    /// Segments whose keys file was damaged and is rebuilt.
     pub rebuilt: Vec<SegmentId>,
-    /// Segments whose data is gone, all of it or its end. Its file is there again, with nothing in
-    /// it, so that what was there can be repaired.
+    /// Segments whose data file was missing or too short. The file was padded with zeros, so that
+    /// its records can be repaired.
     pub emptied: Vec<SegmentId>,
 }
 
@@ -56,8 +57,7 @@ pub enum OpenError {
     /// The disk failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// A keys' file and the data from which it would be written anew are both damaged: it is not
-    /// known any more which keys there are.
+    /// Both files of a segment are damaged, so its keys are unknown.
     #[error(
         "segment {segment} of the store is damaged twice: its keys' file at byte {keys_at} ({keys}), \
          and its data at byte {data_at} ({data})"
@@ -65,32 +65,32 @@ pub enum OpenError {
     Lost {
         /// The segment.
         segment: SegmentId,
-        /// Where in its keys' file.
+        /// The offset of the damage in the keys file.
         keys_at: u64,
-        /// What is wrong there.
+        /// The defect of the keys file.
         keys: Defect,
-        /// Where in its data.
+        /// The offset of the damage in the data file.
         data_at: u64,
-        /// What is wrong there.
+        /// The defect of the data file.
         data: Defect,
     },
-    /// The files are intact, but no store can have written them.
+    /// The checksums match, but the content violates an invariant of the store.
     #[error("segment {segment} of the store is intact, but no store wrote it: {reason}")]
     Incoherent {
         /// The segment.
         segment: SegmentId,
-        /// What is wrong with it.
+        /// The violation.
         reason: &'static str,
     },
 }
 
 impl Store {
-    /// Opens the store in a directory, which is created if only its parent exists. Without a
-    /// manifest it is an empty one, whatever files are there; those stay until
-    /// [`retain`](Store::retain). All changes are durable on return.
+    /// Opens the store in `dir`, and creates that directory if necessary; its parent must exist.
+    /// Without a manifest the store is empty, and existing files stay until
+    /// [`retain`](Store::retain). All changes to the disk are durable on return.
     ///
     /// # Errors
-    /// If the files are not what the manifest says and cannot be repaired from each other.
+    /// If the files do not match the manifest and cannot be repaired from each other.
     pub fn open(
         disk: &mut dyn Disk,
         dir: &DiskPath,
@@ -117,8 +117,8 @@ impl Store {
         Ok((store, opened))
     }
 
-    /// An empty store that knows the files in its directory.
-    /// `unused` and what follows it was never the name of a segment, whatever the disk says.
+    /// An empty keyspace that knows the files in its directory. New segment ids are above those on
+    /// the disk and in the manifest, and not below `unused`.
     fn empty_at(
         disk: &dyn Disk,
         place: Place,
@@ -138,26 +138,26 @@ impl Store {
         Ok(Store::with_log(log))
     }
 
-    /// Becomes the store that a manifest names, whose files are all here and durable: one that was
-    /// [received](Store::receive). Writes nothing.
+    /// Replaces this store by a [received](Store::receive) one, whose files are local and durable.
+    /// Writes nothing.
     ///
     /// # Errors
-    /// If the files are not what the manifest says. The store is as it was then.
+    /// If the files do not match the manifest. The store is then unchanged.
     ///
     /// # Panics
-    /// If the store is all in memory.
+    /// If the store has no directory.
     pub fn replace(&mut self, manifest: &Manifest, disk: &dyn Disk) -> Result<(), OpenError> {
         self.replace_by(Replacement::new(manifest.clone()), disk)
     }
 
-    /// Opens more of a replacement, for about this much [work](Store::work_done). Returns whether it is
-    /// ready for [`replace_by`](Store::replace_by).
+    /// Loads a replacement for about `work` [units](Store::work_done). Returns whether it is ready
+    /// for [`replace_by`](Store::replace_by).
     ///
     /// # Errors
-    /// If the files are not what the manifest says.
+    /// If the files do not match the manifest.
     ///
     /// # Panics
-    /// If the store is all in memory.
+    /// If the store has no directory.
     pub fn prepare(
         &mut self,
         next: &mut Replacement,
@@ -169,7 +169,7 @@ impl Store {
         let mut loader = match next.loader.take() {
             Some(loader) => loader,
             None => {
-                // What was not created yet has a name all the same: what is arriving, for instance.
+                // Some segments have an id but no files yet, such as those being received.
                 let empty = Store::empty_at(disk, place, Some(manifest), self.log.unused_id())?;
                 self.log.skip_ids(empty.log.unused_id());
                 Loader::new(empty, manifest, manifest.segments.clone())
@@ -199,24 +199,24 @@ impl Store {
         }
     }
 
-    /// Like [`replace`](Store::replace), without the work that was [prepared](Store::prepare). No batch of
-    /// operations may be under way.
+    /// Like [`replace`](Store::replace), without the work that was [prepared](Store::prepare). No
+    /// batch of operations may be in flight.
     ///
     /// # Errors
-    /// If the files are not what the manifest says. The store is as it was then.
+    /// If the files do not match the manifest. The store is then unchanged.
     ///
     /// # Panics
-    /// If the store is all in memory.
+    /// If the store has no directory.
     pub fn replace_by(&mut self, mut next: Replacement, disk: &dyn Disk) -> Result<(), OpenError> {
         while !self.prepare(&mut next, disk, u64::MAX)? {}
         let (manifest, mut store) = (&next.manifest, next.loader.expect("it is ready").store);
         let dir = &self.log.place.as_ref().expect("it has prepared the other").dir;
-        // This store may have created and removed files meanwhile.
+        // The old keyspace may have created and removed files meanwhile.
         store.log.files = disk.list(dir)?.into_iter().collect();
         store.log.skip_ids(self.log.unused_id());
         let (disk, opened) = (&mut ReadOnly(disk), &mut Opened::default());
         Loading { disk, dir, manifest, opened }.finish(&manifest.segments, &mut store)?;
-        // The work of opening it is counted here already.
+        // The old meter already includes the work of loading.
         store.count_work(self.work_done() - store.work_done());
         *self = store;
         Ok(())
@@ -274,7 +274,7 @@ impl Disk for ReadOnly<'_> {
     }
 }
 
-/// A store that is being opened.
+/// Loads, checks and repairs the files that a manifest names.
 struct Loading<'a> {
     disk: &'a mut dyn Disk,
     dir: &'a DiskPath,
@@ -288,7 +288,7 @@ impl Loading<'_> {
         let mut store = match self.load_all(&segments, empty.clone()) {
             Ok(store) => store,
             Err(_) => {
-                // Something is damaged: each file is looked at by itself, and then all is loaded anew.
+                // Check each keys file, rebuild the damaged ones, and load again.
                 for info in &mut segments {
                     *info = self.with_intact_keys(*info, &mut empty.log)?;
                 }
@@ -307,7 +307,7 @@ impl Loading<'_> {
         Ok(loader.store)
     }
 
-    /// Gives the files of a loaded store their lengths, so that it can be written.
+    /// Sets the files to the manifest's lengths, so that the log can append to them.
     fn finish(&mut self, segments: &[SegmentInfo], store: &mut Store) -> Result<(), OpenError> {
         for info in segments {
             self.fill_up(info, &mut store.log)?;
@@ -320,7 +320,7 @@ impl Loading<'_> {
         Ok(())
     }
 
-    /// The segment as it is once its keys' file is sound.
+    /// Rebuilds a segment's keys file if it is damaged, and returns the updated info.
     fn with_intact_keys(
         &mut self,
         info: SegmentInfo,
@@ -330,8 +330,7 @@ impl Loading<'_> {
         if !matches!(looked, Err(OpenError::Lost { .. })) {
             return looked;
         }
-        // Before a person has to see to it: a read that went to another place was of nothing that
-        // is damaged, and goes to the right one the next time.
+        // Retry before an operator is needed: a misdirected read leaves the file intact.
         self.check_or_rebuild(info, log)
     }
 
@@ -349,7 +348,7 @@ impl Loading<'_> {
         }
     }
 
-    /// Gives a segment's data file its length, if it is missing or too short.
+    /// Pads a segment's data file that is missing or too short.
     fn fill_up(&mut self, info: &SegmentInfo, log: &mut RevisionLog) -> Result<(), OpenError> {
         let file = info.id.data_file(self.dir);
         match self.disk.len(&file) {
@@ -367,7 +366,7 @@ impl Loading<'_> {
         Ok(())
     }
 
-    /// Cuts off what was written to the last segment after the checkpoint.
+    /// Truncates the last segment to its length at the checkpoint.
     fn cut_off(&mut self, last: &SegmentInfo) -> Result<(), OpenError> {
         let data = (last.id.data_file(self.dir), last.data.len);
         let keys = (last.id.keys_file(self.dir), last.keys.len);
@@ -381,8 +380,8 @@ impl Loading<'_> {
         Ok(())
     }
 
-    /// Writes a keys' file anew from the data. The one that is there stays until then: there may be
-    /// no room for another one, and perhaps it was only read wrongly.
+    /// Rebuilds a keys file from the data. The old file stays until the new one is durable: the
+    /// disk may be full, and the old file may only have been misread.
     fn rebuild(
         &mut self,
         info: SegmentInfo,

@@ -1,9 +1,9 @@
-//! How a store on a disk is laid out.
+//! The options of a store on a disk.
 
 /// The sizes of a store. They may differ from one start to the next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoreOptions {
-    /// The size of its records at which a segment ends, in bytes. At most 1 GiB.
+    /// The data size at which a segment ends, in bytes. At most 1 GiB.
     pub segment_bytes: u32,
     /// The size at which new records are written to the disk, in bytes.
     pub flush_bytes: u32,
@@ -14,8 +14,7 @@ pub struct StoreOptions {
 }
 
 impl StoreOptions {
-    /// The largest size of a segment: what a transaction adds beyond it still has offsets of 32
-    /// bits.
+    /// The maximum `segment_bytes`. Offsets still fit into 32 bits when a transaction exceeds it.
     pub const MAX_SEGMENT_BYTES: u32 = 1 << 30;
 }
 

@@ -1,9 +1,8 @@
 //! Keeps a revision readable for long work that began before a compaction.
 //!
-//! A compaction takes effect for all new reads at once, whatever is pinned, so pins are no part of the
-//! replicated state. They only put off the sweep that drops the changes from the index. A store in memory
-//! sweeps at once, and a store that replaces this one has none of its pins: so the holder of a pin asks
-//! [`Store::still_has`] before each step.
+//! A compaction takes effect for all new reads at once, so pins are not replicated state. They only
+//! delay the sweep of the index. An in-memory store sweeps at once, and replacing a store drops its
+//! pins. So the holder of a pin calls `Store::still_has` before each step.
 
 use std::sync::{Arc, Weak};
 
@@ -34,21 +33,21 @@ impl Store {
         }))
     }
 
-    /// Whether the index has all that a read at a revision sees, even if that is compacted.
+    /// Whether the index can still serve a revision, even a compacted one.
     pub(crate) fn still_has(&self, revision: Revision) -> bool {
         let is_swept = self.maintenance.sweep.is_none();
         revision >= if is_swept { self.compacted } else { self.maintenance.intact_from }
     }
 
-    /// The compaction that frees nothing yet, because reads that began before it are under way.
+    /// The compaction that frees nothing yet, because reads that began before it are in progress.
     #[must_use]
     pub fn delayed_compaction(&self) -> Option<Revision> {
         let (_, began) = self.maintenance.sweep.as_ref()?;
         self.maintenance.pins.any_below(*began).then_some(*began)
     }
 
-    /// Lets the [delayed compaction](Store::delayed_compaction) go on. The reads that need what it drops
-    /// fail as compacted.
+    /// Lets the [delayed compaction](Store::delayed_compaction) proceed. Reads that need the
+    /// changes which it drops fail as compacted.
     pub fn break_pins(&mut self) {
         if let Some(delayed) = self.delayed_compaction() {
             self.maintenance.pins.0.retain(|pin| pin.upgrade().is_some_and(|at| *at >= delayed));

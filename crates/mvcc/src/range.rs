@@ -2,12 +2,12 @@
 //!
 //! Owns limit, filters, order and count. Changes nothing.
 //!
-//! A read decides by the index which keys it answers with, and then fetches those records and no
-//! others: the count, the keys without values, filters and every order but that of the values
-//! need none, unless the read is of a revision at which a key was not yet as it is now.
+//! A read selects its keys in the index, and fetches only their records. Counts, `keys_only`,
+//! filters and sorts other than by value need no records, unless a key has changed since the read's
+//! revision.
 //!
-//! A range is read in steps, between which it holds keys and never places or locations: the store may
-//! change meanwhile. A read that is answered at once takes the same steps without a limit.
+//! Between its steps a read holds keys, never index positions or locations, because the store may
+//! change. An immediate read takes the same steps with an unlimited budget.
 
 mod sort;
 pub(crate) mod view;
@@ -39,9 +39,8 @@ impl Store {
         request.prev_kv && found.map(|found| with_value(&found)).any(|cost| !answer.take(cost))
     }
 
-    /// Answers a range for a reader that sees the store up to `current`, which is ahead of the
-    /// store's own revision within a transaction that has changed something. The response's size is
-    /// taken from the room of `answer`, which has to be wanted.
+    /// Reads a range as of `current`, which is ahead of the keyspace's revision within a
+    /// transaction that has written. Charges the response to `answer`, which must want one.
     pub(crate) fn read(
         &self,
         request: &RangeRequest,
@@ -64,8 +63,7 @@ impl Store {
         Ok(RangeResponse { kvs, ..read.outline(current) })
     }
 
-    /// The revision to read at, for a reader that sees the store up to `current`. As in etcd,
-    /// what is not above zero reads the current one.
+    /// Resolves and checks the revision of a read. As in etcd, zero or less means `current`.
     pub(crate) fn readable_revision(
         &self,
         requested: Option<Revision>,
@@ -82,7 +80,7 @@ impl Store {
     }
 }
 
-/// How far the reading of a range has come.
+/// The progress of reading one range.
 #[derive(Debug)]
 pub(crate) struct RangeRead {
     phase: Phase,
@@ -97,7 +95,7 @@ pub(crate) struct RangeRead {
 enum Phase {
     /// These keys are not counted yet.
     Counting(Keys),
-    /// The answer is in the order of the keys, and these come next.
+    /// The response is in the order of the keys, and these come next.
     Listing(Keys),
     Sorting(Box<Sort>),
     Done,
@@ -119,8 +117,8 @@ impl RangeRead {
         RangeResponse { revision, kvs: Vec::new(), more: self.more, count: self.count }
     }
 
-    /// Goes on until the budget is spent or a phase ends, and adds the next keys of the answer to `kvs`.
-    /// A step that meets a damaged record adds none, and can be repeated.
+    /// Continues until the budget is spent or a phase ends, and adds the next keys of the response
+    /// to `kvs`. A step that meets a damaged record adds none, and can be repeated.
     pub(crate) fn step(
         &mut self,
         request: &RangeRequest,
@@ -169,8 +167,8 @@ impl RangeRead {
     }
 }
 
-/// The keys that one step answers with. Their records are fetched together, once it is known that the
-/// answer has room for them.
+/// The keys that one step returns. Their records are fetched together, once they are known to fit
+/// into the response limit.
 struct Batch<'a> {
     request: &'a RangeRequest,
     found: Vec<Found<'a>>,
@@ -208,7 +206,7 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// The work of answering with a key.
+/// The work of returning a key.
 pub(crate) fn fetch_work(request: &RangeRequest, found: &Found<'_>) -> u64 {
     match request.keys_only && found.summary().is_some() {
         true => RECORD_WORK + found.key_len() as u64,
@@ -231,7 +229,7 @@ fn passes(request: &RangeRequest, view: View<'_>, found: &Found<'_>) -> Result<b
         && request.max_create_revision.is_none_or(|max| create_revision <= max))
 }
 
-/// Whether the first keys of the range, from one of its ends, are those of the answer.
+/// Whether the response is a prefix or a suffix of the range, in key order.
 pub(crate) fn is_plain(request: &RangeRequest) -> bool {
     request.sort_target == SortTarget::Key && !is_filtered(request)
 }

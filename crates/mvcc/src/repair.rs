@@ -1,8 +1,8 @@
-//! Damage: found before it is read, and repaired from peers.
+//! Repairs damaged records from copies, and damaged keys files from their data.
 //!
-//! Guarantees that a repaired record is the one that was written, byte for byte: a peer's copy is
-//! accepted only if it has the length and the checksum that the keys' file says. Records have the
-//! same bytes at every member, though they lie at different places. Never asks a peer itself.
+//! A repaired record equals the original byte for byte: a copy must have the length and the
+//! checksum in the keys file. A record has the same bytes on every member, though at different
+//! offsets. The member fetches the copies.
 
 use std::collections::VecDeque;
 
@@ -24,31 +24,31 @@ pub enum RepairError {
     /// The store has no such record any more: there is nothing to repair.
     #[error("the store has no such record any more: there is nothing to repair")]
     Gone,
-    /// The segment is still being written: it can be repaired once that is done, soon.
+    /// The segment has pending writes. It can be repaired once they complete.
     #[error("the segment is still being written; try again in a moment")]
     NotYet,
-    /// The record is not the one that was damaged.
+    /// The copy differs from the original record.
     #[error("the record is not the one that was damaged; ask another peer")]
     Different,
-    /// The keys' file does not say what the record was.
+    /// The record's entry in the keys file is unreadable.
     #[error("the keys' file is damaged as well; it has to be repaired first")]
     Unknown,
-    /// The data is damaged where the keys' file would be written anew from it.
+    /// The keys file cannot be rebuilt, because the data is damaged too.
     #[error("the data is damaged at byte {at} as well ({what}); restore the member from its peers")]
     Lost {
-        /// Where in the data.
+        /// The byte offset in the data file.
         at: u64,
-        /// What is wrong there.
+        /// The kind of damage.
         what: Defect,
     },
 }
 
 impl Reader<'_> {
-    /// The record of a change as bytes, for a peer whose copy is damaged: see [`Store::repair`].
-    /// `None` if the store does not have it (any more).
+    /// Returns a change's encoded record, for a peer that needs it for [`Store::repair`]. `None` if
+    /// this store does not have it.
     ///
     /// # Errors
-    /// If it is damaged here as well.
+    /// If the local record is damaged too.
     pub fn record_at(&self, change: &ChangeId) -> Result<Option<Bytes>, Damage> {
         let Some(location) = self.store.index.location_of(&change.key, change.revision) else {
             return Ok(None);
@@ -61,12 +61,12 @@ impl Reader<'_> {
 }
 
 impl Store {
-    /// Writes a damaged record anew, as a peer [has it](Reader::record_at), in its place.
-    /// [`take_ops`](Store::take_ops) returns the write; once that was carried out, the record can
-    /// be read again.
+    /// Overwrites a damaged record with a [peer's copy](Reader::record_at).
+    /// [`take_ops`](Store::take_ops) returns the write; once it completes, the record is readable
+    /// again. For a damaged keys file, `record` is ignored and the file is rebuilt.
     ///
     /// # Errors
-    /// If it is not the record that was there. Nothing was changed then.
+    /// If the copy cannot be verified as the original record. Nothing is changed then.
     pub fn repair(
         &mut self,
         damage: &Damage,
@@ -94,7 +94,7 @@ impl Store {
         Ok(())
     }
 
-    /// Reads a damaged record once more, and returns whether it is sound: the disk may have
+    /// Reads a damaged record once more, and returns whether it is intact: the disk may have
     /// misdirected the first read.
     pub fn look_again(&mut self, segment: SegmentId, offset: u32, disk: &dyn Disk) -> bool {
         let Some(slot) = self.log.slot_of(segment) else { return true };
@@ -109,8 +109,8 @@ impl Store {
         is_sound
     }
 
-    /// Whether a damaged record can be neither read again nor repaired just now, since its entry
-    /// in the keys' file is still on its way to the disk.
+    /// Whether rechecking or repairing a record has to wait, because its entry in the keys file is
+    /// not on the disk yet.
     pub fn waits_for_keys(&self, damage: &Damage, disk: &dyn Disk) -> bool {
         let DamagedPart::Record { offset, .. } = damage.part else { return false };
         self.log.slot_of(damage.segment).is_some_and(|slot| {
@@ -119,10 +119,10 @@ impl Store {
         })
     }
 
-    /// Drops a damaged record that no peer has any more, since no read can see it. Its segment is
-    /// written anew without it, wherever the record lies: a member that receives the segment
-    /// accepts sound records only. A tombstone may have to stay even so; it is written anew from
-    /// the keys' file, which has all of it. False if the record is visible to reads.
+    /// Drops a damaged record that is compacted, and that no peer has any more. A merge rewrites
+    /// its segment, even the tail, because a member that receives the segment accepts only intact
+    /// records. A tombstone may still be needed, so it is rebuilt from the keys file instead.
+    /// Returns false if reads can still see the record.
     pub fn give_up(&mut self, damage: &Damage, disk: &dyn Disk) -> bool {
         let Some(slot) = self.log.slot_of(damage.segment) else { return true };
         let DamagedPart::Record { offset, change: Some(change) } = &damage.part else {
@@ -144,8 +144,8 @@ impl Store {
         true
     }
 
-    /// Writes a segment's keys' file anew from its data, all of it at once. The one that is there
-    /// stays until the new one is durable.
+    /// Rebuilds a segment's keys file from its data in one step. The old file stays until the new
+    /// one is durable.
     fn repair_keys(&mut self, id: SegmentId, disk: &dyn Disk) -> Result<(), RepairError> {
         let slot = self.log.slot_of(id).ok_or(RepairError::Gone)?;
         if slot == self.log.tail_slot() {
@@ -167,7 +167,7 @@ impl Store {
         self.log.segment_mut(slot).info = info;
         let (new, file) = (id.new_keys_file(&dir), id.keys_file(&dir));
         let mut operations = Vec::new();
-        // What an earlier attempt left.
+        // An earlier attempt may have left the file.
         if !self.log.files.remove(&new) {
             operations.push(DiskOp::Create { file: new.clone() });
         }
@@ -185,13 +185,13 @@ impl Store {
     }
 }
 
-/// Reads all that a store has on its disk, again and again, a little at a time.
+/// Verifies all files of a store in repeated rounds of small steps.
 #[derive(Clone, Debug, Default)]
 pub struct Scrubber {
-    /// The newest change when the round began, and the last one that the round looks at: otherwise
-    /// it would never end where much is written.
+    /// The newest change when the round began. The round stops there, or it would never end under
+    /// heavy writes.
     until: Option<ChangeRevision>,
-    /// All changes up to this one were looked at in this round.
+    /// The last change that this round has verified.
     done: Option<ChangeRevision>,
     at: Option<Place>,
     rounds: u64,
@@ -200,32 +200,30 @@ pub struct Scrubber {
 #[derive(Clone, Debug)]
 struct Place {
     segment: SegmentId,
-    /// The segment's keys' file as it was when the look at it began.
+    /// The extent of the keys file when the scrubber reached the segment.
     keys: Extent,
     reader: KeysReader,
     entries: VecDeque<KeysEntry>,
-    /// The entries that follow those of the file: of the tail, those that its keys' file does not
-    /// have yet.
+    /// The tail's entries that are not in its keys file yet.
     in_memory: Vec<KeysEntry>,
     piece: (u32, Bytes),
 }
 
 impl Scrubber {
-    /// How often it has come to the end.
+    /// The number of completed rounds.
     #[must_use]
     pub fn rounds(&self) -> u64 {
         self.rounds
     }
 
-    /// Reads about `budget` bytes more, from where the last step ended; at the end it begins anew.
-    /// Returns the damage that it found.
+    /// Verifies about `budget` more bytes, and returns the damage that it found. A new round
+    /// follows the last record.
     pub fn step(&mut self, store: &Store, disk: &dyn Disk, budget: usize) -> Vec<Damage> {
         let mut found = Vec::new();
         let mut left = budget as u64;
         while left > 0 {
             let slot = match self.next(store) {
                 Next::Segment(slot) => slot,
-                // A segment that is being written is looked at later.
                 Next::Waits => break,
                 Next::End => {
                     (self.until, self.done, self.at) = (None, None, None);
@@ -243,12 +241,12 @@ impl Scrubber {
                     Ok(_) if at.reader.extent() == at.keys && !at.in_memory.is_empty() => {
                         at.entries = std::mem::take(&mut at.in_memory).into();
                     }
-                    // What was appended meanwhile is looked at in the next round: otherwise the
-                    // rounds would never end where much is written.
+                    // Records appended meanwhile wait for the next round, so that this one ends
+                    // under heavy writes.
                     Ok(_) if at.reader.extent() == at.keys => self.pass(segment),
-                    // It was written anew: begin with it once more.
+                    // The keys file has changed: restart the segment.
                     _ if at.keys != segment.info.keys => self.at = None,
-                    // Its blocks are intact, but not all of the same time.
+                    // The blocks are intact, but belong to different versions of the file.
                     Ok(_) => {
                         found.push(Damage::of_keys(segment.info.id, Defect::Foreign));
                         self.pass(segment);
@@ -272,14 +270,14 @@ impl Scrubber {
         self.at = None;
     }
 
-    /// The segment to look at. Of the tail, it is what has been written: it may stay the tail for
-    /// ever, and a snapshot that is sent names it as well. Records in memory need no check.
+    /// Selects the next segment. The written part of the tail counts too: it may stay the tail for
+    /// ever, and snapshots name it. Records in memory need no check.
     fn next(&mut self, store: &Store) -> Next {
         if let Some(at) = &self.at {
             if let Some(slot) = store.log.slot_of(at.segment) {
                 return Next::Segment(slot);
             }
-            // It was merged; what follows lies in another one.
+            // A merge has moved the remaining records to another segment.
             self.at = None;
         }
         let Some(place) = &store.log.place else { return Next::End };
@@ -314,7 +312,7 @@ enum Next {
     End,
 }
 
-/// Whether a record is on the disk as its segment's keys' file says.
+/// Verifies a record on the disk against its entry in the keys file.
 pub(crate) fn check_record(
     log: &RevisionLog,
     segment: &Segment,

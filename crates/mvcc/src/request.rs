@@ -1,7 +1,7 @@
 //! The requests of clients: etcd's KV requests as types.
 //!
-//! Owns the shape of requests. Never judges them ([`crate::validate`] does) and knows no protobuf:
-//! the server's API modules translate it.
+//! [`crate::validate`] checks the requests, and the server's API modules convert them from
+//! protobuf.
 //!
 //! **Ranges** follow etcd's convention in all requests. An empty `range_end` names the one key, a
 //! `range_end` of one zero byte all keys from `key` on, anything else the half-open interval
@@ -23,11 +23,11 @@ pub struct RangeRequest {
     pub revision: Option<Revision>,
     /// Returns at most this many keys; 0 is no limit.
     pub limit: u64,
-    /// By what the keys are sorted.
+    /// The field to sort by.
     pub sort_target: SortTarget,
     /// Whether and how the keys are sorted.
     pub sort_order: SortOrder,
-    /// The client accepts an answer from some committed prefix. It makes no difference to the
+    /// The client accepts a response from some committed prefix. It makes no difference to the
     /// store; the member decides by it whether the read must be confirmed first.
     pub serializable: bool,
     /// Leaves out the values.
@@ -56,7 +56,7 @@ pub enum SortOrder {
     Descend,
 }
 
-/// By what a range is sorted. Equals stay in the order of their keys.
+/// The field by which a range is sorted. Ties stay in key order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SortTarget {
     /// The key.
@@ -75,7 +75,7 @@ pub enum SortTarget {
 impl TryFrom<i32> for SortOrder {
     type Error = Error;
 
-    /// From etcd's enumeration; [`Error::InvalidSortOption`] for a number that it lacks.
+    /// Converts etcd's enum value; an unknown one is [`Error::InvalidSortOption`].
     fn try_from(value: i32) -> Result<SortOrder, Error> {
         match value {
             0 => Ok(SortOrder::None),
@@ -89,7 +89,7 @@ impl TryFrom<i32> for SortOrder {
 impl TryFrom<i32> for SortTarget {
     type Error = Error;
 
-    /// From etcd's enumeration; [`Error::InvalidSortOption`] for a number that it lacks.
+    /// Converts etcd's enum value; an unknown one is [`Error::InvalidSortOption`].
     fn try_from(value: i32) -> Result<SortTarget, Error> {
         match value {
             0 => Ok(SortTarget::Key),
@@ -132,15 +132,15 @@ pub struct DeleteRangeRequest {
 
 /// Runs `success` if all compares hold, else `failure`, as one atomic step.
 ///
-/// All compares, those of nested transactions too, judge the store as it was before the
-/// transaction; ranges see what was written before them within it. Both as in etcd.
+/// As in etcd, all compares, nested ones too, see the store before the transaction, while ranges
+/// see the transaction's earlier writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TxnRequest {
-    /// The conditions, joined by 'and'; none at all hold.
+    /// The conditions, which must all hold. An empty list holds.
     pub compare: Vec<Compare>,
-    /// What runs when the conditions hold.
+    /// The operations to run if the conditions hold.
     pub success: Vec<RequestOp>,
-    /// What runs when they do not.
+    /// The operations to run otherwise.
     pub failure: Vec<RequestOp>,
 }
 
@@ -169,7 +169,7 @@ pub struct Compare {
     pub range_end: Bytes,
     /// The relation that must hold.
     pub result: CompareResult,
-    /// What of the key is compared, and with what.
+    /// The compared field, and the operand.
     pub target: CompareTarget,
 }
 
@@ -201,11 +201,11 @@ pub enum CompareTarget {
     Value(Bytes),
     /// The lease's id; 0: none.
     Lease(i64),
-    /// A number that etcd's API does not define. It is equal to whatever there is, as in etcd.
+    /// A number that etcd's API does not define. It always compares as equal, as in etcd.
     Undefined(i32),
 }
 
-/// Gives up the history below a revision.
+/// Discards the history below a revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompactRequest {
     /// The oldest revision that stays readable.

@@ -1,8 +1,8 @@
 //! The store's responses: etcd's KV responses as types.
 //!
-//! Owns the shape of responses. `revision` is the header's: the store's revision once the request
-//! was served. Within a transaction it is as etcd fills it: what the store had reached at that
-//! operation, and [`Revision`] 0 for a nested transaction, whose header etcd leaves empty.
+//! `revision` is the header's: the store's revision after the request. Within a transaction it is,
+//! as in etcd, the revision after that operation, and [`Revision`] 0 for a nested transaction,
+//! whose header etcd leaves empty.
 
 use bytes::Bytes;
 
@@ -65,20 +65,20 @@ pub struct TxnResponse {
     pub revision: Revision,
     /// Whether all compares held, and so whether `success` ran.
     pub succeeded: bool,
-    /// One answer for each operation of the branch that ran, in its order.
+    /// One response for each operation of the branch that ran, in its order.
     pub responses: Vec<ResponseOp>,
 }
 
-/// The answer of one operation of a transaction.
+/// The response of one operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ResponseOp {
-    /// Of a range.
+    /// The response to a range.
     Range(RangeResponse),
-    /// Of a put.
+    /// The response to a put.
     Put(PutResponse),
-    /// Of a delete.
+    /// The response to a delete.
     DeleteRange(DeleteRangeResponse),
-    /// Of a nested transaction.
+    /// The response to a nested transaction.
     Txn(TxnResponse),
 }
 
@@ -97,7 +97,7 @@ pub struct KvHash {
     pub revision: Revision,
     /// The hash. Our own function: it differs from what etcd computes over its file.
     pub hash: u64,
-    /// The revision up to which it was taken.
+    /// The last revision that the hash covers.
     pub hash_revision: Revision,
     /// The last compaction, or [`Revision::NEVER_COMPACTED`].
     pub compact_revision: Revision,

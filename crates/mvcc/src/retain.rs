@@ -14,12 +14,12 @@ use crate::manifest::Manifest;
 use crate::revision_log::segment::SegmentId;
 use crate::store::Store;
 
-/// Less than this part of a segment is never worth new manifests.
+/// Obsolete files below `segment_bytes / MIN_OBSOLETE_DIVISOR` never justify a new snapshot.
 const LEAST_PINNED_PART: u64 = 16;
 
 impl Store {
-    /// Removes the files of all segments but its own, those that these manifests name (of all
-    /// snapshots that the member keeps or is sending), and those that an arriving store shares.
+    /// Removes the files of all segments that neither this store, nor `manifests`, nor `arriving`
+    /// needs. Pass the manifests of all snapshots that the member keeps or is sending.
     /// [`take_ops`](Store::take_ops) returns the operations.
     pub fn retain(&mut self, manifests: &[&Manifest], arriving: Option<&Incoming>) {
         let named = manifests.iter().flat_map(|manifest| &manifest.segments).map(|info| info.id);
@@ -41,24 +41,24 @@ impl Store {
         }
     }
 
-    /// Reports that the operations of [`Incoming::finish`] were carried out: the files of a store
-    /// that has arrived are on the disk. From now on they are [retained](Store::retain) or removed
-    /// like all others, whether this store becomes that one or not.
+    /// Reports that the operations of [`Incoming::finish`] have completed. From now on
+    /// [`retain`](Store::retain) manages the received files, whether or not they replace this
+    /// store.
     pub fn note_arrival(&mut self, finished: &[DiskOp]) {
         let renames = finished.iter().filter(|done| matches!(done, DiskOp::Rename { .. }));
         self.log.files.extend(renames.map(|rename| rename.path().clone()));
     }
 
-    /// Whether these manifests keep so many files on the disk that the store itself no longer needs
-    /// (a third of its own size, or more) that new snapshots are worth writing. Until then the
-    /// segments that merges replaced stay.
+    /// Whether a new snapshot is worthwhile, because `manifests` keep obsolete files of at least a
+    /// third of the store's size. Segments that merges have replaced stay on the disk while a
+    /// manifest names them.
     #[must_use]
     pub fn is_crowded_by(&self, manifests: &[&Manifest]) -> bool {
         let Some(place) = &self.log.place else { return false };
         let own: BTreeMap<SegmentId, u64> = self.log.sizes().collect();
         let named = manifests.iter().flat_map(|manifest| &manifest.segments);
         let others = named.filter(|info| !own.contains_key(&info.id));
-        // The same segment may be named by several, at several lengths.
+        // Several manifests may name a segment, with different lengths.
         let others: BTreeMap<_, _> =
             others.map(|info| (info.id, info.data.len + info.keys.len)).collect();
         let pinned: u64 = others.values().sum();

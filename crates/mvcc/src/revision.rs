@@ -18,11 +18,11 @@ impl Revision {
     /// The revision of a store that holds nothing yet.
     pub const INITIAL: Revision = Revision(1);
 
-    /// What a store that was never compacted reports as its compacted revision: etcd's −1, below
-    /// every revision that a compaction may name.
+    /// The compacted revision of a store that was never compacted: etcd's −1, below every revision
+    /// that a compaction may name.
     pub const NEVER_COMPACTED: Revision = Revision(-1);
 
-    /// A revision field of a request as etcd's wire has it: zero says 'not given'.
+    /// Converts a request's revision field, in which zero means unset.
     pub fn from_wire(value: i64) -> Option<Revision> {
         (value != 0).then_some(Revision(value))
     }
@@ -40,21 +40,20 @@ impl fmt::Display for Revision {
     }
 }
 
-/// One change's place in the store's total order: the transaction's revision, and within it the
-/// order of the request (etcd's main and sub revision).
+/// A change's position in the total order: etcd's main revision (the transaction) and sub revision
+/// (the change within it).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ChangeRevision {
     pub(crate) main: Revision,
     pub(crate) sub: u32,
 }
 
-/// A lease's id. Zero says 'no lease' on etcd's wire, so it is not one of them: a key without a
-/// lease has `None`.
+/// A lease's id, which is never zero. Zero means no lease in etcd's protocol, and `None` here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LeaseId(NonZeroI64);
 
 impl LeaseId {
-    /// A lease field as etcd's wire has it: zero is no lease.
+    /// Converts a lease field of etcd's protocol, in which zero means no lease.
     pub fn from_wire(value: i64) -> Option<LeaseId> {
         NonZeroI64::new(value).map(LeaseId)
     }

@@ -1,8 +1,7 @@
 //! Repairs damaged records of a store without peers, from other copies on the same disk.
 //!
-//! Owns the search. The keys' file has the checksum of each record, so any bytes that match it are
-//! as good as a peer's copy. The member searches its log, which has the values that were put, by
-//! itself.
+//! The keys file has each record's checksum, so any bytes that match it are as good as a peer's
+//! copy. The member itself searches its Raft log for the value.
 
 use std::collections::BTreeSet;
 
@@ -22,18 +21,16 @@ use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo};
 use crate::store::Store;
 
 impl Store {
-    /// The damage to the record at an offset of a segment; none if the record is sound, or not
-    /// there any more.
+    /// Verifies the record at an offset of a segment. `None` if it is intact or no longer exists.
     pub fn damage_at(&self, segment: SegmentId, offset: u32, disk: &dyn Disk) -> Option<Damage> {
         let segment = self.log.segment(self.log.slot_of(segment)?);
         let entry = self.log.keys_entry(segment, offset, disk)?;
         check_record(&self.log, segment, &entry, &mut (0, Bytes::new()), disk).err()
     }
 
-    /// Repairs a damaged record from other copies on the disk: in segments that were merged, and
-    /// stay for as long as one of these manifests names them; in its own bytes, if a single bit of
-    /// them has flipped; in the keys' file, if it has no value; or in the key's previous record, if
-    /// the damaged one has the same value. Returns whether it did.
+    /// Repairs a damaged record from the local disk, and returns whether that succeeded. It tries,
+    /// in order: merged segments that `manifests` still name; the record's own bytes, if one bit
+    /// has flipped; the keys file, if the value is empty; and the key's previous value.
     pub fn salvage(&mut self, damage: &Damage, manifests: &[&Manifest], disk: &dyn Disk) -> bool {
         let Some(entry) = self.damaged_entry(damage, disk) else { return false };
         let body = self.copy_elsewhere(damage.segment, &entry, manifests, disk);
@@ -53,8 +50,7 @@ impl Store {
         kept.is_some_and(|kv| self.salvage_with(damage, &kv.value, disk))
     }
 
-    /// Repairs a damaged record from a value that was put to its key, if it is the one that the
-    /// record had. Returns whether it was.
+    /// Repairs a damaged record from a candidate for its value. Returns whether the value matched.
     pub fn salvage_with(&mut self, damage: &Damage, value: &Bytes, disk: &dyn Disk) -> bool {
         let Some(KeysEntry { mut record, frame_len, .. }) = self.damaged_entry(damage, disk) else {
             return false;
@@ -68,7 +64,7 @@ impl Store {
         self.repair(damage, &body, disk).is_ok()
     }
 
-    /// The keys' file's entry for a damaged record.
+    /// The entry of a damaged record in the keys file.
     fn damaged_entry(&self, damage: &Damage, disk: &dyn Disk) -> Option<KeysEntry> {
         let DamagedPart::Record { offset, .. } = damage.part else { return None };
         let segment = self.log.segment(self.log.slot_of(damage.segment)?);

@@ -1,8 +1,8 @@
 //! Reads a range, or a transaction that writes nothing, in bounded steps.
 //!
-//! Guarantees that the steps together answer as the store would have answered at once when the scan
-//! began, whatever is written or compacted between them. A scan hands its keys out as it finds them, so
-//! that nobody has to hold a whole answer.
+//! The result equals that of an atomic read when the scan began, whatever is written or compacted
+//! between the steps. A scan returns keys as it finds them, so the caller need not hold the whole
+//! response.
 
 mod estimate;
 
@@ -24,36 +24,38 @@ use crate::store::Store;
 use crate::txn::{branch, compare};
 use crate::validate::{validate_applied_txn, validate_range};
 
-/// A read under way. Until it is dropped, later compactions [free nothing](Store::delayed_compaction).
+/// A read in progress. Until it is dropped, later compactions [free
+/// nothing](Store::delayed_compaction).
 #[derive(Debug)]
 pub struct Scan {
     request: RequestOp,
     /// The store's revision when the scan began.
     revision: Revision,
-    /// The store's last compaction then.
+    /// Pins the store's last compaction at that time.
     pin: Pin,
-    /// The operations that are not looked at yet, the next one last.
+    /// A stack of the operations that are not decided yet.
     undecided: Vec<RequestOp>,
-    /// The conditions of the next one that hold, and whether the one after them has met a key.
+    /// How many conditions of the top transaction have held, and whether the next condition has
+    /// found a key.
     conditions: (usize, bool),
     /// The branches that transactions take, the outer one first.
     path: Vec<bool>,
-    /// The ranges in these branches, in the order of the answer.
+    /// The ranges in these branches, in the order of the response.
     ranges: Vec<RangeRequest>,
-    /// The responses of those that are done, without their keys.
+    /// The responses of the finished ranges, without their keys.
     outlines: Vec<RangeResponse>,
     reading: Option<RangeRead>,
     answer: Answer,
     sort_bytes: u64,
 }
 
-/// The next keys of a scan's answer.
+/// The next keys of a scan's response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ScanPart {
-    /// The place of their range among all ranges of the answer, nested ones included.
+    /// The index of the keys' range among all ranges of the response, nested ones included.
     pub range: usize,
-    /// Never empty.
+    /// The keys; never empty.
     pub kvs: Vec<KeyValue>,
 }
 
@@ -71,7 +73,7 @@ impl Store {
     /// Begins to run a transaction that has no puts and no deletes, in steps.
     ///
     /// # Errors
-    /// Those of [`validate_txn`](crate::validate_txn), but for the limit of operations.
+    /// Those of [`validate_txn`](crate::validate_txn), except the limit of operations.
     pub fn scan_txn(&mut self, request: &TxnRequest) -> Result<Scan, Error> {
         validate_applied_txn(request)?;
         Ok(self.scan(RequestOp::Txn(request.clone())))
@@ -95,7 +97,7 @@ impl Store {
 }
 
 impl Scan {
-    /// The revision of the answer's header: the store's when the scan began.
+    /// The revision of the response's header: the store's when the scan began.
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.revision
@@ -117,34 +119,35 @@ impl Scan {
         sorted_keys(&self.request)
     }
 
-    /// Whether all keys were handed out.
+    /// Whether all keys were returned.
     #[must_use]
     pub fn is_done(&self) -> bool {
         self.undecided.is_empty() && self.outlines.len() == self.ranges.len()
     }
 
-    /// Whether the store still has all that the scan may read. It has, unless it is in memory, has
-    /// [broken its pins](Store::break_pins), or was replaced.
+    /// Whether the store can still serve the scan. This can be false only if the store is in
+    /// memory, has [broken its pins](Store::break_pins), or was replaced.
     #[must_use]
     pub fn is_readable(&self, store: &Store) -> bool {
         store.still_has(self.pin.revision())
     }
 
-    /// Makes the next steps hand out the same keys once more, without a limit on the answer.
+    /// Makes the next steps return the same keys once more, without a limit on the response.
     pub fn rewind(&mut self) {
         self.outlines.clear();
         (self.reading, self.answer) = (None, Answer::UNBOUNDED);
     }
 
-    /// Goes on until the budget is spent, and adds the keys that it finds to `parts`.
+    /// Continues until the budget is spent, and adds the keys that it finds to `parts`.
     ///
     /// # Errors
-    /// Refused: a range of a transaction names a revision that could not be read when the scan began, or
-    /// the store no longer has the scan's revision ([`Error::Compacted`]). Too large: the answer is.
-    /// Damaged: the parts that were added count, and the scan can go on once the record is repaired.
+    /// Refused: a range of a transaction names a revision that was unreadable when the scan began,
+    /// or the store no longer has the scan's revision ([`Error::Compacted`]). Too large: the
+    /// response exceeds its limit. Damaged: the added parts are valid, and the scan can continue
+    /// after a repair.
     ///
     /// # Panics
-    /// If a transaction comes to a put or a delete.
+    /// If the chosen branch of a transaction has a put or a delete.
     pub fn step(
         &mut self,
         store: &Store,
@@ -171,7 +174,7 @@ impl Scan {
         Ok(())
     }
 
-    /// Goes on with the next operation. All are decided and checked before the first key is handed out.
+    /// Decides or checks the next operation. No key is returned before all are decided.
     fn decide(&mut self, view: View<'_>) -> Result<(), Failure> {
         let holds = match self.undecided.last_mut() {
             Some(RequestOp::Txn(txn)) => match judge(txn, &mut self.conditions, view)? {
@@ -217,8 +220,8 @@ impl Scan {
         Ok(())
     }
 
-    /// The response of a range or of a transaction, with the keys of these parts: all for the whole
-    /// answer, or none for what surrounds them.
+    /// Builds the response from `parts`. Pass all parts for the whole response, or none for a
+    /// response without keys.
     ///
     /// # Panics
     /// If the scan is not done.
@@ -234,8 +237,8 @@ impl Scan {
     }
 }
 
-/// Goes on with a transaction's conditions, and cuts the keys that it has compared off their ranges.
-/// Returns whether all hold, once that is known.
+/// Continues to evaluate a transaction's conditions, and removes the compared keys from their
+/// ranges. Returns whether all hold, once that is known.
 fn judge(
     txn: &mut TxnRequest,
     (held, has_key): &mut (usize, bool),

@@ -1,16 +1,16 @@
-//! The store: the replicated state that committed entries change and reads are answered from.
+//! [`Store`], the public interface of the replicated state.
 //!
-//! Owns the current and the compacted revision, and that a request takes effect as a whole or not
-//! at all. Everything it does follows from the requests and their order alone: members that apply
-//! the same log hold the same store, refusals included. Never checks permissions and never reads a
-//! clock: its member does both.
+//! The store owns its parts and delegates to them; no part imports the store. The state depends
+//! only on the requests and their order, so members that apply the same log hold the same store and
+//! refuse the same requests. The store checks no permissions and reads no clock: its member does
+//! both.
 //!
 //! # On a disk
 //! A store that was [opened](Store::open) in a directory keeps its records there, and in memory an
 //! index of them. Each call that may have to read one is given the disk: see [`Store::reader`] and
 //! [`Store::applier`]. It never writes: [`Store::take_ops`] returns the writes as operations, and
 //! its owner carries them out and reports that with [`Store::ops_done`]. A store that was made by
-//! [`Store::new`] has no directory and is all in memory.
+//! [`Store::new`] has no directory and keeps everything in memory.
 
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskOp, MemDisk};
@@ -33,15 +33,15 @@ use crate::validate::{validate_delete_range, validate_put, validate_range};
 
 /// A key-value store with etcd's revisions.
 ///
-/// The field order of its parts is the dependency: the index points into the log.
+/// Each request takes effect atomically.
 #[derive(Clone, Debug)]
 pub struct Store {
     pub(crate) index: Index,
     pub(crate) log: RevisionLog,
     pub(crate) leases: Leases,
-    /// Of the last transaction that changed something. Never decreases.
+    /// The revision of the last transaction that changed a key. Never decreases.
     pub(crate) current: Revision,
-    /// Of the last compaction. Never decreases, never above `current`.
+    /// The revision of the last compaction. Never decreases. Invariant: `compacted <= current`.
     pub(crate) compacted: Revision,
     pub(crate) digest: Fingerprint,
     pub(crate) maintenance: Maintenance,
@@ -56,7 +56,7 @@ impl Default for Store {
     }
 }
 
-/// Reads of a store, which may reach its disk.
+/// Serves reads from a store and its disk.
 #[derive(Clone, Copy)]
 pub struct Reader<'a> {
     pub(crate) store: &'a Store,
@@ -64,7 +64,7 @@ pub struct Reader<'a> {
     answer: Answer,
 }
 
-/// Requests that change a store, and may have to read its disk for that.
+/// Applies writes to a store. A write may have to read the disk.
 pub struct Applier<'a> {
     pub(crate) store: &'a mut Store,
     pub(crate) disk: &'a dyn Disk,
@@ -106,14 +106,14 @@ impl Store {
         self.long_write.as_ref().map_or_else(|| self.index.living_keys(), |write| write.key_count)
     }
 
-    /// The leases.
+    /// The table of leases.
     #[must_use]
     pub fn leases(&self) -> &Leases {
         &self.leases
     }
 
-    /// A digest of all changes, compactions and leases since the store was empty, in their order. Members
-    /// that applied the same log have the same; it costs nothing to read.
+    /// A running hash of all changes, compactions and lease operations, in order. Members that
+    /// applied the same log have the same digest. Reading it takes constant time.
     pub fn digest(&self) -> u64 {
         self.long_write.as_ref().map_or(self.digest.value(), |write| write.digest)
     }
@@ -128,66 +128,65 @@ impl Store {
         Applier { store: self, disk, answer: Answer::UNBOUNDED }
     }
 
-    /// Whether [`take_ops`](Self::take_ops) has something to hand out now.
+    /// Whether [`take_ops`](Self::take_ops) would return any operations.
     pub fn has_ops(&self) -> bool {
         self.log.has_ops()
     }
 
-    /// The next batch of operations for the disk, to be carried out in their order: empty while one
-    /// is under way, and while less has gathered than is worth writing.
+    /// Returns the next batch of disk operations, which the caller carries out in order. The batch
+    /// is empty while another one is in flight, or while too few records are buffered.
     pub fn take_ops(&mut self) -> Vec<DiskOp> {
         self.log.take_ops()
     }
 
-    /// Reports that the batch which was handed out last was carried out completely. After a failure
-    /// the store must be dropped and opened again.
+    /// Reports that the last batch has completed. If a batch fails, the caller must drop the store
+    /// and open it again.
     ///
     /// # Panics
-    /// If none is under way.
+    /// If no batch is in flight.
     pub fn ops_done(&mut self) {
         self.log.ops_done();
     }
 
-    /// Records that are in memory because they are not on the disk yet, in bytes. It grows while
-    /// the disk is slower than the requests.
+    /// The size of the records that are not on the disk yet. It grows while writes outpace the
+    /// disk.
     pub fn unwritten_bytes(&self) -> u64 {
         self.log.unwritten_bytes()
     }
 
-    /// The size of the cache of records, in bytes. The options have its limit.
+    /// The size of the record cache, which [`cache_bytes`](crate::StoreOptions::cache_bytes)
+    /// limits.
     pub fn cached_bytes(&self) -> usize {
         self.log.cached_bytes()
     }
 
-    /// The segments that the store consists of, oldest first: how much of the disk each takes, and
-    /// how much of its data is of changes that can still be seen.
+    /// The total and the live size of each segment, oldest first.
     pub fn segments(&self) -> Vec<SegmentUse> {
         self.log.uses().collect()
     }
 
-    /// The size of the store's files once all is written, plus that of its index in memory, in
-    /// bytes. Both shrink while compactions are carried out.
+    /// The size of the store's files, including pending writes, plus that of its index in memory.
+    /// Compactions shrink both.
     pub fn taken_bytes(&self) -> u64 {
         let bytes = |segment: SegmentUse| {
             let files = segment.data_bytes + segment.keys_bytes;
-            // Or somewhat less: the index knows of no change that is in no file, and the files of
-            // keys hold each change's key.
+            // An upper bound: each indexed change has a record, and the keys file holds its key.
             let index = segment.records * BYTES_A_CHANGE + segment.keys_bytes;
             files + index
         };
         self.log.uses().map(bytes).sum()
     }
 
-    /// Takes a checkpoint: a manifest of the store as it is now. The manifest may be written down
-    /// once the operations were carried out that [`take_ops`](Self::take_ops) hands out next (which
-    /// may have to wait for the batch under way), and from then on [`open`](Self::open) brings the
-    /// store back by it. Costs what was written since the last one, and a little for each segment.
+    /// Takes a checkpoint, and returns its manifest. The caller may persist the manifest once the
+    /// next batch of [`take_ops`](Self::take_ops) has completed, which may have to wait for the
+    /// batch in flight. From then on [`open`](Self::open) can restore the store from it. The cost
+    /// is that of the writes since the last checkpoint, plus a little for each segment.
     ///
-    /// `beside` is the state that the store's owner replicates beside the keys, as it is now. The
-    /// manifest [carries](Manifest::beside) it.
+    /// `beside` is the owner's other replicated state, which the manifest
+    /// [carries](Manifest::beside).
     ///
     /// # Panics
-    /// If the store is all in memory, or in a long write.
+    /// If the store has no directory, or in a long write.
     pub fn checkpoint(&mut self, beside: Bytes) -> Manifest {
         assert!(!self.is_in_long_write(), "a checkpoint lies between two requests");
         self.log.flush();
@@ -201,37 +200,37 @@ impl Store {
         }
     }
 
-    /// Reads keys of a store in memory.
+    /// Reads keys of an in-memory store.
     ///
     /// # Errors
     /// Those of [`validate_range`]; [`Error::Compacted`] below the last compaction,
     /// [`Error::FutureRevision`] above the current revision.
     ///
     /// # Panics
-    /// If the store has a directory, and what is read lies there.
+    /// If the request needs a record that is on a disk.
     pub fn range(&self, request: &RangeRequest) -> Result<RangeResponse, Error> {
         self.reader(&MemDisk::new()).range(request).map_err(Failure::refusal)
     }
 
-    /// Writes a key of a store in memory, at a revision of its own.
+    /// Writes a key of an in-memory store, at a new revision.
     ///
     /// # Errors
-    /// Those of [`validate_put`]; [`Error::LeaseNotFound`]; [`Error::KeyNotFound`] if the key's value
-    /// or lease is to be kept and the key does not exist.
+    /// Those of [`validate_put`]; [`Error::LeaseNotFound`]; [`Error::KeyNotFound`] if the key's
+    /// value or lease is to be kept and the key does not exist.
     ///
     /// # Panics
-    /// If the store has a directory, and what is read lies there.
+    /// If the request needs a record that is on a disk.
     pub fn put(&mut self, request: &PutRequest) -> Result<PutResponse, Error> {
         self.applier(&MemDisk::new()).put(request).map_err(Failure::refusal)
     }
 
-    /// Deletes keys of a store in memory, at one revision of their own, if any of them exists.
+    /// Deletes keys of an in-memory store. Takes one revision if any of them exists.
     ///
     /// # Errors
     /// Those of [`validate_delete_range`].
     ///
     /// # Panics
-    /// If the store has a directory, and what is read lies there.
+    /// If the request needs a record that is on a disk.
     pub fn delete_range(
         &mut self,
         request: &DeleteRangeRequest,
@@ -239,7 +238,7 @@ impl Store {
         self.applier(&MemDisk::new()).delete_range(request).map_err(Failure::refusal)
     }
 
-    /// Rebuilds the table of attached keys of a store that was just opened, for a range of its keys.
+    /// Attaches the keys of a range to their leases, after a load or an import.
     pub(crate) fn attach_keys(&mut self, range: KeyRange<'_>) {
         let Store { index, leases, current, .. } = self;
         for found in index.find(range, *current) {
@@ -262,7 +261,7 @@ impl Store {
 }
 
 impl Reader<'_> {
-    /// Refuses requests whose answers would take more memory, before any record is read.
+    /// Limits the memory of responses. A larger read fails before it fetches any record.
     #[must_use]
     pub fn answering_within(self, bytes: u64) -> Self {
         Reader { answer: Answer::Within(bytes), ..self }
@@ -284,19 +283,19 @@ impl Reader<'_> {
     ///
     /// # Errors
     /// Refused: those of [`validate_range`]; [`Error::Compacted`] below the last compaction,
-    /// [`Error::FutureRevision`] above the current revision. Damaged: a record that is to be
-    /// answered cannot be read. Too large: the answer is.
+    /// [`Error::FutureRevision`] above the current revision. Damaged: a record of the response is
+    /// unreadable. Too large: the response exceeds its limit.
     pub fn range(&self, request: &RangeRequest) -> Result<RangeResponse, Failure> {
         validate_range(request)?;
         self.store.read(request, self.store.current, self.disk, &mut { self.answer })
     }
 
-    /// Hashes all that a read at or above the last compaction can see of the history up to a
-    /// revision, the current one if not given: etcd's HashKV. Walks the whole store.
+    /// Hashes the uncompacted history up to `revision`, by default the current one: etcd's HashKV.
+    /// Reads the whole store.
     ///
     /// # Errors
     /// Refused: [`Error::Compacted`] below the last compaction, [`Error::FutureRevision`] above the
-    /// current revision. Damaged: a record that is part of it cannot be read.
+    /// current revision. Damaged: a record of the history is unreadable.
     pub fn hash_kv(&self, revision: Option<Revision>) -> Result<KvHash, Failure> {
         self.store.hash_of(revision, self.disk)
     }
@@ -306,40 +305,39 @@ impl Reader<'_> {
 /// record is [repaired](Store::repair), and must be before any other request: members apply the
 /// same requests in the same order.
 impl Applier<'_> {
-    /// For requests whose answers nobody waits for: they come without previous key-values and
-    /// without the results of ranges in transactions, and no record is read for these. So damage to
-    /// such a record does not block the requests after it. That matters most while a member catches
-    /// up: its peers may have compacted already, and then no longer have a record that this store
-    /// is about to drop.
+    /// Skips the parts of responses that need reads: previous key-values, and the results of ranges
+    /// in transactions. Use it when no client waits, so that damage to these records does not block
+    /// later requests. This matters most while a member catches up: its peers may have compacted
+    /// the record already, and then cannot repair it.
     #[must_use]
     pub fn without_answers(self) -> Self {
         Applier { answer: Answer::Unwanted, ..self }
     }
 
-    /// Leaves out answers that would take more memory. The request takes effect all the same, so
-    /// that members with different limits hold the same store.
+    /// Limits the memory of responses. A request with a larger response still takes effect, so that
+    /// members with different limits hold the same store.
     #[must_use]
     pub fn answering_within(self, bytes: u64) -> Self {
         Applier { answer: Answer::Within(bytes), ..self }
     }
 
-    /// Writes a key, at a revision of its own.
+    /// Writes a key at a new revision.
     ///
     /// # Errors
-    /// Refused: those of [`validate_put`]; [`Error::LeaseNotFound`]; [`Error::KeyNotFound`] if the
-    /// key's value or lease is to be kept and the key does not exist. Damaged: the key's record is
-    /// needed and cannot be read. Too large: the answer is.
+    /// Refused: those of [`validate_put`]; [`Error::LeaseNotFound`]; [`Error::KeyNotFound`] if
+    /// `ignore_value` or `ignore_lease` is set and the key does not exist. Damaged: the put needs
+    /// the key's record, which is unreadable. Too large: the response exceeds its limit.
     pub fn put(&mut self, request: &PutRequest) -> Result<PutResponse, Failure> {
         validate_put(request)?;
         self.store.check_put(request)?;
         self.store.transact(self.disk, self.answer, |writer| writer.put(request))
     }
 
-    /// Deletes keys, at one revision of their own, if any of them exists.
+    /// Deletes keys. Takes one revision if any of them exists.
     ///
     /// # Errors
-    /// Refused: those of [`validate_delete_range`]. Damaged: a key is to be answered with and its
-    /// record cannot be read. Too large: the answer is.
+    /// Refused: those of [`validate_delete_range`]. Damaged: the record of a requested previous
+    /// value is unreadable. Too large: the response exceeds its limit.
     pub fn delete_range(
         &mut self,
         request: &DeleteRangeRequest,
@@ -348,14 +346,11 @@ impl Applier<'_> {
         self.store.transact(self.disk, self.answer, |writer| writer.delete_range(request))
     }
 
-    /// Runs a transaction, at one revision of its own if it changes something.
+    /// Runs a transaction. Takes one revision if it changes a key.
     ///
     /// # Errors
-    /// Refused: those of [`validate_txn`](crate::validate_txn) but for the limit of operations,
-    /// which is for the proposer to hold; and of the branch that would run, what a put and a range
-    /// refuse. A range at a revision that only this transaction would reach is refused as future.
-    /// Damaged: a record that it compares, or is to answer with, cannot be read. Too large: the
-    /// answers of its operations are, together.
+    /// Refused: those of [`Store::txn`]. Damaged: a record that it compares or returns is
+    /// unreadable. Too large: the responses of its operations together exceed the limit.
     pub fn txn(&mut self, request: &TxnRequest) -> Result<TxnResponse, Failure> {
         self.store.apply_txn(request, self.disk, self.answer)
     }

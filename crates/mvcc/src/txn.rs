@@ -23,18 +23,17 @@ use crate::store::Store;
 use crate::validate::validate_applied_txn;
 use crate::write::Writer;
 
-/// Which branch each transaction takes, in the order in which they are met: the outer one first,
-/// then those nested in its branch.
+/// The branch that each transaction takes, in pre-order: the outer one first, then those nested in
+/// its branch.
 type Path = Vec<bool>;
 
 impl Store {
-    /// Runs a transaction, at one revision of its own if it changes something.
+    /// Runs a transaction. Takes one revision if it changes a key.
     ///
     /// # Errors
-    /// Those of [`validate_txn`](crate::validate_txn) but for the limit of operations, which is
-    /// for the proposer to hold; and of the branch that would run, what
-    /// [`put`](Store::put) and [`range`](Store::range) refuse. A range at a revision that only
-    /// this transaction would reach is refused as future.
+    /// Those of [`validate_txn`](crate::validate_txn), except the limit of operations, which the
+    /// proposer checks; and those of [`put`](Store::put) and [`range`](Store::range) in the chosen
+    /// branch. A range at the transaction's own new revision is refused as future.
     pub fn txn(&mut self, request: &TxnRequest) -> Result<TxnResponse, Error> {
         self.apply_txn(request, &MemDisk::new(), Answer::UNBOUNDED).map_err(Failure::refusal)
     }
@@ -55,8 +54,8 @@ impl Store {
         })
     }
 
-    /// Decides and checks a transaction. Returns the branches that it takes, and the operations that
-    /// will run, with those of nested transactions in their place.
+    /// Decides and checks a transaction. Returns its branches, and the operations that will run,
+    /// with nested transactions flattened.
     pub(crate) fn operations_of<'r>(
         &self,
         request: &'r TxnRequest,
@@ -121,8 +120,8 @@ impl Store {
         Ok(())
     }
 
-    /// Within a transaction a negative revision is one below every compaction, as in etcd; alone
-    /// it reads the current one.
+    /// As in etcd, a negative revision counts as compacted within a transaction, while a range on
+    /// its own reads the current revision.
     fn check_range(&self, request: &RangeRequest) -> Result<(), Error> {
         match request.revision {
             Some(revision) if revision > self.current => Err(Error::FutureRevision),
@@ -140,7 +139,7 @@ fn execute(
     assemble(request, path, &mut |operation| execute_one(writer, operation))
 }
 
-/// Runs an operation that is no transaction.
+/// Runs a range, a put or a delete.
 pub(crate) fn execute_one(
     writer: &mut Writer<'_>,
     operation: &RequestOp,
@@ -153,7 +152,7 @@ pub(crate) fn execute_one(
             let (revision, disk) = (writer.revision(), writer.disk);
             match writer.store.read(range, revision, disk, &mut writer.answer) {
                 Err(Failure::Refused(_)) => unreachable!("the range's revision was checked"),
-                // From here on the transaction runs like one whose answer nobody waits for.
+                // The transaction continues without building a response.
                 Err(Failure::TooLarge) => ResponseOp::Range(RangeResponse::default()),
                 response => ResponseOp::Range(response?),
             }

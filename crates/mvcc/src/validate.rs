@@ -1,4 +1,4 @@
-//! Checks requests by themselves, whatever the store holds.
+//! Validates requests without looking at the store.
 //!
 //! Owns etcd's rules for the shape of requests. A server calls these before it proposes, so that an
 //! invalid request costs no log entry; the store calls them again when it applies, so that an
@@ -18,7 +18,7 @@ pub const DEFAULT_MAX_TXN_OPERATIONS: usize = 128;
 /// for keys that are written twice recurses too, on a thread that all clients share.
 pub const MAX_TXN_DEPTH: usize = 32;
 
-/// Judges a range.
+/// Validates a range.
 ///
 /// # Errors
 /// [`Error::EmptyKey`].
@@ -26,7 +26,7 @@ pub fn validate_range(request: &RangeRequest) -> Result<(), Error> {
     require_key(&request.key)
 }
 
-/// Judges a put.
+/// Validates a put.
 ///
 /// # Errors
 /// [`Error::EmptyKey`], [`Error::ValueProvided`], [`Error::LeaseProvided`].
@@ -41,7 +41,7 @@ pub fn validate_put(request: &PutRequest) -> Result<(), Error> {
     Ok(())
 }
 
-/// Judges a delete.
+/// Validates a delete.
 ///
 /// # Errors
 /// [`Error::EmptyKey`].
@@ -49,30 +49,30 @@ pub fn validate_delete_range(request: &DeleteRangeRequest) -> Result<(), Error> 
     require_key(&request.key)
 }
 
-/// Judges a transaction as a whole, before it is proposed.
+/// Validates a transaction as a whole, before it is proposed.
 ///
 /// `max_operations` bounds the longest of its three lists; a nested transaction has what its
 /// parent's longest list leaves over. [`DEFAULT_MAX_TXN_OPERATIONS`] is etcd's default. Nor may it
 /// nest deeper than [`MAX_TXN_DEPTH`].
 ///
 /// # Errors
-/// [`Error::TooManyOperations`], [`Error::DuplicateKey`], and those of its operations. As in etcd
-/// the first in the order of the request is reported, duplicates last of all.
+/// [`Error::TooManyOperations`], [`Error::DuplicateKey`], and those of its operations. As in etcd,
+/// the first error in request order is reported, and duplicates are checked last.
 pub fn validate_txn(request: &TxnRequest, max_operations: usize) -> Result<(), Error> {
     check_operations(request, Some(Limits { operations: max_operations, depth: MAX_TXN_DEPTH }))?;
     check_duplicates(request)
 }
 
-/// Judges a transaction when it is applied: all of [`validate_txn`] but the limits.
+/// Validates a transaction when it is applied: all of [`validate_txn`] but the limits.
 pub(crate) fn validate_applied_txn(request: &TxnRequest) -> Result<(), Error> {
     check_operations(request, None)?;
     check_duplicates(request)
 }
 
-/// Judges each operation of a transaction by itself.
+/// Validates each operation of a transaction by itself.
 ///
 /// # Errors
-/// The first that is wrong, in the order of the request.
+/// The first error in request order.
 pub fn validate_operations(request: &TxnRequest) -> Result<(), Error> {
     check_operations(request, None)
 }

@@ -20,7 +20,7 @@ use crate::revision_log::damage::Damage;
 use crate::revision_log::{Mark, Record};
 use crate::store::Store;
 
-/// A transaction under way: see [`Store::transact`].
+/// A transaction in progress: see [`Keyspace::transact`].
 pub(crate) struct Writer<'a> {
     pub(crate) store: &'a mut Store,
     pub(crate) disk: &'a dyn Disk,
@@ -37,11 +37,11 @@ pub(crate) struct Writer<'a> {
 }
 
 impl Store {
-    /// Runs one transaction: either all that `change` does takes effect, at one revision, or, if it
-    /// fails, nothing of it.
+    /// Runs `change` atomically: all its changes take effect at one revision, or none if it fails.
     ///
     /// # Errors
-    /// That of `change`; [`Failure::TooLarge`] if only the response is too large, which undoes nothing.
+    /// That of `change`; [`Failure::TooLarge`] if only the response is too large, which undoes
+    /// nothing.
     pub(crate) fn transact<T, E: Into<Failure>>(
         &mut self,
         disk: &dyn Disk,
@@ -60,7 +60,7 @@ impl Store {
 }
 
 impl<'a> Writer<'a> {
-    /// Begins a transaction, or a part of a long write behind so many changes.
+    /// Begins a transaction, or a part of a long write that has made `earlier` changes.
     pub(crate) fn behind(
         earlier: u32,
         store: &'a mut Store,
@@ -77,8 +77,8 @@ impl<'a> Writer<'a> {
         if self.earlier == 0 && self.changes.is_empty() { self.store.current } else { self.main }
     }
 
-    /// Ends the transaction: its revision becomes the store's if it changed something. Returns how much
-    /// room its response has left.
+    /// Commits the transaction, and advances the revision if a key changed. Returns the remaining
+    /// response limit.
     fn commit(self) -> Answer {
         let is_alone = self.changes.is_empty() || !self.store.is_in_long_write();
         assert!(is_alone, "no write comes between the parts of a long one");
@@ -87,7 +87,8 @@ impl<'a> Writer<'a> {
         self.answer
     }
 
-    /// Ends a part of a long write. Returns the number of changes so far, and the room of the response.
+    /// Ends a part of a long write. Returns the number of changes so far, and the remaining
+    /// response limit.
     pub(crate) fn end_part(self) -> (u32, Answer) {
         self.store.log.end_transaction();
         (self.earlier + self.changes.len() as u32, self.answer)
@@ -112,7 +113,8 @@ impl<'a> Writer<'a> {
     /// If the key's record is needed and cannot be read. Nothing was changed then.
     ///
     /// # Panics
-    /// If its value or lease is to be kept and the key does not exist: `check_put` came before.
+    /// If `ignore_value` or `ignore_lease` is set and the key does not exist, which `check_put`
+    /// rules out.
     pub(crate) fn put(&mut self, request: &PutRequest) -> Result<PutResponse, Damage> {
         let answers_previous = request.prev_kv && self.answer.is_wanted();
         let previous = if answers_previous || request.ignore_value {
@@ -152,7 +154,7 @@ impl<'a> Writer<'a> {
     /// Deletes keys.
     ///
     /// # Errors
-    /// If the record of one of them is wanted and cannot be read.
+    /// If the record of a requested previous value is unreadable.
     pub(crate) fn delete_range(
         &mut self,
         request: &DeleteRangeRequest,

@@ -39,13 +39,13 @@ impl IntervalEnd<'_> {
 }
 
 impl<'a> WriteSet<'a> {
-    /// Adds a put. False if the key was to be written already.
+    /// Adds a put. Returns false if the set already writes the key.
     #[must_use]
     pub(crate) fn put(&mut self, key: &'a [u8]) -> bool {
         !self.deletes_key(key) && self.puts.insert(key)
     }
 
-    /// Adds a delete. False if one of its keys was to be put already.
+    /// Adds a delete. Returns false if the set already puts one of its keys.
     #[must_use]
     pub(crate) fn delete(&mut self, range: KeyRange<'a>) -> bool {
         let (start, end) = match range {
@@ -61,8 +61,7 @@ impl<'a> WriteSet<'a> {
         true
     }
 
-    /// Adds a nested transaction, of which either branch may run. False if either could write a
-    /// key that was to be written already.
+    /// Adds both branches of a nested transaction. Returns false if either conflicts with the set.
     #[must_use]
     pub(crate) fn either(&mut self, success: WriteSet<'a>, failure: WriteSet<'a>) -> bool {
         if self.conflicts_with(&success) || self.conflicts_with(&failure) {

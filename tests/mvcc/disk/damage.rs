@@ -73,7 +73,7 @@ fn every_bit_of_a_small_store_that_flips_is_noticed_and_repaired() {
             flip(&mut disk, &file, bit);
             let (mut machine, rebuilt) = open(disk, &manifest);
             let found = scrub(&machine);
-            // A keys' file is noticed when it is opened, the data when it is read.
+            // A keys file is noticed when it is opened, the data when it is read.
             assert_eq!(rebuilt + found.len(), 1, "{file}, bit {bit}: {found:?}");
             for damage in &found {
                 let read = machine.store.reader(&machine.disk).range(&everything(None));
@@ -121,7 +121,7 @@ fn a_file_that_is_gone_or_cut_off_is_noticed() {
             assert_eq!(rebuilt, 1);
             machine.content().assert_is(&content);
             let mut disk = damaged(&data);
-            // Each record of the segment has to be fetched; a file that is gone is begun anew.
+            // Each record of the segment has to be fetched; a file that is gone is begun again.
             if cut.is_none() {
                 disk.create(&data).expect("it is gone");
             }
@@ -354,7 +354,7 @@ fn a_segment_with_a_damaged_record_that_no_read_can_see_is_written_anew_wherever
         let [damage] = &scrub(&machine)[..] else { panic!("one bit, one record") };
         let reader = whole.store.reader(&whole.disk);
         assert_eq!(reader.record_at(lost(damage)), Ok(None), "no peer has it");
-        // Of the tail, more is on the disk than its keys' file says.
+        // Of the tail, more is on the disk than its keys file says.
         for number in [100, 101] {
             whole.apply(&put(number));
             machine.apply(&put(number));
@@ -510,7 +510,7 @@ fn a_store_that_is_always_being_written_is_scrubbed_too() {
     let (mut scrubber, mut found) = (Scrubber::default(), Vec::new());
     flip(&mut machine.disk, &sealed.id.data_file(&dir()), 600);
     for number in 0..400 {
-        // One batch is under way whenever it looks, of which more or less is on the disk.
+        // One batch is in progress whenever it looks, of which more or less is on the disk.
         while !machine.store.has_ops() {
             let request = Request::Put(draws.put());
             apply(&mut machine.store, &machine.disk, &request);

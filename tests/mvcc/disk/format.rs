@@ -1,7 +1,9 @@
-//! What other versions rely on: the bytes of a store's files, and the hashes by which members compare stores.
+//! What other versions rely on: the bytes of a store's files, and the hashes by which members
+//! compare stores.
 //!
-//! Members of one version agree on any format, so no campaign notices a change of it. If a number here changes,
-//! older data directories no longer open, or a cluster of two versions raises the alarm CORRUPT.
+//! Members of one version agree on any format, so no campaign notices a change of it. If a number
+//! here changes, older data directories no longer open, or a cluster of two versions raises the
+//! alarm CORRUPT.
 
 use quorate_mvcc::{
     DeleteRangeRequest, HistoryReader, LeaseGrantRequest, LeaseId, PutRequest, RequestOp, Ttl,

@@ -26,7 +26,7 @@ pub(crate) enum Request {
     Compact(i64),
 }
 
-/// The answer, as text.
+/// The response, as text.
 pub(crate) fn apply(store: &mut Store, disk: &dyn Disk, request: &Request) -> String {
     let mut applier = store.applier(disk);
     match request {

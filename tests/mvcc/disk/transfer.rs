@@ -223,7 +223,7 @@ fn every_bit_that_flips_on_the_way_is_noticed() {
 fn sound_records_that_are_not_those_of_the_segment_are_fetched_anew() {
     let mut sender = Machine::aged(25, 60);
     let honest = sender.checkpoint();
-    // A manifest whose checksum is that of other bytes: all records are sound.
+    // A manifest whose checksum is that of other bytes: all records are intact.
     let mut manifest = honest.clone();
     manifest.segments[1].data.crc ^= 1;
     let mut receiver = Machine::new();
@@ -340,7 +340,7 @@ fn a_store_that_replaces_another_reuses_no_segment_name() {
     DiskOp::execute_all(&operations, &mut receiver.disk).expect("all is there");
     receiver.store.replace(&manifest, &receiver.disk).expect("all was verified");
     receiver.content().assert_is(&content);
-    // It continues to write, and operations that were under way before still finish.
+    // It continues to write, and operations that were in progress before still finish.
     live_on(&mut receiver, &mut Draws::new(2), 60);
     let (own, own_content) = (receiver.checkpoint(), receiver.content());
     assert!(fetch(&sender, &mut receiver, &mut later, usize::MAX));

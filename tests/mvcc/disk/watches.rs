@@ -1,5 +1,5 @@
-//! Watches of a store in use: each is sent exactly the events that it asked for, however much room
-//! it has, and while the store is compacted, merged and replaced.
+//! Watches of a store in use: each is sent exactly the events that it asked for, however much
+//! credit it has, and while the store is compacted, merged and replaced.
 
 use std::collections::BTreeMap;
 

@@ -27,7 +27,7 @@ pub(crate) struct Model {
     pub(crate) leases: Vec<LeaseId>,
 }
 
-/// A transaction under way: a scratch copy and whether it differs from what is there.
+/// A transaction in progress: a scratch copy and whether it differs from what is there.
 struct Scratch {
     keys: Keyspace,
     leases: Vec<LeaseId>,

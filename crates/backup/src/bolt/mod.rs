@@ -1,7 +1,8 @@
-//! bbolt's files: B+ trees of pages, one for each *bucket*, and one above them that names the buckets.
+//! bbolt's files: B+ trees of pages, one for each *bucket*, and one above them that names the
+//! buckets.
 //!
-//! Owns what pages look like. A file is written once, from front to back, and read without being changed: no
-//! transactions, and no free pages.
+//! Owns the page layout. A file is written once, from front to back, and never changed: there are
+//! no transactions and no free pages.
 //!
 //! ```text
 //! page      id u64 · kind u16 · entries u16 · further pages that belong to it u32 · entries
@@ -22,7 +23,7 @@ pub(crate) const MAGIC: u32 = 0xED0C_DAED;
 pub(crate) const VERSION: u32 = 2;
 pub(crate) const PAGE_HEADER: usize = 16;
 pub(crate) const ENTRY: usize = 16;
-/// Of a meta page, up to its checksum.
+/// The size of a meta page's fields before the checksum.
 pub(crate) const META: usize = 56;
 
 pub(crate) const BRANCH: u16 = 1;

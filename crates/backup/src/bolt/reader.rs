@@ -13,12 +13,12 @@ use crate::BackupError;
 pub(crate) struct BoltReader {
     file: File,
     page_bytes: u64,
-    /// Behind the last page.
+    /// The number of pages.
     pages: u64,
     root: u64,
 }
 
-/// What a page has, where nothing lies outside of it.
+/// A leaf or branch page, including its overflow pages.
 struct Page {
     kind: u16,
     entries: usize,
@@ -31,10 +31,11 @@ fn damaged(what: impl Into<String>) -> BackupError {
 
 impl BoltReader {
     /// # Errors
-    /// If it is no such file.
+    /// If the file is not a bbolt database.
     pub(crate) fn open(file: File) -> Result<BoltReader, BackupError> {
         let mut newest: Option<(u64, BoltReader)> = None;
-        // The second meta page lies a page farther on, of which only the first one knows how long it is.
+        // Only the first meta page gives the page size, and it may be damaged. So try each possible
+        // offset of the second one.
         let second = (9..=16).map(|power| 1 << power);
         for at in std::iter::once(0).chain(second) {
             let mut bytes = [0; PAGE_HEADER + META + 8];
@@ -52,8 +53,8 @@ impl BoltReader {
             .ok_or(BackupError::Foreign("it does not begin as one does"))
     }
 
-    /// Calls `see` with each entry of a bucket, in the order of their keys; does nothing if there is no such
-    /// bucket.
+    /// Calls `see` with each entry of a bucket, in the order of their keys; does nothing if there
+    /// is no such bucket.
     pub(crate) fn each<E: From<BackupError>>(
         &self,
         bucket: &str,
@@ -72,7 +73,7 @@ impl BoltReader {
         }
         let root = bucket.get_u64_le();
         bucket.advance(8);
-        // A small one lies where it is named.
+        // A small bucket is inline in its parent's entry.
         let root = if root == 0 { parse(bucket)? } else { self.page(root)? };
         self.walk(root, |_, key, value| see(key, value))
     }
@@ -82,9 +83,9 @@ impl BoltReader {
         root: Page,
         mut see: impl FnMut(u32, Bytes, Bytes) -> Result<(), E>,
     ) -> Result<(), E> {
-        // Where it goes on in each page that leads to the present one.
+        // The pages from the root to the current one, each with its next entry.
         let mut way = vec![(root, 0)];
-        // Each page is met once, unless a damaged one leads in a circle.
+        // A walk visits each page once, unless damage has made a cycle.
         let mut left = self.pages;
         while let Some((page, next)) = way.last_mut() {
             if *next == page.entries {
@@ -105,7 +106,7 @@ impl BoltReader {
         Ok(())
     }
 
-    /// A page, with all that follow it as its rest.
+    /// Reads a page and its overflow pages.
     fn page(&self, id: u64) -> Result<Page, BackupError> {
         let mut bytes = self.read(id, 1)?;
         let found = u64::from_le_bytes(bytes[..8].try_into().expect("8 bytes"));
@@ -132,9 +133,9 @@ impl BoltReader {
     }
 }
 
-/// The content of a page.
+/// An entry of a page.
 enum Entry {
-    /// Another page, below this one.
+    /// The id of a child page.
     Branch(u64),
     Leaf {
         kind: u32,
@@ -163,8 +164,7 @@ impl Page {
     }
 }
 
-/// Reads a meta page, if it is one and intact: the transaction that wrote it, and the place of the
-/// rest.
+/// Decodes an intact meta page into its transaction id and a reader of its tree.
 fn meta(bytes: &[u8], file: &File) -> Result<Option<(u64, BoltReader)>, BackupError> {
     let (header, mut meta) = bytes.split_at(PAGE_HEADER);
     let kind = u16::from_le_bytes([header[8], header[9]]);

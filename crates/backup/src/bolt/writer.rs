@@ -5,12 +5,12 @@ use std::io::{self, Seek, SeekFrom, Write};
 use super::{BRANCH, BUCKET, ENTRY, FREE_LIST, LEAF, MAGIC, META_PAGE, PAGE_HEADER, VERSION, fnv};
 
 const PAGE_BYTES: usize = 4096;
-/// Two meta pages and the list of free ones, which is empty.
+/// The first page after the two meta pages and the empty freelist.
 const FIRST_PAGE: u64 = 3;
 /// The size of these pages, which are the only ones that are written twice.
 pub(crate) const HEAD_BYTES: usize = FIRST_PAGE as usize * PAGE_BYTES;
-/// A leaf takes further pages until at most one in so many of its bytes is padding. So it exceeds as
-/// many pages by one entry at most. bbolt splits such a leaf when it changes it.
+/// A leaf takes overflow pages until at most `1 / PADDING_RATIO` of it is padding. So it exceeds
+/// `PADDING_RATIO` pages by at most one entry. bbolt splits such a leaf when it changes it.
 const PADDING_RATIO: usize = 32;
 
 /// The first key below a page, and the page's number.
@@ -24,7 +24,7 @@ pub(crate) struct BoltWriter<W> {
     /// The roots of the buckets that are finished, by name.
     buckets: Vec<(Vec<u8>, u64)>,
     current: Page,
-    /// Of the bucket that is being written: the pages that have no parent yet, by their height.
+    /// The current bucket's pages that have no parent yet, by height.
     levels: Vec<Vec<Child>>,
 }
 
@@ -55,7 +55,7 @@ impl<W: Write + Seek> BoltWriter<W> {
         &mut self.file
     }
 
-    /// Adds an entry to the bucket that is being written, behind all others by its key.
+    /// Adds an entry to the current bucket. Keys must ascend.
     pub(crate) fn put(&mut self, key: Vec<u8>, value: Vec<u8>) -> io::Result<()> {
         let bytes = ENTRY + key.len() + value.len();
         if self.current.is_full(bytes) {
@@ -133,7 +133,7 @@ impl<W: Write + Seek> BoltWriter<W> {
             self.levels.push(Vec::new());
         }
         self.levels[height].push(child);
-        // No branch has room for so many, so that at least two are left for the next one.
+        // No branch holds this many children, so at least two remain for the next one.
         if self.levels[height].len() > PAGE_BYTES / ENTRY {
             self.end_branch(height)?;
         }
@@ -157,8 +157,7 @@ impl<W: Write + Seek> BoltWriter<W> {
         Ok(page)
     }
 
-    /// Writes a page at the file's position, with as many further ones as its content needs.
-    /// Returns their number.
+    /// Writes a page and its overflow pages at the file's position. Returns the number of pages.
     fn write_page(
         &mut self,
         id: u64,

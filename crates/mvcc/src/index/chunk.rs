@@ -10,11 +10,11 @@ use crate::key_index::{KeyIndex, Outcome};
 use crate::revision::Revision;
 use crate::revision_log::Location;
 
-/// Above it a chunk is split. An insertion moves half of a chunk at most (6 KiB), a count at a
-/// current revision looks at one at most.
+/// The maximum number of keys in a chunk. An insertion moves half of a chunk at most (6 KiB), and a
+/// count at the current revision scans one at most.
 pub(super) const MAX_KEYS: usize = 256;
 
-/// The same for long keys, so that no insertion moves much more.
+/// The maximum size of a chunk's suffixes, which bounds the cost of inserting long keys.
 pub(super) const MAX_KEY_BYTES: usize = 64 << 10;
 
 /// The histories of neighbouring keys, in their order.
@@ -22,12 +22,11 @@ pub(super) const MAX_KEY_BYTES: usize = 64 << 10;
 pub(super) struct Chunk {
     /// The common prefix of all keys.
     prefix: Box<[u8]>,
-    /// The rest of each key, one behind the other.
+    /// The suffixes of the keys, concatenated.
     suffixes: Vec<u8>,
-    /// Where each key's rest ends in `suffixes`; it begins where the one before ends.
+    /// The end of each key's suffix in `suffixes`.
     ends: Vec<u32>,
     histories: Vec<KeyIndex>,
-    /// How many keys exist now.
     living: usize,
 }
 
@@ -48,12 +47,12 @@ impl Chunk {
         &mut self.histories
     }
 
-    /// The key at a place, as its two parts.
+    /// The prefix and the suffix of a key.
     fn parts(&self, at: usize) -> [&[u8]; 2] {
         [&self.prefix, self.suffix(at)]
     }
 
-    /// The key at a place, in memory of its own.
+    /// A copy of a key.
     pub(super) fn key(&self, at: usize) -> Vec<u8> {
         self.parts(at).concat()
     }
@@ -70,10 +69,10 @@ impl Chunk {
         at.checked_sub(1).map_or(0, |before| self.ends[before] as usize)
     }
 
-    /// Where a key is, or else where it would have to be inserted.
+    /// The position of a key, or else its insertion point.
     pub(super) fn find(&self, key: &[u8]) -> Result<usize, usize> {
         let Some(rest) = key.strip_prefix(&*self.prefix) else {
-            // It differs within what all keys begin with: it lies before or behind them all.
+            // A key without the common prefix sorts before or after all keys.
             return Err(if key < &*self.prefix { 0 } else { self.len() });
         };
         let (mut low, mut high) = (0, self.len());
@@ -88,8 +87,7 @@ impl Chunk {
         Err(low)
     }
 
-    /// Whether a key more makes the chunk neither too many keys nor too many bytes. A first key
-    /// always has room.
+    /// Whether the chunk stays within its limits with this key. An empty chunk takes any key.
     pub(super) fn has_room_for(&self, key: &[u8]) -> bool {
         let common = common_prefix(&self.prefix, key);
         let grown = self.suffixes.len() + self.len() * (self.prefix.len() - common);
@@ -97,8 +95,8 @@ impl Chunk {
         self.len() == 0 || (self.len() < MAX_KEYS && bytes <= MAX_KEY_BYTES)
     }
 
-    /// Enters a key that exists at the place that [`find`](Chunk::find) gave, or, for one that is
-    /// restored, that may have been deleted.
+    /// Inserts a key at the position that [`find`](Chunk::find) returned. A restored key may be
+    /// deleted already.
     pub(super) fn insert(&mut self, at: usize, key: &[u8], history: KeyIndex) {
         if self.len() == 0 {
             self.prefix = key.into();
@@ -119,7 +117,7 @@ impl Chunk {
         self.histories.insert(at, history);
     }
 
-    /// Changes a key's history. The result says what it did to the number of living keys.
+    /// Changes a key's history, and reports whether that created or deleted the key.
     pub(super) fn update<T>(
         &mut self,
         at: usize,
@@ -162,9 +160,8 @@ impl Chunk {
         self.histories[part].iter().filter(|key| key.visible_at(revision).is_some()).count()
     }
 
-    /// Drops what no read at or above a revision can see, of the keys from a place on. Each key
-    /// looked at and each change dropped takes one from `budget`. The place of the first key that
-    /// is not done, `None` if all are.
+    /// Compacts the keys from index `from` on. Each visited key and each dropped change costs one
+    /// unit of `budget`. Returns the index of the first unfinished key, if any.
     pub(super) fn sweep(
         &mut self,
         from: usize,
@@ -180,7 +177,7 @@ impl Chunk {
                 break;
             }
             *budget -= 1;
-            // Something is dropped at each step, or a budget of one would never end.
+            // Allow at least one drop, or a sweep with a budget of one would never end.
             let swept = self.histories[at].compact(revision, (*budget).max(1), &mut *drop);
             *budget = budget.saturating_sub(swept.dropped);
             match swept.outcome {
@@ -193,7 +190,7 @@ impl Chunk {
             }
         }
         self.remove(&gone);
-        // All that are gone lie before.
+        // All removed keys precede the unfinished one.
         stopped.map(|at| at - gone.len())
     }
 
@@ -222,7 +219,7 @@ impl Chunk {
         self.tighten();
     }
 
-    /// Cuts the chunk in two: the keys from a place on are the result.
+    /// Splits the chunk, and returns the keys from `at` on.
     pub(super) fn split_off(&mut self, at: usize) -> Chunk {
         let start = self.start(at);
         let histories = self.histories.split_off(at);
@@ -243,7 +240,7 @@ impl Chunk {
         behind
     }
 
-    /// Whether a chunk is so small that it is one with its neighbour.
+    /// Whether this chunk and the next are small enough to merge.
     pub(super) fn merges_with(&self, behind: &Chunk) -> bool {
         if self.len() == 0 || behind.len() == 0 {
             return true;
@@ -251,12 +248,12 @@ impl Chunk {
         let common = common_prefix(&self.prefix, &behind.prefix);
         let bytes =
             |chunk: &Chunk| chunk.suffixes.len() + chunk.len() * (chunk.prefix.len() - common);
-        // Half full, or the next key would split it again.
+        // The result is at most half full, so that the next insertions do not split it again.
         self.len() + behind.len() <= MAX_KEYS / 2
             && bytes(self) + bytes(behind) <= MAX_KEY_BYTES / 2
     }
 
-    /// Appends the keys of the chunk behind this one.
+    /// Appends the keys of the next chunk.
     pub(super) fn merge(&mut self, mut behind: Chunk) {
         if self.len() == 0 {
             *self = behind;
@@ -275,7 +272,7 @@ impl Chunk {
         self.living += behind.living;
     }
 
-    /// Gives back to each key the end of the prefix.
+    /// Shortens the prefix to `len`, and moves the rest of it into each suffix.
     fn shorten_prefix(&mut self, len: usize) {
         if len == self.prefix.len() {
             return;
@@ -294,13 +291,13 @@ impl Chunk {
         (self.prefix, self.suffixes) = (prefix.into(), suffixes);
     }
 
-    /// Makes the prefix as long as it can be, and gives back memory.
+    /// Maximises the prefix, and frees spare capacity.
     fn tighten(&mut self) {
         let Some(last) = self.len().checked_sub(1) else {
             *self = Chunk::default();
             return;
         };
-        // In between lies nothing that begins otherwise.
+        // The keys are sorted, so all share the common prefix of the first and the last.
         let common = common_prefix(self.suffix(0), self.suffix(last));
         if common > 0 {
             let prefix = [&*self.prefix, &self.suffix(0)[..common]].concat();
@@ -321,7 +318,7 @@ impl Chunk {
     }
 }
 
-/// What a change did to the number of living keys.
+/// The effect of a change on a key's existence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Turn {
     None,
@@ -329,7 +326,7 @@ pub(super) enum Turn {
     Died,
 }
 
-/// The shortest key above a lesser one and not above a greater one.
+/// The shortest key with `lesser < key <= greater`.
 pub(super) fn fence(lesser: &[u8], greater: &[u8]) -> Box<[u8]> {
     assert!(lesser < greater, "a fence stands between two keys");
     greater[..=common_prefix(lesser, greater)].into()
@@ -339,8 +336,8 @@ fn common_prefix(left: &[u8], right: &[u8]) -> usize {
     left.iter().zip(right).take_while(|(left, right)| left == right).count()
 }
 
-/// Makes room for more by an eighth instead of by doubling: a chunk is short, and half of it
-/// unused would cost more than the copies.
+/// Grows a buffer by an eighth instead of doubling it: a chunk is short, so copies cost less than
+/// unused capacity.
 fn grow<T>(buffer: &mut Vec<T>, more: usize) {
     if buffer.capacity() - buffer.len() < more {
         buffer.reserve_exact(more + buffer.len() / 8);

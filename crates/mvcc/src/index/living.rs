@@ -1,7 +1,7 @@
 //! How many living keys lie before a chunk: a Fenwick tree over the chunks' counts.
 //!
-//! Owns the sums, and nothing of what is counted. One chunk's count changes in O(log n); adding or
-//! removing a chunk is a rebuild in O(n), once for every few hundred keys that come or go.
+//! Changing one chunk's count takes O(log n). Adding or removing a chunk rebuilds the tree in O(n),
+//! once in a few hundred insertions or removals.
 
 use std::ops::Range;
 
@@ -20,7 +20,7 @@ impl LivingCounts {
         living
     }
 
-    /// Puts other chunks in the place of some.
+    /// Replaces the counts of a range of chunks.
     pub(super) fn splice(&mut self, chunks: Range<usize>, counts: impl Iterator<Item = u64>) {
         self.counts.splice(chunks, counts);
         self.sum_up();
@@ -37,7 +37,7 @@ impl LivingCounts {
         }
     }
 
-    /// The living keys of all chunks before one.
+    /// The number of living keys in all chunks before `chunk`.
     pub(super) fn before(&self, chunk: usize) -> u64 {
         assert!(chunk <= self.sums.len(), "a chunk is asked for that is there, or the end");
         let mut sum = 0;
@@ -49,13 +49,11 @@ impl LivingCounts {
         sum
     }
 
-    /// Takes in that a chunk has one living key more.
     pub(super) fn add_one(&mut self, chunk: usize) {
         self.counts[chunk] += 1;
         self.each_sum_over(chunk, |sum| *sum += 1);
     }
 
-    /// Takes in that a chunk has one living key less.
     pub(super) fn subtract_one(&mut self, chunk: usize) {
         let count = &mut self.counts[chunk];
         *count = count.checked_sub(1).expect("a chunk loses no more keys than it has");

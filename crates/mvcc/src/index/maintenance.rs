@@ -1,7 +1,7 @@
 //! Sweeps the index for compactions, and follows records that merges move, in bounded steps.
 //!
 //! Guarantees that a step continues where the last one stopped, whatever was written in between: a
-//! cursor names a key, not a place. A partly swept index answers every read that a compaction
+//! cursor names a key, not a position. A partly swept index answers every read that a compaction
 //! allows as a swept one does, and a later compaction finishes the work of an earlier one.
 
 use crate::index::chunk::Chunk;
@@ -22,10 +22,10 @@ impl Index {
         assert!(rest.is_none(), "without a bound a sweep comes to the end");
     }
 
-    /// One step of a compaction: looks at keys from the cursor on, drops the changes that no read
-    /// at or above a revision can see, and calls `drop` with the location of each. A key looked at
-    /// and a change dropped each count one towards `budget`; a step exceeds it by one change at
-    /// most, and in time by what the number of chunks costs. `None` once the last key is done.
+    /// One step of a compaction: drops the changes that no read at or above `revision` can see,
+    /// from the cursor on, and calls `drop` with each location. Each visited key and each dropped
+    /// change costs one unit of `budget`. A step exceeds it by at most one change, plus time linear
+    /// in the number of chunks. Returns `None` after the last key.
     ///
     /// # Panics
     /// If the budget is zero: such steps would never come to an end.
@@ -59,7 +59,7 @@ impl Index {
         rest
     }
 
-    /// Merges neighbours that have become small, of some chunks and those next to them.
+    /// Merges small adjacent chunks among `first..=last` and their two neighbours.
     pub(super) fn merge_small(&mut self, first: usize, last: usize) {
         let part = first.saturating_sub(1)..(last + 2).min(self.chunks.len());
         let (mut fences, mut chunks) = (Vec::new(), Vec::<Box<Chunk>>::new());
@@ -83,14 +83,14 @@ impl Index {
         self.chunks.splice(part.start..part.start, chunks);
     }
 
-    /// Where the change that a key made at exactly this revision lies, tombstones included.
+    /// The location of the key's change at exactly this revision, tombstones included.
     pub(crate) fn location_of(&self, key: &[u8], revision: Revision) -> Option<Location> {
         let (found, location) = self.get(key)?.changes_from(revision).next()?;
         (found == revision).then_some(location)
     }
 
-    /// Follows one record to another place. False, and nothing is changed, if that change is not
-    /// there any more or lies elsewhere: it was swept or moved since the caller looked it up.
+    /// Points a change to its moved record. Returns false and does nothing if the change was swept
+    /// or moved since the caller looked it up.
     #[must_use]
     pub(crate) fn relocate_change(
         &mut self,

@@ -7,13 +7,12 @@ use crate::revision::Revision;
 use crate::revision_log::{Location, Record};
 
 impl Index {
-    /// Enters a record from the disk of a store that was compacted at a revision. The disk may
-    /// still have records that the compaction drops: `dead` is called with the location of each.
-    /// The error says why no store can have such a record behind those entered so far.
+    /// Adds a stored record of a store that was compacted at `compacted`. The disk may still hold
+    /// compacted records: `dead` gets the location of each. The error says why the record cannot
+    /// follow the earlier ones.
     ///
-    /// Any of the dead may have gone from the disk already, but for one: a tombstone has to stay
-    /// there while anything older of its key does. Without it a put that it hides would look like
-    /// one in force, and the key would be back.
+    /// Any dead record may be missing from the disk, except a tombstone whose key still has an
+    /// older record there. Without the tombstone, that put would bring the key back.
     pub(crate) fn load(
         &mut self,
         record: &Record,
@@ -26,7 +25,7 @@ impl Index {
         if revision > compacted {
             return self.restore(record, location, compacted);
         }
-        // Nothing before it can be seen any more, and of a tombstone not even itself.
+        // The compaction drops the key's earlier changes, and a tombstone below its revision too.
         let is_dead = record.is_tombstone && revision < compacted;
         if is_dead {
             dead(location);
@@ -52,7 +51,7 @@ impl Index {
     /// before.
     ///
     /// # Panics
-    /// If it has no such change.
+    /// If the key has no such change.
     pub(crate) fn roll_back(&mut self, key: &[u8], revision: Revision, before: Option<Life>) {
         let place = self.locate(key).expect("a key that was changed is there");
         if !self.update(place, |history| history.roll_back(revision, before)) {
@@ -60,7 +59,7 @@ impl Index {
         }
     }
 
-    /// Whether a change is there, and stays when the store is compacted.
+    /// Whether the index has this change, and a compaction at `compacted` keeps it.
     pub(crate) fn keeps(&self, record: &Record, compacted: Revision) -> bool {
         let revision = record.revision.main;
         let Some(history) = self.get(&record.kv.key) else { return false };

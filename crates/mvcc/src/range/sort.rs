@@ -1,8 +1,8 @@
 //! Orders a range by something other than its keys, in bounded memory.
 //!
-//! A pass over the range keeps the first keys in that order, as many as the limit asks for and the
-//! memory holds. If that was not enough, the next pass keeps those that follow. Equals stay in the
-//! order of their keys, which etcd leaves open.
+//! Each pass over the range keeps the first keys in sort order, up to the request's limit and the
+//! memory limit. If more are needed, the next pass keeps the following ones. Ties stay in key
+//! order, which etcd leaves open.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ enum Rank {
     DescendingValue(Reverse<Bytes>),
 }
 
-/// A key's place in the order.
+/// A key with its sort value.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Ranked(Rank, Bytes);
 
@@ -54,18 +54,18 @@ impl Ranked {
 
 #[derive(Debug)]
 pub(super) struct Sort {
-    /// The keys that this pass has yet to rank, and how many of them take part.
+    /// The range that this pass has yet to rank, and how many more candidates it takes.
     unranked: Option<(Keys, u64)>,
     first: First,
 }
 
-/// The first keys in the order, of those that are not answered yet.
+/// The first keys in sort order that were not returned yet.
 #[derive(Debug, Default)]
 struct First {
     kept: BTreeSet<Ranked>,
     bytes: u64,
     max_bytes: u64,
-    /// The last key that was answered.
+    /// The last key that was returned.
     answered: Option<Ranked>,
     /// The first key that this pass has dropped.
     dropped: Option<Ranked>,
@@ -111,8 +111,8 @@ impl Sort {
         self.first.has_overflowed
     }
 
-    /// A step of a pass, for an answer that takes `left` more keys. The pass keeps one beyond these,
-    /// which shows that there are more.
+    /// A step of a pass, for a response that takes `left` more keys. The pass keeps one beyond
+    /// these, which shows that there are more.
     pub(super) fn rank(
         &mut self,
         request: &RangeRequest,
@@ -133,12 +133,12 @@ impl Sort {
         Ok(())
     }
 
-    /// The next keys of the answer, once a pass has ended.
+    /// The next keys of the response, once a pass has ended.
     pub(super) fn keys(&self) -> impl Iterator<Item = &[u8]> {
         self.first.kept.iter().map(|Ranked(_, key)| &key[..])
     }
 
-    /// Forgets keys that were answered, and returns whether others follow.
+    /// Removes the keys that were returned, and reports whether more follow.
     pub(super) fn advance(&mut self, request: &RangeRequest, answered: usize) -> bool {
         let first = &mut self.first;
         for _ in 0..answered {
@@ -152,8 +152,8 @@ impl Sort {
     }
 }
 
-/// The keys of a pass. A target without an order does not count: as in etcd, the lowest keys are then
-/// cut first and sorted afterwards, unless there are filters.
+/// The range of a pass, and its number of candidates. As in etcd, with `SortOrder::None` and no
+/// filters the limit applies before the sort.
 fn candidates(request: &RangeRequest) -> (Keys, u64) {
     let cut_first = request.sort_order == SortOrder::None && !is_filtered(request);
     let candidates = if cut_first { limit(request).saturating_add(1) } else { u64::MAX };

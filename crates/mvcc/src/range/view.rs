@@ -34,7 +34,7 @@ impl Keys {
         KeyRange::new(&self.key, &self.range_end)
     }
 
-    /// The rest of a walk that goes on with a key.
+    /// The rest of the range, from `next` on in the walk's direction.
     fn resuming_at(&self, mut next: Vec<u8>, descends: bool) -> Keys {
         if descends {
             next.push(0);
@@ -47,9 +47,9 @@ impl Keys {
 
 /// What a walk does after a key.
 pub(crate) enum Next {
-    /// It goes on, and leaves so much of its budget for what its caller does with the key afterwards.
+    /// Continue, and reserve this much of the budget for the caller's later work on the key.
     Continue { reserved: u64 },
-    /// The other keys are of no interest.
+    /// Skip the remaining keys.
     Stop,
 }
 
@@ -66,14 +66,14 @@ pub(crate) struct View<'s> {
 }
 
 impl<'s> View<'s> {
-    /// Counts keys, and returns those for which the budget was too small.
+    /// Counts keys. Also returns the rest of the range if the budget ran out.
     pub(crate) fn count(self, keys: &Keys) -> (u64, Option<Keys>) {
         let max_keys = (self.budget.left(self.store) / KEY_WORK).max(1);
         let (count, next) = self.store.index.count_some(keys.range(), self.at, max_keys);
         (count, next.map(|next| keys.resuming_at(next, false)))
     }
 
-    /// Visits the keys that exist, and returns those for which the budget was too small.
+    /// Visits the existing keys. Returns the rest of the range if the budget ran out.
     pub(crate) fn visit(
         self,
         keys: &Keys,
@@ -95,7 +95,7 @@ impl<'s> View<'s> {
         Ok(None)
     }
 
-    /// Visits the first of some keys that are known to exist.
+    /// Visits keys that are known to exist, until the budget runs out.
     pub(crate) fn visit_each<'k>(
         self,
         keys: impl Iterator<Item = &'k [u8]>,
@@ -135,8 +135,7 @@ impl<'s> View<'s> {
         Ok(KeyValue { key, value, create_revision, mod_revision, version, lease })
     }
 
-    /// All that a read returns of a key besides its value. The record is fetched only if the write
-    /// is not the key's newest.
+    /// A key's metadata. Fetches the record only if the write is not the key's newest.
     pub(crate) fn summary(self, found: &Found<'_>) -> Result<Summary, Damage> {
         found.summary().map_or_else(|| Ok(Summary::of(&self.kv(found)?)), Ok)
     }

@@ -1,10 +1,9 @@
 //! A cache of records that were read or overwritten recently, as encoded bytes.
 //!
-//! Owns the bound on its memory. The bytes lie in a ring, where new records overwrite the oldest. A
-//! record that is read again after half of the ring was overwritten is written anew, so that
-//! records in frequent use stay. A table says where each record lies; it has a few entries for each
-//! group of records with the same hash, of which a new one replaces the oldest. So caching a record
-//! costs one copy and no allocation, and equal reads leave equal caches.
+//! The bytes lie in a ring buffer, where new records overwrite the oldest. A hit in the older half
+//! copies the record to the front, so hot records stay. A set-associative table locates the
+//! records; a new entry replaces the oldest of its group. So caching a record costs one copy and no
+//! allocation, and the cache is deterministic.
 
 use bytes::Bytes;
 
@@ -16,7 +15,7 @@ const BYTES_AN_ENTRY: usize = 256;
 /// How many records of the same hash the table holds.
 const WAYS: usize = 4;
 
-/// Where a record lies, by a name that is never given again.
+/// A record's segment and offset. Unlike slots, segment ids are never reused.
 type Place = (SegmentId, u32);
 
 /// A bounded cache of records.
@@ -28,7 +27,7 @@ pub(crate) struct Cache {
     /// How long the ring is when it is full, in bytes.
     ring_bytes: usize,
     ring: Vec<u8>,
-    /// How many bytes were ever written into the ring, with those that were left out at its end.
+    /// The total bytes ever written into the ring, including padding at its end.
     written: u64,
 }
 
@@ -37,7 +36,7 @@ pub(crate) struct Cache {
 struct Entry {
     place: Place,
     len: u32,
-    /// How much had been written into the ring before it.
+    /// The value of `Cache::written` at the record's first byte.
     begin: u64,
 }
 
@@ -50,7 +49,7 @@ impl Cache {
         Cache { groups, table: Vec::new(), ring_bytes, ring: Vec::new(), written: 0 }
     }
 
-    /// The bytes that were kept of a record.
+    /// Returns a copy of a cached record.
     pub(crate) fn get(&mut self, place: Place) -> Option<Bytes> {
         let group = self.table.get(self.group(place))?;
         let entry = *group.iter().find(|entry| entry.place == place && self.holds(entry))?;
@@ -74,7 +73,7 @@ impl Cache {
         let begin = self.write(bytes);
         let range = self.group(place);
         let group = &mut self.table[range];
-        // A record is there at most once: its own entry goes first.
+        // Replace the record's own entry first, so that it never has two.
         let age = |entry: &&mut Entry| (entry.place != place, entry.begin);
         let entry = group.iter_mut().min_by_key(age).expect("a group has entries");
         *entry = Entry { place, len: bytes.len() as u32, begin };
@@ -101,7 +100,7 @@ impl Cache {
         begin
     }
 
-    /// Whether nothing was written over a record since.
+    /// Whether the ring still holds the entry's record.
     fn holds(&self, entry: &Entry) -> bool {
         entry.len > 0 && self.written - entry.begin <= self.ring_bytes as u64
     }
@@ -110,10 +109,10 @@ impl Cache {
         (written % self.ring_bytes as u64) as usize
     }
 
-    /// The entries of the table that may be a record's. Neighbours fall far apart.
+    /// The table entries that may hold a record. Adjacent records map to distant groups.
     fn group(&self, (segment, offset): Place) -> std::ops::Range<usize> {
         let number = segment.0.rotate_left(32) ^ u64::from(offset);
-        // By the golden ratio, as a fraction of 2^64: the upper bits depend on all of the number.
+        // Fibonacci hashing: the upper bits depend on the whole number.
         let spread = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         let group = ((spread * self.groups as u64) >> 32) as usize;
         group * WAYS..(group + 1) * WAYS

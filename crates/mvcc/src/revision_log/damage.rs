@@ -8,15 +8,15 @@ use quorate_vfs::DiskError;
 use super::segment::SegmentId;
 use crate::revision::Revision;
 
-/// Bytes on the disk that are not those that were written there. The request that met it had no
-/// effect; it can be tried again once it is [repaired](crate::Store::repair).
+/// Corrupt or unreadable bytes on the disk. The request that needed them had no effect, and can be
+/// retried after a [repair](crate::Store::repair).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damage {
-    /// The segment in whose files it is.
+    /// The damaged segment.
     pub segment: SegmentId,
-    /// Which part of them.
+    /// The damaged part of its files.
     pub part: DamagedPart,
-    /// What is wrong.
+    /// The kind of damage.
     pub what: Defect,
 }
 
@@ -25,17 +25,16 @@ pub struct Damage {
 pub enum DamagedPart {
     /// One record of the data.
     Record {
-        /// Where in the data, in bytes.
+        /// The byte offset in the data file.
         offset: u32,
-        /// Which change it was, so that a peer can be asked for it. `None` if the keys' file is
-        /// damaged as well.
+        /// Identifies the record for a request to a peer. `None` if the keys file is damaged too.
         change: Option<ChangeId>,
     },
-    /// The keys' file. It is written anew from the data.
+    /// The keys file. It is rebuilt from the data.
     Keys,
 }
 
-/// A change of a key, as members know it of each other.
+/// Identifies a change on every member.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ChangeId {
     /// The key.
@@ -44,32 +43,32 @@ pub struct ChangeId {
     pub revision: Revision,
 }
 
-/// What is wrong with bytes on the disk.
+/// A kind of damage.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Defect {
-    /// The disk refuses to read them.
+    /// The read failed.
     #[error("it cannot be read: {0}")]
     Unreadable(Box<DiskError>),
-    /// The file ends before they do.
+    /// The file is too short.
     #[error("the file ends before it does")]
     Missing,
-    /// The header is not the one that was written there.
+    /// The header is corrupt, or belongs to another offset.
     #[error("its header is not the one that was written there")]
     Header,
     /// The checksum of the content differs.
     #[error("its checksum differs from that of its bytes")]
     Body,
-    /// They are intact, but not what belongs there.
+    /// The bytes are intact, but belong elsewhere.
     #[error("it is intact, but not what belongs there")]
     Foreign,
-    /// They are intact, but no store of this version writes such.
+    /// The bytes are intact, but this version cannot decode them.
     #[error("it is intact, but no store of this version writes such")]
     Undecodable,
 }
 
 impl Damage {
-    /// A segment's keys' file is damaged.
+    /// A segment's keys file is damaged.
     #[must_use]
     pub fn of_keys(segment: SegmentId, what: Defect) -> Damage {
         Damage { segment, part: DamagedPart::Keys, what }

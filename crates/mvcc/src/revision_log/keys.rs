@@ -1,21 +1,20 @@
-//! The keys' file of a segment: everything that its records say but their values.
+//! The keys file of a segment: its records without their values.
 //!
-//! Owns the encoding. A store is opened from these files alone, and what is damaged in the data is
-//! known by them: the record's key and revision, and the checksum by which a peer's copy of it is
-//! known to be the same.
+//! Owns the encoding. A store opens from these files alone. They also identify a damaged record:
+//! its key, its revision, and the checksum that verifies a peer's copy.
 //!
 //! ```text
 //! block    checksum u32 · length of the content u32 · content
 //! content  offset of the first of these records in the data · entries
-//! entry    kind u8 · revision, less that of the entry before · place in it · length of the key
+//! entry    kind u8 · revision, less that of the entry before · sub revision · length of the key
 //!          revision less creation
 //!          a put only: version · lease, zigzag · length of the value
 //!          checksum of the record's body u32 · key
 //! ```
 //!
-//! Numbers are variable-length (LEB128) but where a width stands. Records follow each other in the
-//! data without gaps, so that an entry's offset follows from the lengths of those before it. A
-//! block's checksum also covers the segment's [seed](Seed) and the block's own offset.
+//! Numbers without a width are varints (LEB128). The data file has no gaps, so an entry's offset
+//! follows from the lengths of the earlier ones. A block's checksum also covers the segment's
+//! [seed](Seed) and the block's own offset.
 
 use bytes::{Buf, BufMut, Bytes};
 use quorate_vfs::{Disk, DiskPath};
@@ -27,23 +26,23 @@ use crate::number::{get_number, put_number};
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, LeaseId, Revision};
 
-/// A block is ended when its content is at least so long, in bytes.
+/// A block ends once its content reaches this size.
 const BLOCK_BYTES: usize = 16 << 10;
 const BLOCK_HEADER_BYTES: usize = 8;
-/// How much is read at once, in bytes.
+/// The size of one disk read.
 const READ_BYTES: usize = 256 << 10;
 
 const PUT: u8 = 0;
 const TOMBSTONE: u8 = 1;
 
-/// An entry of a keys' file: a record without its value.
+/// An entry of a keys file: a record without its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct KeysEntry {
     /// The record without its value.
     pub(crate) record: Record,
-    /// Where in the data its frame begins.
+    /// The offset of the frame in the data file.
     pub(crate) offset: u32,
-    /// Of its frame, in bytes.
+    /// The length of the frame in bytes.
     pub(crate) frame_len: u32,
     /// CRC-32C of its body.
     pub(crate) body_crc: u32,
@@ -61,7 +60,7 @@ impl KeysEntry {
     }
 }
 
-/// Reads a segment's keys' file, and says where it is not the one that the segment's info names.
+/// Verifies a keys file against the segment's info. The error has the offset of the damage.
 pub(crate) fn check_keys(
     dir: &DiskPath,
     info: &SegmentInfo,
@@ -74,18 +73,18 @@ pub(crate) fn check_keys(
             break;
         }
     }
-    // Blocks that were all written one time or another, but not all of them this time.
+    // Intact blocks may still belong to different versions of the file.
     if reader.extent() == info.keys { Ok(()) } else { Err((0, Defect::Foreign)) }
 }
 
-/// What is encoded of a record.
+/// The fields that an entry encodes.
 struct EntryFields<'a> {
     record: &'a Record,
     value_len: usize,
     body_crc: u32,
 }
 
-/// Encodes a keys' file, block by block.
+/// Encodes a keys file, block by block.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct KeysWriter {
     /// The content of the block that is not full yet.
@@ -94,8 +93,8 @@ pub(crate) struct KeysWriter {
 }
 
 impl KeysWriter {
-    /// Adds an entry for a record of a segment, and its block to `out` once that is full. `out` goes
-    /// to the end of the file that the segment has so far.
+    /// Adds an entry for a record, and appends the block to `out` once it is full. The caller
+    /// appends `out` to the file.
     pub(crate) fn add(
         &mut self,
         record: &Record,
@@ -153,7 +152,7 @@ impl KeysWriter {
         }
     }
 
-    /// Ends the block that is not full.
+    /// Ends the current block, and appends it to `out`.
     pub(crate) fn flush(&mut self, segment: &mut SegmentInfo, out: &mut Vec<u8>) {
         if self.content.is_empty() {
             return;
@@ -174,18 +173,18 @@ impl KeysWriter {
     }
 }
 
-/// Reads the keys' file of a segment, block by block.
+/// Reads the keys file of a segment, block by block.
 #[derive(Clone, Debug)]
 pub(crate) struct KeysReader {
     file: DiskPath,
     seed: Seed,
-    /// How much of the file counts.
+    /// The valid length of the file.
     len: u64,
-    /// Of the blocks that were read.
+    /// The extent of the decoded blocks.
     read: Extent,
     /// Bytes that were read from the disk and not decoded yet.
     buffer: Bytes,
-    /// Where in the data the next record begins.
+    /// The offset of the next record in the data file.
     offset: u32,
 }
 

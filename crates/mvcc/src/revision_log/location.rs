@@ -1,21 +1,19 @@
-//! Where a record lies, in eight bytes: the index holds one for each change.
+//! A record's location in eight bytes. The index holds one for each change.
 //!
-//! Owns the packing. Besides segment and offset it has the record's size, rounded up to within one
-//! part in 128, so that a record is read at once and a dropped one is accounted for without being
-//! read.
+//! Besides segment and offset, a location holds the record's size, rounded up to within one part in
+//! 128. So one read fetches a record, and a dropped record is accounted for without a read.
 
 use std::fmt;
 
 const SLOT_BITS: u32 = 20;
 const OFFSET_BITS: u32 = 32;
 const SIZE_BITS: u32 = 12;
-/// Of the size's bits, those that are not its exponent.
+/// The size is a small floating-point number with this many bits of mantissa.
 const MANTISSA_BITS: u32 = 7;
 
 const _: () = assert!(SLOT_BITS + OFFSET_BITS + SIZE_BITS == u64::BITS);
 
-/// A segment's place in memory. It is given to another segment once nothing points to the one that
-/// had it.
+/// A segment's index in memory. It is reused once no location points to the segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Slot(pub(crate) u32);
 
@@ -45,12 +43,12 @@ impl Location {
         Slot((self.0 >> (OFFSET_BITS + SIZE_BITS)) as u32)
     }
 
-    /// Where in the segment's data, in bytes.
+    /// The byte offset in the segment's data file.
     pub(crate) fn offset(self) -> u32 {
         (self.0 >> SIZE_BITS) as u32
     }
 
-    /// How long the record is on the disk: not less, and at most one part in 64 more.
+    /// An upper bound of the record's size on the disk, at most one part in 64 too high.
     pub(crate) fn size_bound(self) -> u64 {
         let class = self.0 & ((1 << SIZE_BITS) - 1);
         let mantissa = class & ((1 << MANTISSA_BITS) - 1);
@@ -63,7 +61,7 @@ impl Location {
 
 #[cfg(test)]
 impl Location {
-    /// Any location, each number another one.
+    /// A distinct location for each number.
     pub(crate) fn nth(number: u64) -> Location {
         Location(number)
     }

@@ -1,4 +1,4 @@
-//! Writes merged segments, and puts them in the place of their sources.
+//! Writes merged segments, and replaces their sources by them.
 
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskOp};
@@ -8,12 +8,12 @@ use super::keys::KeysEntry;
 use super::segment::Segment;
 use super::{RevisionLog, Slot};
 
-/// How much is read at once, in bytes.
+/// The size of one disk read.
 const READ_BYTES: usize = 64 << 10;
 
 impl RevisionLog {
-    /// The frame of a record on the disk, unchecked. `piece` is what was read so far, and from
-    /// where on; records follow each other.
+    /// Reads a record's frame without verifying it. `piece` is a read-ahead buffer and its offset,
+    /// for sequential reads.
     pub(crate) fn frame_bytes(
         &self,
         segment: &Segment,
@@ -36,7 +36,7 @@ impl RevisionLog {
         if piece.1.len() < len { Err(Defect::Missing) } else { Ok(piece.1.slice(..len)) }
     }
 
-    /// Queues what a step added to a merged segment, and after the last step what makes it durable.
+    /// Queues the writes of a merge step, and after the last step the syncs.
     pub(crate) fn write_merged(&mut self, slot: Slot, data: Vec<u8>, keys: Vec<u8>, is_last: bool) {
         let dir = &self.place.as_ref().expect("only a log with a directory is merged").dir;
         let segment = self.slots[slot.0 as usize].as_mut().expect("a target is in use");
@@ -64,11 +64,11 @@ impl RevisionLog {
         }
     }
 
-    /// Puts a merged segment in the place of its sources, or nothing if nothing of them lived.
-    /// Their files stay until no manifest names them.
+    /// Replaces the sources by the merged segment, or removes them if no record survived. Their
+    /// files stay until no manifest names them.
     ///
     /// # Panics
-    /// If they are not neighbours.
+    /// If the sources are not adjacent.
     pub(crate) fn replace(&mut self, sources: &[Slot], target: Option<Slot>) {
         let first = self.order.iter().position(|slot| *slot == sources[0]);
         let first = first.expect("sources are segments of the log");
@@ -80,7 +80,7 @@ impl RevisionLog {
         }
     }
 
-    /// Gives up a segment into which others were being merged.
+    /// Discards the target of an abandoned merge.
     pub(crate) fn discard(&mut self, slot: Slot) {
         let place = self.place.as_ref().expect("only a log with a directory is merged");
         let id = self.segment(slot).info.id;

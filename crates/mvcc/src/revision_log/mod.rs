@@ -1,4 +1,4 @@
-//! The log of changes, in the order of their revisions: what the index points into.
+//! The log of changes in revision order. The index points into it.
 //!
 //! Owns the records: in memory until they are on the disk, on the disk from then on, and read from
 //! there by location through a bounded cache. Never writes by itself: it returns operations. Never
@@ -38,7 +38,7 @@ use crate::meter::{CHANGE_WORK, Meter, RECORD_WORK};
 use crate::options::StoreOptions;
 use crate::revision::{ChangeRevision, Revision};
 
-/// Where a log's files are.
+/// The directory and the options of a log on a disk.
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
     pub(crate) dir: DiskPath,
@@ -54,7 +54,7 @@ struct Recent {
     record: Record,
 }
 
-/// Where a log stood between two transactions.
+/// The end of the log between two transactions, for a rollback.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Mark {
     recent: usize,
@@ -70,31 +70,30 @@ pub(crate) struct RevisionLog {
     /// `None`: everything stays in memory.
     pub(crate) place: Option<Place>,
     slots: Vec<Option<Segment>>,
-    /// In the order of their revisions. The last one is the tail.
+    /// The segments in revision order. The last one is the tail.
     pub(crate) order: Vec<Slot>,
     next_id: SegmentId,
-    /// The files in the directory, or about to be there, whether the log needs them or not.
+    /// All files in the directory, including unneeded ones and those queued for creation.
     pub(crate) files: BTreeSet<DiskPath>,
-    /// Records that are not on the disk yet, oldest first: those in the batch under way, then those
+    /// Records that are not on the disk yet, oldest first: those in the batch in flight, then those
     /// encoded in the queue, then those not encoded yet.
     recent: VecDeque<Recent>,
     encoded: usize,
     submitted: usize,
-    /// Of the tail.
+    /// Encodes the tail's keys file.
     keys: KeysWriter,
-    /// Set during a long write, with whether the tail is to end behind it.
+    /// `Some` during a long write; true if the tail has to end afterwards.
     held_tail: Option<bool>,
     /// Operations for the next batch.
     queue: Vec<DiskOp>,
     is_under_way: bool,
-    /// The segments into whose files the batch under way writes.
+    /// The segments into whose files the batch in flight writes.
     written_under_way: BTreeSet<SegmentId>,
-    /// How many batches were handed out.
+    /// How many batches were returned.
     batches: u64,
     /// In a cell, since reads fill it and have only `&self`.
     cache: RefCell<Cache>,
-    /// The block of a keys' file in which something was looked up last: where much is damaged, the
-    /// next one is mostly in it as well.
+    /// The last keys block that was searched. Widespread damage usually needs the same block again.
     keys_block: RefCell<Option<KeysBlock>>,
     pub(crate) meter: Meter,
 }
@@ -106,7 +105,7 @@ impl Default for RevisionLog {
 }
 
 impl RevisionLog {
-    /// An empty log, whose first segment has a given name.
+    /// An empty log whose first segment has the id `first`.
     pub(crate) fn new(place: Option<Place>, first: SegmentId) -> RevisionLog {
         let cache_bytes = place.as_ref().map_or(0, |place| place.options.cache_bytes);
         let mut log = RevisionLog {
@@ -132,7 +131,7 @@ impl RevisionLog {
         log
     }
 
-    /// Where the next record, if it is this one, will lie.
+    /// The location that `record` will have if it is pushed next.
     pub(crate) fn next_location(&self, record: &Record) -> Location {
         let slot = self.tail_slot();
         Location::new(slot, self.segment(slot).end, record.frame_len())
@@ -162,14 +161,13 @@ impl RevisionLog {
         location
     }
 
-    /// Where the log stands between two transactions.
     pub(crate) fn mark(&self) -> Mark {
         let tail = self.segment(self.tail_slot());
         let SegmentInfo { first, last, records, .. } = tail.info;
         Mark { recent: self.recent.len(), end: tail.end, first, last, records }
     }
 
-    /// Removes the records that were pushed since a mark.
+    /// Removes the records that were pushed since a savepoint.
     ///
     /// # Panics
     /// If the log has [ended a transaction](Self::end_transaction) since then.
@@ -190,12 +188,13 @@ impl RevisionLog {
     /// If it cannot be read from the disk.
     ///
     /// # Panics
-    /// If nothing was ever written there: the holder of locations has to follow the merges.
+    /// If the location is stale: its holder has to follow merges.
     pub(crate) fn get(&self, location: Location, disk: &dyn Disk) -> Result<Record, Damage> {
         self.in_memory(location).map_or_else(|| self.read(location, disk), Ok)
     }
 
-    /// The record at a location, if no disk is needed for it. Every fetch begins here, and is counted.
+    /// The record at a location, if no disk is needed for it. Every fetch begins here, and is
+    /// counted.
     fn in_memory(&self, location: Location) -> Option<Record> {
         self.meter.add(RECORD_WORK + location.size_bound());
         let (segment, offset) = (self.segment(location.slot()), location.offset());
@@ -227,11 +226,11 @@ impl RevisionLog {
         Ok(record)
     }
 
-    /// The record at a location. A caller that does not need the value may get a record without it:
-    /// the keys' file has all else of a damaged record.
+    /// Like [`get`](Self::get), but unless `needs_value` is set, falls back to the keys file for a
+    /// damaged record. The result then has no value.
     ///
     /// # Errors
-    /// If what is needed cannot be read.
+    /// If the needed fields are unreadable.
     ///
     /// # Panics
     /// As [`get`](Self::get).
@@ -251,8 +250,7 @@ impl RevisionLog {
         })
     }
 
-    /// Describes the damage to a record, with its key and revision if the keys' file still has
-    /// them.
+    /// Describes the damage to a record, with its key and revision if the keys file still has them.
     pub(crate) fn damage(
         &self,
         segment: &Segment,
@@ -269,7 +267,7 @@ impl RevisionLog {
         Damage { segment: segment.info.id, part, what }
     }
 
-    /// The keys' file's entry for the record at an offset; `None` if the file cannot be read up to
+    /// The keys entry of the record at an offset; `None` if the keys file is unreadable up to
     /// there.
     pub(crate) fn keys_entry(
         &self,
@@ -301,7 +299,7 @@ impl RevisionLog {
         unwritten.into_iter().find(|entry| entry.offset == offset)
     }
 
-    /// The entries of the tail's encoded records that its keys' file does not have yet.
+    /// The entries of the tail's encoded records that its keys file does not have yet.
     pub(crate) fn unwritten_keys(&self) -> Vec<KeysEntry> {
         self.keys.unwritten()
     }
@@ -314,18 +312,18 @@ impl RevisionLog {
         self.slots[slot.0 as usize].as_mut().expect("a slot in use has a segment")
     }
 
-    /// The segments in use: those of the log, and what they are being merged into.
+    /// The segments in use: those of the log, and the target of a merge.
     pub(crate) fn ids(&self) -> impl Iterator<Item = SegmentId> {
         self.slots.iter().flatten().map(|segment| segment.info.id)
     }
 
-    /// How many bytes the files of the segments in use have, or will have.
+    /// The size of each segment's files, including pending writes.
     pub(crate) fn sizes(&self) -> impl Iterator<Item = (SegmentId, u64)> {
         let segments = self.slots.iter().flatten();
         segments.map(|segment| (segment.info.id, u64::from(segment.end) + segment.info.keys.len))
     }
 
-    /// The segment of a name, if it is in use.
+    /// The slot of a segment, if it is in use.
     pub(crate) fn slot_of(&self, id: SegmentId) -> Option<Slot> {
         let is_it = |segment: &Option<Segment>| {
             segment.as_ref().is_some_and(|segment| segment.info.id == id)
@@ -349,8 +347,7 @@ impl RevisionLog {
         self.segment_mut(location.slot()).dead_bytes += location.size_bound();
     }
 
-    /// Frees memory of records that no location leads to any more. Those of a log with a place go
-    /// to the disk first.
+    /// Frees the dead records of an in-memory log.
     pub(crate) fn forget(&mut self, dead: &BTreeSet<Location>) {
         assert!(self.place.is_none(), "a log with a directory drops records by merging segments");
         self.recent.retain(|recent| {
@@ -390,14 +387,14 @@ impl RevisionLog {
         assert!(self.slots[slot.0 as usize].take().is_some(), "a slot is vacated once");
     }
 
-    /// Puts a segment of a manifest behind those that were restored before.
+    /// Appends a segment of a manifest to the restored ones.
     pub(crate) fn restore(&mut self, segment: Segment) -> Slot {
         let slot = self.occupy(segment);
         self.order.insert(self.order.len() - 1, slot);
         slot
     }
 
-    /// Makes the last segment that was restored the tail again, if there is room in it.
+    /// Makes the last restored segment the tail again, unless it is full.
     pub(crate) fn resume_tail(&mut self) {
         let [.., last, empty] = self.order[..] else { return };
         assert_eq!(self.segment(empty).end, 0, "nothing was logged yet");
@@ -408,24 +405,24 @@ impl RevisionLog {
         }
     }
 
-    /// A name for a new segment.
+    /// Allocates a segment id.
     pub(crate) fn take_id(&mut self) -> SegmentId {
         let id = self.next_id;
         self.next_id = id.next();
         id
     }
 
-    /// The name that comes next.
+    /// The next id to be allocated.
     pub(crate) fn unused_id(&self) -> SegmentId {
         self.next_id
     }
 
-    /// Gives out no name below this one.
+    /// Ensures that no id below `unused` is allocated.
     pub(crate) fn skip_ids(&mut self, unused: SegmentId) {
         self.next_id = self.next_id.max(unused);
     }
 
-    /// So many names for segments that come from elsewhere: the first of them.
+    /// Allocates `count` consecutive ids for received segments, and returns the first.
     pub(crate) fn take_ids(&mut self, count: u64) -> SegmentId {
         let first = self.next_id;
         self.next_id = SegmentId(first.0 + count);
@@ -464,7 +461,7 @@ impl RevisionLog {
     }
 }
 
-/// A block of a segment's keys' file as it was then.
+/// A cached block of a keys file. It is valid while the file has the extent `keys`.
 #[derive(Clone, Debug)]
 struct KeysBlock {
     segment: SegmentId,
@@ -477,8 +474,8 @@ fn entry_at(entries: &[KeysEntry], offset: u32) -> Option<KeysEntry> {
     Some(entries[at].clone())
 }
 
-/// Header and body of the frame at an offset of a segment. `bound` is how long it may be; of what
-/// is longer, the rest is read in a second go.
+/// Reads and verifies the frame at an offset. `bound` is its expected maximum length; a longer
+/// frame takes a second read.
 pub(crate) fn read_frame(
     dir: &DiskPath,
     segment: &Segment,
@@ -500,7 +497,7 @@ pub(crate) fn read_frame(
     Ok((header, body_of(header, &bytes)?))
 }
 
-/// The body behind a header, checked, in bytes that begin with the header.
+/// Extracts and verifies the body of a frame.
 fn body_of(header: FrameHeader, frame: &Bytes) -> Result<Bytes, Defect> {
     let frame_len = usize::try_from(header.frame_len()).map_err(|_| Defect::Header)?;
     if frame.len() < frame_len {

@@ -1,8 +1,8 @@
 //! Reads many records at once, for ranges: records that lie close together on the disk share a
 //! read.
 //!
-//! Owns what counts as close. Keys that were written one after the other, as in an import, are
-//! neighbours in the log as well, and then a range takes a read for each 64 KiB and not for each key.
+//! Keys that were written consecutively, as in an import, are adjacent in the log. A range of them
+//! takes one read for each 64 KiB instead of one for each key.
 
 use bytes::Bytes;
 use quorate_vfs::Disk;
@@ -17,11 +17,10 @@ use super::{RevisionLog, body_of};
 /// long as another system call.
 const GAP_BYTES: u64 = 4 << 10;
 
-/// How much is read at once, in bytes.
+/// The size of one disk read.
 const READ_BYTES: u64 = 64 << 10;
 
-/// More records than these pass the cache by: a list would copy all it reads there, and push out the
-/// records that are read often.
+/// A read of more records bypasses the cache, so that a large list does not evict hot records.
 const MAX_CACHED_RECORDS: usize = 16;
 
 impl RevisionLog {
@@ -68,7 +67,7 @@ impl RevisionLog {
         Some(Piece { begin: first.offset(), bytes, is_sparse: 2 * wanted < len })
     }
 
-    /// The record at a location, if it is sound in what was read.
+    /// Decodes the record at a location from `piece`, if it is intact.
     fn find(&self, piece: &Piece, location: Location, is_cached: bool) -> Option<Record> {
         let (segment, offset) = (self.segment(location.slot()), location.offset());
         let body = piece.body(segment, offset).ok()?;
@@ -79,10 +78,11 @@ impl RevisionLog {
 
 /// A part of a segment's data.
 struct Piece {
-    /// Where it begins.
+    /// The offset of `bytes` in the data file.
     begin: u32,
     bytes: Bytes,
-    /// It is mostly gaps, which a record would keep alive if it shared the memory.
+    /// Whether the buffer is mostly gaps. Records are then copied, so that they do not keep it
+    /// alive.
     is_sparse: bool,
 }
 
@@ -95,7 +95,7 @@ impl Piece {
     }
 }
 
-/// How many of the first records are worth one read. They are in the order of their places.
+/// How many of the first records share one read. `records` are sorted by location.
 fn close_together(records: &[(Location, usize)]) -> usize {
     let (first, _) = records[0];
     let follows = |pair: &&[(Location, usize)]| {
@@ -107,7 +107,7 @@ fn close_together(records: &[(Location, usize)]) -> usize {
     1 + records.windows(2).take_while(follows).count()
 }
 
-/// Where a record ends at the latest.
+/// An upper bound of a record's end offset.
 fn end(location: Location) -> u64 {
     u64::from(location.offset()) + location.size_bound()
 }

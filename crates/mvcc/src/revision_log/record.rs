@@ -4,15 +4,14 @@
 //!
 //! ```text
 //! frame    checksum of the header u32 · checksum of the body u32 · length of the body u32 · body
-//! body     revision i64 · place in it u32 · kind u8 · length of the key u32 · creation i64
+//! body     revision i64 · sub revision u32 · kind u8 · length of the key u32 · creation i64
 //!          a put only: version i64 · lease i64
 //!          key · a put only: value, up to the end
 //! ```
 //!
-//! Numbers are little-endian, checksums CRC-32C. The header's also covers what the frame does not
-//! hold: the [seed](Seed) of its segment, and its offset there. So a frame that a disk wrote to,
-//! or read from, another place is not taken for the one that belongs there. The body has nothing
-//! of where it lies, and is the same at every member.
+//! Numbers are little-endian, and checksums are CRC-32C. The header's checksum also covers the
+//! segment's [seed](Seed) and the frame's offset, which detects misdirected reads and writes. The
+//! body does not depend on its location, and is the same on every member.
 
 use bytes::{Buf, BufMut, Bytes};
 
@@ -31,16 +30,16 @@ const TOMBSTONE: u8 = 1;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Record {
     pub(crate) revision: ChangeRevision,
-    /// The change deleted the key: of `kv`, only the key, its mod revision, and the creation of the
-    /// generation that ended mean something.
+    /// Whether the change deleted the key. `kv` then has only the key, `mod_revision`, and the
+    /// `create_revision` of the ended generation.
     pub(crate) is_tombstone: bool,
-    /// The key as the change left it.
+    /// The key after the change.
     pub(crate) kv: KeyValue,
 }
 
 impl Record {
-    /// How long the record's body is, in bytes, if its value has a length: that of the record
-    /// itself may have been left out.
+    /// The body's length with a value of `value_len` bytes. A record from a keys file lacks its
+    /// value.
     pub(crate) fn body_len_with(&self, value_len: usize) -> usize {
         let fixed = if self.is_tombstone { TOMBSTONE_BYTES } else { PUT_BYTES + value_len };
         fixed + self.kv.key.len()
@@ -49,7 +48,7 @@ impl Record {
     /// How long the record's frame is, in bytes.
     ///
     /// # Panics
-    /// If it is beyond 4 GiB, which no request is.
+    /// If the record exceeds 4 GiB, which no request can cause.
     pub(crate) fn frame_len(&self) -> u32 {
         let len = HEADER_BYTES + self.body_len_with(self.kv.value.len());
         u32::try_from(len).expect("a record is far below 4 GiB")
@@ -126,8 +125,7 @@ impl FrameHeader {
         header
     }
 
-    /// The header that lies at an offset of a segment's data; `None` if what
-    /// lies there is no header, or that of another place.
+    /// Decodes a header; `None` if it is corrupt, or belongs to another segment or offset.
     pub(crate) fn decode(bytes: &[u8], seed: Seed, offset: u32) -> Option<FrameHeader> {
         let mut bytes = bytes.get(..HEADER_BYTES)?;
         let stored = bytes.get_u32_le();

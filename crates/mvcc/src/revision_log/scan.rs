@@ -1,4 +1,4 @@
-//! Reads a segment's data from its beginning, without the keys' file.
+//! Reads a segment's data from its beginning, without the keys file.
 
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskPath};
@@ -8,21 +8,21 @@ use super::keys::{KeysEntry, KeysReader, KeysWriter};
 use super::record::{FrameHeader, HEADER_BYTES, Record};
 use super::segment::{Extent, Seed, SegmentInfo};
 
-/// How much is read at once, in bytes.
+/// The size of one disk read.
 const READ_BYTES: usize = 256 << 10;
 
-/// A record as the data has it.
+/// A record from a data file.
 #[derive(Debug)]
 pub(crate) struct Scanned {
     pub(crate) record: Record,
-    /// Where in the data its frame begins.
+    /// The offset of the frame in the data file.
     pub(crate) offset: u32,
     /// CRC-32C of its body.
     pub(crate) body_crc: u32,
 }
 
 impl Scanned {
-    /// The entry of the keys' file for this record.
+    /// The entry of the keys file for this record.
     pub(crate) fn into_entry(self) -> KeysEntry {
         let Scanned { mut record, offset, body_crc } = self;
         let frame_len = record.frame_len();
@@ -31,12 +31,12 @@ impl Scanned {
     }
 }
 
-/// A segment's keys' file written anew from its data: the segment with it, and its bytes. One
-/// misdirected write may damage both files: a damaged record is skipped if an intact part of the
-/// keys' file describes it.
+/// Rebuilds a keys file from the data, and returns the updated info and the file's bytes. One
+/// misdirected write may damage both files, so a damaged record is skipped if an intact part of the
+/// keys file describes it.
 ///
 /// # Errors
-/// Where the data is damaged beyond that, and how.
+/// The offset and the kind of any other damage to the data.
 pub(crate) fn rebuild_keys(
     dir: &DiskPath,
     info: &SegmentInfo,
@@ -66,7 +66,8 @@ pub(crate) fn rebuild_keys(
         (records, last) = (records + 1, Some(revision));
     }
     writer.flush(&mut rebuilt, &mut bytes);
-    // Where a record was passed over, each of the others is known by its place all the same.
+    // A skipped record leaves the file's checksum unknown, but each other header has verified its
+    // own offset.
     let is_it = match intact {
         None => scan.extent() == info.data,
         Some(_) => (records, last) == (info.records, Some(info.last)),
@@ -74,7 +75,7 @@ pub(crate) fn rebuild_keys(
     if is_it { Ok((rebuilt, bytes)) } else { Err((0, Defect::Foreign)) }
 }
 
-/// The entries of a keys' file up to the first damage.
+/// The entries of a keys file up to the first damage.
 fn intact_entries(dir: &DiskPath, info: &SegmentInfo, disk: &dyn Disk) -> Vec<KeysEntry> {
     let (mut reader, mut intact) = (KeysReader::new(dir, info), Vec::new());
     while let Ok(entries) = reader.next_block(disk) {
@@ -91,7 +92,7 @@ fn intact_entries(dir: &DiskPath, info: &SegmentInfo, disk: &dyn Disk) -> Vec<Ke
 pub(crate) struct DataScan {
     file: DiskPath,
     seed: Seed,
-    /// How much of the file counts.
+    /// The valid length of the file.
     len: u64,
     scanned: Extent,
     /// Bytes that were read and not decoded yet.
@@ -117,7 +118,7 @@ impl DataScan {
     /// The next record, and none at the end.
     ///
     /// # Errors
-    /// Where the data is damaged, and how. The scan cannot continue from there.
+    /// The offset and the kind of damage. The scan cannot continue from there.
     pub(crate) fn next(&mut self, disk: &dyn Disk) -> Result<Option<Scanned>, (u64, Defect)> {
         let at = self.scanned.len;
         if at == self.len {

@@ -1,7 +1,7 @@
-//! Segments: the pieces that the log consists of, each two files.
+//! The segments of the log. Each has a data file and a keys file.
 //!
-//! Owns their names and what is known of each. A segment is appended to until it is large enough,
-//! and never changed from then on but to repair it. It holds the changes of whole transactions.
+//! Owns their file names and metadata. The log appends to a segment until it is full; after that
+//! only repairs change it. A transaction never spans two segments.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ const DATA_SUFFIX: &str = ".data";
 const KEYS_SUFFIX: &str = ".keys";
 const NEW_KEYS_SUFFIX: &str = ".keys.new";
 
-/// A segment's name, never given twice in the life of a directory.
+/// A segment's id, which is never reused in a directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SegmentId(pub u64);
 
@@ -30,19 +30,18 @@ impl SegmentId {
         dir.join(&format!("{self}{DATA_SUFFIX}"))
     }
 
-    /// The file of everything that the records say but their values.
+    /// The file of the segment's records without their values.
     #[must_use]
     pub fn keys_file(self, dir: &DiskPath) -> DiskPath {
         dir.join(&format!("{self}{KEYS_SUFFIX}"))
     }
 
-    /// A keys' file that is being written anew, until it takes the other one's name. A file that a
-    /// crash left is of no use.
+    /// The temporary name of a keys file that is being rebuilt. After a crash this file is useless.
     pub(crate) fn new_keys_file(self, dir: &DiskPath) -> DiskPath {
         dir.join(&format!("{self}{NEW_KEYS_SUFFIX}"))
     }
 
-    /// The segment to which a file of this name belongs, if it is one.
+    /// Parses the name of a segment's file.
     #[must_use]
     pub fn of_file(name: &str) -> Option<SegmentId> {
         let suffixes = [DATA_SUFFIX, KEYS_SUFFIX, NEW_KEYS_SUFFIX];
@@ -59,17 +58,17 @@ impl fmt::Display for SegmentId {
     }
 }
 
-/// The beginning of a file: how long it is, and the CRC-32C of all of it.
+/// A prefix of a file: its length and its CRC-32C.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Extent {
-    /// In bytes.
+    /// The length in bytes.
     pub len: u64,
     /// CRC-32C of these bytes.
     pub crc: u32,
 }
 
 impl Extent {
-    /// Extends it by bytes that are appended.
+    /// Extends the prefix by appended bytes.
     pub(crate) fn append(&mut self, bytes: &[u8]) {
         self.len += bytes.len() as u64;
         self.crc = crc32c::crc32c_append(self.crc, bytes);
@@ -79,20 +78,18 @@ impl Extent {
 /// The description of a segment in a manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SegmentInfo {
-    /// Its name.
+    /// The segment's id.
     pub id: SegmentId,
-    /// The first change in it.
     pub(crate) first: ChangeRevision,
-    /// The last change in it.
     pub(crate) last: ChangeRevision,
-    /// A compaction of which it holds nothing any more that it drops; below all for a segment that
-    /// was not merged from others.
+    /// The last compaction whose dead records a merge has removed; `NEVER_COMPACTED` for a segment
+    /// that no merge produced.
     pub(crate) cleaned: Revision,
-    /// How many changes it holds.
+    /// The number of changes.
     pub records: u64,
-    /// Of the records' file.
+    /// The extent of the data file.
     pub data: Extent,
-    /// Of the keys' file.
+    /// The extent of the keys file.
     pub keys: Extent,
 }
 
@@ -125,29 +122,29 @@ impl SegmentInfo {
 /// The disk space of a segment, and how much of it is live.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SegmentUse {
-    /// Its name.
+    /// The segment's id.
     pub id: SegmentId,
-    /// How many changes it holds.
+    /// The number of changes.
     pub records: u64,
-    /// Of its data, in bytes.
+    /// The size of the data file.
     pub data_bytes: u64,
-    /// Of its keys' file, in bytes.
+    /// The size of the keys file.
     pub keys_bytes: u64,
-    /// Of its data, how much is of changes that can still be seen, in bytes. It is an estimate, by
-    /// less than one part in 64, and lags behind compactions.
+    /// The size of the records that reads can still see. The estimate is off by less than one part
+    /// in 64, and lags behind compactions.
     pub live_bytes: u64,
-    /// It was merged from others. Deletions that something older in another segment still needs
-    /// count as alive in it, until the next merge or start.
+    /// Whether a merge produced the segment. Its tombstones that hide writes in older segments
+    /// count as live until the next merge or start.
     pub is_merged: bool,
 }
 
-/// The identity of a segment that the checksums in its files cover, so that a record of another one
-/// does not pass. Two segments have the same only where their beginnings are the same bytes.
+/// Identifies a segment in the checksums of its files, so that another segment's records fail them.
+/// Two segments share a seed only if they begin with the same bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Seed {
     /// The first change.
     pub(crate) first: ChangeRevision,
-    /// The compaction with which it was merged from others.
+    /// See `SegmentInfo::cleaned`.
     pub(crate) cleaned: Revision,
 }
 
@@ -163,26 +160,26 @@ impl Seed {
     }
 }
 
-/// A segment of a store at work.
+/// A segment of an open store.
 #[derive(Clone, Debug)]
 pub(crate) struct Segment {
-    /// Of what was encoded so far; first, last and the number of records of all.
+    /// The extents cover the encoded records; `first`, `last` and `records` cover all.
     pub(crate) info: SegmentInfo,
     /// Where the next record will begin, in bytes.
     pub(crate) end: u32,
-    /// Up to where its data can be read from the disk. Later records are in memory.
+    /// The length of the data on the disk. Later records are in memory.
     pub(crate) written: u32,
-    /// How much of its data is of changes that no read can see any more.
+    /// The size of the records that no read can see any more.
     pub(crate) dead_bytes: u64,
     /// The dead tombstones that a merge had to keep in it. They do not count among `dead_bytes`.
     pub(crate) kept: Option<KeptTombstones>,
-    /// A record that no read can see any more is damaged, and it cannot be asked for.
+    /// Whether a merge has to remove a dead record that is damaged and that no peer has.
     pub(crate) must_rewrite: bool,
-    /// Its files were created, or are about to be.
+    /// Whether the files exist, or their creation is queued.
     pub(crate) has_files: bool,
-    /// The name of its data's file: each read needs it.
+    /// The cached path of the data file, which each read needs.
     data_file: OnceCell<DiskPath>,
-    /// Where some of its revisions begin, as far as walks have marked them.
+    /// A sparse index from revisions to offsets, which walks fill.
     marks: RefCell<BTreeMap<Revision, u32>>,
 }
 
@@ -213,7 +210,7 @@ impl Segment {
         self.data_file.get_or_init(|| self.info.id.data_file(dir))
     }
 
-    /// Where to begin to look for a revision.
+    /// The last marked offset at or before a revision.
     pub(crate) fn begin_of(&self, revision: Revision) -> u32 {
         self.marks.borrow().range(..=revision).next_back().map_or(0, |(_, offset)| *offset)
     }
@@ -225,12 +222,12 @@ impl Segment {
         }
     }
 
-    /// Whether it is worth to copy what lives and give back the rest.
+    /// Whether a merge would free enough space, or has to remove a damaged record.
     pub(crate) fn is_mostly_dead(&self) -> bool {
         self.must_rewrite || self.dead_bytes * 2 >= u64::from(self.end)
     }
 
-    /// How much of its data is of changes that can still be seen, in bytes.
+    /// The size of the records that reads can still see.
     pub(crate) fn live_bytes(&self) -> u64 {
         u64::from(self.end).saturating_sub(self.dead_bytes)
     }

@@ -1,4 +1,4 @@
-//! Records in the order of their revisions.
+//! Iterates over the log's records in revision order.
 
 use std::ops::Range;
 
@@ -12,29 +12,29 @@ use super::{Recent, RevisionLog, Slot};
 use crate::meter::RECORD_WORK;
 use crate::revision::{ChangeRevision, Revision};
 
-/// How much is read at once, in bytes.
+/// The size of one disk read.
 const READ_BYTES: usize = 256 << 10;
-/// How many marks are kept for as many bytes as are handed to the disk at once.
+/// The maximum number of marks in `flush_bytes` of data.
 const MARKS_A_FLUSH: u32 = 16;
 
 /// A walk over the log's records, whether they can still be seen or not.
 pub(crate) struct Walk<'a> {
     log: &'a RevisionLog,
-    /// The segment's place in the order.
+    /// The current segment's index in `order`.
     segment: usize,
-    /// Where in it the next record begins.
+    /// The offset of the next record in that segment.
     offset: u32,
-    /// The part of its data that was read, and its offset.
+    /// The read buffer: an offset in the data file, and the bytes from there.
     piece: (u32, Bytes),
-    /// The place in memory of the next record that is not on the disk.
+    /// The index of the next unwritten record in `recent`.
     recent: usize,
-    /// Of the record that came last, if it was read from the disk and nothing was passed over just
-    /// before it.
+    /// The segment and offset of the last record, if it came from the disk and did not follow a
+    /// skipped one.
     last: Option<(usize, u32)>,
     has_passed_over: bool,
-    /// Of the last record that was passed over.
+    /// The revision of the last skipped record.
     passed_over: Revision,
-    /// Where it began: the segment's place in the order, and where in it.
+    /// The segment and offset at which the walk began.
     begin: (usize, u32),
 }
 
@@ -47,7 +47,7 @@ impl RevisionLog {
         self.recent.range(begin..).map(|recent| &recent.record)
     }
 
-    /// The changes in memory from one on.
+    /// The unwritten changes from `first` on.
     pub(crate) fn recent_from(&self, first: ChangeRevision) -> impl Iterator<Item = &Record> {
         let begin = self.recent.partition_point(|recent| recent.record.revision < first);
         self.recent.range(begin..).map(|recent| &recent.record)
@@ -56,7 +56,7 @@ impl RevisionLog {
     /// A walk over all records from a revision on; it may begin a little before.
     pub(crate) fn walk(&self, from: Revision) -> Walk<'_> {
         let in_memory = self.recent.partition_point(|recent| recent.record.revision.main < from);
-        // If some of what is in memory is older, then all that is newer is there as well.
+        // If an older record is still in memory, all newer ones are too.
         if let Some(next) = self.recent.get(in_memory).filter(|_| in_memory > 0) {
             let is_its = |slot: &Slot| self.segment(*slot).info.id == next.segment;
             let segment = self.order.iter().rposition(is_its).expect("its segment is in use");
@@ -68,8 +68,8 @@ impl RevisionLog {
         });
         let begin = self.order.get(segment).map(|slot| self.segment(*slot));
         let recent = match begin {
-            // What is in memory lies behind it. (Names ascend only from one tail to the next: a
-            // segment that was merged from others has a later one than those behind it.)
+            // All unwritten records follow this segment. Its id cannot show that: a merged segment
+            // has a higher id than the segments after it.
             Some(begin) if begin.end > 0 && begin.written == begin.end => 0,
             Some(begin) => self.recent.partition_point(|recent| recent.segment < begin.info.id),
             None => self.recent.len(),
@@ -91,8 +91,8 @@ impl RevisionLog {
         }
     }
 
-    /// Continues where another walk stopped behind a change. Where that lay in a segment which was
-    /// merged with others since, changes before it may come again.
+    /// Resumes a walk that stopped after the change `last`. If a merge has replaced its segment,
+    /// earlier changes may be repeated.
     pub(crate) fn walk_on(&self, last: ChangeRevision, (segment, offset): WalkPlace) -> Walk<'_> {
         let mut walk = self.walk(last.main);
         let slot = self.order.get(walk.segment);
@@ -107,13 +107,13 @@ impl RevisionLog {
     }
 }
 
-/// Where a walk stopped: in which segment, and where in it the next record begins.
+/// The segment and offset of a walk's next record.
 pub(crate) type WalkPlace = (SegmentId, u32);
 
 impl Walk<'_> {
-    /// Marks the last record as the first one of its revision, so that later walks can begin there;
-    /// otherwise each would read the segment from its beginning. Returns whether the next walk
-    /// begins behind the place where this one did.
+    /// Marks the last record as the first of its revision, so that later walks need not read the
+    /// segment from its beginning. Returns whether the next walk will begin later than this one
+    /// did.
     pub(crate) fn mark(&self, revision: Revision) -> bool {
         let (Some((at, offset)), Some(place)) = (self.last, &self.log.place) else { return false };
         let segment = self.log.segment(self.log.order[at]);
@@ -131,8 +131,8 @@ impl Walk<'_> {
         (self.log.segment(self.log.order[self.segment]).info.id, self.offset)
     }
 
-    /// The next record, and none after the last one. `matters` is asked whether a record that
-    /// cannot be read can still be seen; if not, it is passed over.
+    /// Returns the next record, if any. Skips an unreadable record if `matters` returns false for
+    /// its keys entry.
     ///
     /// # Errors
     /// If a record that matters cannot be read.
@@ -202,7 +202,7 @@ impl Walk<'_> {
         Ok((header, body))
     }
 
-    /// Reads so many bytes from the next record's beginning on, and says where in the piece they are.
+    /// Buffers the next `len` bytes, and returns their range in `piece`.
     fn take(
         &mut self,
         segment: &Segment,

@@ -1,6 +1,6 @@
 //! Writes the log's records to the disk.
 //!
-//! Owns the order of writes and syncs. One batch of operations is under way at a time; its records
+//! Owns the order of writes and syncs. One batch of operations is in flight at a time; its records
 //! are read from memory until it was carried out. A segment is synced when it is ended, the tail
 //! when a checkpoint is taken: so a checkpoint costs the same however large the store is.
 
@@ -54,8 +54,7 @@ impl RevisionLog {
         self.queue.extend(operations);
     }
 
-    /// Adds a write to the queue that is durable with its batch. Several to the same file share a
-    /// sync.
+    /// Queues a write and a sync. Consecutive writes to one file share the sync.
     pub(crate) fn enqueue_durable(&mut self, file: DiskPath, offset: u32, data: Bytes) {
         let sync = DiskOp::Sync { file: file.clone() };
         if self.queue.last() == Some(&sync) {
@@ -64,7 +63,7 @@ impl RevisionLog {
         self.queue.extend([DiskOp::Write { file, offset: offset.into(), data }, sync]);
     }
 
-    /// The number of the batch that will hold what is in the queue.
+    /// The number of the batch that will hold the queued operations.
     pub(crate) fn next_batch(&self) -> u64 {
         self.batches + 1
     }
@@ -74,13 +73,14 @@ impl RevisionLog {
         batch < self.batches || (batch == self.batches && !self.is_under_way)
     }
 
-    /// Whether what is queued or under way concerns the files of a segment.
+    /// Whether an operation on the segment's files is queued or in flight.
     pub(crate) fn is_being_written(&self, slot: Slot) -> bool {
         let id = self.segment(slot).info.id;
         self.written_under_way.contains(&id) || segments_of(&self.queue).any(|other| other == id)
     }
 
-    /// Keeps the tail from ending during a long write: the changes of a revision lie in one segment.
+    /// Keeps the tail from ending during a long write: the changes of a revision lie in one
+    /// segment.
     pub(crate) fn hold_tail(&mut self) {
         self.held_tail = Some(false);
     }
@@ -101,12 +101,12 @@ impl RevisionLog {
         }
     }
 
-    /// Whether [`take_ops`](Self::take_ops) would hand out any.
+    /// Whether [`take_ops`](Self::take_ops) would return any.
     pub(crate) fn has_ops(&self) -> bool {
         !self.is_under_way && !self.queue.is_empty()
     }
 
-    /// The next batch of operations; none while one is under way.
+    /// The next batch of operations; none while one is in flight.
     pub(crate) fn take_ops(&mut self) -> Vec<DiskOp> {
         if !self.has_ops() {
             return Vec::new();
@@ -121,7 +121,7 @@ impl RevisionLog {
     /// The batch was carried out: from now on its records are read from the disk.
     ///
     /// # Panics
-    /// If none is under way.
+    /// If no batch is in flight.
     pub(crate) fn ops_done(&mut self) {
         assert!(self.is_under_way, "a batch is done after it was handed out");
         self.is_under_way = false;
@@ -133,8 +133,8 @@ impl RevisionLog {
             let end = offset + record.frame_len();
             let of = self.slots[slot.0 as usize].as_mut().expect("it holds what is written");
             of.written = end;
-            // A key that is overwritten is in use. New ones may be an import, which nobody reads soon
-            // and which would push everything else out of the cache.
+            // Cache only overwritten keys, which are in use. New keys may come from an import,
+            // which would evict everything else.
             if record.kv.version > 1 {
                 body.clear();
                 record.encode_body(&mut body);
@@ -181,7 +181,7 @@ impl RevisionLog {
         }
     }
 
-    /// Writes what is left of the tail's keys, and syncs its files.
+    /// Queues the tail's last keys block, and the syncs of its files.
     fn sync_tail(&mut self) {
         let slot = self.tail_slot();
         let dir = &self.place.as_ref().expect("only a log with a directory is synced").dir;
@@ -215,7 +215,7 @@ impl RevisionLog {
     }
 }
 
-/// The segments with whose files operations do something.
+/// The segments whose files the operations touch.
 fn segments_of(operations: &[DiskOp]) -> impl Iterator<Item = SegmentId> {
     operations.iter().filter_map(|operation| SegmentId::of_file(operation.path().name()))
 }

@@ -1,4 +1,4 @@
-//! Tells by the index whether a read is small enough to be answered at once.
+//! Estimates from the index whether a read fits into one step.
 
 use crate::index::Found;
 use crate::key_range::KeyRange;
@@ -9,20 +9,22 @@ use crate::revision::Revision;
 use crate::store::Store;
 
 impl Store {
-    /// Whether a range takes at most about so much [work](Store::work_done). So does the estimate.
+    /// Whether a range takes at most about `work` [units](Store::work_done). The estimate itself
+    /// takes no more.
     #[must_use]
     pub fn range_fits(&self, request: &RangeRequest, work: u64) -> bool {
         Estimate { store: self, left: work }.range(request).is_some()
     }
 
-    /// The same for the conditions and ranges of a transaction, whichever branches it takes.
+    /// Like [`range_fits`](Store::range_fits), for the conditions and ranges in all branches of a
+    /// transaction.
     #[must_use]
     pub fn txn_fits(&self, request: &TxnRequest, work: u64) -> bool {
         Estimate { store: self, left: work }.txn(request).is_some()
     }
 }
 
-/// Its functions return `None` as soon as the work is too much.
+/// The remaining work of an estimate. Its methods return `None` once that runs out.
 struct Estimate<'s> {
     store: &'s Store,
     left: u64,

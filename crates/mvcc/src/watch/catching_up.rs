@@ -1,7 +1,7 @@
 //! Watchers that are behind: those at the same position read the log together.
 //!
-//! Owns the order of turns. Each turn reads a bounded part of the log, so that a watcher which has
-//! all of the history before it does not delay one that lacks a few changes.
+//! Cohorts take turns. Each turn reads a bounded part of the log, so that a watcher which replays
+//! the whole history does not delay one that lacks a few changes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -18,7 +18,7 @@ use crate::store::Store;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CohortId(u64);
 
-/// Watchers at one place of the log.
+/// Watchers at one position of the log.
 #[derive(Clone, Debug)]
 struct Cohort {
     /// The revision that comes next.
@@ -72,7 +72,7 @@ impl Cohorts {
         id
     }
 
-    /// Its turn comes after all others'.
+    /// Adds a cohort at the end of the queue.
     fn add(&mut self, id: CohortId, cohort: Cohort) {
         self.by_position.entry(cohort.position).or_insert(id);
         self.by_id.insert(id, cohort);
@@ -109,7 +109,7 @@ impl Cohorts {
     }
 }
 
-/// How far a turn came.
+/// The position at which a cohort's turn ended.
 struct Reached {
     next: Revision,
     /// The next record is damaged, and its key is unknown.
@@ -190,7 +190,7 @@ impl Watches {
                 }
                 Err(damage) => {
                     let DamagedPart::Record { change: Some(change), .. } = &damage.part else {
-                        // It may belong to the revision that was read last.
+                        // The damaged record may belong to the last revision that was read.
                         let next = present.map_or(begin, |present: Revision| present.max(begin));
                         gathered.cut(next);
                         gathered.damage.push(damage);
@@ -220,9 +220,8 @@ impl Watches {
         }
     }
 
-    /// Moves the watchers of all cohorts whose positions this one passes, up to a revision, into
-    /// it. Cohorts before a record that was skipped because no watcher of this one wanted it stay:
-    /// theirs may.
+    /// Absorbs the cohorts at the positions that this one passes, up to `through`. Cohorts at or
+    /// before a skipped record stay separate, because their watchers may need it.
     fn absorb_cohorts(
         &mut self,
         id: CohortId,

@@ -1,7 +1,7 @@
 //! Turns changes into events, and delivers these to the watchers.
 //!
-//! Guarantees that an event is built once for all its watchers, that a watcher is sent all events
-//! of a revision or none, and that a stream without room is sent none.
+//! Builds each event once for all its watchers. A watcher receives all events of a revision or
+//! none, and a stream without credit receives none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -93,7 +93,7 @@ impl Gathered {
         });
     }
 
-    /// Drops the events of all other watchers.
+    /// Keeps only the events of these watchers.
     pub(super) fn keep_for(&mut self, watchers: &BTreeSet<WatcherId>) {
         self.events.retain(|(id, _)| watchers.contains(id));
         self.stopped.retain(|id, _| watchers.contains(id));
@@ -144,8 +144,8 @@ fn event(record: &Record, prev_kv: Option<KeyValue>) -> Event {
 }
 
 impl Store {
-    /// A key as it was before a change of it; `None` if it did not exist, or if no read can see that
-    /// revision any more.
+    /// A key as it was before a change of it; `None` if it did not exist, or if no read can see
+    /// that revision any more.
     fn previous(&self, record: &Record, disk: &dyn Disk) -> Result<Option<KeyValue>, Damage> {
         let before = Revision(record.revision.main.0 - 1);
         if before < self.compacted {
@@ -157,9 +157,9 @@ impl Store {
 }
 
 impl Watches {
-    /// Sends the events of the store's newest transaction to the watchers in step. To be called
-    /// after each transaction, each part of a long write, and after the store was replaced. Returns the
-    /// damage that keeps events from being built.
+    /// Sends the events of the store's newest transaction to the synced watchers. Call it after
+    /// each transaction, each part of a long write, and each replacement of the store. Returns the
+    /// damage that prevents events.
     pub fn follow(&mut self, store: &Store, disk: &dyn Disk) -> Vec<Damage> {
         if store.is_in_long_write() || store.written_in_parts == Some(self.head.next()) {
             return self.follow_part(store, disk);
@@ -194,7 +194,7 @@ impl Watches {
         damage
     }
 
-    /// Delivers the gathered events. Watchers without room, and those that damage blocks, leave
+    /// Delivers the gathered events. Watchers without credit, and those that damage blocks, leave
     /// `interest`.
     pub(super) fn deliver(&mut self, mut gathered: Gathered, interest: &mut Interest) {
         for (id, events) in gathered.by_watcher() {

@@ -1,9 +1,8 @@
 //! Finds the watchers of a key: a map has those of single keys, an interval tree those of ranges.
 //!
-//! Guarantees that a change finds its watchers without a look at all the others: in logarithmic
-//! time, plus a step for each watcher found. The tree is balanced whatever clients ask for (an AVL
-//! tree: no randomness here, and no client can make it deep); each node knows how far the ranges
-//! below it reach.
+//! A lookup takes logarithmic time, plus a step for each watcher found. The tree is an AVL tree,
+//! which needs no randomness and which no client can unbalance. Each node holds the greatest range
+//! end in its subtree.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +21,7 @@ pub(super) enum WatchedKeys {
 /// Where a range ends.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum End {
-    /// It does not have this key any more.
+    /// An exclusive end.
     Before(Bytes),
     Never,
 }
@@ -37,8 +36,8 @@ impl End {
 }
 
 impl WatchedKeys {
-    /// Reads etcd's convention. `None` if the range can hold no key. A watch of the empty key begins
-    /// at the first one that there is.
+    /// Parses etcd's range convention; `None` for an empty range. An empty key means the lowest
+    /// possible key.
     pub(super) fn new(key: &Bytes, range_end: &Bytes) -> Option<WatchedKeys> {
         let key = if key.is_empty() { Bytes::from_static(&[0]) } else { key.clone() };
         match range_end.as_ref() {
@@ -50,7 +49,7 @@ impl WatchedKeys {
     }
 }
 
-/// Watchers by what they watch.
+/// A set of watchers, indexed by their keys.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Interest {
     keys: BTreeMap<Bytes, BTreeSet<WatcherId>>,
@@ -78,7 +77,7 @@ impl Interest {
     }
 
     /// # Panics
-    /// If it is not there.
+    /// If the watcher is not in the set.
     pub(super) fn remove(&mut self, keys: &WatchedKeys, id: WatcherId) {
         let is_there = match keys {
             WatchedKeys::One(key) => {
@@ -125,7 +124,7 @@ struct Node {
     start: Bytes,
     end: End,
     watchers: BTreeSet<WatcherId>,
-    /// The farthest end of this range and all below.
+    /// The greatest range end in this subtree.
     reach: End,
     height: u32,
     left: Option<Box<Node>>,
@@ -186,7 +185,7 @@ impl Node {
         Some(node.balanced())
     }
 
-    /// Takes the first node off a tree. Returns the rest, and that node alone.
+    /// Removes the first node. Returns the remaining tree, and that node.
     fn take_first(mut node: Box<Node>) -> (Option<Box<Node>>, Box<Node>) {
         match node.left.take() {
             None => (node.right.take(), node),
@@ -198,7 +197,7 @@ impl Node {
         }
     }
 
-    /// One side may be higher than the other by two at most, and is by one at most afterwards.
+    /// Restores the AVL invariant of a node whose subtrees differ in height by at most two.
     fn balanced(mut self: Box<Node>) -> Box<Node> {
         let (left, right) = (height(self.left.as_deref()), height(self.right.as_deref()));
         if left > right + 1 {
@@ -239,7 +238,7 @@ impl Node {
         top
     }
 
-    /// Recomputes height and reach from the two nodes below.
+    /// Recomputes `height` and `max_end` from the children.
     fn renew(&mut self) {
         let below = [self.left.as_deref(), self.right.as_deref()];
         self.height = 1 + below.iter().map(|node| height(*node)).max().expect("there are two");

@@ -1,24 +1,24 @@
-//! Watches: each client is sent every event that it asked for, in order, once.
+//! Watches: each client receives every event that it requested, in order, exactly once.
 //!
-//! Owns the watchers, the position of each, and how much each client can still take. Reads the
-//! store and never changes it; knows no time and no network.
+//! Owns the watchers, their positions, and each stream's flow-control credit. Reads the store and
+//! never changes it; knows no time and no network.
 //!
-//! **The store is a log of changes, so a watcher is a position in it.** Watchers that were sent
-//! everything are at its end, *in step*: they are sent the events of each transaction as it is
-//! applied, from memory. A watcher that is behind belongs to a *cohort*, with all others at the
-//! same position. Cohorts take turns, in each of which one reads a bounded part of the log; it
-//! absorbs the cohorts whose positions it passes, and at the end of the log its watchers are in
-//! step. A client that does not read its responses has no room left: its watchers *wait* at their
-//! positions. So a slow client costs a position for each watch, not a queue of events, and delays
-//! no other client. Watchers also wait while the room is reserved for another one (`room`).
+//! **The store is a log of changes, so a watcher is a position in it.** *Synced* watchers, as etcd
+//! calls them, are at its end and receive each transaction's events from memory. A watcher that is
+//! behind shares a *cohort* with all others at its position. Cohorts take turns at reading a
+//! bounded part of the log. A cohort absorbs those that it passes, and at the end of the log its
+//! watchers become synced. A client that does not read runs out of credit, and its watchers *wait*
+//! at their positions. So a slow client costs a position for each watch, not a queue of events, and
+//! delays no other client. Watchers also wait while the credit is reserved for another one
+//! (`flow_control`).
 //!
 //! ```text
-//!   created ──▶ in step ◀───────── the end of the log ─────────┐
-//!      │           │ no room left, or the store was replaced   │
+//!   created ──▶ synced ◀────────── the end of the log ─────────┐
+//!      │           │ the store was replaced                    │
 //!      └──────▶ behind, in a cohort ── reads on, in turns ─────┘
-//!                  ▲   │ no room left
+//!                  ▲   │ no credit left (also when synced)
 //!                  │   ▼
-//!               waiting for room
+//!              waiting for credit
 //! ```
 //!
 //! An event is built once for all its watchers. The events of one revision are sent together, also
@@ -44,19 +44,18 @@ pub use self::types::{
 use crate::revision::Revision;
 use crate::store::Store;
 
-/// How watchers are served.
+/// The limits for serving watchers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WatchOptions {
-    /// How much of the log one turn reads, and how large the events are that it gathers, in bytes.
-    /// It exceeds that by one revision at most, whose events are sent together.
+    /// The maximum bytes that one turn reads from the log, or gathers as events. A turn may exceed
+    /// it by one revision, whose events are sent together.
     pub read_bytes: u64,
-    /// A turn ends before the next revision once it has gathered this many events: they are in memory until
-    /// they are delivered.
+    /// A turn ends before the next revision once it has gathered this many events: they are in
+    /// memory until they are delivered.
     pub gathered_events: usize,
     /// The size above which a response is split into fragments, if the watch allows that, in bytes.
     pub response_bytes: usize,
-    /// How many watchers of a stream resume at once when it has room again: the first one may use
-    /// all of it.
+    /// How many waiting watchers of a stream resume at once. The first may use up all new credit.
     pub let_in_at_once: usize,
 }
 
@@ -82,21 +81,21 @@ struct WatcherId {
 struct Watcher {
     keys: WatchedKeys,
     request: WatchRequest,
-    /// The first revision whose events it is still to be sent.
+    /// The watcher needs no events below this revision.
     from: Revision,
     place: Place,
     rank: Rank,
-    /// Whether it was sent nothing since the last round of progress notifications.
+    /// Whether the watcher has received no events since the last round of progress notifications.
     is_quiet: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Place {
-    /// At the end of the log, or to begin behind it.
+    /// The watcher is at the end of the log, or starts at a future revision.
     InStep,
-    /// On the way there.
+    /// The watcher catches up with this cohort.
     Behind(CohortId),
-    /// Until its stream has room.
+    /// The watcher waits for credit.
     Waiting,
 }
 
@@ -104,9 +103,9 @@ enum Place {
 #[derive(Clone, Debug, Default)]
 struct Stream {
     room: Room,
-    /// How many of its watchers are not in step.
+    /// How many of its watchers are not synced.
     behind: usize,
-    /// The latest revision with which one of its watches is to begin.
+    /// The highest start revision of the stream's watches.
     latest_start: Revision,
     next_id: WatchId,
 }
@@ -117,13 +116,13 @@ pub struct Watches {
     options: WatchOptions,
     watchers: BTreeMap<WatcherId, Watcher>,
     streams: BTreeMap<StreamId, Stream>,
-    /// Watchers in step were sent everything up to this revision, the store's current one.
+    /// The store's current revision, up to which synced watchers have received all events.
     head: Revision,
     in_step: Interest,
-    /// The events of a long write that is under way.
+    /// The events of a long write that is in progress.
     parts: Option<Parts>,
     cohorts: Cohorts,
-    /// Streams that have room again, and watchers that wait for it.
+    /// Streams that have both credit and waiting watchers.
     with_room: BTreeSet<StreamId>,
     /// Streams that asked for their progress and were not answered yet.
     progress_requests: BTreeSet<StreamId>,
@@ -131,7 +130,7 @@ pub struct Watches {
 }
 
 impl Watches {
-    /// No watches yet, of this store.
+    /// Creates an empty set of watches for a store.
     #[must_use]
     pub fn new(options: WatchOptions, store: &Store) -> Watches {
         Watches {
@@ -149,7 +148,7 @@ impl Watches {
     }
 
     /// The next response to send. Small responses (a watch was created or canceled, progress) are
-    /// sent whether there is room or not; the driver bounds them by bounding the requests.
+    /// sent whether there is credit or not; the driver bounds them by bounding the requests.
     pub fn poll(&mut self) -> Option<(StreamId, WatchResponse)> {
         if self.responses.is_empty() && !self.progress_requests.is_empty() {
             self.answer_progress_requests();
@@ -175,14 +174,13 @@ impl Watches {
         self.watchers.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no watches.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.watchers.is_empty()
     }
 
-    /// The first revision whose events a watch was not sent yet, whether that revision has any or
-    /// not. `None` if there is no such watch.
+    /// The first revision that a watch has not passed yet; `None` if there is no such watch.
     #[must_use]
     pub fn position(&self, stream: StreamId, watch: WatchId) -> Option<Revision> {
         let watcher = self.watchers.get(&WatcherId { stream, watch })?;
@@ -193,7 +191,7 @@ impl Watches {
         })
     }
 
-    /// Begins a watch. The client is sent at once that it was created, or why it was not.
+    /// Creates a watch, and queues its confirmation or refusal.
     ///
     /// # Panics
     /// If [`follow`](Self::follow) was not called since the store changed.
@@ -214,7 +212,7 @@ impl Watches {
                 while is_taken(of_stream.next_id) {
                     of_stream.next_id.0 += 1;
                 }
-                // Never given twice: responses on their way to the client may still name it.
+                // Ids are never reused: responses in flight may still name the old watch.
                 let id = of_stream.next_id;
                 of_stream.next_id.0 += 1;
                 id
@@ -224,7 +222,7 @@ impl Watches {
         let rank = of_stream.room.next_rank();
         let from = request.start.map_or(self.head.next(), |start| start.max(Revision::INITIAL));
         let id = WatcherId { stream, watch };
-        // Until it has found its place.
+        // `attach` sets the real state.
         let place = Place::InStep;
         self.watchers.insert(id, Watcher { keys, request, from, place, rank, is_quiet: true });
         self.respond(stream, watch, WatchNews::Created);
@@ -241,7 +239,7 @@ impl Watches {
         }
     }
 
-    /// All watches that there are.
+    /// All watches, with their requests.
     pub fn requests(&self) -> impl Iterator<Item = (StreamId, WatchId, &WatchRequest)> {
         self.watchers.iter().map(|(id, watcher)| (id.stream, id.watch, &watcher.request))
     }
@@ -301,7 +299,8 @@ impl Watches {
         }
     }
 
-    /// Gives a detached watcher its place: in step, or in a cohort. Below the compaction it ends.
+    /// Adds a detached watcher to the synced ones or to a cohort. Cancels it if `from` is
+    /// compacted.
     fn assign_place(&mut self, id: WatcherId, from: Revision, compacted: Revision) {
         let keys = &self.watchers[&id].keys;
         if from > self.head {
@@ -315,7 +314,7 @@ impl Watches {
         }
     }
 
-    /// Stores the place of a watcher.
+    /// Updates a watcher's state and position, and its stream's count of watchers that are behind.
     fn set_place(&mut self, id: WatcherId, place: Place, from: Revision) {
         let watcher = self.watchers.get_mut(&id).expect("it exists");
         let was_in_step = watcher.place == Place::InStep;
@@ -328,7 +327,7 @@ impl Watches {
         }
     }
 
-    /// Removes a watcher from its place.
+    /// Removes a watcher from the synced ones, from its cohort, or from the waiting queue.
     fn detach(&mut self, id: WatcherId) {
         if let Some(parts) = &mut self.parts {
             parts.watchers.remove(&id);

@@ -1,7 +1,7 @@
 //! Gathers the events of a long write part by part, while each part is still in memory.
 //!
-//! Guarantees that they are sent together once the write has ended, and only to watchers that were in
-//! step for all of its parts. The others read the revision from the log.
+//! Guarantees that they are sent together once the write has ended, and only to watchers that were
+//! synced for all of its parts. The others read the revision from the log.
 
 use std::collections::BTreeSet;
 
@@ -16,10 +16,10 @@ use crate::store::Store;
 /// The events of the parts so far.
 #[derive(Clone, Debug)]
 pub(super) struct Parts {
-    /// The first change that was not looked at.
+    /// The first change that was not gathered yet.
     next: ChangeRevision,
     gathered: Gathered,
-    /// The watchers that have been in step since the first part.
+    /// The watchers that have been synced since the first part.
     pub(super) watchers: BTreeSet<WatcherId>,
 }
 

@@ -1,9 +1,9 @@
-//! The room of a stream, and the order in which its watchers get it when there is too little for all.
+//! Flow control: the credit of a stream, and the order in which its watchers get scarce credit.
 //!
-//! Guarantees that a stream without room causes no work, and that every watcher which waits is sent its
-//! events in the end. A watcher that resumes may need several turns to reach its next event, and the others
-//! could use up the room meanwhile, each time. So room is reserved for the watcher that has gone without events
-//! for longest: until it has got them, the others are sent events only if room is left afterwards.
+//! A stream without credit causes no work, and no waiting watcher starves. A resumed watcher may
+//! need several turns to reach its next event, and others could use up the credit each time. So the
+//! credit is reserved for the watcher that has had no events for longest. Until it gets them, the
+//! others receive events only if that leaves some credit.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,16 +12,16 @@ use super::types::{Event, StreamId, WatchId, WatchResponse};
 use super::{WatcherId, Watches};
 use crate::revision::Revision;
 
-/// A watcher's place in the queue of its stream: lower for one that was last sent events longer ago.
+/// A watcher's position in its stream's queue. The least recently served one has the lowest rank.
 pub(super) type Rank = u64;
 
-/// How much a client can take, and who waits for it.
+/// A stream's credit, and the watchers that wait for it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Room {
     /// Events are sent while this is positive, so that one response may overdraw it.
     bytes: i64,
     waiting: BTreeSet<(Rank, WatchId)>,
-    /// The watcher for which room is reserved. It waits, or it is on its way to its events.
+    /// The watcher for which the credit is reserved. It is waiting or catching up.
     reserved: Option<(Rank, WatchId)>,
     last_rank: Rank,
 }
@@ -35,7 +35,7 @@ impl Room {
         self.bytes -= i64::try_from(response.size()).expect("a response is far smaller");
     }
 
-    /// A rank behind all others.
+    /// A rank at the end of the queue.
     pub(super) fn next_rank(&mut self) -> Rank {
         self.last_rank += 1;
         self.last_rank
@@ -61,9 +61,9 @@ impl Room {
 }
 
 impl Watches {
-    /// Lets a stream take this many bytes more; it begins with none. Each response takes its
-    /// [size](WatchResponse::size) of them, and the driver gives that back once the response is out
-    /// of memory.
+    /// Adds flow-control credit to a stream, which begins with none. Each response uses up its
+    /// [size](WatchResponse::size), and the driver returns that credit once it has freed the
+    /// response.
     pub fn make_room(&mut self, stream: StreamId, bytes: u64) {
         let room = &mut self.streams.entry(stream).or_default().room;
         room.bytes = room.bytes.saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
@@ -72,8 +72,8 @@ impl Watches {
         }
     }
 
-    /// Lets a watcher wait for room. It takes over the reservation if it has gone without events for longer
-    /// than the watcher that has it.
+    /// Lets a watcher wait for credit. It takes over the reservation if it has gone without events
+    /// for longer than the watcher that has it.
     pub(super) fn wait_for_room(&mut self, id: WatcherId) {
         let rank = self.watchers[&id].rank;
         let room = self.room_mut(id.stream);
@@ -83,7 +83,7 @@ impl Watches {
         }
     }
 
-    /// Resumes watchers of streams that have room again, each from its position.
+    /// Resumes watchers of streams that have credit again, each from its position.
     pub(super) fn resume_waiting(&mut self, compacted: Revision) {
         for stream in std::mem::take(&mut self.with_room) {
             for _ in 0..self.options.let_in_at_once {
@@ -101,7 +101,7 @@ impl Watches {
         }
     }
 
-    /// A watcher needs no room now. If room was reserved for it, that passes to the next in the queue.
+    /// Passes a watcher's reservation, if it has one, to the next waiting watcher.
     pub(super) fn release_room(&mut self, id: WatcherId) {
         let room = self.room_mut(id.stream);
         if room.reserved.is_some_and(|(_, reserved)| reserved == id.watch) {
@@ -110,7 +110,8 @@ impl Watches {
         }
     }
 
-    /// The watcher resumes at once if there is room, since the client may never make more.
+    /// Sets the reservation. The watcher resumes at once if credit is left, since the client may
+    /// never add more.
     fn reserve_room(&mut self, stream: StreamId, watcher: Option<(Rank, WatchId)>) {
         let room = self.room_mut(stream);
         room.reserved = watcher;

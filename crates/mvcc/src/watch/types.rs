@@ -8,49 +8,48 @@ use bytes::Bytes;
 use crate::response::KeyValue;
 use crate::revision::Revision;
 
-/// A client's connection for watches. The driver's name for it, never given twice.
+/// Identifies a client's watch stream. The driver chooses it and never reuses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamId(pub u64);
 
-/// A watch's name on its stream, chosen by the client or by the store.
+/// A watch's id within its stream, chosen by the client or by the store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WatchId(pub i64);
 
 impl WatchId {
-    /// All watches of a stream, in the answer to a request for their progress; and none, where a
-    /// watch is refused.
+    /// Stands for all watches in a progress response, and for no watch in a refusal.
     pub const ALL: WatchId = WatchId(-1);
 }
 
 /// A request for a watch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WatchRequest {
-    /// The watch's name. `None`: the store chooses one.
+    /// The watch's id. With `None` the store chooses one.
     pub id: Option<WatchId>,
-    /// The first key; an empty one is the first that there is.
+    /// The first key. An empty key means the lowest possible one.
     pub key: Bytes,
     /// As in a [`RangeRequest`](crate::RangeRequest).
     pub range_end: Bytes,
     /// The first revision whose events are wanted, past, present or future. `None`: from now on.
     pub start: Option<Revision>,
-    /// Events come with the key as it was before, if no compaction has taken that.
+    /// Events include the previous key-value, unless it is compacted.
     pub prev_kv: bool,
     /// Progress notifications are sent from time to time while there are no events.
     pub progress: bool,
     /// Large responses may be split into fragments.
     pub fragment: bool,
-    /// No puts.
+    /// Filters out puts.
     pub no_put: bool,
-    /// No deletes.
+    /// Filters out deletes.
     pub no_delete: bool,
 }
 
 /// The kind of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum EventKind {
-    /// It was written.
+    /// The key was written.
     Put,
-    /// It was deleted.
+    /// The key was deleted.
     Delete,
 }
 
@@ -59,7 +58,7 @@ pub enum EventKind {
 pub struct Event {
     /// The kind of the change.
     pub kind: EventKind,
-    /// The key as it is now; of a deleted one only its name and the revision that deleted it.
+    /// The key after the change. A delete has only `key` and `mod_revision`.
     pub kv: KeyValue,
     /// The key as it was before, if the watcher asked for it, if it existed, and if that revision
     /// can still be read.
@@ -69,7 +68,7 @@ pub struct Event {
 /// A response to a watcher.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WatchResponse {
-    /// Which watch of the stream.
+    /// The watch's id.
     pub watch: WatchId,
     /// The header's revision: the store's current one.
     pub revision: Revision,
@@ -80,7 +79,7 @@ pub struct WatchResponse {
 /// The content of a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WatchNews {
-    /// The watch exists. Nothing comes before this.
+    /// The watch was created. This is its first response.
     Created,
     /// Changes in the order of their revisions; all those of one revision together. An event is
     /// built once for all watchers.
@@ -100,25 +99,25 @@ pub enum WatchNews {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum CancelReason {
-    /// The client wanted it.
+    /// The client canceled the watch.
     Asked,
-    /// It still needed revisions that were compacted. This one is the oldest that can be watched.
+    /// The watch needed compacted revisions. This is the oldest revision that can be watched.
     Compacted(Revision),
-    /// It was to begin with a revision below zero. The watch was never created.
+    /// The start revision is negative. The watch was never created.
     BeforeAll,
     /// The range can hold no key. The watch was never created.
     EmptyRange,
-    /// The stream has a watch of this name already, which continues.
+    /// The stream already has a watch with this id, which continues.
     DuplicateId,
     /// The user may not read these keys, or not any more.
     NotPermitted,
     /// The stream's token is invalid. The watch was never created.
     InvalidToken,
-    /// The stream has shown no token, and has to. The watch was never created.
+    /// The stream needs a token and has none. The watch was never created.
     NoToken,
 }
 
-/// etcd's texts; empty where it says nothing in words.
+/// etcd's texts; empty where etcd sends none.
 impl fmt::Display for CancelReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -134,7 +133,7 @@ impl fmt::Display for CancelReason {
 }
 
 impl Event {
-    /// Roughly what it takes in memory and on the wire, in bytes.
+    /// The approximate size in memory and on the wire, in bytes.
     #[must_use]
     pub fn size(&self) -> usize {
         let of = |kv: &KeyValue| 64 + kv.key.len() + kv.value.len();
@@ -146,7 +145,8 @@ impl WatchResponse {
     /// The size of a response without its events.
     pub(super) const EMPTY_SIZE: usize = 64;
 
-    /// Roughly what it takes in memory and on the wire, in bytes: so much room of its stream.
+    /// The approximate size in memory and on the wire, in bytes. The response uses this much
+    /// credit.
     #[must_use]
     pub fn size(&self) -> usize {
         let events = match &self.news {

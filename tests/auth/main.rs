@@ -1,8 +1,8 @@
 //! Whole stores: etcd's rules one by one, and random requests beside a naive twin.
 
 mod administration;
+mod differential;
 mod tokens;
-mod twin;
 
 use bytes::Bytes;
 

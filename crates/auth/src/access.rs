@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::key_set::KeySet;
-use crate::reach::Reach;
+use crate::permitted_keys::Reach;
 use crate::request::Identity;
 use crate::store::AuthStore;
 

@@ -10,11 +10,11 @@
 //! each member has its own [`Tokens`].
 
 mod access;
+mod encoding;
 mod error;
-mod image;
 mod key_set;
 pub mod passwords;
-mod reach;
+mod permitted_keys;
 mod request;
 mod store;
 mod tokens;

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use crate::error::Error;
-use crate::reach::Reach;
+use crate::permitted_keys::Reach;
 use crate::request::{AuthRevision, Identity, Permission, PermissionKind, ROOT, Request, Response};
 
 /// Users, roles and permissions.

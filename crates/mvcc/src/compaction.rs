@@ -5,6 +5,9 @@
 //! once. The key index decides which changes of a key stay. A compaction takes no revision, since
 //! it changes no key.
 
+pub(crate) mod merge;
+pub(crate) mod pins;
+
 use std::collections::BTreeSet;
 
 use crate::error::Error;

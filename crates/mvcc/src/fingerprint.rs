@@ -4,7 +4,7 @@
 //! byte) and for finding mistakes, not for withstanding an adversary: a client that can write to a
 //! store could construct two that collide.
 
-use crate::lease_table::Lease;
+use crate::lease::table::Lease;
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::Record;
 

@@ -5,12 +5,12 @@
 
 use quorate_vfs::Disk;
 
+use crate::compaction::pins::Pin;
 use crate::error::{Error, Failure};
 use crate::key_range::KeyRange;
+use crate::lease::table::Ttl;
 use crate::lease::{LeaseCheckpoint, LeaseGrantRequest};
-use crate::lease_table::Ttl;
 use crate::meter::{CHANGE_WORK, RECORD_WORK};
-use crate::pin::Pin;
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, Revision};
 use crate::revision_log::{Record, WalkPlace};

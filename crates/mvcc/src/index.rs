@@ -21,21 +21,22 @@ use std::ops::{Bound, Range};
 
 use bytes::Bytes;
 
-use crate::key_index::{Generation, KeyIndex, Life, Summary, Visible};
+use crate::index::key_index::{Generation, KeyIndex, Life, Summary, Visible};
 use crate::key_range::KeyRange;
 use crate::meter::{CHANGE_WORK, KEY_WORK, Meter};
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::{Location, Record};
 
 mod chunk;
-mod living;
-mod maintenance;
-mod restoring;
+pub(crate) mod key_index;
+mod living_counts;
+mod restore;
+mod sweep;
 
-pub(crate) use maintenance::Cursor;
+pub(crate) use sweep::Cursor;
 
 use chunk::{Chunk, MAX_KEYS, Turn, fence};
-use living::LivingCounts;
+use living_counts::LivingCounts;
 
 /// The largest size of a change in the index, without the key.
 pub(crate) const BYTES_A_CHANGE: u64 = 64;

@@ -14,7 +14,7 @@ use crate::manifest::Manifest;
 use crate::options::StoreOptions;
 use crate::repair::check_record;
 use crate::revision_log::damage::{Damage, Defect};
-use crate::revision_log::keys::{KeysEntry, KeysReader};
+use crate::revision_log::keys_file::{KeysEntry, KeysReader};
 use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo, SegmentUse};
 use crate::revision_log::{DataScan, Location, Place, RevisionLog};
 

@@ -5,13 +5,15 @@
 //! the next leader need not start from the full TTL. The store keeps that number and never acts on
 //! it.
 
+pub(crate) mod table;
+
 use bytes::Bytes;
 use quorate_vfs::{Disk, MemDisk};
 
-use crate::answer::Answer;
 use crate::error::{Error, Failure};
-use crate::lease_table::{GrantNumber, Ttl};
+use crate::lease::table::{GrantNumber, Ttl};
 use crate::request::DeleteRangeRequest;
+use crate::response_limit::Answer;
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::damage::Damage;
 use crate::store::{Applier, Store};

@@ -17,62 +17,51 @@
 //! # Ok::<(), quorate_mvcc::Error>(())
 //! ```
 
-mod answer;
 mod budget;
 mod compaction;
 mod error;
 mod fingerprint;
 mod hash;
 mod history;
-mod incoming;
 mod index;
 pub mod inspect;
 mod kept;
-mod key_index;
 mod key_range;
 mod lease;
-mod lease_table;
-mod load;
 mod long_write;
 mod long_write_state;
-mod maintenance;
 mod maintenance_state;
 pub mod manifest;
 mod meter;
-mod number;
-mod open;
 mod options;
-mod pin;
 mod range;
 mod repair;
 mod request;
 mod response;
-mod retain;
+mod response_limit;
 mod revision;
 mod revision_log;
-mod salvage;
 mod scan;
+mod snapshot;
 mod store;
 mod txn;
 mod validate;
+mod varint;
 mod watch;
 mod write;
-mod write_set;
 
 pub use budget::Budget;
+pub use compaction::merge::Progress;
 pub use error::{Error, Failure};
 pub use hash::Hashing;
 pub use history::{Change, HistoryReader, Part};
-pub use incoming::{ChunkError, ChunkId, Incoming};
 pub use kept::KeptScrubber;
+pub use lease::table::{GrantNumber, Lease, Leases, Ttl};
 pub use lease::{
     LeaseCheckpoint, LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
 };
-pub use lease_table::{GrantNumber, Lease, Leases, Ttl};
 pub use long_write::{Deleted, Deletion};
-pub use maintenance::Progress;
 pub use manifest::{Manifest, ManifestError};
-pub use open::{OpenError, Opened, Replacement};
 pub use options::StoreOptions;
 pub use repair::{RepairError, Scrubber};
 pub use request::{
@@ -87,6 +76,8 @@ pub use revision::{LeaseId, Revision};
 pub use revision_log::damage::{ChangeId, Damage, DamagedPart, Defect};
 pub use revision_log::segment::{Extent, SegmentId, SegmentInfo, SegmentUse};
 pub use scan::{Scan, ScanPart};
+pub use snapshot::incoming::{ChunkError, ChunkId, Incoming};
+pub use snapshot::open::{OpenError, Opened, Replacement};
 pub use store::{Applier, Reader, Store};
 pub use validate::{
     DEFAULT_MAX_TXN_OPERATIONS, MAX_TXN_DEPTH, validate_delete_range, validate_operations,

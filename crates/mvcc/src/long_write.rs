@@ -15,7 +15,6 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use quorate_vfs::Disk;
 
-use crate::answer::Answer;
 use crate::error::Failure;
 use crate::key_range::KeyRange;
 use crate::lease::{LeaseRevokeRequest, LeaseRevokeResponse};
@@ -23,6 +22,7 @@ use crate::long_write_state::{Kind, LongWrite};
 use crate::meter::CHANGE_WORK;
 use crate::request::{DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};
 use crate::response::{DeleteRangeResponse, ResponseOp, TxnResponse};
+use crate::response_limit::Answer;
 use crate::revision::LeaseId;
 use crate::revision_log::damage::Damage;
 use crate::store::{Applier, Store};

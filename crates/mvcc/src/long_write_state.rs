@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use crate::answer::Answer;
 use crate::request::{RequestOp, TxnRequest};
 use crate::response::{DeleteRangeResponse, ResponseOp};
+use crate::response_limit::Answer;
 use crate::revision::LeaseId;
 
 /// A long write that has begun.

@@ -1,4 +1,4 @@
-//! How far a store's background work has come, as data: [`maintenance`](crate::maintenance) does
+//! How far a store's background work has come, as data: [`maintenance`](crate::compaction::merge) does
 //! the work.
 
 use std::collections::VecDeque;
@@ -9,7 +9,7 @@ use bytes::Bytes;
 use crate::index::Cursor;
 use crate::revision::Revision;
 use crate::revision_log::Slot;
-use crate::revision_log::keys::{KeysEntry, KeysReader, KeysWriter};
+use crate::revision_log::keys_file::{KeysEntry, KeysReader, KeysWriter};
 
 /// Schedules and runs the sweeps and merges that compactions require.
 #[derive(Clone, Debug, Default)]

@@ -20,7 +20,7 @@
 
 use bytes::{Buf, BufMut, Bytes};
 
-use crate::lease_table::Leases;
+use crate::lease::table::Leases;
 use crate::revision::{ChangeRevision, Revision};
 use crate::revision_log::segment::{Extent, SegmentId, SegmentInfo};
 

@@ -16,15 +16,15 @@ use quorate_vfs::Disk;
 
 use self::sort::Sort;
 use self::view::{Keys, Next, View};
-use crate::answer::{Answer, KEY_VALUE_BYTES};
 use crate::budget::Budget;
 use crate::error::{Error, Failure};
 use crate::index::Found;
-use crate::key_index::Summary;
+use crate::index::key_index::Summary;
 use crate::key_range::KeyRange;
 use crate::meter::RECORD_WORK;
 use crate::request::{DeleteRangeRequest, RangeRequest, SortOrder, SortTarget};
 use crate::response::{KeyValue, RangeResponse};
+use crate::response_limit::{Answer, KEY_VALUE_BYTES};
 use crate::revision::Revision;
 use crate::store::Store;
 

@@ -4,6 +4,8 @@
 //! checksum in the keys file. A record has the same bytes on every member, though at different
 //! offsets. The member fetches the copies.
 
+mod salvage;
+
 use std::collections::VecDeque;
 
 use bytes::Bytes;
@@ -11,7 +13,7 @@ use quorate_vfs::{Disk, DiskOp};
 
 use crate::revision::ChangeRevision;
 use crate::revision_log::damage::{ChangeId, Damage, DamagedPart, Defect};
-use crate::revision_log::keys::{KeysEntry, KeysReader, check_keys};
+use crate::revision_log::keys_file::{KeysEntry, KeysReader, check_keys};
 use crate::revision_log::record::{FrameHeader, HEADER_BYTES};
 use crate::revision_log::segment::{Extent, Segment, SegmentId};
 use crate::revision_log::{RevisionLog, Slot, rebuild_keys};

@@ -10,15 +10,15 @@ use std::slice;
 
 use quorate_vfs::Disk;
 
-use crate::answer::Answer;
 use crate::budget::Budget;
+use crate::compaction::pins::Pin;
 use crate::error::{Error, Failure};
 use crate::meter::KEY_WORK;
-use crate::pin::Pin;
 use crate::range::RangeRead;
 use crate::range::view::{Keys, Next, View};
 use crate::request::{CompareTarget, RangeRequest, RequestOp, SortTarget, TxnRequest};
 use crate::response::{KeyValue, RangeResponse, ResponseOp, TxnResponse};
+use crate::response_limit::Answer;
 use crate::revision::Revision;
 use crate::store::Store;
 use crate::txn::{branch, compare};

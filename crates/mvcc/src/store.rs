@@ -15,17 +15,17 @@
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskOp, MemDisk};
 
-use crate::answer::Answer;
 use crate::error::{Error, Failure};
 use crate::fingerprint::Fingerprint;
 use crate::index::{BYTES_A_CHANGE, Index};
 use crate::key_range::KeyRange;
-use crate::lease_table::Leases;
+use crate::lease::table::Leases;
 use crate::long_write_state::LongWrite;
 use crate::maintenance_state::Maintenance;
 use crate::manifest::Manifest;
 use crate::request::{DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest};
 use crate::response::{DeleteRangeResponse, KvHash, PutResponse, RangeResponse, TxnResponse};
+use crate::response_limit::Answer;
 use crate::revision::Revision;
 use crate::revision_log::RevisionLog;
 use crate::revision_log::segment::SegmentUse;

@@ -12,11 +12,11 @@ use std::slice;
 
 use quorate_vfs::{Disk, MemDisk};
 
-use crate::answer::Answer;
 use crate::error::{Error, Failure};
 use crate::key_range::KeyRange;
 use crate::request::{Compare, CompareResult, CompareTarget, RangeRequest, RequestOp, TxnRequest};
 use crate::response::{KeyValue, RangeResponse, ResponseOp, TxnResponse};
+use crate::response_limit::Answer;
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::damage::Damage;
 use crate::store::Store;

@@ -6,10 +6,12 @@
 //! transaction's size: that limit is a member's configuration, and members with different limits
 //! must still apply the same requests.
 
+mod write_set;
+
 use crate::error::Error;
 use crate::key_range::KeyRange;
 use crate::request::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
-use crate::write_set::WriteSet;
+use crate::validate::write_set::WriteSet;
 
 /// etcd's default for the operations in one list of a transaction.
 pub const DEFAULT_MAX_TXN_OPERATIONS: usize = 128;

@@ -8,13 +8,13 @@
 use bytes::Bytes;
 use quorate_vfs::Disk;
 
-use crate::answer::{self, Answer, KEY_VALUE_BYTES};
 use crate::error::Failure;
 use crate::fingerprint::Fingerprint;
-use crate::key_index::Life;
+use crate::index::key_index::Life;
 use crate::key_range::KeyRange;
 use crate::request::{DeleteRangeRequest, PutRequest};
 use crate::response::{DeleteRangeResponse, KeyValue, PutResponse};
+use crate::response_limit::{self, Answer, KEY_VALUE_BYTES};
 use crate::revision::{ChangeRevision, LeaseId, Revision};
 use crate::revision_log::damage::Damage;
 use crate::revision_log::{Mark, Record};
@@ -147,7 +147,8 @@ impl<'a> Writer<'a> {
         log.push(record);
         leases.attach(&request.key, lease_of(before), lease);
         self.changes.push((request.key.clone(), before));
-        let prev_kv = previous.filter(|kv| answers_previous && self.answer.take(answer::cost(kv)));
+        let prev_kv =
+            previous.filter(|kv| answers_previous && self.answer.take(response_limit::cost(kv)));
         Ok(PutResponse { revision: self.main, prev_kv })
     }
 

@@ -1,11 +1,11 @@
 //! The store on a disk: its answers, its durability, and how it detects damage.
 
-mod alone;
-mod bounds;
 mod crash;
 mod damage;
-mod format;
-mod lives;
+mod format_stability;
+mod local_repair;
+mod random_operations;
+mod resource_bounds;
+mod snapshot_transfer;
 mod support;
-mod transfer;
 mod watches;

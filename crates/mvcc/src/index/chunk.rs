@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use crate::key_index::{KeyIndex, Outcome};
+use crate::index::key_index::{KeyIndex, Outcome};
 use crate::revision::Revision;
 use crate::revision_log::Location;
 

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::chunk::MAX_KEY_BYTES;
-use super::maintenance::Cursor;
+use super::sweep::Cursor;
 use super::*;
 use crate::response::KeyValue;
 use crate::revision::ChangeRevision;

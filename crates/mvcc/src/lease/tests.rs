@@ -1,11 +1,11 @@
 use quorate_vfs::{DiskOp, DiskPath};
 
 use super::*;
-use crate::lease_table::Leases;
+use crate::lease::table::Leases;
 use crate::manifest::Manifest;
-use crate::open::Opened;
 use crate::options::StoreOptions;
 use crate::request::{PutRequest, RangeRequest, RequestOp, TxnRequest};
+use crate::snapshot::open::Opened;
 
 fn id(number: i64) -> LeaseId {
     LeaseId::from_wire(number).expect("not zero")

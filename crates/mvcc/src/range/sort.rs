@@ -11,11 +11,11 @@ use bytes::Bytes;
 
 use super::view::{Keys, Next, View};
 use super::{is_filtered, limit, passes};
-use crate::answer::KEY_VALUE_BYTES;
 use crate::error::Failure;
 use crate::index::Found;
 use crate::meter::RECORD_WORK;
 use crate::request::{RangeRequest, SortOrder, SortTarget};
+use crate::response_limit::KEY_VALUE_BYTES;
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {

@@ -8,7 +8,7 @@ use quorate_vfs::Disk;
 use crate::budget::Budget;
 use crate::error::Failure;
 use crate::index::Found;
-use crate::key_index::Summary;
+use crate::index::key_index::Summary;
 use crate::key_range::KeyRange;
 use crate::meter::{KEY_WORK, RECORD_WORK};
 use crate::request::RangeRequest;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorate_vfs::{Disk, DiskOp};
 
 use super::damage::Defect;
-use super::keys::KeysEntry;
+use super::keys_file::KeysEntry;
 use super::segment::Segment;
 use super::{RevisionLog, Slot};
 

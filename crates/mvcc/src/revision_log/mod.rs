@@ -7,14 +7,14 @@
 //! Segments are in the order of revisions, and so are the records in each. New records go to the
 //! last segment, the tail. A log that was never given a directory keeps everything in memory.
 
+mod batched_reads;
 pub(crate) mod cache;
 pub(crate) mod damage;
-pub(crate) mod keys;
+mod data_scan;
+pub(crate) mod keys_file;
 pub(crate) mod location;
 mod merging;
-mod neighbours;
 pub(crate) mod record;
-mod scan;
 pub(crate) mod segment;
 mod walk;
 mod writing;
@@ -27,11 +27,11 @@ use quorate_vfs::{Disk, DiskOp, DiskPath};
 
 use self::cache::Cache;
 use self::damage::{ChangeId, Damage, DamagedPart, Defect};
-use self::keys::{KeysEntry, KeysReader, KeysWriter};
+pub(crate) use self::data_scan::{DataScan, Scanned, rebuild_keys};
+use self::keys_file::{KeysEntry, KeysReader, KeysWriter};
 pub(crate) use self::location::{Location, Slot};
 pub(crate) use self::record::Record;
 use self::record::{FrameHeader, HEADER_BYTES};
-pub(crate) use self::scan::{DataScan, Scanned, rebuild_keys};
 use self::segment::{Extent, Segment, SegmentId, SegmentInfo, SegmentUse};
 pub(crate) use self::walk::WalkPlace;
 use crate::meter::{CHANGE_WORK, Meter, RECORD_WORK};

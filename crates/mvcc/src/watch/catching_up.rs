@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use quorate_vfs::Disk;
 
 use super::delivery::Gathered;
-use super::interest::{Interest, WatchedKeys};
+use super::watcher_index::{Interest, WatchedKeys};
 use super::{CancelReason, Place, WatcherId, Watches};
 use crate::revision::Revision;
 use crate::revision_log::Record;

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use quorate_vfs::Disk;
 
-use super::interest::Interest;
-use super::types::{Event, EventKind, WatchNews};
+use super::messages::{Event, EventKind, WatchNews};
+use super::watcher_index::Interest;
 use super::{Place, Watcher, WatcherId, Watches};
 use crate::key_range::KeyRange;
 use crate::response::KeyValue;

@@ -27,20 +27,20 @@
 
 mod catching_up;
 mod delivery;
-mod interest;
-mod parts;
-mod room;
-mod types;
+mod flow_control;
+mod long_write_events;
+mod messages;
+mod watcher_index;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use self::catching_up::{CohortId, Cohorts};
-use self::interest::{Interest, WatchedKeys};
-use self::parts::Parts;
-use self::room::{Rank, Room};
-pub use self::types::{
+use self::flow_control::{Rank, Room};
+use self::long_write_events::Parts;
+pub use self::messages::{
     CancelReason, Event, EventKind, StreamId, WatchId, WatchNews, WatchRequest, WatchResponse,
 };
+use self::watcher_index::{Interest, WatchedKeys};
 use crate::revision::Revision;
 use crate::store::Store;
 

@@ -3,7 +3,7 @@
 use quorate_proto::authpb;
 use quorate_proto::quoratepb::{AuthImage, AuthRole, AuthUser};
 
-use crate::reach::Reach;
+use crate::permitted_keys::Reach;
 use crate::request::{AuthRevision, Permission, PermissionKind};
 use crate::store::{AuthStore, Role, User};
 

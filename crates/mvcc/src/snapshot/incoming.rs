@@ -13,7 +13,7 @@ use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath};
 
 use crate::manifest::Manifest;
 use crate::revision_log::damage::Defect;
-use crate::revision_log::keys::KeysWriter;
+use crate::revision_log::keys_file::KeysWriter;
 use crate::revision_log::record::{FrameHeader, HEADER_BYTES};
 use crate::revision_log::segment::{Extent, SegmentId, SegmentInfo};
 use crate::revision_log::{DataScan, Record, Scanned};

@@ -10,7 +10,7 @@ use crate::fingerprint::Fingerprint;
 use crate::key_range::KeyRange;
 use crate::manifest::Manifest;
 use crate::revision::ChangeRevision;
-use crate::revision_log::keys::{KeysEntry, KeysReader};
+use crate::revision_log::keys_file::{KeysEntry, KeysReader};
 use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo};
 use crate::revision_log::{Location, Slot};
 use crate::store::Store;

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::types::{Event, StreamId, WatchId, WatchResponse};
+use super::messages::{Event, StreamId, WatchId, WatchResponse};
 use super::{WatcherId, Watches};
 use crate::revision::Revision;
 

@@ -22,9 +22,9 @@ use quorate_vfs::{Disk, DiskPath};
 use super::damage::Defect;
 use super::record::{HEADER_BYTES, Record};
 use super::segment::{Extent, Seed, SegmentInfo};
-use crate::number::{get_number, put_number};
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, LeaseId, Revision};
+use crate::varint::{get_number, put_number};
 
 /// A block ends once its content reaches this size.
 const BLOCK_BYTES: usize = 16 << 10;

@@ -14,8 +14,8 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use crate::error::Error;
-use crate::number::{get_number, put_number};
 use crate::revision::LeaseId;
+use crate::varint::{get_number, put_number};
 
 /// A time to live, in seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_vfs::DiskOp;
 
-use crate::incoming::Incoming;
 use crate::manifest::Manifest;
 use crate::revision_log::segment::SegmentId;
+use crate::snapshot::incoming::Incoming;
 use crate::store::Store;
 
 /// Obsolete files below `segment_bytes / MIN_OBSOLETE_DIVISOR` never justify a new snapshot.

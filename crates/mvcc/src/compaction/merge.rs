@@ -29,7 +29,7 @@ use crate::maintenance_state::{Copying, Merge, Phase, Switching};
 use crate::options::StoreOptions;
 use crate::revision::Revision;
 use crate::revision_log::damage::{Damage, Defect};
-use crate::revision_log::keys::{KeysEntry, KeysReader, KeysWriter};
+use crate::revision_log::keys_file::{KeysEntry, KeysReader, KeysWriter};
 use crate::revision_log::record::{FrameHeader, HEADER_BYTES};
 use crate::revision_log::segment::{KeptTombstones, Segment};
 use crate::revision_log::{Location, Record, Slot};

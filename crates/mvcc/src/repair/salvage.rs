@@ -14,7 +14,7 @@ use crate::repair::check_record;
 use crate::request::RangeRequest;
 use crate::revision::Revision;
 use crate::revision_log::damage::{Damage, DamagedPart};
-use crate::revision_log::keys::{KeysEntry, KeysReader};
+use crate::revision_log::keys_file::{KeysEntry, KeysReader};
 use crate::revision_log::read_frame;
 use crate::revision_log::record::HEADER_BYTES;
 use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo};

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorate_vfs::{Disk, DiskPath};
 
 use super::damage::Defect;
-use super::keys::{KeysEntry, KeysReader, KeysWriter};
+use super::keys_file::{KeysEntry, KeysReader, KeysWriter};
 use super::record::{FrameHeader, HEADER_BYTES, Record};
 use super::segment::{Extent, Seed, SegmentInfo};
 

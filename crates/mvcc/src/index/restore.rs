@@ -1,7 +1,7 @@
 //! Fills the index from the records on a disk, and rolls back transactions that failed.
 
 use super::{Index, Place};
-use crate::key_index::{KeyIndex, Life};
+use crate::index::key_index::{KeyIndex, Life};
 use crate::meter::CHANGE_WORK;
 use crate::revision::Revision;
 use crate::revision_log::{Location, Record};

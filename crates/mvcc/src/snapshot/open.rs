@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 
 use quorate_vfs::{Disk, DiskError, DiskPath, DiskView, ReadDisk};
 
-use crate::load::Loader;
 use crate::manifest::Manifest;
 use crate::options::StoreOptions;
 use crate::revision_log::damage::Defect;
-use crate::revision_log::keys::check_keys;
+use crate::revision_log::keys_file::check_keys;
 use crate::revision_log::segment::{SegmentId, SegmentInfo};
 use crate::revision_log::{Place, RevisionLog, rebuild_keys};
+use crate::snapshot::load::Loader;
 use crate::store::Store;
 
 /// How often loading a replacement restarts: a read can fail although the file is intact.

@@ -1,0 +1,7 @@
+//! The store's side of snapshots: opening one from its [manifest](crate::manifest), receiving one
+//! from a peer, and keeping the files that snapshots need.
+
+pub(crate) mod incoming;
+mod load;
+pub(crate) mod open;
+pub(crate) mod retention;

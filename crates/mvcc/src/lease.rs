@@ -7,16 +7,8 @@
 
 pub(crate) mod table;
 
-use bytes::Bytes;
-use quorate_vfs::{Disk, MemDisk};
-
-use crate::error::{Error, Failure};
 use crate::lease::table::{GrantNumber, Ttl};
-use crate::request::DeleteRangeRequest;
-use crate::response_limit::Answer;
 use crate::revision::{LeaseId, Revision};
-use crate::revision_log::damage::Damage;
-use crate::store::{Applier, Store};
 
 /// Grants a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,97 +58,6 @@ pub struct LeaseRevokeResponse {
     pub revision: Revision,
     /// How many keys were deleted.
     pub deleted: u64,
-}
-
-impl Store {
-    /// Grants a lease. Takes no revision.
-    ///
-    /// # Errors
-    /// [`Error::LeaseExists`], [`Error::TtlTooLarge`].
-    pub fn grant_lease(
-        &mut self,
-        request: &LeaseGrantRequest,
-    ) -> Result<LeaseGrantResponse, Error> {
-        let LeaseGrantRequest { id, ttl } = *request;
-        let lease = self.leases.grant(id, ttl)?;
-        self.digest.grant(id, lease);
-        Ok(LeaseGrantResponse { revision: self.current, id, ttl })
-    }
-
-    /// Revokes a lease of an in-memory store.
-    ///
-    /// # Errors
-    /// [`Error::LeaseNotFound`], also if the request names another grant.
-    ///
-    /// # Panics
-    /// If the request needs a record that is on a disk.
-    pub fn revoke_lease(
-        &mut self,
-        request: &LeaseRevokeRequest,
-    ) -> Result<LeaseRevokeResponse, Error> {
-        self.applier(&MemDisk::new()).revoke_lease(request).map_err(Failure::refusal)
-    }
-
-    /// Records the remaining TTLs of leases. Skips leases that have ended.
-    pub fn checkpoint_leases(&mut self, checkpoints: &[LeaseCheckpoint]) {
-        for &LeaseCheckpoint { id, grant, remaining } in checkpoints {
-            if let Some(lease) = self.leases.set_remaining(id, grant, remaining) {
-                self.digest.remaining(id, lease);
-            }
-        }
-    }
-
-    pub(crate) fn end_lease(
-        &mut self,
-        request: &LeaseRevokeRequest,
-        disk: &dyn Disk,
-    ) -> Result<LeaseRevokeResponse, Failure> {
-        self.check_revocation(request)?;
-        let id = request.id;
-        let keys: Vec<Bytes> = self.leases.keys(id).map(Bytes::copy_from_slice).collect();
-        let deleted = keys.len() as u64;
-        let revision = self.transact(disk, Answer::Unwanted, |writer| {
-            for key in keys {
-                let deletion = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
-                writer.delete_range(&deletion)?;
-            }
-            Ok::<_, Damage>(writer.revision())
-        })?;
-        self.leases.remove(id);
-        self.digest.revocation(id);
-        Ok(LeaseRevokeResponse { revision, deleted })
-    }
-
-    /// Checks that the lease exists, and belongs to the grant that the request names.
-    pub(crate) fn check_revocation(&self, request: &LeaseRevokeRequest) -> Result<(), Error> {
-        let lease = self.leases.get(request.id).ok_or(Error::LeaseNotFound)?;
-        if request.grant.is_some_and(|grant| grant != lease.grant) {
-            return Err(Error::LeaseNotFound);
-        }
-        Ok(())
-    }
-
-    /// Checks that the lease of a put exists.
-    pub(crate) fn check_lease(&self, lease: Option<LeaseId>) -> Result<(), Error> {
-        match lease {
-            Some(id) if self.leases.get(id).is_none() => Err(Error::LeaseNotFound),
-            _ => Ok(()),
-        }
-    }
-}
-
-impl Applier<'_> {
-    /// Revokes a lease, and deletes its keys. Takes one revision if it has any.
-    ///
-    /// # Errors
-    /// Refused: [`Error::LeaseNotFound`], also if the request names another grant. Damaged: a
-    /// needed record is unreadable.
-    pub fn revoke_lease(
-        &mut self,
-        request: &LeaseRevokeRequest,
-    ) -> Result<LeaseRevokeResponse, Failure> {
-        self.store.end_lease(request, self.disk)
-    }
 }
 
 #[cfg(test)]

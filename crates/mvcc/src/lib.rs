@@ -21,16 +21,12 @@ mod budget;
 mod compaction;
 mod error;
 mod fingerprint;
-mod hash;
-mod history;
 mod index;
 pub mod inspect;
-mod kept;
 mod key_range;
+mod keyspace;
 mod lease;
 mod long_write;
-mod long_write_state;
-mod maintenance_state;
 pub mod manifest;
 mod meter;
 mod options;
@@ -41,21 +37,17 @@ mod response;
 mod response_limit;
 mod revision;
 mod revision_log;
-mod scan;
+mod scrub;
 mod snapshot;
 mod store;
 mod txn;
 mod validate;
 mod varint;
 mod watch;
-mod write;
 
 pub use budget::Budget;
-pub use compaction::merge::Progress;
+pub use compaction::Progress;
 pub use error::{Error, Failure};
-pub use hash::Hashing;
-pub use history::{Change, HistoryReader, Part};
-pub use kept::KeptScrubber;
 pub use lease::table::{GrantNumber, Lease, Leases, Ttl};
 pub use lease::{
     LeaseCheckpoint, LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
@@ -63,7 +55,7 @@ pub use lease::{
 pub use long_write::{Deleted, Deletion};
 pub use manifest::{Manifest, ManifestError};
 pub use options::StoreOptions;
-pub use repair::{RepairError, Scrubber};
+pub use repair::RepairError;
 pub use request::{
     CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest,
     RangeRequest, RequestOp, SortOrder, SortTarget, TxnRequest,
@@ -75,10 +67,16 @@ pub use response::{
 pub use revision::{LeaseId, Revision};
 pub use revision_log::damage::{ChangeId, Damage, DamagedPart, Defect};
 pub use revision_log::segment::{Extent, SegmentId, SegmentInfo, SegmentUse};
-pub use scan::{Scan, ScanPart};
+pub use scrub::Scrubber;
+pub use scrub::snapshot_files::KeptScrubber;
 pub use snapshot::incoming::{ChunkError, ChunkId, Incoming};
 pub use snapshot::open::{OpenError, Opened, Replacement};
-pub use store::{Applier, Reader, Store};
+pub use store::Store;
+pub use store::hash::Hashing;
+pub use store::history::{Change, HistoryReader, Part};
+pub use store::reads::Reader;
+pub use store::scan::{Scan, ScanPart};
+pub use store::writes::Applier;
 pub use validate::{
     DEFAULT_MAX_TXN_OPERATIONS, MAX_TXN_DEPTH, validate_delete_range, validate_operations,
     validate_put, validate_range, validate_txn,

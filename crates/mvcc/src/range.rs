@@ -9,75 +9,72 @@
 //! Between its steps a read holds keys, never index positions or locations, because the store may
 //! change. An immediate read takes the same steps with an unlimited budget.
 
+pub(crate) mod estimate;
 mod sort;
 pub(crate) mod view;
 
 use quorate_vfs::Disk;
 
-use self::sort::Sort;
-use self::view::{Keys, Next, View};
 use crate::budget::Budget;
-use crate::error::{Error, Failure};
+use crate::error::Failure;
 use crate::index::Found;
 use crate::index::key_index::Summary;
 use crate::key_range::KeyRange;
+use crate::keyspace::Keyspace;
 use crate::meter::RECORD_WORK;
+use crate::range::sort::Sort;
+use crate::range::view::{Keys, Next, View};
 use crate::request::{DeleteRangeRequest, RangeRequest, SortOrder, SortTarget};
 use crate::response::{KeyValue, RangeResponse};
 use crate::response_limit::{Answer, KEY_VALUE_BYTES};
 use crate::revision::Revision;
-use crate::store::Store;
+use crate::validate::validate_range;
 
-impl Store {
-    /// Whether the response to a delete would have more than `bytes` bytes of previous key-values,
-    /// as the store is now. The index answers this without a read.
-    #[must_use]
-    pub fn answers_beyond(&self, request: &DeleteRangeRequest, bytes: u64) -> bool {
-        let range = KeyRange::new(&request.key, &request.range_end);
-        let found = self.index.find(range, self.current);
-        let mut answer = Answer::Within(bytes);
-        request.prev_kv && found.map(|found| with_value(&found)).any(|cost| !answer.take(cost))
-    }
+/// Validates and reads a range outside a transaction.
+pub(crate) fn serve_range(
+    keyspace: &Keyspace,
+    request: &RangeRequest,
+    disk: &dyn Disk,
+    mut answer: Answer,
+) -> Result<RangeResponse, Failure> {
+    validate_range(request)?;
+    read_range(keyspace, request, keyspace.current(), disk, &mut answer)
+}
 
-    /// Reads a range as of `current`, which is ahead of the keyspace's revision within a
-    /// transaction that has written. Charges the response to `answer`, which must want one.
-    pub(crate) fn read(
-        &self,
-        request: &RangeRequest,
-        current: Revision,
-        disk: &dyn Disk,
-        answer: &mut Answer,
-    ) -> Result<RangeResponse, Failure> {
-        let at = self.readable_revision(request.revision, current)?;
-        let view = View { store: self, disk, at, budget: Budget::UNLIMITED };
-        let mut read = RangeRead::new(request, answer.room().expect("the response is wanted"));
-        let mut kvs = Vec::new();
-        while !read.is_done() {
-            read.step(request, view, answer, &mut kvs)?;
-            // Further passes over the range would all fall into this one step.
-            if matches!(&read.phase, Phase::Sorting(sort) if sort.has_overflowed()) {
-                *answer = Answer::TooLarge;
-                return Err(Failure::TooLarge);
-            }
+/// Reads a range as of `current`, which is ahead of the keyspace's revision within a
+/// transaction that has written. Charges the response to `answer`, which must want one.
+pub(crate) fn read_range(
+    keyspace: &Keyspace,
+    request: &RangeRequest,
+    current: Revision,
+    disk: &dyn Disk,
+    answer: &mut Answer,
+) -> Result<RangeResponse, Failure> {
+    let at = keyspace.readable_revision(request.revision, current)?;
+    let view = View { keyspace, disk, at, budget: Budget::UNLIMITED };
+    let mut read = RangeRead::new(request, answer.room().expect("the response is wanted"));
+    let mut kvs = Vec::new();
+    while !read.is_done() {
+        read.step(request, view, answer, &mut kvs)?;
+        // Further passes over the range would all fall into this one step.
+        if matches!(&read.phase, Phase::Sorting(sort) if sort.has_overflowed()) {
+            *answer = Answer::TooLarge;
+            return Err(Failure::TooLarge);
         }
-        Ok(RangeResponse { kvs, ..read.outline(current) })
     }
+    Ok(RangeResponse { kvs, ..read.outline(current) })
+}
 
-    /// Resolves and checks the revision of a read. As in etcd, zero or less means `current`.
-    pub(crate) fn readable_revision(
-        &self,
-        requested: Option<Revision>,
-        current: Revision,
-    ) -> Result<Revision, Error> {
-        let revision = requested.filter(|revision| revision.0 > 0).unwrap_or(current);
-        if revision > current {
-            return Err(Error::FutureRevision);
-        }
-        if revision < self.compacted {
-            return Err(Error::Compacted);
-        }
-        Ok(revision)
-    }
+/// Whether the previous key-values of a delete exceed `bytes`.
+pub(crate) fn answers_beyond(
+    keyspace: &Keyspace,
+    request: &DeleteRangeRequest,
+    bytes: u64,
+) -> bool {
+    let range = KeyRange::new(&request.key, &request.range_end);
+    let found = keyspace.index().find(range, keyspace.current());
+    let mut answer = Answer::Within(bytes);
+    request.prev_kv && found.map(|found| with_value(&found)).any(|cost| !answer.take(cost))
 }
 
 /// The progress of reading one range.
@@ -207,7 +204,7 @@ impl<'a> Batch<'a> {
 }
 
 /// The work of returning a key.
-pub(crate) fn fetch_work(request: &RangeRequest, found: &Found<'_>) -> u64 {
+fn fetch_work(request: &RangeRequest, found: &Found<'_>) -> u64 {
     match request.keys_only && found.summary().is_some() {
         true => RECORD_WORK + found.key_len() as u64,
         false => RECORD_WORK + found.location().size_bound(),
@@ -230,7 +227,7 @@ fn passes(request: &RangeRequest, view: View<'_>, found: &Found<'_>) -> Result<b
 }
 
 /// Whether the response is a prefix or a suffix of the range, in key order.
-pub(crate) fn is_plain(request: &RangeRequest) -> bool {
+fn is_plain(request: &RangeRequest) -> bool {
     request.sort_target == SortTarget::Key && !is_filtered(request)
 }
 

@@ -10,124 +10,127 @@
 use std::cmp::Ordering;
 use std::slice;
 
-use quorate_vfs::{Disk, MemDisk};
+use quorate_vfs::Disk;
 
 use crate::error::{Error, Failure};
 use crate::key_range::KeyRange;
+use crate::keyspace::Keyspace;
+use crate::keyspace::writer::Writer;
+use crate::range::read_range;
 use crate::request::{Compare, CompareResult, CompareTarget, RangeRequest, RequestOp, TxnRequest};
 use crate::response::{KeyValue, RangeResponse, ResponseOp, TxnResponse};
 use crate::response_limit::Answer;
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::damage::Damage;
-use crate::store::Store;
 use crate::validate::validate_applied_txn;
-use crate::write::Writer;
 
 /// The branch that each transaction takes, in pre-order: the outer one first, then those nested in
 /// its branch.
 type Path = Vec<bool>;
 
-impl Store {
-    /// Runs a transaction. Takes one revision if it changes a key.
-    ///
-    /// # Errors
-    /// Those of [`validate_txn`](crate::validate_txn), except the limit of operations, which the
-    /// proposer checks; and those of [`put`](Store::put) and [`range`](Store::range) in the chosen
-    /// branch. A range at the transaction's own new revision is refused as future.
-    pub fn txn(&mut self, request: &TxnRequest) -> Result<TxnResponse, Error> {
-        self.apply_txn(request, &MemDisk::new(), Answer::UNBOUNDED).map_err(Failure::refusal)
-    }
+/// Runs a transaction in one step.
+pub(crate) fn apply_txn(
+    keyspace: &mut Keyspace,
+    request: &TxnRequest,
+    disk: &dyn Disk,
+    answer: Answer,
+) -> Result<TxnResponse, Failure> {
+    validate_applied_txn(request)?;
+    let mut path = Path::new();
+    decide(keyspace, request, &mut path, disk)?;
+    check(keyspace, request, &mut path.iter())?;
+    keyspace.transact(disk, answer, |writer| {
+        let response = execute(writer, request, &mut path.iter())?;
+        Ok::<_, Failure>(TxnResponse { revision: writer.revision(), ..response })
+    })
+}
 
-    pub(crate) fn apply_txn(
-        &mut self,
-        request: &TxnRequest,
-        disk: &dyn Disk,
-        answer: Answer,
-    ) -> Result<TxnResponse, Failure> {
-        validate_applied_txn(request)?;
-        let mut path = Path::new();
-        self.decide(request, &mut path, disk)?;
-        self.check(request, &mut path.iter())?;
-        self.transact(disk, answer, |writer| {
-            let response = execute(writer, request, &mut path.iter())?;
-            Ok::<_, Failure>(TxnResponse { revision: writer.revision(), ..response })
-        })
-    }
+/// Decides and checks a transaction. Returns its branches, and the operations that will run,
+/// with nested transactions flattened.
+pub(crate) fn operations_of<'r>(
+    keyspace: &Keyspace,
+    request: &'r TxnRequest,
+    disk: &dyn Disk,
+) -> Result<(Path, Vec<&'r RequestOp>), Failure> {
+    validate_applied_txn(request)?;
+    let (mut path, mut operations) = (Path::new(), Vec::new());
+    decide(keyspace, request, &mut path, disk)?;
+    check(keyspace, request, &mut path.iter())?;
+    assemble(request, &mut path.iter(), &mut |operation| {
+        operations.push(operation);
+        Ok(ResponseOp::Range(RangeResponse::default()))
+    })?;
+    Ok((path, operations))
+}
 
-    /// Decides and checks a transaction. Returns its branches, and the operations that will run,
-    /// with nested transactions flattened.
-    pub(crate) fn operations_of<'r>(
-        &self,
-        request: &'r TxnRequest,
-        disk: &dyn Disk,
-    ) -> Result<(Path, Vec<&'r RequestOp>), Failure> {
-        validate_applied_txn(request)?;
-        let (mut path, mut operations) = (Path::new(), Vec::new());
-        self.decide(request, &mut path, disk)?;
-        self.check(request, &mut path.iter())?;
-        assemble(request, &mut path.iter(), &mut |operation| {
-            operations.push(operation);
-            Ok(ResponseOp::Range(RangeResponse::default()))
-        })?;
-        Ok((path, operations))
+fn decide(
+    keyspace: &Keyspace,
+    request: &TxnRequest,
+    path: &mut Path,
+    disk: &dyn Disk,
+) -> Result<(), Damage> {
+    let mut holds = true;
+    for condition in &request.compare {
+        if !condition_holds(keyspace, condition, disk)? {
+            holds = false;
+            break;
+        }
     }
-
-    fn decide(&self, request: &TxnRequest, path: &mut Path, disk: &dyn Disk) -> Result<(), Damage> {
-        let mut holds = true;
-        for condition in &request.compare {
-            if !self.holds(condition, disk)? {
-                holds = false;
-                break;
-            }
+    path.push(holds);
+    for operation in branch(request, holds) {
+        if let RequestOp::Txn(nested) = operation {
+            decide(keyspace, nested, path, disk)?;
         }
-        path.push(holds);
-        for operation in branch(request, holds) {
-            if let RequestOp::Txn(nested) = operation {
-                self.decide(nested, path, disk)?;
-            }
-        }
-        Ok(())
     }
+    Ok(())
+}
 
-    fn holds(&self, condition: &Compare, disk: &dyn Disk) -> Result<bool, Damage> {
-        let range = KeyRange::new(&condition.key, &condition.range_end);
-        let mut found = false;
-        let needs_value = matches!(condition.target, CompareTarget::Value(_));
-        for location in self.index.visible(range, self.current) {
-            found = true;
-            let record = self.log.get_needed(location, needs_value, disk)?;
-            if !compare(condition, &record.kv) {
-                return Ok(false);
-            }
+fn condition_holds(
+    keyspace: &Keyspace,
+    condition: &Compare,
+    disk: &dyn Disk,
+) -> Result<bool, Damage> {
+    let range = KeyRange::new(&condition.key, &condition.range_end);
+    let mut found = false;
+    let needs_value = matches!(condition.target, CompareTarget::Value(_));
+    for location in keyspace.index().visible(range, keyspace.current()) {
+        found = true;
+        let record = keyspace.log().get_needed(location, needs_value, disk)?;
+        if !compare(condition, &record.kv) {
+            return Ok(false);
         }
-        if found {
-            return Ok(true);
-        }
-        // A missing key's numbers are zero. It has no value, which a comparison could not
-        // distinguish from the empty one, so a condition on it fails.
-        Ok(!needs_value && compare(condition, &KeyValue::default()))
     }
-
-    fn check(&self, request: &TxnRequest, path: &mut slice::Iter<'_, bool>) -> Result<(), Error> {
-        for operation in branch(request, next_decision(path)) {
-            match operation {
-                RequestOp::Range(range) => self.check_range(range)?,
-                RequestOp::Put(put) => self.check_put(put)?,
-                RequestOp::DeleteRange(_) => {}
-                RequestOp::Txn(nested) => self.check(nested, path)?,
-            }
-        }
-        Ok(())
+    if found {
+        return Ok(true);
     }
+    // A missing key's numbers are zero. It has no value, which a comparison could not
+    // distinguish from the empty one, so a condition on it fails.
+    Ok(!needs_value && compare(condition, &KeyValue::default()))
+}
 
-    /// As in etcd, a negative revision counts as compacted within a transaction, while a range on
-    /// its own reads the current revision.
-    fn check_range(&self, request: &RangeRequest) -> Result<(), Error> {
-        match request.revision {
-            Some(revision) if revision > self.current => Err(Error::FutureRevision),
-            Some(revision) if revision < self.compacted => Err(Error::Compacted),
-            _ => Ok(()),
+fn check(
+    keyspace: &Keyspace,
+    request: &TxnRequest,
+    path: &mut slice::Iter<'_, bool>,
+) -> Result<(), Error> {
+    for operation in branch(request, next_decision(path)) {
+        match operation {
+            RequestOp::Range(range) => check_range(keyspace, range)?,
+            RequestOp::Put(put) => keyspace.check_put(put)?,
+            RequestOp::DeleteRange(_) => {}
+            RequestOp::Txn(nested) => check(keyspace, nested, path)?,
         }
+    }
+    Ok(())
+}
+
+/// As in etcd, a negative revision counts as compacted within a transaction, while a range on
+/// its own reads the current revision.
+fn check_range(keyspace: &Keyspace, request: &RangeRequest) -> Result<(), Error> {
+    match request.revision {
+        Some(revision) if revision > keyspace.current() => Err(Error::FutureRevision),
+        Some(revision) if revision < keyspace.compacted() => Err(Error::Compacted),
+        _ => Ok(()),
     }
 }
 
@@ -150,7 +153,7 @@ pub(crate) fn execute_one(
         }
         RequestOp::Range(range) => {
             let (revision, disk) = (writer.revision(), writer.disk);
-            match writer.store.read(range, revision, disk, &mut writer.answer) {
+            match read_range(writer.keyspace, range, revision, disk, &mut writer.answer) {
                 Err(Failure::Refused(_)) => unreachable!("the range's revision was checked"),
                 // The transaction continues without building a response.
                 Err(Failure::TooLarge) => ResponseOp::Range(RangeResponse::default()),

@@ -1,60 +1,62 @@
-//! The background work of a store: it carries out compactions, in bounded steps.
+//! Merges adjacent segments: copies their live records into a new segment, waits until that is
+//! durable, and then points the index to it, change by change.
 //!
-//! Guarantees that compactions free memory and disk space without blocking requests. A compaction
-//! takes effect at once, for every read; then, step by step, the index is *swept* of the changes
-//! that no read can see any more, and segments that are mostly dead are *merged*: the live records
-//! of neighbours are copied into a new segment, and when that is on the disk the index is pointed
-//! there, change by change. Records stay in the order of revisions, so that only neighbours are
-//! merged. Small segments are merged as well, but only those that lie wholly at or below the
-//! compaction: all changes above it are live, and may be dead soon. The segment that is being
-//! written is ended early when much of it is dead.
-//!
-//! **A tombstone outlives the writes that it hides.** A store is opened from the records in its
-//! segments. If a tombstone were dropped while an older segment still had a write of its key, the
-//! key would be back after a restart. So each tombstone names the revision that created the
-//! generation which it ended, and each merged segment names the compaction whose dead records it no
-//! longer has. A dead tombstone is dropped only if all segments since that creation are merged with
-//! it, or were cleaned since. Until then it counts as alive, or its segment would be merged in
-//! vain.
-//!
-//! A damaged record stops the merge, not the store.
+//! **A tombstone outlives the writes that it hides.** A store opens from the records in its
+//! segments. If a merge dropped a tombstone while an older segment still had a write of its key, a
+//! restart would bring the key back. So each tombstone names the revision that created its
+//! generation, and each merged segment names the compaction that it was cleaned for. A merge drops
+//! a dead tombstone only if every segment since that creation is part of the merge, or was cleaned
+//! since. Until then the tombstone counts as live, or its segment would be merged in vain.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 use quorate_vfs::Disk;
 
-use crate::index::Cursor;
-use crate::maintenance_state::{Copying, Merge, Phase, Switching};
-use crate::options::StoreOptions;
+use crate::keyspace::Keyspace;
 use crate::revision::Revision;
 use crate::revision_log::damage::{Damage, Defect};
 use crate::revision_log::keys_file::{KeysEntry, KeysReader, KeysWriter};
 use crate::revision_log::record::{FrameHeader, HEADER_BYTES};
 use crate::revision_log::segment::{KeptTombstones, Segment};
-use crate::revision_log::{Location, Record, Slot};
-use crate::store::Store;
+use crate::revision_log::{Location, Record, RevisionLog, Slot};
 
 /// A merge step handles a quarter as many records as a sweep step, because its index lookups are
 /// random. Each takes microseconds among a million keys.
 const DEARER_LOOKUPS: usize = 4;
-/// This many small adjacent segments are merged even if they have no dead records.
-const SMALL_NEIGHBOURS: usize = 4;
-/// The tail ends early only if its dead bytes reach `segment_bytes / MIN_DEAD_DIVISOR`: otherwise
-/// each compaction would leave another small segment. When space is short, the same dead fraction
-/// of any segment justifies a merge.
-const LEAST_DEAD_PART: u64 = 16;
 
-/// The result of a step of [`Store::work`].
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
-    /// Nothing is left to do until the next compaction, or until the reads have ended that
-    /// [delay](Store::delayed_compaction) the last one.
-    pub is_idle: bool,
-    /// The work waits for the batch in flight, or for the next one of [`Store::take_ops`].
-    pub waits_for_disk: bool,
-    /// A damaged record that blocks the work, until it is repaired or until the next compaction.
-    pub damage: Option<Damage>,
+/// Segments that are being merged into one.
+#[derive(Clone, Debug)]
+pub(super) struct Merge {
+    /// Adjacent segments, oldest first.
+    sources: Vec<Slot>,
+    /// The last compaction that was swept completely when the merge began.
+    cleaned: Revision,
+    /// The new segment; `None` until a live record was found.
+    target: Option<Slot>,
+    keys: KeysWriter,
+    phase: Phase,
+}
+
+#[derive(Clone, Debug)]
+enum Phase {
+    Copying(Copying),
+    /// The merge waits for this batch, which writes and syncs the target.
+    Written(u64),
+    /// The merge points the index to the records in the target's keys file.
+    Switching(KeysReader),
+}
+
+#[derive(Clone, Debug)]
+struct Copying {
+    /// The index of the current segment in `sources`.
+    source: usize,
+    reader: KeysReader,
+    entries: VecDeque<KeysEntry>,
+    /// The read buffer: an offset in the data file, and the bytes from there.
+    piece: (u32, Bytes),
+    /// The batch that writes the records which were copied last.
+    batch: u64,
 }
 
 /// The bytes that one step appends to the target's files.
@@ -64,274 +66,93 @@ struct Copied {
     keys: Vec<u8>,
 }
 
-impl Store {
-    /// Does a bounded part of the work that compactions left: reads and writes about `budget` bytes
-    /// at most, or looks at a few thousand changes. [`take_ops`](Store::take_ops) returns the
-    /// writes. An in-memory store never has such work.
-    pub fn work(&mut self, disk: &dyn Disk, budget: usize) -> Progress {
-        if !self.maintenance.merges_first && self.delayed_compaction().is_some() {
-            return Progress { is_idle: true, ..Progress::default() };
-        }
-        if !self.maintenance.merges_first
-            && let Some((cursor, began)) = self.maintenance.sweep.take()
-        {
-            self.sweep(&cursor, began);
-            return Progress::default();
-        }
-        let progress = self.merge(disk, budget);
-        if progress.is_idle {
-            (self.maintenance.merges_first, self.maintenance.merged) =
-                (false, self.maintenance.swept);
-        }
-        self.maintenance.is_defragmenting &= !progress.is_idle || self.maintenance.sweep.is_some();
-        Progress { is_idle: progress.is_idle && self.maintenance.sweep.is_none(), ..progress }
-    }
+/// The result of a step of a merge.
+pub(super) enum Step {
+    More,
+    Waits,
+    Done,
+}
 
-    /// Whether a compaction still has dead changes to find, or a merge is in progress.
-    #[must_use]
-    pub fn is_at_work(&self) -> bool {
-        self.maintenance.sweep.is_some() || self.maintenance.merge.is_some()
-    }
-
-    /// Whether [`work`](Store::work) has completed the compaction at this revision: the index has
-    /// dropped its dead changes, and all worthwhile merges are done or blocked by damage.
-    #[must_use]
-    pub fn has_carried_out(&self, compaction: Revision) -> bool {
-        let is_done = self.maintenance.sweep.is_none() && !self.maintenance.merges_first;
-        compaction <= if is_done { self.compacted } else { self.maintenance.merged }
-    }
-
-    /// Continues the current merge, or begins a worthwhile one.
-    fn merge(&mut self, disk: &dyn Disk, budget: usize) -> Progress {
-        if self.maintenance.is_blocked {
-            return Progress { is_idle: true, ..Progress::default() };
-        }
-        if self.maintenance.merge.is_none() && !self.begin_merge() {
-            let waits_for_disk = self.maintenance.has_candidates;
-            return Progress { is_idle: !waits_for_disk, waits_for_disk, damage: None };
-        }
-        let mut merge = self.maintenance.merge.take().expect("it has begun");
-        match self.merge_step(&mut merge, disk, budget) {
-            Ok(Step::More) => self.maintenance.merge = Some(merge),
-            Ok(Step::Waits) => {
-                self.maintenance.merge = Some(merge);
-                return Progress { waits_for_disk: true, ..Progress::default() };
-            }
-            Ok(Step::Done) => self.finish_merge(merge),
-            Err(damage) => {
-                self.maintenance.is_blocked = true;
-                self.maintenance.has_candidates = true;
-                match merge.phase {
-                    Phase::Copying(_) => self.abandon_merge(merge),
-                    // Some index entries already point to the target.
-                    _ => self.maintenance.merge = Some(merge),
-                }
-                return Progress { damage: Some(damage), ..Progress::default() };
-            }
-        }
-        Progress::default()
-    }
-
-    /// Schedules the sweep for a compaction.
-    pub(crate) fn begin_sweep(&mut self) {
-        self.maintenance.is_blocked = false;
-        // A sweep in progress continues with the new revision, and then starts from the beginning
-        // once more.
-        let begin = (Cursor::default(), self.compacted);
-        self.maintenance.sweep.get_or_insert(begin);
-    }
-
-    /// Sets whether space is short. Then segments are merged even if only a small part of them is
-    /// dead, which otherwise costs more writing than it is worth.
-    pub fn save_space(&mut self, is_short: bool) {
-        self.maintenance.has_candidates |= is_short && !self.maintenance.is_thrifty;
-        self.maintenance.is_thrifty = is_short;
-    }
-
-    /// Merges segments as if space were short, until [`work`](Store::work) has nothing left to do.
-    pub fn defragment(&mut self) {
-        (self.maintenance.is_defragmenting, self.maintenance.has_candidates) = (true, true);
-    }
-
-    /// Ends a [defragmentation](Store::defragment) after the merge that is in progress.
-    pub fn cancel_defragmentation(&mut self) {
-        self.maintenance.is_defragmenting = false;
-    }
-
-    /// Whether work is left since the last call of [`defragment`](Store::defragment).
-    #[must_use]
-    pub fn is_defragmenting(&self) -> bool {
-        self.maintenance.is_defragmenting
-    }
-
-    fn is_worth_merging(&self, segment: &Segment) -> bool {
-        let is_partly_dead = segment.dead_bytes * LEAST_DEAD_PART >= u64::from(segment.end);
-        segment.is_mostly_dead() || (self.maintenance.is_space_wanted() && is_partly_dead)
-    }
-
-    /// Resumes merging, after a repair or after the store was opened.
-    pub(crate) fn resume_work(&mut self) {
-        self.maintenance.is_blocked = false;
-        self.maintenance.has_candidates = true;
-        let merge = self.maintenance.merge.as_ref().map(|merge| (&merge.phase, merge.target));
-        if let Some((Phase::Switching(_), Some(target))) = merge {
-            // Restart the phase. It skips the changes that already point to the target.
-            let phase = Phase::Switching(Switching { reader: self.keys_reader(target) });
-            self.maintenance.merge.as_mut().expect("it is under way").phase = phase;
-        }
-    }
-
-    fn changes_a_step(&self) -> usize {
-        let place = self.log.place.as_ref();
-        place.map_or(StoreOptions::default(), |place| place.options).changes_a_step
-    }
-
-    fn most_lookups(&self) -> usize {
-        self.changes_a_step().div_ceil(DEARER_LOOKUPS)
-    }
-
-    fn sweep(&mut self, cursor: &Cursor, began: Revision) {
-        // The buffer is large on purpose. glibc coalesces freed small blocks only when a large one
-        // is freed. Without that in each step, one later step would pay for the whole sweep: 130 ms
-        // after a million keys, where other steps take 0.5 ms.
-        let changes = self.changes_a_step();
-        let mut dead = Vec::with_capacity(2 * changes);
-        // Reads that began during this sweep may need changes that a later compaction drops.
-        let is_pinned = self.maintenance.pins.any_below(self.compacted);
-        let revision = if is_pinned { began } else { self.compacted };
-        self.maintenance.intact_from = self.maintenance.intact_from.max(revision);
-        let rest = self.index.sweep(revision, cursor, changes, |location| {
-            dead.push(location);
-        });
-        dead.into_iter().for_each(|location| self.log.note_dead(location));
-        if rest.is_none() {
-            self.maintenance.swept = began;
-            (self.maintenance.has_candidates, self.maintenance.merges_first) = (true, true);
-        }
-        self.maintenance.sweep = match rest {
-            Some(cursor) => Some((cursor, began)),
-            None => (began < self.compacted).then(|| (Cursor::default(), self.compacted)),
-        };
-    }
-
-    /// Begins the first worthwhile merge. Returns false if there is none.
-    fn begin_merge(&mut self) -> bool {
-        if !std::mem::take(&mut self.maintenance.has_candidates) {
-            return false;
-        }
-        self.release_tombstones();
-        self.end_dead_tail();
-        let Some(place) = &self.log.place else { return false };
-        let Some(sources) = self.worth_merging(place.options.segment_bytes) else {
-            // Segments that are not on the disk yet may become candidates later.
-            let (_, sealed) = self.log.order.split_last().expect("a log always has a tail");
-            self.maintenance.has_candidates = !sealed.iter().all(|slot| self.log.is_on_disk(*slot));
-            return false;
-        };
-        let reader = KeysReader::new(&place.dir, &self.log.segment(sources[0]).info);
+impl Merge {
+    pub(super) fn new(log: &RevisionLog, sources: Vec<Slot>, cleaned: Revision) -> Merge {
         let phase = Phase::Copying(Copying {
             source: 0,
-            reader,
+            reader: keys_reader(log, sources[0]),
             entries: VecDeque::new(),
             piece: (0, Bytes::new()),
             batch: 0,
         });
-        let keys = KeysWriter::default();
-        let is_swept = self.maintenance.sweep.is_none();
-        let cleaned = if is_swept { self.compacted } else { self.maintenance.swept };
-        self.maintenance.merge = Some(Merge { sources, cleaned, target: None, keys, phase });
-        true
+        Merge { sources, cleaned, target: None, keys: KeysWriter::default(), phase }
     }
 
-    /// Ends the tail if much of it is dead. The tail is never merged, so a store with few writes
-    /// would otherwise never free its space.
-    fn end_dead_tail(&mut self) {
-        let Some(place) = &self.log.place else { return };
-        let tail = self.log.segment(self.log.tail_slot());
-        let is_much = tail.dead_bytes * LEAST_DEAD_PART >= u64::from(place.options.segment_bytes);
-        let is_wanted = tail.dead_bytes > 0 && self.maintenance.is_space_wanted();
-        if (is_much || is_wanted) && self.is_worth_merging(tail) {
-            self.log.end_tail();
-        }
-    }
-
-    fn worth_merging(&self, segment_bytes: u32) -> Option<Vec<Slot>> {
-        let mut run: Vec<Slot> = Vec::new();
-        let mut live = 0;
-        let (_, sealed) = self.log.order.split_last().expect("a log always has a tail");
-        for slot in sealed {
-            let segment = self.log.segment(*slot);
-            let is_on_disk = self.log.is_on_disk(*slot);
-            let is_past = segment.info.last.main <= self.compacted;
-            let is_small = u64::from(segment.end) * 4 <= u64::from(segment_bytes);
-            let is_worth = is_on_disk && (self.is_worth_merging(segment) || (is_past && is_small));
-            let fits = live + segment.live_bytes() <= u64::from(segment_bytes);
-            if !(is_worth && fits) {
-                if self.is_run_worth_merging(&run) {
-                    return Some(run);
-                }
-                (run, live) = (Vec::new(), 0);
-            }
-            if is_worth {
-                run.push(*slot);
-                live += segment.live_bytes();
-            }
-        }
-        self.is_run_worth_merging(&run).then_some(run)
-    }
-
-    fn is_run_worth_merging(&self, run: &[Slot]) -> bool {
-        run.len() >= SMALL_NEIGHBOURS
-            || run.iter().any(|slot| self.is_worth_merging(self.log.segment(*slot)))
-    }
-
-    fn merge_step(
+    /// Continues the current phase for about `budget` bytes.
+    pub(super) fn step(
         &mut self,
-        merge: &mut Merge,
+        keyspace: &mut Keyspace,
         disk: &dyn Disk,
         budget: usize,
     ) -> Result<Step, Damage> {
-        match &mut merge.phase {
+        match &mut self.phase {
             Phase::Copying(copying) => {
-                if !self.log.is_done(copying.batch) {
+                if !keyspace.log().is_done(copying.batch) {
                     return Ok(Step::Waits);
                 }
-                self.copy_step(merge, disk, budget)
+                self.copy_step(keyspace, disk, budget)
             }
             Phase::Written(batch) => {
-                if !self.log.is_done(*batch) {
+                if !keyspace.log().is_done(*batch) {
                     return Ok(Step::Waits);
                 }
-                let Some(target) = merge.target else { return Ok(Step::Done) };
-                let segment = self.log.segment_mut(target);
+                let Some(target) = self.target else { return Ok(Step::Done) };
+                let segment = keyspace.log_mut().segment_mut(target);
                 segment.written = segment.end;
-                let reader = self.keys_reader(target);
-                merge.phase = Phase::Switching(Switching { reader });
+                let reader = keys_reader(keyspace.log(), target);
+                self.phase = Phase::Switching(reader);
                 Ok(Step::More)
             }
-            Phase::Switching(switching) => {
-                let target = merge.target.expect("nothing else is switched to");
-                self.switch_step(&merge.sources, target, switching, disk, budget)
+            Phase::Switching(reader) => {
+                let target = self.target.expect("nothing else is switched to");
+                switch_step(keyspace, &self.sources, target, reader, disk, budget)
             }
         }
     }
 
-    fn keys_reader(&self, slot: Slot) -> KeysReader {
-        let place = self.log.place.as_ref().expect("only a log with a directory is merged");
-        KeysReader::new(&place.dir, &self.log.segment(slot).info)
+    /// Replaces the sources by the target, after the last step.
+    pub(super) fn finish(self, log: &mut RevisionLog) {
+        log.replace(&self.sources, self.target);
+    }
+
+    /// Abandons a merge that has met damage while copying. Returns any other, which has to be
+    /// resumed because the index may already point to its target.
+    pub(super) fn interrupt(self, log: &mut RevisionLog) -> Option<Merge> {
+        if !matches!(self.phase, Phase::Copying(_)) {
+            return Some(self);
+        }
+        if let Some(target) = self.target {
+            log.discard(target);
+        }
+        None
+    }
+
+    /// Restarts the switching after a repair. It skips the changes that already point to the
+    /// target.
+    pub(super) fn resume(&mut self, log: &RevisionLog) {
+        if let (Phase::Switching(reader), Some(target)) = (&mut self.phase, self.target) {
+            *reader = keys_reader(log, target);
+        }
     }
 
     /// Copies the next live records, and enters the next phase after the last one.
     fn copy_step(
         &mut self,
-        merge: &mut Merge,
+        keyspace: &mut Keyspace,
         disk: &dyn Disk,
         budget: usize,
     ) -> Result<Step, Damage> {
-        let Merge { sources, cleaned, target, keys, phase } = merge;
+        let Merge { sources, cleaned, target, keys, phase } = self;
         let Phase::Copying(copying) = phase else { unreachable!("it is asked while copying") };
         let (mut copied, mut looked_up) = (Copied::default(), 0);
-        let most = self.most_lookups();
+        let most = max_lookups(keyspace.log());
         let is_last = loop {
             if copied.data.len() >= budget || looked_up >= most {
                 break false;
@@ -339,14 +160,14 @@ impl Store {
             let slot = sources[copying.source];
             let Some(entry) = copying.entries.pop_front() else {
                 let block = copying.reader.next_block(disk);
-                let segment = self.log.segment(slot);
+                let segment = keyspace.log().segment(slot);
                 let block = block.map_err(|what| Damage::of_keys(segment.info.id, what))?;
                 if !block.is_empty() {
                     copying.entries = block.into();
                 } else if copying.source + 1 < sources.len() {
                     copying.source += 1;
                     copying.piece = (0, Bytes::new());
-                    copying.reader = self.keys_reader(sources[copying.source]);
+                    copying.reader = keys_reader(keyspace.log(), sources[copying.source]);
                 } else {
                     break true;
                 }
@@ -355,17 +176,17 @@ impl Store {
             looked_up += 1;
             let here = Location::new(slot, entry.offset, entry.frame_len);
             let (key, revision) = (&entry.record.kv.key, entry.record.revision.main);
-            let lives = self.index.location_of(key, revision) == Some(here);
-            if !lives && !self.is_needed(&entry.record, sources[0], *target) {
+            let lives = keyspace.index().location_of(key, revision) == Some(here);
+            if !lives && !is_needed(keyspace.log(), &entry.record, sources[0], *target) {
                 continue;
             }
-            let body = self.copy_body(slot, &entry, &mut copying.piece, disk)?;
+            let body = copy_body(keyspace.log(), slot, &entry, &mut copying.piece, disk)?;
             let slot = *target.get_or_insert_with(|| {
-                let mut segment = Segment::empty(self.log.take_id());
+                let mut segment = Segment::empty(keyspace.log_mut().take_id());
                 segment.info.cleaned = *cleaned;
-                self.log.occupy(segment)
+                keyspace.log_mut().occupy(segment)
             });
-            add(self.log.segment_mut(slot), keys, &entry, &body, &mut copied);
+            add(keyspace.log_mut().segment_mut(slot), keys, &entry, &body, &mut copied);
         };
         let mut batch = 0;
         // A step without live records queues nothing, so it must not wait for a batch.
@@ -373,11 +194,11 @@ impl Store {
             && (is_last || !copied.data.is_empty())
         {
             if is_last {
-                let info = &mut self.log.segment_mut(slot).info;
+                let info = &mut keyspace.log_mut().segment_mut(slot).info;
                 keys.flush(info, &mut copied.keys);
             }
-            self.log.write_merged(slot, copied.data, copied.keys, is_last);
-            batch = self.log.next_batch();
+            keyspace.log_mut().write_merged(slot, copied.data, copied.keys, is_last);
+            batch = keyspace.log().next_batch();
         }
         copying.batch = batch;
         if is_last {
@@ -385,133 +206,97 @@ impl Store {
         }
         Ok(Step::More)
     }
-
-    /// Whether a dead record is a tombstone that may still hide a write: in a segment older than a
-    /// merge's first source, or in the merge's target. The target has writes that were alive when
-    /// they were copied, and a compaction since then may have ended them.
-    fn is_needed(&self, record: &Record, first: Slot, target: Option<Slot>) -> bool {
-        if !record.is_tombstone {
-            return false;
-        }
-        let buries = |slot: &&Slot| {
-            let info = &self.log.segment(**slot).info;
-            info.last.main >= record.kv.create_revision
-        };
-        let order = &self.log.order;
-        let before = order.iter().take_while(|slot| **slot != first).count();
-        let is_uncleaned =
-            |slot: &Slot| self.log.segment(*slot).info.cleaned < record.revision.main;
-        let older = target.iter().chain(order[..before].iter().rev());
-        older.take_while(buries).any(is_uncleaned)
-    }
-
-    /// Reads and verifies the body of a record.
-    fn copy_body(
-        &self,
-        slot: Slot,
-        entry: &KeysEntry,
-        piece: &mut (u32, Bytes),
-        disk: &dyn Disk,
-    ) -> Result<Bytes, Damage> {
-        let segment = self.log.segment(slot);
-        let mut read = || -> Result<Bytes, Defect> {
-            let frame = self.log.frame_bytes(segment, entry, piece, disk)?;
-            let header = FrameHeader::decode(&frame, segment.info.seed(), entry.offset);
-            let header = header.ok_or(Defect::Header)?;
-            let body = frame.slice(HEADER_BYTES..);
-            let expected = FrameHeader { body_crc: entry.body_crc, body_len: entry.body_len() };
-            if crc32c::crc32c(&body) != header.body_crc {
-                Err(Defect::Body)
-            } else if header != expected {
-                Err(Defect::Foreign)
-            } else {
-                Ok(body)
-            }
-        };
-        read().map_err(|what| self.log.damage(segment, entry.offset, what, disk))
-    }
-
-    /// Points the index to the next records of the target.
-    fn switch_step(
-        &mut self,
-        sources: &[Slot],
-        target: Slot,
-        switching: &mut Switching,
-        disk: &dyn Disk,
-        budget: usize,
-    ) -> Result<Step, Damage> {
-        // Each entry needs a lookup, which costs about four times as much as reading it.
-        let most = self.most_lookups().min(budget.div_ceil(256));
-        let mut looked_up = 0;
-        while looked_up < most {
-            let id = self.log.segment(target).info.id;
-            let block = switching.reader.next_block(disk);
-            let block = block.map_err(|what| Damage::of_keys(id, what))?;
-            if block.is_empty() {
-                return Ok(Step::Done);
-            }
-            for entry in block {
-                looked_up += 1;
-                let (key, revision) = (&entry.record.kv.key, entry.record.revision.main);
-                let to = Location::new(target, entry.offset, entry.frame_len);
-                let from = self.index.location_of(key, revision);
-                match from.filter(|from| sources.contains(&from.slot())) {
-                    Some(from) => {
-                        let is_led = self.index.relocate_change(key, revision, from, to);
-                        assert!(is_led, "the record was found there just now");
-                    }
-                    None if from == Some(to) => {}
-                    None if entry.record.is_tombstone => self.note_kept(target, &entry),
-                    None => self.log.note_dead(to),
-                }
-            }
-        }
-        Ok(Step::More)
-    }
-
-    fn note_kept(&mut self, target: Slot, tombstone: &KeysEntry) {
-        let (since, newest) = (tombstone.record.kv.create_revision, tombstone.record.revision.main);
-        let kept = &mut self.log.segment_mut(target).kept;
-        let kept = kept.get_or_insert(KeptTombstones { bytes: 0, since, newest });
-        kept.bytes += u64::from(tombstone.frame_len);
-        (kept.since, kept.newest) = (kept.since.min(since), kept.newest.max(newest));
-    }
-
-    /// Counts a segment's kept tombstones as dead, once the next merge would drop them all.
-    fn release_tombstones(&mut self) {
-        if self.maintenance.sweep.is_some() {
-            return;
-        }
-        for place in 0..self.log.order.len() {
-            let slot = self.log.order[place];
-            let Some(kept) = self.log.segment(slot).kept else { continue };
-            let older =
-                self.log.order[..place].iter().rev().map(|slot| &self.log.segment(*slot).info);
-            let mut hidden_in = older.take_while(|info| info.last.main >= kept.since);
-            if hidden_in.all(|info| info.cleaned >= kept.newest) {
-                let segment = self.log.segment_mut(slot);
-                (segment.dead_bytes, segment.kept) = (segment.dead_bytes + kept.bytes, None);
-            }
-        }
-    }
-
-    fn finish_merge(&mut self, merge: Merge) {
-        self.log.replace(&merge.sources, merge.target);
-        self.maintenance.has_candidates = true;
-    }
-
-    fn abandon_merge(&mut self, merge: Merge) {
-        if let Some(target) = merge.target {
-            self.log.discard(target);
-        }
-    }
 }
 
-/// The result of a step of a merge.
-enum Step {
-    More,
-    Waits,
-    Done,
+/// Points the index to the next records of the target.
+fn switch_step(
+    keyspace: &mut Keyspace,
+    sources: &[Slot],
+    target: Slot,
+    reader: &mut KeysReader,
+    disk: &dyn Disk,
+    budget: usize,
+) -> Result<Step, Damage> {
+    // Each entry needs a lookup, which costs about four times as much as reading it.
+    let most = max_lookups(keyspace.log()).min(budget.div_ceil(256));
+    let mut looked_up = 0;
+    while looked_up < most {
+        let id = keyspace.log().segment(target).info.id;
+        let block = reader.next_block(disk);
+        let block = block.map_err(|what| Damage::of_keys(id, what))?;
+        if block.is_empty() {
+            return Ok(Step::Done);
+        }
+        for entry in block {
+            looked_up += 1;
+            let (key, revision) = (&entry.record.kv.key, entry.record.revision.main);
+            let to = Location::new(target, entry.offset, entry.frame_len);
+            let from = keyspace.index().location_of(key, revision);
+            match from.filter(|from| sources.contains(&from.slot())) {
+                Some(from) => {
+                    let is_led = keyspace.index_mut().relocate_change(key, revision, from, to);
+                    assert!(is_led, "the record was found there just now");
+                }
+                None if from == Some(to) => {}
+                None if entry.record.is_tombstone => note_kept(keyspace.log_mut(), target, &entry),
+                None => keyspace.log_mut().note_dead(to),
+            }
+        }
+    }
+    Ok(Step::More)
+}
+
+fn max_lookups(log: &RevisionLog) -> usize {
+    log.changes_per_step().div_ceil(DEARER_LOOKUPS)
+}
+
+fn keys_reader(log: &RevisionLog, slot: Slot) -> KeysReader {
+    let place = log.place.as_ref().expect("only a log with a directory is merged");
+    KeysReader::new(&place.dir, &log.segment(slot).info)
+}
+
+/// Whether a dead record is a tombstone that may still hide a write: in a segment older than a
+/// merge's first source, or in the merge's target. The target has writes that were alive when
+/// they were copied, and a compaction since then may have ended them.
+fn is_needed(log: &RevisionLog, record: &Record, first: Slot, target: Option<Slot>) -> bool {
+    if !record.is_tombstone {
+        return false;
+    }
+    let buries = |slot: &&Slot| {
+        let info = &log.segment(**slot).info;
+        info.last.main >= record.kv.create_revision
+    };
+    let order = &log.order;
+    let before = order.iter().take_while(|slot| **slot != first).count();
+    let is_uncleaned = |slot: &Slot| log.segment(*slot).info.cleaned < record.revision.main;
+    let older = target.iter().chain(order[..before].iter().rev());
+    older.take_while(buries).any(is_uncleaned)
+}
+
+/// Reads and verifies the body of a record.
+fn copy_body(
+    log: &RevisionLog,
+    slot: Slot,
+    entry: &KeysEntry,
+    piece: &mut (u32, Bytes),
+    disk: &dyn Disk,
+) -> Result<Bytes, Damage> {
+    let segment = log.segment(slot);
+    let mut read = || -> Result<Bytes, Defect> {
+        let frame = log.frame_bytes(segment, entry, piece, disk)?;
+        let header = FrameHeader::decode(&frame, segment.info.seed(), entry.offset);
+        let header = header.ok_or(Defect::Header)?;
+        let body = frame.slice(HEADER_BYTES..);
+        let expected = FrameHeader { body_crc: entry.body_crc, body_len: entry.body_len() };
+        if crc32c::crc32c(&body) != header.body_crc {
+            Err(Defect::Body)
+        } else if header != expected {
+            Err(Defect::Foreign)
+        } else {
+            Ok(body)
+        }
+    };
+    read().map_err(|what| log.damage(segment, entry.offset, what, disk))
 }
 
 /// Appends a record to the target segment.
@@ -535,4 +320,26 @@ fn add(
     keys.add_entry(entry, offset, info, &mut copied.keys);
     let end = offset.checked_add(entry.frame_len);
     target.end = end.expect("the live records of the sources fit into a segment");
+}
+
+fn note_kept(log: &mut RevisionLog, target: Slot, tombstone: &KeysEntry) {
+    let (since, newest) = (tombstone.record.kv.create_revision, tombstone.record.revision.main);
+    let kept = &mut log.segment_mut(target).kept;
+    let kept = kept.get_or_insert(KeptTombstones { bytes: 0, since, newest });
+    kept.bytes += u64::from(tombstone.frame_len);
+    (kept.since, kept.newest) = (kept.since.min(since), kept.newest.max(newest));
+}
+
+/// Counts a segment's kept tombstones as dead, once the next merge would drop them all.
+pub(super) fn release_tombstones(log: &mut RevisionLog) {
+    for place in 0..log.order.len() {
+        let slot = log.order[place];
+        let Some(kept) = log.segment(slot).kept else { continue };
+        let older = log.order[..place].iter().rev().map(|slot| &log.segment(*slot).info);
+        let mut hidden_in = older.take_while(|info| info.last.main >= kept.since);
+        if hidden_in.all(|info| info.cleaned >= kept.newest) {
+            let segment = log.segment_mut(slot);
+            (segment.dead_bytes, segment.kept) = (segment.dead_bytes + kept.bytes, None);
+        }
+    }
 }

@@ -7,7 +7,6 @@
 use std::sync::{Arc, Weak};
 
 use crate::revision::Revision;
-use crate::store::Store;
 
 /// Keeps a revision and all later ones in the index, until its last clone is dropped or the store
 /// [breaks](Store::break_pins) it.
@@ -20,37 +19,28 @@ impl Pin {
     }
 }
 
-impl Store {
-    /// Pins the oldest revision that is readable now.
-    pub(crate) fn pin(&mut self) -> Pin {
-        let pins = &mut self.maintenance.pins.0;
+/// The pins of a store.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Pins(Vec<Weak<Revision>>);
+
+impl Pins {
+    /// Pins a revision. Consecutive pins of the same revision share one entry.
+    pub(super) fn pin(&mut self, revision: Revision) -> Pin {
+        let pins = &mut self.0;
         pins.retain(|pin| pin.strong_count() > 0);
-        let shared = pins.last().and_then(Weak::upgrade).filter(|last| **last == self.compacted);
+        let shared = pins.last().and_then(Weak::upgrade).filter(|last| **last == revision);
         Pin(shared.unwrap_or_else(|| {
-            let pin = Arc::new(self.compacted);
+            let pin = Arc::new(revision);
             pins.push(Arc::downgrade(&pin));
             pin
         }))
     }
 
-    /// Whether the index can still serve a revision, even a compacted one.
-    pub(crate) fn still_has(&self, revision: Revision) -> bool {
-        let is_swept = self.maintenance.sweep.is_none();
-        revision >= if is_swept { self.compacted } else { self.maintenance.intact_from }
+    pub(super) fn any_below(&self, revision: Revision) -> bool {
+        self.0.iter().filter_map(Weak::upgrade).any(|pinned| *pinned < revision)
     }
 
-    /// The compaction that frees nothing yet, because reads that began before it are in progress.
-    #[must_use]
-    pub fn delayed_compaction(&self) -> Option<Revision> {
-        let (_, began) = self.maintenance.sweep.as_ref()?;
-        self.maintenance.pins.any_below(*began).then_some(*began)
-    }
-
-    /// Lets the [delayed compaction](Store::delayed_compaction) proceed. Reads that need the
-    /// changes which it drops fail as compacted.
-    pub fn break_pins(&mut self) {
-        if let Some(delayed) = self.delayed_compaction() {
-            self.maintenance.pins.0.retain(|pin| pin.upgrade().is_some_and(|at| *at >= delayed));
-        }
+    pub(super) fn remove_below(&mut self, revision: Revision) {
+        self.0.retain(|pin| pin.upgrade().is_some_and(|at| *at >= revision));
     }
 }

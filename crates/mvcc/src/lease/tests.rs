@@ -1,11 +1,14 @@
-use quorate_vfs::{DiskOp, DiskPath};
+use bytes::Bytes;
+use quorate_vfs::{DiskOp, DiskPath, MemDisk};
 
 use super::*;
+use crate::error::Error;
 use crate::lease::table::Leases;
 use crate::manifest::Manifest;
 use crate::options::StoreOptions;
-use crate::request::{PutRequest, RangeRequest, RequestOp, TxnRequest};
+use crate::request::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
 use crate::snapshot::open::Opened;
+use crate::store::Store;
 
 fn id(number: i64) -> LeaseId {
     LeaseId::from_wire(number).expect("not zero")

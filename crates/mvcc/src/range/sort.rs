@@ -123,7 +123,7 @@ impl Sort {
         let mut candidates = *candidates;
         let rest = view.visit(keys, false, |found| {
             if passes(request, view, &found)? {
-                view.store.count_work(RECORD_WORK);
+                view.keyspace.count_work(RECORD_WORK);
                 self.first.offer(Ranked::of(request, view, &found)?, left.saturating_add(1));
                 candidates -= 1;
             }

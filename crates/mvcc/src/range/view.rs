@@ -10,13 +10,13 @@ use crate::error::Failure;
 use crate::index::Found;
 use crate::index::key_index::Summary;
 use crate::key_range::KeyRange;
+use crate::keyspace::Keyspace;
 use crate::meter::{KEY_WORK, RECORD_WORK};
 use crate::request::RangeRequest;
 use crate::response::KeyValue;
 use crate::revision::Revision;
 use crate::revision_log::Location;
 use crate::revision_log::damage::Damage;
-use crate::store::Store;
 
 /// The keys that a walk has yet to visit, in etcd's convention.
 #[derive(Debug)]
@@ -59,7 +59,7 @@ impl Next {
 
 #[derive(Clone, Copy)]
 pub(crate) struct View<'s> {
-    pub(crate) store: &'s Store,
+    pub(crate) keyspace: &'s Keyspace,
     pub(crate) disk: &'s dyn Disk,
     pub(crate) at: Revision,
     pub(crate) budget: Budget,
@@ -68,8 +68,8 @@ pub(crate) struct View<'s> {
 impl<'s> View<'s> {
     /// Counts keys. Also returns the rest of the range if the budget ran out.
     pub(crate) fn count(self, keys: &Keys) -> (u64, Option<Keys>) {
-        let max_keys = (self.budget.left(self.store) / KEY_WORK).max(1);
-        let (count, next) = self.store.index.count_some(keys.range(), self.at, max_keys);
+        let max_keys = (self.budget.remaining(self.keyspace) / KEY_WORK).max(1);
+        let (count, next) = self.keyspace.index().count_some(keys.range(), self.at, max_keys);
         (count, next.map(|next| keys.resuming_at(next, false)))
     }
 
@@ -80,7 +80,7 @@ impl<'s> View<'s> {
         descends: bool,
         mut visit: impl FnMut(Found<'s>) -> Result<Next, Failure>,
     ) -> Result<Option<Keys>, Failure> {
-        let mut entries = self.store.index.entries(keys.range(), self.at);
+        let mut entries = self.keyspace.index().entries(keys.range(), self.at);
         let (mut all_reserved, mut is_spent) = (0, false);
         while let Some(entry) = if descends { entries.next_back() } else { entries.next() } {
             if is_spent {
@@ -90,7 +90,7 @@ impl<'s> View<'s> {
                 Next::Continue { reserved } => all_reserved += reserved,
                 Next::Stop => break,
             }
-            is_spent = self.budget.left(self.store) <= all_reserved;
+            is_spent = self.budget.remaining(self.keyspace) <= all_reserved;
         }
         Ok(None)
     }
@@ -103,11 +103,11 @@ impl<'s> View<'s> {
     ) {
         let mut all_reserved = 0;
         for key in keys {
-            let entry = self.store.index.entries(KeyRange::Key(key), self.at).next();
+            let entry = self.keyspace.index().entries(KeyRange::Key(key), self.at).next();
             let found = entry.and_then(|entry| entry.found()).expect("a revision never changes");
             let Next::Continue { reserved } = visit(found) else { return };
             all_reserved += reserved;
-            if self.budget.left(self.store) <= all_reserved {
+            if self.budget.remaining(self.keyspace) <= all_reserved {
                 return;
             }
         }
@@ -122,7 +122,7 @@ impl<'s> View<'s> {
             return found.iter().map(|found| self.without_value(found)).collect();
         }
         let locations: Vec<Location> = found.iter().map(Found::location).collect();
-        let records = self.store.log.get_all(&locations, self.disk)?;
+        let records = self.keyspace.log().get_all(&locations, self.disk)?;
         Ok(records.into_iter().map(|record| record.kv).collect())
     }
 
@@ -130,7 +130,7 @@ impl<'s> View<'s> {
         let Summary { create_revision, mod_revision, version, lease } = self.summary(found)?;
         let (key, value) = (found.key(), Bytes::new());
         if found.summary().is_some() {
-            self.store.count_work(RECORD_WORK + key.len() as u64);
+            self.keyspace.count_work(RECORD_WORK + key.len() as u64);
         }
         Ok(KeyValue { key, value, create_revision, mod_revision, version, lease })
     }
@@ -141,6 +141,6 @@ impl<'s> View<'s> {
     }
 
     pub(crate) fn kv(self, found: &Found<'_>) -> Result<KeyValue, Damage> {
-        Ok(self.store.log.get(found.location(), self.disk)?.kv)
+        Ok(self.keyspace.log().get(found.location(), self.disk)?.kv)
     }
 }

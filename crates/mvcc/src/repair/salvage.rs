@@ -10,28 +10,25 @@ use quorate_vfs::Disk;
 use quorate_wal::flip;
 
 use crate::manifest::Manifest;
-use crate::repair::check_record;
+use crate::range::serve_range;
+use crate::repair::Repairer;
 use crate::request::RangeRequest;
+use crate::response_limit::Answer;
 use crate::revision::Revision;
 use crate::revision_log::damage::{Damage, DamagedPart};
 use crate::revision_log::keys_file::{KeysEntry, KeysReader};
 use crate::revision_log::read_frame;
 use crate::revision_log::record::HEADER_BYTES;
 use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo};
-use crate::store::Store;
 
-impl Store {
-    /// Verifies the record at an offset of a segment. `None` if it is intact or no longer exists.
-    pub fn damage_at(&self, segment: SegmentId, offset: u32, disk: &dyn Disk) -> Option<Damage> {
-        let segment = self.log.segment(self.log.slot_of(segment)?);
-        let entry = self.log.keys_entry(segment, offset, disk)?;
-        check_record(&self.log, segment, &entry, &mut (0, Bytes::new()), disk).err()
-    }
-
-    /// Repairs a damaged record from the local disk, and returns whether that succeeded. It tries,
-    /// in order: merged segments that `manifests` still name; the record's own bytes, if one bit
-    /// has flipped; the keys file, if the value is empty; and the key's previous value.
-    pub fn salvage(&mut self, damage: &Damage, manifests: &[&Manifest], disk: &dyn Disk) -> bool {
+impl Repairer<'_> {
+    /// Tries each local source of a damaged record, and returns whether one repaired it.
+    pub(crate) fn salvage(
+        &mut self,
+        damage: &Damage,
+        manifests: &[&Manifest],
+        disk: &dyn Disk,
+    ) -> bool {
         let Some(entry) = self.damaged_entry(damage, disk) else { return false };
         let body = self.copy_elsewhere(damage.segment, &entry, manifests, disk);
         if let Some(body) = body.or_else(|| self.own_bytes(damage.segment, &entry, disk))
@@ -45,13 +42,13 @@ impl Store {
         let before = Revision(entry.record.revision.main.0 - 1);
         let key = entry.record.kv.key.clone();
         let request = RangeRequest { key, revision: Some(before), ..RangeRequest::default() };
-        let found = self.reader(disk).range(&request);
+        let found = serve_range(self.keyspace, &request, disk, Answer::UNBOUNDED);
         let kept = found.ok().and_then(|range| range.kvs.into_iter().next());
         kept.is_some_and(|kv| self.salvage_with(damage, &kv.value, disk))
     }
 
-    /// Repairs a damaged record from a candidate for its value. Returns whether the value matched.
-    pub fn salvage_with(&mut self, damage: &Damage, value: &Bytes, disk: &dyn Disk) -> bool {
+    /// Repairs a damaged record if `value` is its original value.
+    pub(crate) fn salvage_with(&mut self, damage: &Damage, value: &Bytes, disk: &dyn Disk) -> bool {
         let Some(KeysEntry { mut record, frame_len, .. }) = self.damaged_entry(damage, disk) else {
             return false;
         };
@@ -67,8 +64,8 @@ impl Store {
     /// The entry of a damaged record in the keys file.
     fn damaged_entry(&self, damage: &Damage, disk: &dyn Disk) -> Option<KeysEntry> {
         let DamagedPart::Record { offset, .. } = damage.part else { return None };
-        let segment = self.log.segment(self.log.slot_of(damage.segment)?);
-        self.log.keys_entry(segment, offset, disk)
+        let segment = self.keyspace.log().segment(self.keyspace.log().slot_of(damage.segment)?);
+        self.keyspace.log().keys_entry(segment, offset, disk)
     }
 
     /// The record's body in another segment.
@@ -89,7 +86,7 @@ impl Store {
     }
 
     fn body_in(&self, info: &SegmentInfo, wanted: &KeysEntry, disk: &dyn Disk) -> Option<Bytes> {
-        let dir = &self.log.place.as_ref()?.dir;
+        let dir = &self.keyspace.log().place.as_ref()?.dir;
         let mut reader = KeysReader::new(dir, info);
         while let Ok(entries) = reader.next_block(disk) {
             let last = entries.last()?;
@@ -107,7 +104,7 @@ impl Store {
 
     /// The record's own body, if only its header is damaged, or a single bit.
     fn own_bytes(&self, segment: SegmentId, entry: &KeysEntry, disk: &dyn Disk) -> Option<Bytes> {
-        let file = segment.data_file(&self.log.place.as_ref()?.dir);
+        let file = segment.data_file(&self.keyspace.log().place.as_ref()?.dir);
         let start = u64::from(entry.offset) + HEADER_BYTES as u64;
         let body = disk.read(&file, start, entry.body_len() as usize).ok()?;
         if body.len() < entry.body_len() as usize {

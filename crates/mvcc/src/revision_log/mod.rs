@@ -365,6 +365,12 @@ impl RevisionLog {
         of_segments.take_while(|bytes| *bytes > 0).map(u64::from).sum()
     }
 
+    /// How many changes one step of a sweep visits.
+    pub(crate) fn changes_per_step(&self) -> usize {
+        let place = self.place.as_ref();
+        place.map_or(StoreOptions::default(), |place| place.options).changes_a_step
+    }
+
     /// The size of the cache, in bytes.
     pub(crate) fn cached_bytes(&self) -> usize {
         self.cache.borrow().bytes()

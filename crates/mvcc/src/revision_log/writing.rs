@@ -85,6 +85,11 @@ impl RevisionLog {
         self.held_tail = Some(false);
     }
 
+    /// Whether a long write holds the tail.
+    pub(crate) fn is_tail_held(&self) -> bool {
+        self.held_tail.is_some()
+    }
+
     /// Ends the tail if it would have ended while it was held, and returns whether it did.
     pub(crate) fn release_tail(&mut self) -> bool {
         let is_to_end = self.held_tail.take() == Some(true);

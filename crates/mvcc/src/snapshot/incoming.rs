@@ -16,8 +16,7 @@ use crate::revision_log::damage::Defect;
 use crate::revision_log::keys_file::KeysWriter;
 use crate::revision_log::record::{FrameHeader, HEADER_BYTES};
 use crate::revision_log::segment::{Extent, SegmentId, SegmentInfo};
-use crate::revision_log::{DataScan, Record, Scanned};
-use crate::store::{Reader, Store};
+use crate::revision_log::{DataScan, Record, RevisionLog, Scanned};
 
 const PREFIX: &str = "in-";
 
@@ -93,39 +92,20 @@ struct Arriving {
     has_file: bool,
 }
 
-impl Reader<'_> {
-    /// Reads a chunk for a member that is far behind. It is shorter than requested only at the end
-    /// of the file. The receiver verifies the bytes. A segment stays readable while a
-    /// [retained](Store::retain) manifest names it.
-    ///
-    /// # Errors
-    /// If the file is missing or unreadable.
-    pub fn chunk(&self, chunk: &ChunkId) -> Result<Bytes, DiskError> {
-        let Some(place) = &self.store.log.place else {
-            return Err(DiskError::NotFound { path: DiskPath::root() });
-        };
-        let file = chunk.segment.data_file(&place.dir);
-        self.disk.read(&file, chunk.offset, chunk.len as usize)
-    }
-}
-
-impl Store {
-    /// Begins or resumes receiving the store of another member's manifest. The local segments in
-    /// `damaged` are not reused. `max_chunk` is the maximum size of a chunk in bytes.
-    ///
-    /// # Panics
-    /// If the store has no directory, or `max_chunk` is zero.
-    pub fn receive(
-        &mut self,
+impl Incoming {
+    /// Begins a transfer that reuses the intact segments of `log`, and allocates ids for the
+    /// others.
+    pub(crate) fn new(
+        log: &mut RevisionLog,
         manifest: Manifest,
         damaged: &[SegmentId],
         max_chunk: u32,
     ) -> Incoming {
         assert!(max_chunk > 0, "max_chunk must not be zero");
-        let place = self.log.place.as_ref().expect("a store in memory receives nothing");
+        let place = log.place.as_ref().expect("a store in memory receives nothing");
         let dir = place.dir.clone();
         let sound = |info: &SegmentInfo| !damaged.contains(&info.id);
-        let have = self.log.segments_on_disk().map(|slot| self.log.segment(slot).info);
+        let have = log.segments_on_disk().map(|slot| log.segment(slot).info);
         let have: Vec<SegmentInfo> = have.filter(sound).collect();
         let is_same = |one: &SegmentInfo, other: &SegmentInfo| {
             (one.first, one.last, one.records, one.data)
@@ -135,7 +115,7 @@ impl Store {
         let complete: Vec<_> = manifest.segments.iter().map(here).collect();
         let keys_files = vec![false; complete.len()];
         let data_files = vec![None; complete.len()];
-        let first_id = self.log.take_ids(manifest.segments.len() as u64);
+        let first_id = log.take_ids(manifest.segments.len() as u64);
         Incoming {
             dir,
             manifest,
@@ -149,20 +129,6 @@ impl Store {
         }
     }
 
-    /// Returns the operations that remove the files of interrupted transfers. No transfer may be in
-    /// progress, nor any of its operations.
-    ///
-    /// # Errors
-    /// If the disk cannot be read.
-    pub fn remove_unfinished(&self, disk: &dyn Disk) -> Result<Vec<DiskOp>, DiskError> {
-        let Some(place) = &self.log.place else { return Ok(Vec::new()) };
-        let files = disk.list(&place.dir)?.into_iter();
-        let unfinished = files.filter(|file| file.name().starts_with(PREFIX));
-        Ok(unfinished.map(|file| DiskOp::Remove { file }).collect())
-    }
-}
-
-impl Incoming {
     /// The manifest of the sender.
     #[must_use]
     pub fn manifest(&self) -> &Manifest {
@@ -404,6 +370,30 @@ impl Incoming {
         self.owed.push(DiskOp::Write { file, offset: 0, data });
         Ok(resumed)
     }
+}
+
+/// Reads a chunk on the sender's side.
+pub(crate) fn read_chunk(
+    log: &RevisionLog,
+    chunk: &ChunkId,
+    disk: &dyn Disk,
+) -> Result<Bytes, DiskError> {
+    let Some(place) = &log.place else {
+        return Err(DiskError::NotFound { path: DiskPath::root() });
+    };
+    let file = chunk.segment.data_file(&place.dir);
+    disk.read(&file, chunk.offset, chunk.len as usize)
+}
+
+/// Returns the operations that remove the temporary files of all transfers.
+pub(crate) fn remove_unfinished(
+    log: &RevisionLog,
+    disk: &dyn Disk,
+) -> Result<Vec<DiskOp>, DiskError> {
+    let Some(place) = &log.place else { return Ok(Vec::new()) };
+    let files = disk.list(&place.dir)?.into_iter();
+    let unfinished = files.filter(|file| file.name().starts_with(PREFIX));
+    Ok(unfinished.map(|file| DiskOp::Remove { file }).collect())
 }
 
 /// The suffix that identifies a segment in the names of temporary files.

@@ -6,19 +6,18 @@ use bytes::Bytes;
 use quorate_vfs::Disk;
 
 use crate::budget::Budget;
-use crate::fingerprint::Fingerprint;
 use crate::key_range::KeyRange;
+use crate::keyspace::Keyspace;
 use crate::manifest::Manifest;
 use crate::revision::ChangeRevision;
 use crate::revision_log::keys_file::{KeysEntry, KeysReader};
 use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo};
 use crate::revision_log::{Location, Slot};
-use crate::store::Store;
 
 /// A keyspace that is being loaded.
 #[derive(Debug)]
 pub(crate) struct Loader {
-    pub(crate) store: Store,
+    pub(crate) keyspace: Keyspace,
     /// The total size of the keys files that were read completely.
     pub(crate) read_bytes: u64,
     /// The segments after the current one.
@@ -43,13 +42,14 @@ struct SegmentLoader {
 
 impl Loader {
     /// `segments` are the manifest's, with new extents for rebuilt keys files.
-    pub(crate) fn new(mut store: Store, manifest: &Manifest, segments: Vec<SegmentInfo>) -> Loader {
-        store.current = manifest.current;
-        store.compacted = manifest.compacted;
-        store.digest = Fingerprint::from_value(manifest.digest);
-        store.leases = manifest.leases();
+    pub(crate) fn new(
+        mut keyspace: Keyspace,
+        manifest: &Manifest,
+        segments: Vec<SegmentInfo>,
+    ) -> Loader {
+        keyspace.load_manifest(manifest);
         let (segments, unattached) = (segments.into_iter(), Some(Bytes::new()));
-        Loader { store, read_bytes: 0, segments, segment: None, unattached }
+        Loader { keyspace, read_bytes: 0, segments, segment: None, unattached }
     }
 
     /// Loads for about `work` units, and returns whether the keyspace is complete. The error names
@@ -59,20 +59,23 @@ impl Loader {
         disk: &dyn Disk,
         work: u64,
     ) -> Result<bool, (SegmentId, &'static str)> {
-        let store = &mut self.store;
-        let budget = store.budget(work.max(1));
-        while let Some(mut segment) =
-            self.segment.take().or_else(|| Some(SegmentLoader::new(self.segments.next()?, store)))
+        let keyspace = &mut self.keyspace;
+        let budget = Budget::new(keyspace, work.max(1));
+        while let Some(mut segment) = self
+            .segment
+            .take()
+            .or_else(|| Some(SegmentLoader::new(self.segments.next()?, keyspace)))
         {
-            if !segment.step(store, disk, budget).map_err(|reason| (segment.info.id, reason))? {
+            if !segment.step(keyspace, disk, budget).map_err(|reason| (segment.info.id, reason))? {
                 self.segment = Some(segment);
                 return Ok(false);
             }
             self.read_bytes += segment.info.keys.len;
         }
         if let Some(first) = self.unattached.take() {
-            self.unattached = store.index.cut(KeyRange::From(&first), &mut budget.left(store));
-            store.attach_keys(match &self.unattached {
+            self.unattached =
+                keyspace.index().cut(KeyRange::From(&first), &mut budget.remaining(keyspace));
+            keyspace.attach_keys(match &self.unattached {
                 Some(rest) => KeyRange::Between(&first, rest),
                 None => KeyRange::From(&first),
             });
@@ -82,9 +85,9 @@ impl Loader {
 }
 
 impl SegmentLoader {
-    fn new(info: SegmentInfo, store: &mut Store) -> SegmentLoader {
-        let slot = store.log.restore(Segment::restored(info));
-        let place = store.log.place.as_ref().expect("a store with files has a directory");
+    fn new(info: SegmentInfo, keyspace: &mut Keyspace) -> SegmentLoader {
+        let slot = keyspace.log_mut().restore(Segment::restored(info));
+        let place = keyspace.log().place.as_ref().expect("a store with files has a directory");
         let (reader, block) = (KeysReader::new(&place.dir, &info), Vec::new().into_iter());
         SegmentLoader { slot, info, reader, block, newest: None, end: 0, records: 0 }
     }
@@ -92,24 +95,24 @@ impl SegmentLoader {
     /// Returns whether the index has all records of the segment.
     fn step(
         &mut self,
-        store: &mut Store,
+        keyspace: &mut Keyspace,
         disk: &dyn Disk,
         budget: Budget,
     ) -> Result<bool, &'static str> {
-        while !budget.is_spent(store) {
+        while budget.remaining(keyspace) > 0 {
             if self.block.len() == 0 {
                 let block = self.reader.next_block(disk);
                 self.block = block.map_err(|_| "its keys' file cannot be read")?.into_iter();
             }
             match self.block.next() {
-                Some(entry) => self.enter(&entry, store)?,
+                Some(entry) => self.enter(&entry, keyspace)?,
                 None => return self.check_end().map(|()| true),
             }
         }
         Ok(false)
     }
 
-    fn enter(&mut self, entry: &KeysEntry, store: &mut Store) -> Result<(), &'static str> {
+    fn enter(&mut self, entry: &KeysEntry, keyspace: &mut Keyspace) -> Result<(), &'static str> {
         let KeysEntry { record, offset, frame_len, .. } = entry;
         let is_newer = match self.newest {
             Some(newest) => newest < record.revision,
@@ -121,8 +124,7 @@ impl SegmentLoader {
         self.newest = Some(record.revision);
         (self.records, self.end) = (self.records + 1, u64::from(entry.end()));
         let location = Location::new(self.slot, *offset, *frame_len);
-        let Store { index, log, compacted, .. } = store;
-        index.load(record, location, *compacted, |dead| log.note_dead(dead))
+        keyspace.load_record(record, location)
     }
 
     fn check_end(&self) -> Result<(), &'static str> {

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use quorate_vfs::{Disk, DiskError, DiskPath, DiskView, ReadDisk};
 
+use crate::keyspace::Keyspace;
 use crate::manifest::Manifest;
 use crate::options::StoreOptions;
 use crate::revision_log::damage::Defect;
@@ -16,27 +17,9 @@ use crate::revision_log::keys_file::check_keys;
 use crate::revision_log::segment::{SegmentId, SegmentInfo};
 use crate::revision_log::{Place, RevisionLog, rebuild_keys};
 use crate::snapshot::load::Loader;
-use crate::store::Store;
 
 /// How often loading a replacement restarts: a read can fail although the file is intact.
 const MAX_RESTARTS: u32 = 3;
-
-/// A received store that is opened in steps, while the one that it will replace still serves.
-#[derive(Debug)]
-pub struct Replacement {
-    manifest: Manifest,
-    loader: Option<Loader>,
-    restarts: u32,
-}
-
-impl Replacement {
-    /// Begins to open the store of a manifest. Its files must be local and durable, and must not be
-    /// removed meanwhile.
-    #[must_use]
-    pub fn new(manifest: Manifest) -> Replacement {
-        Replacement { manifest, loader: None, restarts: 0 }
-    }
-}
 
 /// A report of the reads and repairs that opening a store needed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -84,107 +67,98 @@ pub enum OpenError {
     },
 }
 
-impl Store {
-    /// Opens the store in `dir`, and creates that directory if necessary; its parent must exist.
-    /// Without a manifest the store is empty, and existing files stay until
-    /// [`retain`](Store::retain). All changes to the disk are durable on return.
-    ///
-    /// # Errors
-    /// If the files do not match the manifest and cannot be repaired from each other.
-    pub fn open(
-        disk: &mut dyn Disk,
-        dir: &DiskPath,
-        manifest: Option<&Manifest>,
-        options: StoreOptions,
-    ) -> Result<(Store, Opened), OpenError> {
-        let limit = StoreOptions::MAX_SEGMENT_BYTES;
-        assert!(options.segment_bytes <= limit, "a segment has at most {limit} bytes");
-        if let Some(parent) = dir.parent_dir() {
-            disk.create_dir(dir)?;
-            disk.sync_dir(&parent)?;
+/// Opens the keyspace of a manifest, or an empty one, and repairs its files where possible.
+pub(crate) fn open(
+    disk: &mut dyn Disk,
+    dir: &DiskPath,
+    manifest: Option<&Manifest>,
+    options: StoreOptions,
+) -> Result<(Keyspace, Opened), OpenError> {
+    let limit = StoreOptions::MAX_SEGMENT_BYTES;
+    assert!(options.segment_bytes <= limit, "a segment has at most {limit} bytes");
+    if let Some(parent) = dir.parent_dir() {
+        disk.create_dir(dir)?;
+        disk.sync_dir(&parent)?;
+    }
+    let place = Place { dir: dir.clone(), options };
+    let mut opened = Opened::default();
+    let empty = empty_at(disk, place, manifest, SegmentId::default())?;
+    let keyspace = match manifest {
+        Some(manifest) => {
+            let mut loading = Loading { disk, dir, manifest, opened: &mut opened };
+            loading.run(empty)?
         }
-        let place = Place { dir: dir.clone(), options };
-        let mut opened = Opened::default();
-        let empty = Store::empty_at(disk, place, manifest, SegmentId::default())?;
-        let store = match manifest {
-            Some(manifest) => {
-                let mut loading = Loading { disk, dir, manifest, opened: &mut opened };
-                loading.run(empty)?
-            }
-            None => empty,
-        };
-        disk.sync_dir(dir)?;
-        Ok((store, opened))
+        None => empty,
+    };
+    disk.sync_dir(dir)?;
+    Ok((keyspace, opened))
+}
+
+/// An empty keyspace that knows the files in its directory. New segment ids are above those on
+/// the disk and in the manifest, and not below `unused`.
+fn empty_at(
+    disk: &dyn Disk,
+    place: Place,
+    manifest: Option<&Manifest>,
+    unused: SegmentId,
+) -> Result<Keyspace, OpenError> {
+    let dir = &place.dir.clone();
+    let (mut files, mut newest) = (BTreeSet::new(), SegmentId::default());
+    for file in disk.list(dir)? {
+        newest = newest.max(SegmentId::of_file(file.name()).unwrap_or_default());
+        files.insert(file);
+    }
+    let named = manifest.iter().flat_map(|manifest| &manifest.segments).map(|info| info.id);
+    let newest = named.fold(newest, SegmentId::max);
+    let mut log = RevisionLog::new(Some(place), newest.next().max(unused));
+    log.files = files;
+    Ok(Keyspace::new(log))
+}
+
+/// A received store that is opened in steps, while the one that it will replace still serves.
+#[derive(Debug)]
+pub struct Replacement {
+    manifest: Manifest,
+    loader: Option<Loader>,
+    restarts: u32,
+}
+
+impl Replacement {
+    /// Begins to open the store of a manifest. Its files must be local and durable, and must not be
+    /// removed meanwhile.
+    #[must_use]
+    pub fn new(manifest: Manifest) -> Replacement {
+        Replacement { manifest, loader: None, restarts: 0 }
     }
 
-    /// An empty keyspace that knows the files in its directory. New segment ids are above those on
-    /// the disk and in the manifest, and not below `unused`.
-    fn empty_at(
-        disk: &dyn Disk,
-        place: Place,
-        manifest: Option<&Manifest>,
-        unused: SegmentId,
-    ) -> Result<Store, OpenError> {
-        let dir = &place.dir.clone();
-        let (mut files, mut newest) = (BTreeSet::new(), SegmentId::default());
-        for file in disk.list(dir)? {
-            newest = newest.max(SegmentId::of_file(file.name()).unwrap_or_default());
-            files.insert(file);
-        }
-        let named = manifest.iter().flat_map(|manifest| &manifest.segments).map(|info| info.id);
-        let newest = named.fold(newest, SegmentId::max);
-        let mut log = RevisionLog::new(Some(place), newest.next().max(unused));
-        log.files = files;
-        Ok(Store::with_log(log))
-    }
-
-    /// Replaces this store by a [received](Store::receive) one, whose files are local and durable.
-    /// Writes nothing.
-    ///
-    /// # Errors
-    /// If the files do not match the manifest. The store is then unchanged.
-    ///
-    /// # Panics
-    /// If the store has no directory.
-    pub fn replace(&mut self, manifest: &Manifest, disk: &dyn Disk) -> Result<(), OpenError> {
-        self.replace_by(Replacement::new(manifest.clone()), disk)
-    }
-
-    /// Loads a replacement for about `work` [units](Store::work_done). Returns whether it is ready
-    /// for [`replace_by`](Store::replace_by).
-    ///
-    /// # Errors
-    /// If the files do not match the manifest.
-    ///
-    /// # Panics
-    /// If the store has no directory.
-    pub fn prepare(
+    /// Loads for about `work` units, which count on the meter of `old`. Returns whether it is done.
+    pub(crate) fn prepare(
         &mut self,
-        next: &mut Replacement,
+        old: &mut Keyspace,
         disk: &dyn Disk,
         work: u64,
     ) -> Result<bool, OpenError> {
-        let place = self.log.place.clone().expect("a store in memory is not replaced");
-        let (dir, manifest) = (&place.dir.clone(), &next.manifest);
-        let mut loader = match next.loader.take() {
+        let place = old.log().place.clone().expect("a store in memory is not replaced");
+        let (dir, manifest) = (&place.dir.clone(), &self.manifest);
+        let mut loader = match self.loader.take() {
             Some(loader) => loader,
             None => {
                 // Some segments have an id but no files yet, such as those being received.
-                let empty = Store::empty_at(disk, place, Some(manifest), self.log.unused_id())?;
-                self.log.skip_ids(empty.log.unused_id());
+                let empty = empty_at(disk, place, Some(manifest), old.log().unused_id())?;
+                old.log_mut().skip_ids(empty.log().unused_id());
                 Loader::new(empty, manifest, manifest.segments.clone())
             }
         };
-        let before = loader.store.work_done();
+        let before = loader.keyspace.work_done();
         let loaded = loader.step(disk, work);
-        self.count_work(loader.store.work_done() - before);
+        old.count_work(loader.keyspace.work_done() - before);
         match loaded {
             Ok(is_ready) => {
-                next.loader = Some(loader);
+                self.loader = Some(loader);
                 Ok(is_ready)
             }
-            Err(_) if next.restarts < MAX_RESTARTS => {
-                next.restarts += 1;
+            Err(_) if self.restarts < MAX_RESTARTS => {
+                self.restarts += 1;
                 Ok(false)
             }
             Err((segment, reason)) => {
@@ -192,85 +166,30 @@ impl Store {
                 let (disk, opened) = (&mut ReadOnly(disk), &mut Opened::default());
                 let mut loading = Loading { disk, dir, manifest, opened };
                 for info in manifest.segments.iter().filter(|info| info.id == segment) {
-                    loading.with_intact_keys(*info, &mut loader.store.log)?;
+                    loading.with_intact_keys(*info, loader.keyspace.log_mut())?;
                 }
                 Err(OpenError::Incoherent { segment, reason })
             }
         }
     }
 
-    /// Like [`replace`](Store::replace), without the work that was [prepared](Store::prepare). No
-    /// batch of operations may be in flight.
-    ///
-    /// # Errors
-    /// If the files do not match the manifest. The store is then unchanged.
-    ///
-    /// # Panics
-    /// If the store has no directory.
-    pub fn replace_by(&mut self, mut next: Replacement, disk: &dyn Disk) -> Result<(), OpenError> {
-        while !self.prepare(&mut next, disk, u64::MAX)? {}
-        let (manifest, mut store) = (&next.manifest, next.loader.expect("it is ready").store);
-        let dir = &self.log.place.as_ref().expect("it has prepared the other").dir;
+    /// Loads the rest, and returns the keyspace that replaces `old`.
+    pub(crate) fn finish(
+        mut self,
+        old: &mut Keyspace,
+        disk: &dyn Disk,
+    ) -> Result<Keyspace, OpenError> {
+        while !self.prepare(old, disk, u64::MAX)? {}
+        let (manifest, mut keyspace) = (&self.manifest, self.loader.expect("it is ready").keyspace);
+        let dir = &old.log().place.as_ref().expect("it has prepared the other").dir;
         // The old keyspace may have created and removed files meanwhile.
-        store.log.files = disk.list(dir)?.into_iter().collect();
-        store.log.skip_ids(self.log.unused_id());
+        keyspace.log_mut().files = disk.list(dir)?.into_iter().collect();
+        keyspace.log_mut().skip_ids(old.log().unused_id());
         let (disk, opened) = (&mut ReadOnly(disk), &mut Opened::default());
-        Loading { disk, dir, manifest, opened }.finish(&manifest.segments, &mut store)?;
+        Loading { disk, dir, manifest, opened }.finish(&manifest.segments, &mut keyspace)?;
         // The old meter already includes the work of loading.
-        store.count_work(self.work_done() - store.work_done());
-        *self = store;
-        Ok(())
-    }
-}
-
-/// A disk that refuses changes. Creating a directory and syncing succeed without doing anything,
-/// since the store's files are there and durable; everything else is an error.
-struct ReadOnly<'a>(&'a dyn Disk);
-
-impl ReadOnly<'_> {
-    fn refuse(path: &DiskPath) -> Result<(), DiskError> {
-        let message = "the store is only read here".to_owned();
-        Err(DiskError::Io { path: path.clone(), operation: "change", message })
-    }
-}
-
-impl DiskView for ReadOnly<'_> {
-    fn source(&self) -> &dyn ReadDisk {
-        self.0
-    }
-}
-
-impl Disk for ReadOnly<'_> {
-    fn create_dir(&mut self, _: &DiskPath) -> Result<(), DiskError> {
-        Ok(())
-    }
-
-    fn create(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        ReadOnly::refuse(file)
-    }
-
-    fn set_len(&mut self, file: &DiskPath, _: u64) -> Result<(), DiskError> {
-        ReadOnly::refuse(file)
-    }
-
-    fn write(&mut self, file: &DiskPath, _: u64, _: &[u8]) -> Result<(), DiskError> {
-        ReadOnly::refuse(file)
-    }
-
-    fn sync(&mut self, _: &DiskPath) -> Result<(), DiskError> {
-        Ok(())
-    }
-
-    fn sync_dir(&mut self, _: &DiskPath) -> Result<(), DiskError> {
-        Ok(())
-    }
-
-    fn rename(&mut self, from: &DiskPath, _: &DiskPath) -> Result<(), DiskError> {
-        ReadOnly::refuse(from)
-    }
-
-    fn remove(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        ReadOnly::refuse(file)
+        keyspace.count_work(old.work_done() - keyspace.work_done());
+        Ok(keyspace)
     }
 }
 
@@ -283,39 +202,46 @@ struct Loading<'a> {
 }
 
 impl Loading<'_> {
-    fn run(&mut self, mut empty: Store) -> Result<Store, OpenError> {
+    fn run(&mut self, mut empty: Keyspace) -> Result<Keyspace, OpenError> {
         let mut segments = self.manifest.segments.clone();
-        let mut store = match self.load_all(&segments, empty.clone()) {
-            Ok(store) => store,
+        let mut keyspace = match self.load_all(&segments, empty.clone()) {
+            Ok(keyspace) => keyspace,
             Err(_) => {
                 // Check each keys file, rebuild the damaged ones, and load again.
                 for info in &mut segments {
-                    *info = self.with_intact_keys(*info, &mut empty.log)?;
+                    *info = self.with_intact_keys(*info, empty.log_mut())?;
                 }
                 self.load_all(&segments, empty)?
             }
         };
-        self.finish(&segments, &mut store)?;
-        Ok(store)
+        self.finish(&segments, &mut keyspace)?;
+        Ok(keyspace)
     }
 
-    fn load_all(&mut self, segments: &[SegmentInfo], empty: Store) -> Result<Store, OpenError> {
+    fn load_all(
+        &mut self,
+        segments: &[SegmentInfo],
+        empty: Keyspace,
+    ) -> Result<Keyspace, OpenError> {
         let mut loader = Loader::new(empty, self.manifest, segments.to_vec());
         let loaded = loader.step(self.disk, u64::MAX);
         self.opened.read_bytes += loader.read_bytes;
         loaded.map_err(|(segment, reason)| OpenError::Incoherent { segment, reason })?;
-        Ok(loader.store)
+        Ok(loader.keyspace)
     }
 
     /// Sets the files to the manifest's lengths, so that the log can append to them.
-    fn finish(&mut self, segments: &[SegmentInfo], store: &mut Store) -> Result<(), OpenError> {
+    fn finish(
+        &mut self,
+        segments: &[SegmentInfo],
+        keyspace: &mut Keyspace,
+    ) -> Result<(), OpenError> {
         for info in segments {
-            self.fill_up(info, &mut store.log)?;
+            self.fill_up(info, keyspace.log_mut())?;
         }
         if let Some(last) = segments.last() {
             self.cut_off(last)?;
-            store.log.resume_tail();
-            store.resume_work();
+            keyspace.log_mut().resume_tail();
         }
         Ok(())
     }
@@ -404,5 +330,56 @@ impl Loading<'_> {
         log.files.insert(file);
         self.opened.rebuilt.push(segment);
         Ok(info)
+    }
+}
+
+/// A disk that refuses changes. Creating a directory and syncing succeed without doing anything,
+/// since the store's files are there and durable; everything else is an error.
+struct ReadOnly<'a>(&'a dyn Disk);
+
+impl ReadOnly<'_> {
+    fn refuse(path: &DiskPath) -> Result<(), DiskError> {
+        let message = "the store is only read here".to_owned();
+        Err(DiskError::Io { path: path.clone(), operation: "change", message })
+    }
+}
+
+impl DiskView for ReadOnly<'_> {
+    fn source(&self) -> &dyn ReadDisk {
+        self.0
+    }
+}
+
+impl Disk for ReadOnly<'_> {
+    fn create_dir(&mut self, _: &DiskPath) -> Result<(), DiskError> {
+        Ok(())
+    }
+
+    fn create(&mut self, file: &DiskPath) -> Result<(), DiskError> {
+        ReadOnly::refuse(file)
+    }
+
+    fn set_len(&mut self, file: &DiskPath, _: u64) -> Result<(), DiskError> {
+        ReadOnly::refuse(file)
+    }
+
+    fn write(&mut self, file: &DiskPath, _: u64, _: &[u8]) -> Result<(), DiskError> {
+        ReadOnly::refuse(file)
+    }
+
+    fn sync(&mut self, _: &DiskPath) -> Result<(), DiskError> {
+        Ok(())
+    }
+
+    fn sync_dir(&mut self, _: &DiskPath) -> Result<(), DiskError> {
+        Ok(())
+    }
+
+    fn rename(&mut self, from: &DiskPath, _: &DiskPath) -> Result<(), DiskError> {
+        ReadOnly::refuse(from)
+    }
+
+    fn remove(&mut self, file: &DiskPath) -> Result<(), DiskError> {
+        ReadOnly::refuse(file)
     }
 }

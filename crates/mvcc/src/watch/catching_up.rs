@@ -175,7 +175,7 @@ impl Watches {
         disk: &dyn Disk,
     ) -> Reached {
         let begin = cohort.position;
-        let mut walk = store.log.walk(begin);
+        let mut walk = store.keyspace().log().walk(begin);
         let (mut read, mut present) = (0, None);
         loop {
             let is_wanted = |record: &Record| {

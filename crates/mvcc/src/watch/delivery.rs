@@ -11,7 +11,6 @@ use quorate_vfs::Disk;
 use super::messages::{Event, EventKind, WatchNews};
 use super::watcher_index::Interest;
 use super::{Place, Watcher, WatcherId, Watches};
-use crate::key_range::KeyRange;
 use crate::response::KeyValue;
 use crate::revision::Revision;
 use crate::revision_log::Record;
@@ -66,7 +65,7 @@ impl Gathered {
             }
             let event = if watcher.request.prev_kv {
                 with_previous.get_or_insert_with(|| {
-                    let previous = store.previous(record, disk);
+                    let previous = store.keyspace().previous(record, disk);
                     previous.map(|previous| Arc::new(event(record, previous)))
                 })
             } else {
@@ -143,25 +142,12 @@ fn event(record: &Record, prev_kv: Option<KeyValue>) -> Event {
     Event { kind: EventKind::Put, kv: record.kv.clone(), prev_kv }
 }
 
-impl Store {
-    /// A key as it was before a change of it; `None` if it did not exist, or if no read can see
-    /// that revision any more.
-    fn previous(&self, record: &Record, disk: &dyn Disk) -> Result<Option<KeyValue>, Damage> {
-        let before = Revision(record.revision.main.0 - 1);
-        if before < self.compacted {
-            return Ok(None);
-        }
-        let location = self.index.visible(KeyRange::Key(&record.kv.key), before).next();
-        location.map(|location| Ok(self.log.get(location, disk)?.kv)).transpose()
-    }
-}
-
 impl Watches {
     /// Sends the events of the store's newest transaction to the synced watchers. Call it after
     /// each transaction, each part of a long write, and each replacement of the store. Returns the
     /// damage that prevents events.
     pub fn follow(&mut self, store: &Store, disk: &dyn Disk) -> Vec<Damage> {
-        if store.is_in_long_write() || store.written_in_parts == Some(self.head.next()) {
+        if store.is_in_long_write() || store.last_long_write() == Some(self.head.next()) {
             return self.follow_part(store, disk);
         }
         self.parts = None;
@@ -176,7 +162,7 @@ impl Watches {
         }
         let mut interest = std::mem::take(&mut self.in_step);
         let mut gathered = Gathered::default();
-        let mut newest = store.log.newest(current).peekable();
+        let mut newest = store.keyspace().log().newest(current).peekable();
         if last.next() < current || newest.peek().is_none() {
             // The store was replaced: the changes in between have to be read.
             for id in interest.ids() {

@@ -31,7 +31,7 @@ impl Watches {
             gathered: Gathered::default(),
             watchers: self.in_step.ids().into_iter().collect(),
         });
-        for record in store.log.recent_from(parts.next) {
+        for record in store.keyspace().log().recent_from(parts.next) {
             assert_eq!(record.revision, parts.next, "watches follow each part of a long write");
             parts.gathered.add(record, &self.in_step, &self.watchers, store, disk);
             parts.next.sub += 1;

@@ -12,17 +12,17 @@ use crate::error::Failure;
 use crate::fingerprint::Fingerprint;
 use crate::index::key_index::Life;
 use crate::key_range::KeyRange;
+use crate::keyspace::Keyspace;
 use crate::request::{DeleteRangeRequest, PutRequest};
 use crate::response::{DeleteRangeResponse, KeyValue, PutResponse};
-use crate::response_limit::{self, Answer, KEY_VALUE_BYTES};
+use crate::response_limit::{Answer, KEY_VALUE_BYTES, kv_bytes};
 use crate::revision::{ChangeRevision, LeaseId, Revision};
 use crate::revision_log::damage::Damage;
 use crate::revision_log::{Mark, Record};
-use crate::store::Store;
 
 /// A transaction in progress: see [`Keyspace::transact`].
 pub(crate) struct Writer<'a> {
-    pub(crate) store: &'a mut Store,
+    pub(crate) keyspace: &'a mut Keyspace,
     pub(crate) disk: &'a dyn Disk,
     /// Whether its response is wanted, and how large it may still become.
     pub(crate) answer: Answer,
@@ -36,7 +36,7 @@ pub(crate) struct Writer<'a> {
     before: (Mark, Fingerprint),
 }
 
-impl Store {
+impl Keyspace {
     /// Runs `change` atomically: all its changes take effect at one revision, or none if it fails.
     ///
     /// # Errors
@@ -57,46 +57,51 @@ impl Store {
             }
         }
     }
+
+    /// Advances the revision, which makes all parts of a long write visible.
+    pub(crate) fn commit_long_write(&mut self) {
+        self.current = self.current.next();
+    }
 }
 
 impl<'a> Writer<'a> {
     /// Begins a transaction, or a part of a long write that has made `earlier` changes.
     pub(crate) fn behind(
         earlier: u32,
-        store: &'a mut Store,
+        keyspace: &'a mut Keyspace,
         disk: &'a dyn Disk,
         answer: Answer,
     ) -> Writer<'a> {
-        let main = store.current.next();
-        let before = (store.log.mark(), store.digest);
-        Writer { store, disk, answer, main, earlier, changes: Vec::new(), before }
+        let main = keyspace.current.next();
+        let before = (keyspace.log.mark(), keyspace.digest);
+        Writer { keyspace, disk, answer, main, earlier, changes: Vec::new(), before }
     }
 
     /// The store's revision as the transaction sees it.
     pub(crate) fn revision(&self) -> Revision {
-        if self.earlier == 0 && self.changes.is_empty() { self.store.current } else { self.main }
+        if self.earlier == 0 && self.changes.is_empty() { self.keyspace.current } else { self.main }
     }
 
     /// Commits the transaction, and advances the revision if a key changed. Returns the remaining
     /// response limit.
     fn commit(self) -> Answer {
-        let is_alone = self.changes.is_empty() || !self.store.is_in_long_write();
+        let is_alone = self.changes.is_empty() || !self.keyspace.log.is_tail_held();
         assert!(is_alone, "no write comes between the parts of a long one");
-        self.store.current = self.revision();
-        self.store.log.end_transaction();
+        self.keyspace.current = self.revision();
+        self.keyspace.log.end_transaction();
         self.answer
     }
 
     /// Ends a part of a long write. Returns the number of changes so far, and the remaining
     /// response limit.
     pub(crate) fn end_part(self) -> (u32, Answer) {
-        self.store.log.end_transaction();
+        self.keyspace.log.end_transaction();
         (self.earlier + self.changes.len() as u32, self.answer)
     }
 
     /// Undoes the transaction.
     pub(crate) fn roll_back(self) {
-        let Store { index, log, leases, digest, .. } = self.store;
+        let Keyspace { index, log, leases, digest, .. } = self.keyspace;
         for (key, before) in self.changes.into_iter().rev() {
             let undone = index.life(&key);
             index.roll_back(&key, self.main, before);
@@ -130,7 +135,7 @@ impl<'a> Writer<'a> {
 
         let revision =
             ChangeRevision { main: self.main, sub: self.earlier + self.changes.len() as u32 };
-        let Store { index, log, leases, digest, .. } = &mut *self.store;
+        let Keyspace { index, log, leases, digest, .. } = &mut *self.keyspace;
         let kv = KeyValue {
             key: request.key.clone(),
             value: value.clone(),
@@ -147,8 +152,7 @@ impl<'a> Writer<'a> {
         log.push(record);
         leases.attach(&request.key, lease_of(before), lease);
         self.changes.push((request.key.clone(), before));
-        let prev_kv =
-            previous.filter(|kv| answers_previous && self.answer.take(response_limit::cost(kv)));
+        let prev_kv = previous.filter(|kv| answers_previous && self.answer.take(kv_bytes(kv)));
         Ok(PutResponse { revision: self.main, prev_kv })
     }
 
@@ -164,7 +168,7 @@ impl<'a> Writer<'a> {
         let mut newest_writes = Vec::new();
         let (main, changes) = (self.main, &mut self.changes);
         let before = changes.len();
-        let Store { index, log, leases, digest, .. } = &mut *self.store;
+        let Keyspace { index, log, leases, digest, .. } = &mut *self.keyspace;
         let range = KeyRange::new(&request.key, &request.range_end);
         index.delete(range, main, |key, life, newest| {
             if answers_previous {
@@ -190,8 +194,8 @@ impl<'a> Writer<'a> {
     }
 
     fn newest(&self, key: &[u8], needs_value: bool) -> Result<Option<KeyValue>, Damage> {
-        let Some(location) = self.store.index.newest(key) else { return Ok(None) };
-        let record = self.store.log.get_needed(location, needs_value, self.disk)?;
+        let Some(location) = self.keyspace.index.newest(key) else { return Ok(None) };
+        let record = self.keyspace.log.get_needed(location, needs_value, self.disk)?;
         Ok(Some(record.kv))
     }
 }

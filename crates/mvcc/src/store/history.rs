@@ -1,15 +1,12 @@
-//! Exports the readable history of a store, and imports it into another one, for backups.
+//! Exports the readable history of a store in steps, for backups and hashes.
 //!
-//! Guarantees that the second store then answers every read as the first one did, at every revision
-//! that is still readable. Knows no file format.
+//! Guarantees that a store which imports these changes answers every read as the first one did, at
+//! every revision that is still readable. Knows no file format.
 
 use quorate_vfs::Disk;
 
 use crate::compaction::pins::Pin;
 use crate::error::{Error, Failure};
-use crate::key_range::KeyRange;
-use crate::lease::table::Ttl;
-use crate::lease::{LeaseCheckpoint, LeaseGrantRequest};
 use crate::meter::{CHANGE_WORK, RECORD_WORK};
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, Revision};
@@ -101,20 +98,24 @@ impl HistoryReader {
         budget: usize,
         mut see: impl FnMut(Record),
     ) -> Result<bool, Failure> {
+        let keyspace = store.keyspace();
         let is_pinned = self.pin.as_ref().is_some_and(|pin| store.still_has(pin.revision()));
-        if store.compacted != self.compacted && !is_pinned {
+        if keyspace.compacted() != self.compacted && !is_pinned {
             return Err(Error::Compacted.into());
         }
         // Leaves out compacted changes, whether the sweep has reached them yet or not. All changes
         // above the compaction are kept, and need no lookup.
         let is_kept = |record: &Record| {
             let is_later = record.revision.main > self.compacted;
-            debug_assert!(!is_later || store.index.keeps(record, self.compacted), "{record:?}");
-            is_later || store.index.keeps(record, self.compacted)
+            debug_assert!(
+                !is_later || keyspace.index().keeps(record, self.compacted),
+                "{record:?}"
+            );
+            is_later || keyspace.index().keeps(record, self.compacted)
         };
         let mut walk = match self.done {
-            Some((last, place)) => store.log.walk_on(last, place),
-            None => store.log.walk(Revision::INITIAL),
+            Some((last, place)) => keyspace.log().walk_on(last, place),
+            None => keyspace.log().walk(Revision::INITIAL),
         };
         let mut left = budget as u64;
         while let Some(record) = walk.next(disk, is_kept)? {
@@ -134,64 +135,6 @@ impl HistoryReader {
             }
         }
         Ok(true)
-    }
-}
-
-impl Store {
-    /// Imports one change of another store, whose last compaction was `compacted`. Changes come in
-    /// their order, and nothing else may change this store in between. [`take_ops`](Self::take_ops)
-    /// returns the writes.
-    ///
-    /// # Errors
-    /// The reason why this change cannot follow the earlier ones.
-    pub fn enter(&mut self, change: Change, compacted: Revision) -> Result<(), &'static str> {
-        let Change { sub, is_deletion, kv } = change;
-        let revision = ChangeRevision { main: kv.mod_revision, sub };
-        let last = self.log.last_change();
-        if self.current > Revision::INITIAL && revision <= last {
-            return Err("a change is not newer than the one before");
-        }
-        if last.main < revision.main {
-            self.log.end_transaction();
-        }
-        let mut record = Record { revision, is_tombstone: is_deletion, kv };
-        if is_deletion {
-            let before = self.index.life(&record.kv.key);
-            record.kv.create_revision = before.map_or(Revision(0), |life| life.created());
-        }
-        let Store { index, log, digest, .. } = self;
-        let location = log.next_location(&record);
-        index.load(&record, location, compacted, |dead| log.note_dead(dead))?;
-        digest.record(&record);
-        log.push(record);
-        self.current = revision.main;
-        Ok(())
-    }
-
-    /// Completes an import: sets the last compaction, and grants the leases with their remaining
-    /// TTLs.
-    ///
-    /// # Errors
-    /// Those of [`grant_lease`](Store::grant_lease).
-    pub fn finish_entering(
-        &mut self,
-        compacted: Revision,
-        leases: &[(LeaseGrantRequest, Option<Ttl>)],
-    ) -> Result<(), Error> {
-        self.current = self.current.max(compacted);
-        if compacted > Revision::NEVER_COMPACTED {
-            self.compacted = compacted;
-            self.digest.compaction(compacted);
-        }
-        for (grant, remaining) in leases {
-            self.grant_lease(grant)?;
-            let grant_number = self.leases().get(grant.id).expect("it was granted just now").grant;
-            let checkpoint =
-                LeaseCheckpoint { id: grant.id, grant: grant_number, remaining: *remaining };
-            self.checkpoint_leases(&[checkpoint]);
-        }
-        self.attach_keys(KeyRange::From(&[]));
-        Ok(())
     }
 }
 

@@ -2,31 +2,23 @@
 
 use crate::index::Found;
 use crate::key_range::KeyRange;
+use crate::keyspace::Keyspace;
 use crate::meter::{KEY_WORK, RECORD_WORK};
 use crate::range::{fetch_work, is_plain, limit};
 use crate::request::{RangeRequest, RequestOp, SortOrder, TxnRequest};
 use crate::revision::Revision;
-use crate::store::Store;
 
-impl Store {
-    /// Whether a range takes at most about `work` [units](Store::work_done). The estimate itself
-    /// takes no more.
-    #[must_use]
-    pub fn range_fits(&self, request: &RangeRequest, work: u64) -> bool {
-        Estimate { store: self, left: work }.range(request).is_some()
-    }
+pub(crate) fn range_fits(keyspace: &Keyspace, request: &RangeRequest, work: u64) -> bool {
+    Estimate { keyspace, left: work }.range(request).is_some()
+}
 
-    /// Like [`range_fits`](Store::range_fits), for the conditions and ranges in all branches of a
-    /// transaction.
-    #[must_use]
-    pub fn txn_fits(&self, request: &TxnRequest, work: u64) -> bool {
-        Estimate { store: self, left: work }.txn(request).is_some()
-    }
+pub(crate) fn txn_fits(keyspace: &Keyspace, request: &TxnRequest, work: u64) -> bool {
+    Estimate { keyspace, left: work }.txn(request).is_some()
 }
 
 /// The remaining work of an estimate. Its methods return `None` once that runs out.
 struct Estimate<'s> {
-    store: &'s Store,
+    keyspace: &'s Keyspace,
     left: u64,
 }
 
@@ -34,7 +26,7 @@ impl Estimate<'_> {
     fn txn(&mut self, request: &TxnRequest) -> Option<()> {
         for condition in &request.compare {
             let range = KeyRange::new(&condition.key, &condition.range_end);
-            self.walk((range, self.store.current), false, u64::MAX, record_work)?;
+            self.walk((range, self.keyspace.current()), false, u64::MAX, record_work)?;
         }
         request.success.iter().chain(&request.failure).try_for_each(|operation| match operation {
             RequestOp::Range(range) => self.range(range),
@@ -44,8 +36,8 @@ impl Estimate<'_> {
     }
 
     fn range(&mut self, request: &RangeRequest) -> Option<()> {
-        let store = self.store;
-        let Ok(at) = store.readable_revision(request.revision, store.current) else {
+        let keyspace = self.keyspace;
+        let Ok(at) = keyspace.readable_revision(request.revision, keyspace.current()) else {
             return Some(());
         };
         let range = KeyRange::new(&request.key, &request.range_end);
@@ -60,9 +52,9 @@ impl Estimate<'_> {
         if matches!(range, KeyRange::Key(_)) {
             return Some(());
         }
-        let before = store.work_done();
-        let (_, rest) = store.index.count_some(range, at, self.left / KEY_WORK);
-        self.take(store.work_done() - before).filter(|()| rest.is_none())
+        let before = keyspace.work_done();
+        let (_, rest) = keyspace.index().count_some(range, at, self.left / KEY_WORK);
+        self.take(keyspace.work_done() - before).filter(|()| rest.is_none())
     }
 
     fn walk(
@@ -73,7 +65,7 @@ impl Estimate<'_> {
         work: impl Fn(&Found<'_>) -> u64,
     ) -> Option<()> {
         self.take(KEY_WORK)?;
-        let mut entries = self.store.index.entries(range, at);
+        let mut entries = self.keyspace.index().entries(range, at);
         while max_keys > 0
             && let Some(entry) = if descends { entries.next_back() } else { entries.next() }
         {

@@ -36,10 +36,11 @@ impl KeptScrubber {
         disk: &dyn Disk,
         budget: usize,
     ) -> bool {
-        let Some(place) = &store.log.place else { return false };
+        let log = store.keyspace().log();
+        let Some(place) = &log.place else { return false };
         let named = snapshots.iter().flat_map(|manifest| &manifest.segments);
         let left = named.filter(|info| {
-            self.done.is_none_or(|done| info.id > done) && store.log.slot_of(info.id).is_none()
+            self.done.is_none_or(|done| info.id > done) && log.slot_of(info.id).is_none()
         });
         // Several manifests may name a segment, with different lengths.
         let Some(info) = left.min_by_key(|info| (info.id, Reverse(info.data.len))) else {

@@ -2,35 +2,14 @@
 //!
 //! Guarantees that a large store can be hashed in short steps, while it serves requests.
 
-use quorate_vfs::{Disk, MemDisk};
+use quorate_vfs::Disk;
 
 use crate::error::{Error, Failure};
 use crate::fingerprint::Fingerprint;
-use crate::history::HistoryReader;
 use crate::response::KvHash;
 use crate::revision::Revision;
 use crate::store::Store;
-
-impl Store {
-    /// Hashes the uncompacted history up to `revision`, by default the current one: etcd's HashKV.
-    /// Reads the whole store.
-    ///
-    /// # Errors
-    /// [`Error::Compacted`] below the last compaction, [`Error::FutureRevision`] above the
-    /// current revision.
-    pub fn hash_kv(&self, revision: Option<Revision>) -> Result<KvHash, Error> {
-        self.hash_of(revision, &MemDisk::new()).map_err(Failure::refusal)
-    }
-
-    pub(crate) fn hash_of(
-        &self,
-        revision: Option<Revision>,
-        disk: &dyn Disk,
-    ) -> Result<KvHash, Failure> {
-        let hash = Hashing::begin(self, revision)?.step(self, disk, usize::MAX)?;
-        Ok(hash.expect("a step without a limit reads everything"))
-    }
-}
+use crate::store::history::HistoryReader;
 
 impl KvHash {
     /// Combines this hash with the owner's other replicated state.
@@ -57,7 +36,7 @@ impl Hashing {
     /// [`Error::Compacted`] below the last compaction, [`Error::FutureRevision`] above the current
     /// revision.
     pub fn begin(store: &Store, revision: Option<Revision>) -> Result<Hashing, Error> {
-        let through = store.readable_revision(revision, store.revision())?;
+        let through = store.keyspace().readable_revision(revision, store.revision())?;
         Ok(Hashing { history: HistoryReader::up_to(store, through), hash: Fingerprint::new() })
     }
 

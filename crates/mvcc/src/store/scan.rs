@@ -4,8 +4,6 @@
 //! between the steps. A scan returns keys as it finds them, so the caller need not hold the whole
 //! response.
 
-mod estimate;
-
 use std::slice;
 
 use quorate_vfs::Disk;
@@ -22,7 +20,6 @@ use crate::response_limit::Answer;
 use crate::revision::Revision;
 use crate::store::Store;
 use crate::txn::{branch, compare};
-use crate::validate::{validate_applied_txn, validate_range};
 
 /// A read in progress. Until it is dropped, later compactions [free
 /// nothing](Store::delayed_compaction).
@@ -59,32 +56,13 @@ pub struct ScanPart {
     pub kvs: Vec<KeyValue>,
 }
 
-impl Store {
-    /// Begins to read a range in steps.
-    ///
-    /// # Errors
-    /// Those of [`Store::range`].
-    pub fn scan_range(&mut self, request: &RangeRequest) -> Result<Scan, Error> {
-        validate_range(request)?;
-        let revision = Some(self.readable_revision(request.revision, self.current)?);
-        Ok(self.scan(RequestOp::Range(RangeRequest { revision, ..request.clone() })))
-    }
-
-    /// Begins to run a transaction that has no puts and no deletes, in steps.
-    ///
-    /// # Errors
-    /// Those of [`validate_txn`](crate::validate_txn), except the limit of operations.
-    pub fn scan_txn(&mut self, request: &TxnRequest) -> Result<Scan, Error> {
-        validate_applied_txn(request)?;
-        Ok(self.scan(RequestOp::Txn(request.clone())))
-    }
-
-    fn scan(&mut self, request: RequestOp) -> Scan {
+impl Scan {
+    pub(super) fn new(request: RequestOp, revision: Revision, pin: Pin) -> Scan {
         Scan {
             undecided: vec![request.clone()],
             request,
-            revision: self.current,
-            pin: self.pin(),
+            revision,
+            pin,
             conditions: (0, false),
             path: Vec::new(),
             ranges: Vec::new(),
@@ -94,9 +72,7 @@ impl Store {
             sort_bytes: u64::MAX,
         }
     }
-}
 
-impl Scan {
     /// The revision of the response's header: the store's when the scan began.
     #[must_use]
     pub fn revision(&self) -> Revision {
@@ -155,7 +131,7 @@ impl Scan {
         budget: Budget,
         parts: &mut Vec<ScanPart>,
     ) -> Result<(), Failure> {
-        let view = View { store, disk, at: self.revision, budget };
+        let view = View { keyspace: store.keyspace(), disk, at: self.revision, budget };
         if !store.still_has(self.revision) {
             return Err(Error::Compacted.into());
         }
@@ -163,7 +139,7 @@ impl Scan {
             // Operations that meet no key take time as well.
             store.count_work(KEY_WORK);
             if self.undecided.is_empty() {
-                self.read(view, parts)?
+                self.read(store, view, parts)?
             } else {
                 self.decide(view)?
             }
@@ -201,11 +177,16 @@ impl Scan {
         Ok(())
     }
 
-    fn read(&mut self, view: View<'_>, parts: &mut Vec<ScanPart>) -> Result<(), Failure> {
+    fn read(
+        &mut self,
+        store: &Store,
+        view: View<'_>,
+        parts: &mut Vec<ScanPart>,
+    ) -> Result<(), Failure> {
         let range = self.outlines.len();
         let request = &self.ranges[range];
         let at = request.revision.filter(|at| at.0 > 0).unwrap_or(self.revision);
-        if !view.store.still_has(at) {
+        if !store.still_has(at) {
             return Err(Error::Compacted.into());
         }
         let read = self.reading.get_or_insert_with(|| RangeRead::new(request, self.sort_bytes));
@@ -249,7 +230,7 @@ fn judge(
     let keys = Keys { key: condition.key.clone(), range_end: condition.range_end.clone() };
     let mut holds = true;
     let rest = view.visit(&keys, false, |found| {
-        let record = view.store.log.get_needed(found.location(), needs_value, view.disk)?;
+        let record = view.keyspace.log().get_needed(found.location(), needs_value, view.disk)?;
         (*has_key, holds) = (true, compare(condition, &record.kv));
         Ok(if holds { Next::GO_ON } else { Next::Stop })
     })?;

@@ -117,7 +117,7 @@ fn each_change_counts_and_what_changes_nothing_does_not() {
     assert_eq!(setup.store.revision(), AuthRevision(before.0 + 1));
 }
 
-/// Guarantee 34: what was permitted when it was proposed says nothing.
+/// Guarantee 34: permissions are checked when a request is applied, not when it is proposed.
 #[test]
 fn who_was_identified_before_a_change_is_asked_to_come_again() {
     let mut setup = Setup::enabled();
@@ -132,7 +132,7 @@ fn who_was_identified_before_a_change_is_asked_to_come_again() {
     assert_eq!(access(None), Err(Error::UserEmpty));
 }
 
-/// Etcd's bug 14571: a member that came up again did not know what its users may do.
+/// etcd's bug 14571: a restarted member lost its users' permissions.
 #[test]
 fn a_store_that_was_written_down_permits_what_it_did_before() {
     let store = Setup::enabled().store;

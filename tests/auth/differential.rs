@@ -1,4 +1,4 @@
-//! Random requests, beside a twin that keeps lists and judges key by key.
+//! Compares the store under random requests with a naive twin, which checks key by key.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -9,14 +9,14 @@ use quorate_auth::{AuthRevision, AuthStore, Error, Identity, Permission, Permiss
 const NAMES: [&str; 4] = ["root", "ann", "bob", ""];
 const ENDS: [&str; 5] = ["a", "b", "c", "", "\0"];
 
-/// What the store should come to: lists, in the order in which things were added.
+/// The expected state, as lists in insertion order.
 #[derive(Clone, Debug, Default)]
 struct Twin {
     enabled: bool,
     changes: u64,
     users: Vec<&'static str>,
     roles: Vec<&'static str>,
-    /// Who has which role.
+    /// The roles of the users.
     held: Vec<(&'static str, &'static str)>,
     permissions: Vec<(&'static str, Permission)>,
 }
@@ -33,12 +33,12 @@ enum Step {
     RoleDelete(&'static str),
     Permit(&'static str, PermissionKind, &'static str, &'static str),
     Forbid(&'static str, &'static str, &'static str),
-    /// Writes the store down and reads it back.
+    /// Encodes and decodes the store.
     Restore,
 }
 
 impl Twin {
-    /// Whether the step is refused, and what it does otherwise.
+    /// Applies a step, and returns whether it was accepted.
     fn take(&mut self, by: Option<&'static str>, step: Step) -> bool {
         let is_root = by
             .is_some_and(|name| self.users.contains(&name) && self.held.contains(&(name, "root")));
@@ -176,7 +176,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// All keys that permissions can tell apart: one at each end, and one that stands for those behind.
+/// All keys that permissions can distinguish: each range end, and one key after it.
 const KEYS: [&str; 8] = ["\0", "\0\0\0", "a", "a\0\0", "b", "b\0\0", "c", "c\0\0"];
 
 /// Which of the keys a range holds.

@@ -1,4 +1,4 @@
-//! Whole stores: etcd's rules one by one, and random requests beside a naive twin.
+//! Tests of the auth store: etcd's rules one by one, and random requests against a naive twin.
 
 mod administration;
 mod differential;
@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use quorate_auth::{AuthStore, Error, Identity, Permission, PermissionKind, Request, Response};
 
-/// Where users, roles and permissions are set up.
+/// A fixture with users, roles and permissions.
 struct Setup {
     store: AuthStore,
     index: u64,

@@ -1,4 +1,4 @@
-//! Who is let in by what.
+//! When tokens identify a user, and when they become invalid.
 
 use super::{Setup, add_user};
 use quorate_auth::{AuthRevision, Error, Request, Response, Tokens};

@@ -1,6 +1,5 @@
-//! Random operations on an in-memory store and on a model that keeps every keyspace whole: they
-//! must answer alike, refusals included, and a second store, which applies the same to a disk, and
-//! now and then starts again from there, must stay the same.
+//! Runs random operations on an in-memory store and on a model that keeps every keyspace. Both must
+//! respond alike, refusals included. So must a second store on a disk, which restarts now and then.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +23,7 @@ use crate::model::{Model, Watching};
 const CASES: u32 = 600;
 const OPERATIONS: std::ops::Range<usize> = 170..200;
 
-/// The largest number of watches. All are on one stream.
+/// The stream of all watches.
 const STREAM: StreamId = StreamId(1);
 const MOST_WATCHES: usize = 4;
 
@@ -38,7 +37,7 @@ enum Operation {
     Hash(i64),
     Grant(LeaseGrantRequest),
     Revoke(LeaseId),
-    /// What a lease has left.
+    /// Sets a lease's remaining TTL.
     Checkpoint(LeaseId, Option<Ttl>),
     Watch(WatchRequest),
     Restart,
@@ -86,8 +85,8 @@ fn a_lease() -> impl Strategy<Value = LeaseId> {
     lease().prop_map(|lease| lease.or(LeaseId::from_wire(1)).expect("not zero"))
 }
 
-/// A place in the store's life, in 256ths: [`place`] makes a revision of it, now and then one
-/// that is not there any more or not there yet.
+/// A point in the store's history, in 256ths. [`to_revision`] converts it, sometimes to a compacted
+/// or future revision.
 fn moment() -> impl Strategy<Value = Option<Revision>> {
     prop_oneof![4 => Just(None), 3 => (1..256_i64).prop_map(|part| Some(Revision(part)))]
 }
@@ -260,7 +259,7 @@ struct Seen {
     expired: usize,
     /// Events that watches were sent.
     sent: usize,
-    /// Watches that came too late, and began before what is left.
+    /// Watches that began below the compaction.
     too_late: usize,
     kinds: [usize; Operation::KINDS],
     refusals: [usize; 9],
@@ -295,7 +294,7 @@ impl Replica {
     }
 
     fn open(disk: &mut MemDisk, manifest: Option<&Manifest>) -> Store {
-        // Small, so that a short life has many segments.
+        // Small sizes give a short run many segments.
         let options = StoreOptions {
             segment_bytes: 600,
             flush_bytes: 150,
@@ -306,7 +305,7 @@ impl Replica {
         Store::open(disk, &dir, manifest, options).expect("nothing is damaged").0
     }
 
-    /// A step of what it does in the background, and all that it has for the disk.
+    /// Does a step of background work, and all pending disk operations.
     fn write(&mut self) {
         assert_eq!(self.store.work(&self.disk, 1000).damage, None);
         let operations = self.store.take_ops();
@@ -442,7 +441,7 @@ impl Run {
         self.seen.changes += usize::from(before.1.0 != after.1.0);
     }
 
-    /// The digest, and what it is of.
+    /// The digest, and the state that it covers.
     fn state(&self) -> (u64, (Revision, Revision, Leases)) {
         let Run { store, .. } = self;
         (store.digest(), (store.revision(), store.compact_revision(), store.leases().clone()))
@@ -542,7 +541,7 @@ impl Run {
         hash
     }
 
-    /// Reads everything, everywhere in the store's life and one beyond both of its ends.
+    /// Reads all keys at every revision, and at one beyond each end.
     fn audit(&self) {
         let mut leases = self.model.leases.clone();
         leases.sort_unstable();
@@ -602,7 +601,7 @@ fn store_and_model_answer_alike() {
     });
     let total = total.into_inner();
     assert!(steps.get() >= 100_000, "{} operations", steps.get());
-    // Far below what a run reaches: this fails when the generator has gone blind.
+    // These floors are far below normal counts. They detect a broken generator.
     assert!(total.kinds.iter().all(|count| *count >= 1_000), "by kind: {:?}", total.kinds);
     assert!(total.sent >= 10_000, "{} events sent", total.sent);
     assert!(total.too_late >= 50, "{} watches that came too late", total.too_late);

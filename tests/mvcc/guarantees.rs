@@ -314,7 +314,7 @@ fn guarantee_13_compactions_are_refused_behind_the_last_one_and_in_the_future() 
     assert_eq!(store.compact_revision(), Revision(5));
 }
 
-/// Some life, in which nothing is special.
+/// Applies some ordinary requests.
 fn live(store: &mut Store) {
     for (key, value) in [("a", "1"), ("b", "1"), ("a", "2"), ("c", "1"), ("a", "3")] {
         store.put(&put(key, value)).expect("valid");
@@ -339,7 +339,7 @@ fn guarantee_14_hashes_agree_between_members_at_every_revision() {
     }
     assert_eq!(distinct.len() as i64, current, "each revision has a hash of its own");
 
-    // A member that compacted in two steps holds what one holds that did it in one.
+    // Compacting in two steps gives the same store as compacting in one.
     compact(&mut members[0], 4).expect("exists");
     compact(&mut members[0], 7).expect("exists");
     compact(&mut members[1], 7).expect("exists");

@@ -1,5 +1,5 @@
-//! The store as its users see it: beside a simple model, on disks that crash and rot, and guarantee
-//! by guarantee.
+//! Tests of the store's public API: against a simple model, on disks that crash and rot, and
+//! guarantee by guarantee.
 
 mod differential;
 mod disk;

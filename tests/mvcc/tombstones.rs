@@ -1,5 +1,5 @@
-//! A tombstone whose segment is merged away must not leave behind, in a segment that is not, a
-//! write that it hides: the next start would take that for one in force, and the key would be back.
+//! A merge must not drop a tombstone while another segment still holds a write that it hides: the
+//! next start would bring the key back.
 
 use bytes::Bytes;
 use quorate_mvcc::{
@@ -29,7 +29,7 @@ fn delete(store: &mut Store, disk: &MemDisk, key: &'static str) {
     assert_eq!(store.applier(disk).delete_range(&delete).expect("it is valid").deleted, 1);
 }
 
-/// Carries out compactions, in at most so many steps. Returns the number of steps.
+/// Runs a limited number of compaction steps, and returns how many it took.
 fn work(store: &mut Store, disk: &mut MemDisk, most: usize) -> usize {
     for step in 0..most {
         write(store, disk);
@@ -40,7 +40,7 @@ fn work(store: &mut Store, disk: &mut MemDisk, most: usize) -> usize {
     most
 }
 
-/// Starts the store again, and compares what it has with what it had.
+/// Restarts the store, and checks that its content is unchanged.
 fn assert_stays_deleted(store: &mut Store, disk: &mut MemDisk, dir: &DiskPath, key: &'static str) {
     let manifest = store.checkpoint(Bytes::new());
     write(store, disk);
@@ -58,14 +58,14 @@ fn a_deleted_key_stays_deleted_when_the_segment_of_its_tombstone_is_merged_first
     let mut disk = MemDisk::new();
     let dir = DiskPath::new("store").expect("a valid name");
     let (mut store, _) = Store::open(&mut disk, &dir, None, OPTIONS).expect("an empty disk");
-    // A segment of which almost all lives on, with the write that is hidden later.
+    // A mostly live segment, with the write that is deleted later.
     put(&mut store, &disk, "hidden");
     for number in 0..20 {
         put(&mut store, &disk, &format!("lives {number:02}"));
         write(&mut store, &mut disk);
     }
     delete(&mut store, &disk, "hidden");
-    // Segments of which almost nothing does.
+    // Mostly dead segments.
     for _ in 0..60 {
         put(&mut store, &disk, "dies at once");
         write(&mut store, &mut disk);

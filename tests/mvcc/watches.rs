@@ -257,7 +257,7 @@ fn guarantee_22_and_bugs_18089_and_19179_a_watch_is_canceled_below_the_compactio
     watched.catch_up();
     let expected = ["1.0: created", "1.0: oldest 4", "1.1: created", "1.1: 4:a- 5:b+(3)"];
     assert_eq!(watched.sent(), expected, "what was before revision 4 nobody knows any more");
-    // One that waits for credit loses what it needs later on.
+    // A compaction overtakes a watch that waits for credit.
     watched.watch(OTHER, keys("a", "z"));
     watched.write("a+ a+ a+");
     watched.compact(7);
@@ -295,7 +295,7 @@ fn guarantee_24_and_bug_17529_a_slow_stream_delays_no_other_and_loses_no_event()
     for revision in 2..200 {
         watched.write("a+");
         assert_eq!(watched.sent(), [format!("1.0: {revision}:a+")]);
-        // It takes less than there is.
+        // The credit is too small for all events.
         watched.watches.make_room(OTHER, 2500);
         watched.catch_up();
         for (_, response) in watched.responses() {
@@ -345,8 +345,8 @@ fn guarantee_24_a_stream_without_room_causes_no_work_however_many_of_its_watches
     assert!(!watched.watches.is_behind(), "299 watches wait, and nothing can be done for them");
 }
 
-/// The client reads one response at a time. Whenever it has, a write comes before the turn of the
-/// watch that waits, so the watch synced could take all the credit that there ever is.
+/// The client reads one response at a time. After each, a write comes before the waiting watch's
+/// turn, so the synced watch could take all the credit.
 #[test]
 fn guarantee_24_a_busy_watch_does_not_starve_another_of_its_stream() {
     let mut watched = Watched::new();
@@ -369,7 +369,7 @@ fn guarantee_24_a_busy_watch_does_not_starve_another_of_its_stream() {
 }
 
 proptest! {
-    /// A client need not make more credit while it has some, so nothing may wait for that.
+    /// A client need not add credit while some is left, so no watch may wait for that.
     #[test]
     fn guarantee_24_no_watch_waits_while_its_stream_has_room(
         steps in prop::collection::vec((0..8_u8, 0..6_usize, 0..600_u64), 0..120),
@@ -401,7 +401,7 @@ proptest! {
     }
 }
 
-/// A deletion is small in the log, and what was deleted need not be.
+/// A tombstone is small, but the deleted value may be large.
 #[test]
 fn previous_values_count_towards_the_limit_of_a_turn() {
     let mut watched = Watched::new();

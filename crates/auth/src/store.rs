@@ -151,7 +151,7 @@ impl AuthStore {
                 self.administrate(by)?;
                 Response::Roles(self.roles.keys().cloned().collect())
             }
-            _ => unreachable!("it is not a read"),
+            _ => unreachable!("the request is not read-only"),
         })
     }
 

@@ -61,7 +61,7 @@ impl Tokens {
         if self.known.len() >= MOST {
             let longest = self.known.iter().min_by_key(|(_, token)| token.shown);
             let longest = longest.map(|(name, _)| name.clone());
-            self.known.remove(&longest.expect("there are many"));
+            self.known.remove(&longest.expect("a full table is not empty"));
         }
         self.known.insert(token, Token { user, given, shown: now });
     }

@@ -14,7 +14,7 @@ use quorate_auth::AuthStore;
 use quorate_backup::{Beside, Writer};
 use quorate_mvcc::{Change, KeyValue, Revision};
 
-/// A branch of the bucket `key` has room for this many children.
+/// The maximum number of children of a branch in the bucket `key`.
 const FANOUT: i64 = 123;
 
 fn main() -> io::Result<()> {

@@ -52,16 +52,16 @@ pub enum BackupError {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The file is not an etcd database.
-    #[error("this is no snapshot of etcd's: {0}")]
+    #[error("this is not an etcd snapshot: {0}")]
     Foreign(&'static str),
     /// The checksum does not match.
-    #[error("the file is damaged: its checksum is another one")]
+    #[error("the file is damaged: its checksum does not match")]
     Checksum,
     /// A part of the file cannot be decoded.
     #[error("the file is damaged: {0}")]
     Damaged(String),
     /// The history violates an invariant of the store.
-    #[error("at revision {revision} of the backup {reason}")]
+    #[error("at revision {revision} of the backup, {reason}")]
     History {
         /// The revision of the invalid change.
         revision: i64,

@@ -60,7 +60,7 @@ impl Backup {
             Ok::<_, BackupError>(())
         })?;
         if !has_keys {
-            return Err(BackupError::Foreign("it has no store"));
+            return Err(BackupError::Foreign("its meta bucket is missing or empty"));
         }
         // etcd's value for a store that was never compacted.
         if compacted <= Revision(0) {
@@ -175,7 +175,7 @@ impl Backup {
 }
 
 fn wrong(what: &str) -> BackupError {
-    BackupError::Damaged(format!("{what} in it cannot be understood"))
+    BackupError::Damaged(format!("{what} in it cannot be decoded"))
 }
 
 fn decode<T: Message + Default>(value: Bytes, what: &str) -> Result<T, BackupError> {

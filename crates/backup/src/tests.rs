@@ -1,4 +1,4 @@
-//! Files that come back as they were written, and files that are none.
+//! Round trips of backups, and the rejection of invalid files.
 
 use std::fs::File;
 use std::io::{Seek as _, Write as _};
@@ -36,7 +36,7 @@ fn beside() -> Beside {
     }
 }
 
-/// Values of all sizes, also of several pages, and so many that there are branches of branches.
+/// Values of all sizes, some of several pages, and enough of them for two levels of branches.
 fn changes() -> Vec<Change> {
     let value = |number: i64| {
         let len = if number % 1_000 == 0 { 10_000 } else { number % 100 };
@@ -149,7 +149,7 @@ fn a_damaged_backup_gives_an_error_and_never_a_panic() {
     sound.read_exact_at(&mut bytes, 0).expect("it is read");
     for step in 0..400 {
         let mut bytes = bytes.clone();
-        // Headers of pages and entries, mostly.
+        // These offsets mostly hit the headers of pages and entries.
         let at = (step * 4096 * 7 + step * 5 % 60) % bytes.len();
         bytes[at] ^= 0xff;
         let mut file = tempfile::tempfile().expect("a file");

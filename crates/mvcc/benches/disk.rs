@@ -23,7 +23,7 @@ use quorate_vfs::{DiskOp, DiskPath};
 use tempfile::TempDir;
 
 const VALUE_BYTES: usize = 256;
-/// How much a step of a compaction moves, as a member has it (`Config::upkeep_bytes`).
+/// The bytes that a step of a compaction moves, as in a member (`Config::upkeep_bytes`).
 const STEP_BYTES: usize = 1 << 20;
 const STRIDE: u64 = 61_803_399;
 
@@ -47,7 +47,7 @@ fn dir() -> DiskPath {
 }
 
 impl Machine {
-    /// A store of so many keys, put in an order that is none.
+    /// A store of `keys` keys, put in scrambled order.
     fn filled(keys: u64) -> Machine {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let mut disk = FsDisk::open(folder.path()).expect("nobody else has it");
@@ -65,7 +65,7 @@ impl Machine {
         self.write();
     }
 
-    /// As Kubernetes writes: if the key is as it was when it was read.
+    /// A compare-and-swap, as Kubernetes writes.
     fn update(&mut self, number: u64) {
         let compare = Compare {
             key: key(number),
@@ -138,7 +138,7 @@ fn report(keys: u64) {
     }
     let revision = machine.store.revision();
     machine.store.compact(&CompactRequest { revision }).expect("it is current");
-    // By the processor's time, too: that of the clock has in it what else runs here.
+    // Measure CPU time too: wall time includes other processes.
     let (mut longest, mut busiest) = (Duration::ZERO, Duration::ZERO);
     let (mut steps, begun) = (0, Instant::now());
     loop {
@@ -161,7 +161,7 @@ fn report(keys: u64) {
     println!("compaction/{keys}: {} MiB of data are left", live >> 20);
 }
 
-/// Ranges of 500 keys and the exact count of all that follow, each at its own place.
+/// Ranges of 500 keys from different start keys, with the exact count of all that follow.
 fn ranges(keys: u64, name: &str, store: &Store, disk: &ReadOnlyDisk, places: Range<u64>) {
     let range_end = Bytes::from_static(b"\0");
     let page = RangeRequest { range_end, limit: 500, ..RangeRequest::default() };
@@ -183,7 +183,7 @@ fn ranges(keys: u64, name: &str, store: &Store, disk: &ReadOnlyDisk, places: Ran
     println!("{many} ranges/{keys}, {name}: {clock:?}, {processor:?} of the processor (medians)");
 }
 
-/// Measures by the processor's clock.
+/// Measures CPU time.
 fn busy<T>(bencher: &mut Bencher<'_>, mut work: impl FnMut() -> T) {
     bencher.iter_custom(|rounds| {
         let begun = ThreadTime::now();
@@ -195,7 +195,7 @@ fn busy<T>(bencher: &mut Bencher<'_>, mut work: impl FnMut() -> T) {
 }
 
 fn operations(criterion: &mut Criterion) {
-    // The smaller one first, or memory that was given back would count for it.
+    // The smaller store comes first, or its figure would include memory that the larger one freed.
     for keys in [100_000, 1_000_000] {
         report(keys);
     }
@@ -214,7 +214,7 @@ fn operations(criterion: &mut Criterion) {
                 machine.update(at);
             });
         });
-        // As the server has it: what was written is read by another handle.
+        // Read through a second handle, as the server does.
         let disk = machine.disk.reader().expect("another handle");
         let mut read = |name: &str, spread: u64, request: &RangeRequest| {
             let mut at = 0;

@@ -13,18 +13,18 @@ use quorate_mvcc::{
 
 const SIZES: [u64; 2] = [100_000, 1_000_000];
 
-/// Without a common divisor with any of the sizes: steps of it visit all numbers, in no order.
+/// Coprime to all sizes, so its multiples visit all numbers in scrambled order.
 const STRIDE: u64 = 618_033_989;
 
 fn key(number: u64) -> Bytes {
     Bytes::from(format!("/registry/pods/default/{number:08}"))
 }
 
-/// A store of `keys` keys with even numbers, that came in no order, and one in sixteen of which
-/// was deleted: no chunk is as simple as it could be.
+/// A store of `keys` even-numbered keys, put in scrambled order. One in sixteen is deleted, so that
+/// no chunk takes a fast path.
 fn store(keys: u64) -> Store {
     let mut store = Store::new();
-    // All share one value: what is measured is not the allocator.
+    // All keys share one value, so that the benchmark does not measure the allocator.
     let value = Bytes::from(vec![7; 256]);
     for number in 0..keys {
         let (key, value) = (key(number * STRIDE % keys * 2), value.clone());
@@ -38,7 +38,7 @@ fn store(keys: u64) -> Store {
     store
 }
 
-/// Requests of ranges, each at another place of the store and from a key on that was not deleted.
+/// Range requests that start at different existing keys.
 fn ranges(
     store: &Store,
     keys: u64,

@@ -218,7 +218,7 @@ impl Compactor {
             let waits_for_disk = self.has_candidates;
             return Progress { is_idle: !waits_for_disk, waits_for_disk, damage: None };
         }
-        let mut merge = self.merge.take().expect("it has begun");
+        let mut merge = self.merge.take().expect("a merge has begun");
         match merge.step(keyspace, disk, budget) {
             Ok(Step::More) => self.merge = Some(merge),
             Ok(Step::Waits) => {

@@ -111,7 +111,7 @@ impl fmt::Display for Failure {
         match self {
             Failure::Refused(error) => error.fmt(f),
             Failure::Damaged(damage) => damage.fmt(f),
-            Failure::TooLarge => f.write_str("the answer would take more memory than it may"),
+            Failure::TooLarge => f.write_str("the response would exceed its memory limit"),
         }
     }
 }

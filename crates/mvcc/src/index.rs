@@ -429,7 +429,7 @@ impl Index {
             self.split(Place { at, ..place }, key);
             place = self.locate(key).expect_err("a split enters no key");
         }
-        unreachable!("a chunk without keys has room for any one");
+        unreachable!("an empty chunk takes any key");
     }
 
     /// Splits a chunk at a position. A split at either end makes an empty chunk, whose fence admits

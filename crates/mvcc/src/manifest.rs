@@ -52,12 +52,12 @@ pub struct Manifest {
 #[non_exhaustive]
 pub enum ManifestError {
     /// The magic number is missing.
-    #[error("these bytes are no manifest of a store")]
+    #[error("these bytes are not a store manifest")]
     Foreign,
     /// The format version is unknown.
     #[error(
-        "the manifest is of version {found}, but this program reads version {VERSION}: start the one \
-         that wrote it"
+        "the manifest is of version {found}, but this program reads version {VERSION}: use the \
+         release that wrote it"
     )]
     Version {
         /// The version in the header.
@@ -67,7 +67,7 @@ pub enum ManifestError {
     #[error("the manifest is damaged: {0}; an older snapshot, or a peer, has another one")]
     Damaged(&'static str),
     /// The checksum matches, but the content violates an invariant.
-    #[error("the manifest is intact, but no store wrote it: {0}")]
+    #[error("the manifest is intact, but inconsistent: {0}")]
     Incoherent(&'static str),
 }
 
@@ -125,18 +125,18 @@ impl Manifest {
     pub fn decode(bytes: &[u8]) -> Result<Manifest, ManifestError> {
         let Some(mut rest) = bytes.strip_prefix(MAGIC) else { return Err(ManifestError::Foreign) };
         if bytes.len() < FIXED_BYTES {
-            return Err(ManifestError::Damaged("it was cut off"));
+            return Err(ManifestError::Damaged("it is truncated"));
         }
         let found = rest.get_u32_le();
         if found != VERSION {
             return Err(ManifestError::Version { found });
         }
         if rest.get_u32_le() as usize != bytes.len() {
-            return Err(ManifestError::Damaged("its length is not the one that it says"));
+            return Err(ManifestError::Damaged("its length does not match its header"));
         }
         let (covered, stored) = bytes.split_last_chunk().expect("its length was checked");
         if crc32c::crc32c(covered) != u32::from_le_bytes(*stored) {
-            return Err(ManifestError::Damaged("its checksum differs from that of its bytes"));
+            return Err(ManifestError::Damaged("its checksum does not match"));
         }
         let (current, compacted) = (Revision(rest.get_i64_le()), Revision(rest.get_i64_le()));
         let digest = rest.get_u64_le();
@@ -144,9 +144,7 @@ impl Manifest {
         Leases::decode(leases.clone()).map_err(ManifestError::Incoherent)?;
         let count = rest.get_u32_le() as usize;
         if rest.len() != count * SEGMENT_BYTES + 4 {
-            return Err(ManifestError::Incoherent(
-                "the number of segments is not that of its bytes",
-            ));
+            return Err(ManifestError::Incoherent("the segment count does not match its length"));
         }
         let segments = (0..count).map(|_| decode_segment(&mut rest)).collect();
         let manifest = Manifest { current, compacted, digest, beside, leases, segments };
@@ -156,16 +154,16 @@ impl Manifest {
 
     fn check(&self) -> Result<(), &'static str> {
         if self.current < Revision::INITIAL {
-            return Err("no store is below revision 1");
+            return Err("the revision is below 1");
         }
         if self.compacted < Revision::NEVER_COMPACTED || self.compacted > self.current {
-            return Err("the compacted revision is none that the store had");
+            return Err("the compacted revision is out of range");
         }
         let mut newest = ChangeRevision { main: Revision::INITIAL, sub: u32::MAX };
         let mut ids: Vec<SegmentId> = Vec::with_capacity(self.segments.len());
         for segment in &self.segments {
             if segment.records == 0 || segment.data.len == 0 || segment.keys.len == 0 {
-                return Err("a segment has nothing in it");
+                return Err("a segment is empty");
             }
             if u32::try_from(segment.data.len).is_err() {
                 return Err("a segment is beyond 4 GiB");
@@ -189,7 +187,7 @@ impl Manifest {
 
 /// Reads a length-prefixed section. The segment count and the checksum must fit after it.
 fn section(bytes: &mut &[u8]) -> Result<Bytes, ManifestError> {
-    const TOO_LONG: ManifestError = ManifestError::Incoherent("a part of it is longer than all");
+    const TOO_LONG: ManifestError = ManifestError::Incoherent("a section extends beyond its end");
     let len = bytes.try_get_u32_le().map_err(|_| TOO_LONG)? as usize;
     let (section, rest) = bytes.split_at_checked(len).ok_or(TOO_LONG)?;
     if rest.len() < 8 {

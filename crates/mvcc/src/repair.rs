@@ -28,10 +28,10 @@ pub enum RepairError {
     #[error("the segment is still being written; try again in a moment")]
     NotYet,
     /// The copy differs from the original record.
-    #[error("the record is not the one that was damaged; ask another peer")]
+    #[error("the copy differs from the original record; ask another peer")]
     Different,
     /// The record's entry in the keys file is unreadable.
-    #[error("the keys' file is damaged as well; it has to be repaired first")]
+    #[error("the keys file is damaged as well; it has to be repaired first")]
     Unknown,
     /// The keys file cannot be rebuilt, because the data is damaged too.
     #[error("the data is damaged at byte {at} as well ({what}); restore the member from its peers")]

@@ -63,7 +63,7 @@ impl Scrubber {
                 }
             };
             let segment = log.segment(slot);
-            let at = self.at.as_mut().expect("it is at a segment");
+            let at = self.at.as_mut().expect("the scrubber is at a segment");
             let Some(entry) = at.entries.pop_front() else {
                 let block = at.reader.next_block(disk);
                 left = left.saturating_sub(1 << 14);

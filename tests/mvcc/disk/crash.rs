@@ -7,7 +7,7 @@ use quorate_vfs::{DiskOp, MemDisk};
 
 use super::support::{Content, Draws, Machine, OPTIONS, Request, dir};
 
-/// Which of the things that were not synced a loss of power spares.
+/// Policies for which unsynced changes survive a power loss.
 const POLICIES: [fn(u64) -> bool; 5] = [
     |_| false,
     |_| true,
@@ -18,9 +18,9 @@ const POLICIES: [fn(u64) -> bool; 5] = [
 
 struct Life {
     machine: Machine,
-    /// In memory, with the same requests.
+    /// An in-memory store that gets the same requests.
     twin: Store,
-    /// The two newest that are durable, and what they stand for.
+    /// The two newest durable manifests, with their expected content.
     manifests: Vec<(Manifest, Content)>,
     operations: usize,
     merged: usize,
@@ -28,7 +28,7 @@ struct Life {
 }
 
 impl Life {
-    /// Carries out a batch, with a loss of power after each operation in another world.
+    /// Carries out a batch, and tests a power loss on a copy of the disk after each operation.
     fn write(&mut self) {
         for operation in self.machine.store.take_ops() {
             operation.execute(&mut self.machine.disk).expect("the disk is sound");
@@ -59,7 +59,7 @@ impl Life {
     }
 }
 
-/// Opens a store, sees that it is what it should be, and lives on with it.
+/// Opens a store, checks its content, and applies more requests.
 fn goes_on(mut disk: MemDisk, manifest: Option<&Manifest>, content: &Content, draws: &mut Draws) {
     let opened = Store::open(&mut disk, &dir(), manifest, OPTIONS);
     let (store, opened) = opened.expect("what was synced is there");

@@ -22,7 +22,7 @@ fn open(disk: MemDisk, manifest: &Manifest) -> (Machine, usize) {
     (Machine { disk, store }, opened.rebuilt.len())
 }
 
-/// All that is damaged.
+/// Returns all damage that the scrubber finds.
 fn scrub(machine: &Machine) -> Vec<Damage> {
     let (mut scrubber, mut found) = (Scrubber::default(), Vec::new());
     while scrubber.rounds() == 0 {
@@ -47,7 +47,7 @@ fn repair(machine: &mut Machine, damage: &Damage, peer: &Machine) {
     machine.write();
 }
 
-/// Changes that all can be read: none is dead.
+/// A store without dead changes.
 fn young() -> Machine {
     let (mut machine, mut draws) = (Machine::new(), Draws::new(11));
     while machine.store.revision() < Revision(24) {
@@ -73,7 +73,7 @@ fn every_bit_of_a_small_store_that_flips_is_noticed_and_repaired() {
             flip(&mut disk, &file, bit);
             let (mut machine, rebuilt) = open(disk, &manifest);
             let found = scrub(&machine);
-            // A keys file is noticed when it is opened, the data when it is read.
+            // Opening detects damage in a keys file, and reading detects it in the data.
             assert_eq!(rebuilt + found.len(), 1, "{file}, bit {bit}: {found:?}");
             for damage in &found {
                 let read = machine.store.reader(&machine.disk).range(&everything(None));
@@ -88,7 +88,7 @@ fn every_bit_of_a_small_store_that_flips_is_noticed_and_repaired() {
             }
             rebuilt_files += rebuilt;
             assert_eq!(scrub(&machine), [], "{file}, bit {bit}");
-            // Everything costs too much for each of them.
+            // The full check is too slow for every bit.
             if bit % 61 == 0 {
                 machine.content().assert_is(&content);
             }
@@ -173,7 +173,7 @@ fn a_write_of_keys_that_went_into_the_data_file_is_repaired() {
         disk.write(&data, number * frame, &astray).expect("it is there");
         let opened = Store::open(&mut disk.clone(), &dir(), Some(&manifest), OPTIONS);
         assert_eq!(opened.is_ok(), can_be_told, "record {number}: {:?}", opened.err());
-        // Of an open store, the same.
+        // The same holds for an open store.
         let mut machine = Machine { disk, store: whole.store.clone() };
         let found = scrub(&machine);
         let keys = found.iter().find(|damage| damage.part == DamagedPart::Keys);
@@ -348,13 +348,13 @@ fn a_segment_with_a_damaged_record_that_no_read_can_see_is_written_anew_wherever
         assert!(segment.last_revision() > Revision(compacted));
         assert_eq!(manifest.segments.len() == 1, puts == 3);
         let mut disk = whole.disk.clone();
-        // Of the first put, at revision 2.
+        // Damage the first put, at revision 2.
         flip(&mut disk, &segment.id.data_file(&dir()), 600);
         let (mut machine, _) = open(disk, &manifest);
         let [damage] = &scrub(&machine)[..] else { panic!("one bit, one record") };
         let reader = whole.store.reader(&whole.disk);
         assert_eq!(reader.record_at(lost(damage)), Ok(None), "no peer has it");
-        // Of the tail, more is on the disk than its keys file says.
+        // The tail has more records on the disk than its keys file lists.
         for number in [100, 101] {
             whole.apply(&put(number));
             machine.apply(&put(number));
@@ -366,7 +366,7 @@ fn a_segment_with_a_damaged_record_that_no_read_can_see_is_written_anew_wherever
         machine.content().assert_is(&whole.content());
         let manifest = machine.checkpoint();
         assert!(manifest.segments.iter().all(|info| info.id != segment.id));
-        // It can be sent, which it could not be before, and opened.
+        // Now the store can be sent and opened.
         let mut receiver = Machine::new();
         let mut incoming = receiver.store.receive(manifest.clone(), &[], 1 << 10);
         while let Some(chunk) = incoming.next_missing(&receiver.disk).expect("it is sound") {
@@ -474,7 +474,7 @@ fn the_written_part_of_the_tail_is_scrubbed_while_it_grows() {
     let manifest = whole.checkpoint();
     let [tail] = &manifest.segments[..] else { panic!("one put, one segment") };
     let data = tail.id.data_file(&dir());
-    // Of the next ones some go to the disk, whose keys are in no block yet, and some do not.
+    // Some of the next records reach the disk before their keys block, and some stay in memory.
     let mut number = 1;
     while whole.disk.len(&data) == Ok(tail.data.len) {
         whole.apply(&put(number));
@@ -483,7 +483,7 @@ fn the_written_part_of_the_tail_is_scrubbed_while_it_grows() {
     whole.apply(&put(number));
     assert_eq!(whole.store.segments().len(), 1, "it is still the tail");
     assert_eq!(scrub(&whole), []);
-    // While it is being written it is not looked at, and that is no round.
+    // The scrubber waits for a segment with pending writes, and does not count a round.
     let mut busy = whole.store.clone();
     busy.checkpoint(Bytes::new());
     let mut scrubber = Scrubber::default();
@@ -510,7 +510,7 @@ fn a_store_that_is_always_being_written_is_scrubbed_too() {
     let (mut scrubber, mut found) = (Scrubber::default(), Vec::new());
     flip(&mut machine.disk, &sealed.id.data_file(&dir()), 600);
     for number in 0..400 {
-        // One batch is in progress whenever it looks, of which more or less is on the disk.
+        // At each step of the scrubber, a batch is partly written.
         while !machine.store.has_ops() {
             let request = Request::Put(draws.put());
             apply(&mut machine.store, &machine.disk, &request);
@@ -523,7 +523,7 @@ fn a_store_that_is_always_being_written_is_scrubbed_too() {
         machine.store.ops_done();
     }
     assert!(scrubber.rounds() > 2, "{} rounds", scrubber.rounds());
-    // It is found in each round, since it is not repaired; and nothing else is taken for damaged.
+    // Each round finds the unrepaired record, and no other.
     assert!(found.len() as u64 >= scrubber.rounds());
     assert!(found.iter().all(|damage| damage.segment == sealed.id), "{found:?}");
 }
@@ -537,12 +537,12 @@ fn a_keys_file_that_cannot_be_written_anew_stays_as_it_is() {
     let sound = disk.read(&keys, 0, 1 << 20).expect("it is there");
     flip(&mut disk, &keys, 77);
     let damaged = disk.read(&keys, 0, 1 << 20).expect("it is there");
-    // Of a store that is opened.
+    // The disk is full while the store opens.
     disk.set_full(true);
     let error = Store::open(&mut disk, &dir(), Some(&manifest), OPTIONS).err();
     assert!(matches!(error, Some(OpenError::Disk(_))), "{error:?}");
     assert_eq!(disk.read(&keys, 0, 1 << 20), Ok(damaged.clone()));
-    // Of an open one, and whatever operation is the last one to succeed.
+    // The store is open, and each operation in turn is the last to succeed.
     let mut machine = Machine { disk: whole.disk.clone(), store: whole.store.clone() };
     flip(&mut machine.disk, &keys, 77);
     machine.disk.sync(&keys).expect("it is there");
@@ -561,8 +561,8 @@ fn a_keys_file_that_cannot_be_written_anew_stays_as_it_is() {
     }
 }
 
-/// Unrepaired damage must not be taken for repaired: the member would report that, and the
-/// simulator's books too (it found this).
+/// Unrepaired damage must not count as repaired: the member would report a repair, and mislead the
+/// simulator's shadow.
 #[test]
 fn the_keys_file_of_the_tail_is_written_anew_once_the_tail_has_ended() {
     let mut machine = young();
@@ -592,7 +592,7 @@ fn a_keys_file_that_was_only_read_wrongly_is_not_written_anew() {
     assert!(!machine.store.has_ops(), "it is sound");
 }
 
-/// The simulator found a merge that waited until the next compaction.
+/// Otherwise the merge would wait until the next compaction.
 #[test]
 fn a_merge_resumes_whichever_of_its_reads_was_misdirected() {
     let (mut keys, mut records) = (0, 0);

@@ -1,5 +1,4 @@
-//! What other versions rely on: the bytes of a store's files, and the hashes by which members
-//! compare stores.
+//! Pins the formats that other versions rely on: the bytes of a store's files, and its hashes.
 //!
 //! Members of one version agree on any format, so no campaign notices a change of it. If a number
 //! here changes, older data directories no longer open, or a cluster of two versions raises the

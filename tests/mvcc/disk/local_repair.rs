@@ -14,7 +14,7 @@ fn scrub(machine: &Machine) -> Vec<Damage> {
     found
 }
 
-/// Changes bits of a byte in a record's value or key, or of what is before them.
+/// Flips bits of one byte in a record's value, key or fixed fields.
 fn spoil(machine: &mut Machine, damage_at: (&Damage, u64), bits: u8) {
     let (Damage { segment, part: DamagedPart::Record { offset, .. }, .. }, at) = damage_at else {
         panic!("it is a record")
@@ -65,7 +65,7 @@ fn a_damaged_record_is_copied_from_a_merged_segment_that_is_still_there() {
     let is_merged = |id| older.segments.iter().all(|info| info.id != id);
     let merged = newer.segments.iter().find(|info| is_merged(info.id));
     let merged = merged.expect("the compaction has merged some");
-    // All of the file, in more than a bit a record.
+    // Damage every record of the file in more than one bit.
     let file = merged.id.data_file(&dir());
     let bytes = machine.disk.read(&file, 0, merged.data.len as usize).expect("it is there");
     let spoilt: Vec<u8> = bytes.iter().map(|byte| byte ^ 0x81).collect();
@@ -89,7 +89,7 @@ fn a_value_repairs_only_the_record_that_had_it() {
     };
     machine.apply(&put("one"));
     machine.apply(&put("two"));
-    // It keeps the value of the one before.
+    // This put keeps the previous value.
     let keeps = PutRequest { key: "k".into(), ignore_value: true, ..PutRequest::default() };
     machine.apply(&Request::Put(keeps));
     machine.checkpoint();
@@ -107,7 +107,7 @@ fn a_value_repairs_only_the_record_that_had_it() {
         spoil(&mut machine, (&Damage { part, ..place }, 50), 0x18);
         let damage = machine.store.damage_at(id, *offset, &machine.disk).expect("it is damaged");
         match value {
-            // From the record before it.
+            // The key's previous record has the value.
             None => assert!(machine.store.salvage(&damage, &[], &machine.disk)),
             Some(value) => {
                 for wrong in ["", "six", "long"] {

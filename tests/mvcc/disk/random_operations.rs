@@ -1,5 +1,5 @@
-//! Random lives of a store on a disk, beside one in memory that gets the same requests: they must
-//! answer alike, whatever is written, synced, compacted, lost and opened again in between.
+//! Runs the same random requests on a store on a disk and on one in memory. Both must respond alike
+//! across writes, syncs, compactions, crashes and restarts.
 
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -16,17 +16,17 @@ use super::support::{OPTIONS, Request, apply, dir};
 #[derive(Clone, Debug)]
 enum Step {
     Apply(Request),
-    /// How far behind the current revision.
+    /// Compacts this far below the current revision.
     Compact(i64),
     Range(RangeRequest),
-    /// Begins a scan, which does so much work after each further step.
+    /// Begins a scan, with its budget for each later step.
     Scan(RequestOp, u64),
     /// Hands the next batch to the disk.
     Write,
     Checkpoint,
-    /// The process dies, and with it what was not written.
+    /// The process crashes, and loses its unwritten records.
     Die,
-    /// The power fails: of what was not synced, these stay (cyclic).
+    /// The power fails. This cyclic pattern selects the unsynced changes that survive.
     PowerLoss(Vec<bool>),
     Work,
 }
@@ -62,7 +62,7 @@ fn range() -> impl Strategy<Value = RangeRequest> {
         key,
         range_end,
         limit,
-        // How far behind the current revision, until it is placed.
+        // A distance below the current revision, which is resolved later.
         revision: (back >= 0).then_some(Revision(back)),
         ..RangeRequest::default()
     })
@@ -178,9 +178,9 @@ fn step() -> impl Strategy<Value = Step> {
 struct Member {
     disk: MemDisk,
     store: Store,
-    /// The newest that is durable.
+    /// The newest durable manifest.
     manifest: Option<Manifest>,
-    /// What was applied since that one was taken.
+    /// The requests since that manifest.
     log: Vec<Request>,
     restarts: usize,
     scans: Vec<Reading>,

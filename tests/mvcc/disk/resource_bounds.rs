@@ -150,7 +150,7 @@ fn no_step_of_a_compaction_reads_or_writes_more_than_its_budget_allows() {
     let mut steps = 0;
     loop {
         let progress = store.work(&disk, budget);
-        // Pieces are read of up to 64 KiB of data and 256 KiB of keys.
+        // A read takes up to 64 KiB of data, or 256 KiB of keys.
         assert!(disk.take() <= budget as u64 + (64 << 10) + (256 << 10));
         assert_eq!(progress.damage, None);
         if progress.is_idle {
@@ -222,7 +222,7 @@ fn a_response_that_would_be_too_large_is_refused_before_any_record_is_read() {
         assert_eq!(ask(&sorted, size / 4), (Err(Failure::TooLarge), reads), "{target:?}");
         assert_eq!(ask(&RangeRequest { limit: 10, ..sorted }, size / 4).0, Ok(10));
     }
-    // Two that fit, but not together.
+    // Each range fits alone, but not both together.
     let half = RequestOp::Range(RangeRequest { limit: 800, ..all });
     let ranges = |count| TxnRequest { success: vec![half.clone(); count], ..TxnRequest::default() };
     let mut applier = store.applier(&disk).answering_within(size / 2);

@@ -7,7 +7,7 @@ use super::support::{BESIDE, Content, Draws, Machine, OPTIONS, Request, dir};
 
 const CHUNK: u32 = 170;
 
-/// Fetches up to `most` chunks. True once all is there.
+/// Fetches up to `limit` chunks. Returns whether the transfer is complete.
 fn fetch(sender: &Machine, receiver: &mut Machine, incoming: &mut Incoming, most: usize) -> bool {
     for _ in 0..most {
         let Some(chunk) = incoming.next_missing(&receiver.disk).expect("the disk is sound") else {
@@ -56,7 +56,7 @@ fn a_store_arrives_whole_while_the_sender_writes_and_compacts() {
         sender.apply(&Request::Compact(current));
         sender.work();
         let newer = sender.checkpoint();
-        // It is kept while a member fetches it.
+        // The sender retains the snapshot during the transfer.
         sender.store.retain(&[&manifest, &newer], None);
         sender.write();
     }
@@ -193,7 +193,7 @@ fn every_bit_that_flips_on_the_way_is_noticed() {
     let mut refused = 0;
     while let Some(chunk) = incoming.next_missing(&receiver.disk).expect("the disk is sound") {
         let data = sender.store.reader(&sender.disk).chunk(&chunk).expect("it is there");
-        // A record that is not all here is judged when it is.
+        // An incomplete record is verified once its rest arrives.
         for bit in (0..data.len() * 8).step_by(7) {
             let mut trial = incoming.clone();
             let mut flipped = data.to_vec();
@@ -314,7 +314,7 @@ fn segments_that_an_arriving_store_shares_are_retained_until_it_is_complete() {
     live_on(&mut sender, &mut Draws::new(6), 10);
     let second = sender.checkpoint();
     let mut incoming = receiver.store.receive(second, &[], CHUNK);
-    // Meanwhile the one here merges all that it has, and forgets what that was.
+    // Meanwhile the receiver merges all its segments, and drops the old ones.
     receiver.apply(&Request::Compact(receiver.store.revision().0));
     receiver.work();
     let merged = receiver.checkpoint();

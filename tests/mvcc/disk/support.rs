@@ -7,8 +7,7 @@ use quorate_mvcc::{
 };
 use quorate_vfs::{Disk, DiskOp, DiskPath, MemDisk};
 
-/// Small, so that a short life has many segments.
-/// What the owner of a store keeps beside the keys.
+/// The owner's state in a manifest.
 pub(crate) const BESIDE: &[u8] = b"alarms";
 pub(crate) const OPTIONS: StoreOptions =
     StoreOptions { segment_bytes: 600, flush_bytes: 150, cache_bytes: 4000, changes_a_step: 8 };
@@ -22,7 +21,7 @@ pub(crate) enum Request {
     Put(PutRequest),
     Delete(DeleteRangeRequest),
     Txn(TxnRequest),
-    /// At which revision.
+    /// Compacts at this revision.
     Compact(i64),
 }
 
@@ -58,7 +57,7 @@ pub(crate) struct Content {
 
 impl Content {
     /// # Panics
-    /// Where it first differs from another one.
+    /// At the first difference from `other`.
     pub(crate) fn assert_is(&self, other: &Content) {
         assert_eq!((self.digest, self.compacted), (other.digest, other.compacted));
         assert_eq!(self.at.len(), other.at.len(), "how many revisions can be read");
@@ -68,7 +67,7 @@ impl Content {
     }
 
     /// # Panics
-    /// If something of it is damaged.
+    /// If the store is damaged.
     pub(crate) fn of(store: &Store, disk: &dyn Disk) -> Content {
         let reader = store.reader(disk);
         let oldest = store.compact_revision().max(Revision::INITIAL);
@@ -82,7 +81,7 @@ impl Content {
     }
 }
 
-/// A sequence that looks random and is always the same.
+/// A deterministic pseudo-random sequence.
 pub(crate) struct Draws(u64);
 
 impl Draws {
@@ -138,7 +137,7 @@ impl Draws {
     }
 }
 
-/// A store with its disk, all whose operations are carried out at once.
+/// A store and a disk that carries out its operations at once.
 pub(crate) struct Machine {
     pub(crate) disk: MemDisk,
     pub(crate) store: Store,
@@ -151,7 +150,7 @@ impl Machine {
         Machine { disk, store }
     }
 
-    /// One that has lived for a while.
+    /// A store that has applied random requests.
     pub(crate) fn aged(seed: u64, requests: usize) -> Machine {
         let (mut machine, mut draws) = (Machine::new(), Draws::new(seed));
         for _ in 0..requests {
@@ -175,7 +174,7 @@ impl Machine {
         }
     }
 
-    /// With something beside the keys.
+    /// Takes a checkpoint that carries `BESIDE`.
     pub(crate) fn checkpoint(&mut self) -> Manifest {
         let manifest = self.store.checkpoint(Bytes::from_static(BESIDE));
         self.write();

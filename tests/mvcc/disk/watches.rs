@@ -18,7 +18,7 @@ struct Truth {
 }
 
 impl Truth {
-    /// Looks at what the newest revision is and the one before it was.
+    /// Records the differences between the two newest revisions.
     fn note(&mut self, machine: &Machine) {
         let revision = machine.store.revision();
         let reader = machine.store.reader(&machine.disk);
@@ -138,7 +138,7 @@ struct Clients {
     watches: Watches,
     truth: Truth,
     clients: BTreeMap<(StreamId, WatchId), Client>,
-    /// Whom the store has compacted something away.
+    /// The number of watches that a compaction has canceled.
     compacted: u32,
 }
 

@@ -20,7 +20,7 @@ pub(crate) use watching::Watching;
 
 type Keyspace = BTreeMap<Bytes, KeyValue>;
 
-/// All that ever was, one keyspace a revision, revision 1 first.
+/// The whole history: one keyspace for each revision, from revision 1 on.
 pub(crate) struct Model {
     history: Vec<Keyspace>,
     pub(crate) compacted: i64,
@@ -223,7 +223,7 @@ fn lies_in(revision: Revision, (min, max): (Option<Revision>, Option<Revision>))
     min.is_none_or(|min| min <= revision) && max.is_none_or(|max| revision <= max)
 }
 
-/// By a key that holds the target and then the place, so that equals stay as they were.
+/// Sorts by target and then by position, so that ties keep their order.
 fn sort(request: &RangeRequest, kvs: &mut Vec<KeyValue>) {
     let number = |kv: &KeyValue| match request.sort_target {
         SortTarget::Version => kv.version,

@@ -50,7 +50,7 @@ impl BoltReader {
         }
         newest
             .map(|(_, reader)| reader)
-            .ok_or(BackupError::Foreign("it does not begin as one does"))
+            .ok_or(BackupError::Foreign("it has no valid bbolt meta page"))
     }
 
     /// Calls `see` with each entry of a bucket, in the order of their keys; does nothing if there
@@ -97,8 +97,7 @@ impl BoltReader {
             match entry {
                 Entry::Leaf { kind, key, value } => see(kind, key, value)?,
                 Entry::Branch(below) => {
-                    left =
-                        left.checked_sub(1).ok_or_else(|| damaged("its pages lead in a circle"))?;
+                    left = left.checked_sub(1).ok_or_else(|| damaged("its pages form a cycle"))?;
                     way.push((self.page(below)?, 0));
                 }
             }
@@ -112,7 +111,7 @@ impl BoltReader {
         let found = u64::from_le_bytes(bytes[..8].try_into().expect("8 bytes"));
         let more = u64::from(u32::from_le_bytes(bytes[12..16].try_into().expect("4 bytes")));
         if found != id || id + more >= self.pages {
-            return Err(damaged(format!("page {id} is another one")));
+            return Err(damaged(format!("page {id} has a wrong id or length")));
         }
         if more > 0 {
             bytes.append(&mut self.read(id + 1, more)?);
@@ -121,8 +120,7 @@ impl BoltReader {
     }
 
     fn read(&self, page: u64, count: u64) -> Result<Vec<u8>, BackupError> {
-        let at =
-            page.checked_mul(self.page_bytes).ok_or_else(|| damaged("a page is beyond all"))?;
+        let at = page.checked_mul(self.page_bytes).ok_or_else(|| damaged("a page id overflows"))?;
         let len = count * self.page_bytes;
         if at.saturating_add(len) > self.file.metadata()?.len() {
             return Err(damaged(format!("it ends before page {}", page + count)));
@@ -156,7 +154,7 @@ impl Page {
         let (key_at, key_len, value_len) =
             (at + word(4) as usize, word(8) as usize, word(12) as usize);
         if key_at + key_len + value_len > content.len() {
-            return Err(damaged("an entry leads out of its page"));
+            return Err(damaged("an entry extends beyond its page"));
         }
         let key = content.slice(key_at..key_at + key_len);
         let value = content.slice(key_at + key_len..key_at + key_len + value_len);
@@ -192,7 +190,7 @@ fn parse(mut page: Bytes) -> Result<Page, BackupError> {
     let (kind, entries) = (page.get_u16_le(), usize::from(page.get_u16_le()));
     page.advance(4);
     if kind != LEAF && kind != BRANCH {
-        return Err(damaged("a page is not what it should be"));
+        return Err(damaged("a page is neither a leaf nor a branch"));
     }
     Ok(Page { kind, entries, content: page })
 }

@@ -31,8 +31,8 @@ fn a_file_that_is_no_backup_is_refused_and_creates_nothing() {
     let target = folder.path().join("made");
     let made = target.display().to_string();
     for (words, expected) in [
-        (["restore", &text, "--data-dir", &made], "no snapshot of etcd's"),
-        (["restore", &empty, "--data-dir", &made], "no snapshot of etcd's"),
+        (["restore", &text, "--data-dir", &made], "not an etcd snapshot"),
+        (["restore", &empty, "--data-dir", &made], "not an etcd snapshot"),
         (["restore", "absent.db", "--data-dir", &made], "absent.db"),
         (["migrate", ".", "--data-dir", &made], "no etcd has its data here"),
     ] {
@@ -52,7 +52,7 @@ fn a_missing_or_wrong_checksum_needs_skip_hash_check() {
     for (name, end, refusal) in [
         ("right", &checksum.finish()[..], None),
         ("missing", &[], Some("has no checksum")),
-        ("wrong", &[7; 32], Some("its checksum is another one")),
+        ("wrong", &[7; 32], Some("its checksum does not match")),
     ] {
         fs::write(folder.path().join("file"), [&database, end].concat()).expect("there is room");
         let mut words = vec!["restore", "file", "--data-dir", name];

@@ -111,7 +111,7 @@ impl Merge {
                 Ok(Step::More)
             }
             Phase::Switching(reader) => {
-                let target = self.target.expect("nothing else is switched to");
+                let target = self.target.expect("a merge switches only if it has a target");
                 switch_step(keyspace, &self.sources, target, reader, disk, budget)
             }
         }
@@ -150,7 +150,7 @@ impl Merge {
         budget: usize,
     ) -> Result<Step, Damage> {
         let Merge { sources, cleaned, target, keys, phase } = self;
-        let Phase::Copying(copying) = phase else { unreachable!("it is asked while copying") };
+        let Phase::Copying(copying) = phase else { unreachable!("the merge is copying") };
         let (mut copied, mut looked_up) = (Copied::default(), 0);
         let most = max_lookups(keyspace.log());
         let is_last = loop {

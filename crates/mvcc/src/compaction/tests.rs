@@ -1,4 +1,3 @@
-
 use quorate_vfs::MemDisk;
 
 use crate::request::{CompactRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};

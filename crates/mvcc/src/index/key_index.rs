@@ -208,7 +208,7 @@ impl KeyIndex {
             let stays = revision == compacted;
             let index =
                 KeyIndex { newest, generation: Generation::ENDED, lease: None, older: None };
-            return if stays { Ok(index) } else { Err("a tombstone ends no generation") };
+            return if stays { Ok(index) } else { Err("a tombstone deletes a missing key") };
         }
         let generation = Generation::of(record);
         let is_first = generation.created == revision && generation.version == 1;
@@ -219,7 +219,7 @@ impl KeyIndex {
         if is_first || (has_past && revision <= compacted) {
             Ok(KeyIndex { newest, generation, lease: record.kv.lease, older: None })
         } else {
-            Err("a write lacks those before it")
+            Err("the earlier versions of a key are missing")
         }
     }
 
@@ -235,11 +235,11 @@ impl KeyIndex {
             return Err("a key changes twice at one revision");
         }
         if revision <= compacted {
-            return Err("a change is there that the compaction drops");
+            return Err("a compacted change is still present");
         }
         if record.is_tombstone {
             if !self.is_living() {
-                return Err("a tombstone ends no generation");
+                return Err("a tombstone deletes a missing key");
             }
             self.tombstone(revision, location);
             return Ok(());
@@ -413,5 +413,5 @@ impl KeyIndex {
 fn storable(record: &Record) -> Result<Revision, &'static str> {
     let revision = record.revision.main;
     let fits = (Revision(0)..=Stamp::LAST).contains(&revision);
-    fits.then_some(revision).ok_or("a revision is beyond all that a store reaches")
+    fits.then_some(revision).ok_or("a revision is out of range")
 }

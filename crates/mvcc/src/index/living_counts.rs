@@ -39,7 +39,7 @@ impl LivingCounts {
 
     /// The number of living keys in all chunks before `chunk`.
     pub(super) fn before(&self, chunk: usize) -> u64 {
-        assert!(chunk <= self.sums.len(), "a chunk is asked for that is there, or the end");
+        assert!(chunk <= self.sums.len(), "the chunk index is in range");
         let mut sum = 0;
         let mut end = chunk;
         while end > 0 {

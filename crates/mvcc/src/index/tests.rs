@@ -1,5 +1,4 @@
-//! The index against a naive twin: every key's changes in a plain list, and every answer a walk
-//! of all of them.
+//! Compares the index with a naive twin, which keeps each key's changes in a plain list.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +15,7 @@ use crate::revision::ChangeRevision;
 mod loading;
 mod memory;
 
-/// A change of the twin's, with all that a read could want of it.
+/// A change in the twin, with all its metadata.
 #[derive(Clone, Debug, PartialEq)]
 struct Change {
     revision: Revision,
@@ -82,7 +81,7 @@ impl Twin {
     }
 }
 
-/// What must hold of every index whatever was done to it.
+/// Checks the structural invariants of an index.
 fn check_structure(index: &Index) {
     assert_eq!(index.fences.len(), index.chunks.len());
     assert_eq!(index.changed.len(), index.chunks.len());
@@ -113,7 +112,7 @@ fn check_structure(index: &Index) {
     assert_eq!(index.living.before(index.chunks.len()), living);
 }
 
-/// Both at once, and the revision and the next location that they have reached.
+/// An index and its twin, with their revision and next location.
 #[derive(Clone, Debug)]
 struct Pair {
     index: Index,
@@ -192,7 +191,7 @@ impl Pair {
         }
     }
 
-    /// Every change that is held, with where it lies.
+    /// All indexed changes, with their locations.
     fn held(&self) -> Vec<(Revision, Location)> {
         let chunks = self.index.chunks.iter();
         let histories = chunks.flat_map(|chunk| (0..chunk.len()).map(|at| chunk.history(at)));
@@ -270,15 +269,15 @@ fn step() -> impl Strategy<Value = Step> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Sweeps are abandoned half done, and later ones take over: what they drop together, and what
-    /// stays, is what one sweep at the later revision makes of it.
+    /// Abandoned sweeps followed by a complete one drop and keep the same changes as a single sweep
+    /// at the last revision.
     #[test]
     fn the_index_agrees_with_a_naive_model_through_writes_deletes_and_partial_sweeps(
         steps in vec(step(), 1..1500),
     ) {
         let (mut pair, mut compacted) = (Pair::new(), Revision(0));
         for step in steps {
-            // Something between the last compaction and now.
+            // A revision between the last compaction and the current one.
             let place = |part: i64| {
                 Revision(compacted.0 + (pair.revision.0 - compacted.0) * part / 256)
             };
@@ -397,7 +396,7 @@ fn a_chunk_at_its_limit_splits_with_the_next_key_wherever_that_lies() {
 fn long_keys_split_a_chunk_by_their_bytes() {
     let mut pair = Pair::new();
     let long = |first: u8, number: u8| [&[first; 40_000][..], &[number]].concat();
-    // Those of one beginning share it, until another one comes between.
+    // Keys share their prefix until a key without it joins the chunk.
     for number in [5, 3, 9, 4] {
         pair.put(&long(b'm', number));
     }
@@ -481,5 +480,5 @@ fn a_restored_change_beyond_all_revisions_is_refused() {
     let revision = ChangeRevision { main: Revision(i64::MAX), sub: 0 };
     let record = Record { revision, is_tombstone: false, kv };
     let refused = index.restore(&record, Location::nth(1), Revision::NEVER_COMPACTED);
-    assert_eq!(refused, Err("a revision is beyond all that a store reaches"));
+    assert_eq!(refused, Err("a revision is out of range"));
 }

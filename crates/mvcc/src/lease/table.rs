@@ -170,17 +170,17 @@ impl Leases {
         let mut previous = i64::MIN;
         while !bytes.is_empty() {
             let id = previous.checked_add_unsigned(number(&mut bytes)?);
-            previous = id.ok_or("a lease's id is beyond all numbers")?;
+            previous = id.ok_or("a lease id overflows")?;
             let id = LeaseId::from_wire(previous).ok_or("a lease has no id")?;
             let grant = GrantNumber(number(&mut bytes)?);
             let (ttl, remaining) = (Ttl(number(&mut bytes)?), number(&mut bytes)?);
             let remaining = remaining.checked_sub(1).map(Ttl);
             let is_sound = ttl <= Ttl::MAX && remaining.is_none_or(|left| left < ttl);
             if !is_sound || grant.0 >= leases.grants {
-                return Err("a lease is none that a store granted");
+                return Err("a lease has an invalid TTL or grant number");
             }
             if leases.granted.insert(id, Lease { grant, ttl, remaining }).is_some() {
-                return Err("a lease is there twice");
+                return Err("two leases have the same id");
             }
         }
         Ok(leases)

@@ -51,19 +51,19 @@ pub enum Defect {
     #[error("it cannot be read: {0}")]
     Unreadable(Box<DiskError>),
     /// The file is too short.
-    #[error("the file ends before it does")]
+    #[error("the file is too short")]
     Missing,
     /// The header is corrupt, or belongs to another offset.
-    #[error("its header is not the one that was written there")]
+    #[error("its header is corrupt or misplaced")]
     Header,
     /// The checksum of the content differs.
-    #[error("its checksum differs from that of its bytes")]
+    #[error("its checksum does not match")]
     Body,
     /// The bytes are intact, but belong elsewhere.
-    #[error("it is intact, but not what belongs there")]
+    #[error("it is intact, but belongs elsewhere")]
     Foreign,
     /// The bytes are intact, but this version cannot decode them.
-    #[error("it is intact, but no store of this version writes such")]
+    #[error("it is intact, but this version cannot decode it")]
     Undecodable,
 }
 
@@ -93,7 +93,7 @@ impl fmt::Display for Damage {
                     write!(f, ", the change of {key:?} at revision {revision}")?;
                 }
             }
-            DamagedPart::Keys => write!(f, "the keys' file of segment {segment}")?,
+            DamagedPart::Keys => write!(f, "the keys file of segment {segment}")?,
         }
         write!(f, ": {what}")
     }

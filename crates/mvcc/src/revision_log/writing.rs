@@ -136,7 +136,7 @@ impl RevisionLog {
         let mut body = Vec::new();
         for Recent { segment, slot, offset, record } in self.recent.drain(..submitted) {
             let end = offset + record.frame_len();
-            let of = self.slots[slot.0 as usize].as_mut().expect("it holds what is written");
+            let of = self.slots[slot.0 as usize].as_mut().expect("a written segment is in use");
             of.written = end;
             // Cache only overwritten keys, which are in use. New keys may come from an import,
             // which would evict everything else.

@@ -36,7 +36,7 @@ pub struct ChunkId {
 #[non_exhaustive]
 pub enum ChunkError {
     /// The chunk is not the next missing one: it is late, or a duplicate.
-    #[error("it is not the chunk that is missing next")]
+    #[error("the chunk is not the next missing one")]
     Unexpected,
     /// A record in the chunk is damaged.
     #[error("segment {segment}: the record at byte {offset} is damaged: {what}; ask for it again")]
@@ -49,7 +49,7 @@ pub enum ChunkError {
         what: Defect,
     },
     /// All records are intact, but the segment does not match the manifest. It is fetched again.
-    #[error("segment {segment} is not the one that the manifest names; it is fetched anew")]
+    #[error("segment {segment} does not match the manifest; it is fetched again")]
     Different {
         /// The sender's id of the segment.
         segment: SegmentId,
@@ -169,7 +169,7 @@ impl Incoming {
                 self.arriving = Some(arriving);
             }
         }
-        let arriving = self.arriving.as_ref().expect("one is being fetched");
+        let arriving = self.arriving.as_ref().expect("a segment is being fetched");
         let remote = &self.manifest.segments[arriving.number];
         let offset = arriving.info.data.len + arriving.rest.len() as u64;
         let left = remote.data.len - offset;

@@ -102,7 +102,7 @@ impl SegmentLoader {
         while budget.remaining(keyspace) > 0 {
             if self.block.len() == 0 {
                 let block = self.reader.next_block(disk);
-                self.block = block.map_err(|_| "its keys' file cannot be read")?.into_iter();
+                self.block = block.map_err(|_| "its keys file cannot be read")?.into_iter();
             }
             match self.block.next() {
                 Some(entry) => self.enter(&entry, keyspace)?,
@@ -130,10 +130,10 @@ impl SegmentLoader {
     fn check_end(&self) -> Result<(), &'static str> {
         let info = &self.info;
         if self.reader.extent() != info.keys {
-            return Err("its keys' file is not the one that the manifest names");
+            return Err("its keys file does not match the manifest");
         }
         if (self.newest, self.records, self.end) != (Some(info.last), info.records, info.data.len) {
-            return Err("its records are not those that the manifest names");
+            return Err("its records do not match the manifest");
         }
         Ok(())
     }

@@ -42,7 +42,7 @@ pub enum OpenError {
     Disk(#[from] DiskError),
     /// Both files of a segment are damaged, so its keys are unknown.
     #[error(
-        "segment {segment} of the store is damaged twice: its keys' file at byte {keys_at} ({keys}), \
+        "segment {segment} of the store is damaged twice: its keys file at byte {keys_at} ({keys}), \
          and its data at byte {data_at} ({data})"
     )]
     Lost {
@@ -58,7 +58,7 @@ pub enum OpenError {
         data: Defect,
     },
     /// The checksums match, but the content violates an invariant of the store.
-    #[error("segment {segment} of the store is intact, but no store wrote it: {reason}")]
+    #[error("segment {segment} of the store is intact, but inconsistent: {reason}")]
     Incoherent {
         /// The segment.
         segment: SegmentId,
@@ -180,8 +180,9 @@ impl Replacement {
         disk: &dyn Disk,
     ) -> Result<Keyspace, OpenError> {
         while !self.prepare(old, disk, u64::MAX)? {}
-        let (manifest, mut keyspace) = (&self.manifest, self.loader.expect("it is ready").keyspace);
-        let dir = &old.log().place.as_ref().expect("it has prepared the other").dir;
+        let (manifest, mut keyspace) =
+            (&self.manifest, self.loader.expect("the replacement is loaded").keyspace);
+        let dir = &old.log().place.as_ref().expect("a replaced store has a directory").dir;
         // The old keyspace may have created and removed files meanwhile.
         keyspace.log_mut().files = disk.list(dir)?.into_iter().collect();
         keyspace.log_mut().skip_ids(old.log().unused_id());
@@ -339,7 +340,7 @@ struct ReadOnly<'a>(&'a dyn Disk);
 
 impl ReadOnly<'_> {
     fn refuse(path: &DiskPath) -> Result<(), DiskError> {
-        let message = "the store is only read here".to_owned();
+        let message = "the store is opened read-only".to_owned();
         Err(DiskError::Io { path: path.clone(), operation: "change", message })
     }
 }

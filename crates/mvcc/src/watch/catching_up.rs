@@ -234,7 +234,7 @@ impl Watches {
             return;
         }
         while let Some((_, met)) = self.cohorts.by_position.range(from..=through).next() {
-            let met = self.cohorts.take(*met).expect("a place names a cohort that is there");
+            let met = self.cohorts.take(*met).expect("an indexed cohort exists");
             for watcher in met.interest.ids() {
                 cohort.interest.insert(&self.watchers[&watcher].keys, watcher);
                 self.set_place(watcher, Place::Behind(id), met.position);

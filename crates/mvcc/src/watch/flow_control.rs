@@ -32,7 +32,7 @@ impl Room {
     }
 
     pub(super) fn take(&mut self, response: &WatchResponse) {
-        self.bytes -= i64::try_from(response.size()).expect("a response is far smaller");
+        self.bytes -= i64::try_from(response.size()).expect("a response's size fits into an i64");
     }
 
     /// A rank at the end of the queue.

@@ -316,7 +316,7 @@ impl Watches {
 
     /// Updates a watcher's state and position, and its stream's count of watchers that are behind.
     fn set_place(&mut self, id: WatcherId, place: Place, from: Revision) {
-        let watcher = self.watchers.get_mut(&id).expect("it exists");
+        let watcher = self.watchers.get_mut(&id).expect("the watcher exists");
         let was_in_step = watcher.place == Place::InStep;
         (watcher.place, watcher.from) = (place, watcher.from.max(from));
         let stream = self.streams.get_mut(&id.stream).expect("a watcher has a stream");
@@ -345,7 +345,7 @@ impl Watches {
 
     /// Removes a detached watcher, and sends its client the reason.
     fn end(&mut self, id: WatcherId, reason: CancelReason) {
-        let watcher = self.watchers.remove(&id).expect("it exists");
+        let watcher = self.watchers.remove(&id).expect("the watcher exists");
         let WatcherId { stream, watch } = id;
         let of_stream = self.streams.get_mut(&stream).expect("a watcher has a stream");
         of_stream.behind -= usize::from(watcher.place != Place::InStep);

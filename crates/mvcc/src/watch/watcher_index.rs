@@ -72,7 +72,7 @@ impl Interest {
                 Node::find(&mut self.ranges, start, end).expect("it was inserted")
             }
         };
-        assert!(watchers.insert(id), "a watcher is in one place once");
+        assert!(watchers.insert(id), "a watcher is inserted once");
         self.len += 1;
     }
 
@@ -97,7 +97,7 @@ impl Interest {
                 is_there
             }
         };
-        assert!(is_there, "a watcher is where its place says");
+        assert!(is_there, "a watcher is in the set that its state names");
         self.len -= 1;
     }
 
@@ -201,7 +201,7 @@ impl Node {
     fn balanced(mut self: Box<Node>) -> Box<Node> {
         let (left, right) = (height(self.left.as_deref()), height(self.right.as_deref()));
         if left > right + 1 {
-            let mut below = self.left.take().expect("it is the higher one");
+            let mut below = self.left.take().expect("the higher subtree is not empty");
             if height(below.left.as_deref()) < height(below.right.as_deref()) {
                 below = below.turned_left();
             }
@@ -209,7 +209,7 @@ impl Node {
             return self.turned_right();
         }
         if right > left + 1 {
-            let mut below = self.right.take().expect("it is the higher one");
+            let mut below = self.right.take().expect("the higher subtree is not empty");
             if height(below.right.as_deref()) < height(below.left.as_deref()) {
                 below = below.turned_right();
             }
@@ -221,7 +221,7 @@ impl Node {
     }
 
     fn turned_left(mut self: Box<Node>) -> Box<Node> {
-        let mut top = self.right.take().expect("there is one to turn to");
+        let mut top = self.right.take().expect("a rotation has a pivot");
         self.right = top.left.take();
         self.renew();
         top.left = Some(self);
@@ -230,7 +230,7 @@ impl Node {
     }
 
     fn turned_right(mut self: Box<Node>) -> Box<Node> {
-        let mut top = self.left.take().expect("there is one to turn to");
+        let mut top = self.left.take().expect("a rotation has a pivot");
         self.left = top.right.take();
         self.renew();
         top.right = Some(self);

@@ -1,10 +1,8 @@
-//! The index of a store on a disk, whose files still have some of what its compaction drops, and
-//! transactions that could not be finished.
+//! Loading an index from files that still hold compacted records, and rolling back transactions.
 
 use super::*;
 
-/// Puts and deletes of few keys, and with each whether its record is still there, should it be
-/// dead.
+/// Puts and deletes of a few keys, each with whether its record stays on the disk once it is dead.
 fn lives() -> impl Strategy<Value = Vec<(u8, bool, bool)>> {
     vec((0..6_u8, prop::bool::weighted(0.7), any::<bool>()), 1..80)
 }
@@ -23,8 +21,7 @@ fn record(key: &[u8], change: &Change) -> Record {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(256))]
 
-    /// Whichever of the dead records are left: the index is that of a swept store, and the dead
-    /// are told, each once.
+    /// Whichever dead records remain, loading gives a swept index and reports each of them once.
     #[test]
     fn loading_dead_records_gives_the_index_that_a_sweep_leaves(
         lives in lives(),
@@ -47,7 +44,7 @@ proptest! {
             let mut older_are_left = false;
             for change in changes {
                 let is_dead = dropped.contains(&change.location);
-                // A tombstone goes from the files behind all that it hides, or those would return.
+                // A tombstone leaves the files only after the writes that it hides.
                 let hides = change.written.is_none() && older_are_left;
                 if is_dead && !is_left[&change.revision] && !hides {
                     continue;
@@ -78,7 +75,7 @@ proptest! {
         pair.check_held();
     }
 
-    /// Changes that are taken back leave no trace, wherever chunks were split for them.
+    /// Rolled-back changes leave no trace, even if they split chunks.
     #[test]
     fn a_transaction_that_is_rolled_back_leaves_no_trace(
         before in vec(key(), 0..400),

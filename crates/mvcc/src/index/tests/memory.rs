@@ -7,8 +7,7 @@ fn a_key_without_a_past_costs_five_words_and_its_location() {
     assert_eq!(size_of::<KeyIndex>(), 40 + size_of::<Location>());
 }
 
-/// Bytes that the index holds, as the allocator is asked for them, for each of so many keys of 31
-/// bytes that come in an order.
+/// The allocated bytes per key, for `keys` keys of 31 bytes in a given order.
 fn bytes_a_key(keys: u64, order: impl Fn(u64) -> u64, writes: u64) -> u64 {
     let mut index = Index::default();
     let held = allocation_counter::measure(|| {
@@ -36,7 +35,7 @@ fn memory_a_key_stays_within_what_the_headers_say() {
     for (what, bytes, most) in measured {
         assert!(bytes <= most, "{what}: {bytes} bytes a key");
     }
-    // By which a quota bounds the memory.
+    // The quota relies on this bound of the memory.
     for writes in [1, 2, 3, 8] {
         let bytes = bytes_a_key(KEYS / 10, shuffled(KEYS / 10), writes);
         let most = writes * (BYTES_A_CHANGE + 31);

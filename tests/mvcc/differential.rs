@@ -25,7 +25,7 @@ const OPERATIONS: std::ops::Range<usize> = 170..200;
 
 /// The stream of all watches.
 const STREAM: StreamId = StreamId(1);
-const MOST_WATCHES: usize = 4;
+const MAX_WATCHES: usize = 4;
 
 #[derive(Clone, Debug)]
 enum Operation {
@@ -91,7 +91,7 @@ fn moment() -> impl Strategy<Value = Option<Revision>> {
     prop_oneof![4 => Just(None), 3 => (1..256_i64).prop_map(|part| Some(Revision(part)))]
 }
 
-fn place(part: i64, current: i64) -> i64 {
+fn to_revision(part: i64, current: i64) -> i64 {
     part * (current + 5) / 256 - 2
 }
 
@@ -217,7 +217,7 @@ fn operation() -> impl Strategy<Value = Operation> {
     ]
 }
 
-fn place_range(request: &mut RangeRequest, current: i64) {
+fn resolve_range(request: &mut RangeRequest, current: i64) {
     for revision in [
         &mut request.revision,
         &mut request.min_mod_revision,
@@ -225,23 +225,24 @@ fn place_range(request: &mut RangeRequest, current: i64) {
         &mut request.min_create_revision,
         &mut request.max_create_revision,
     ] {
-        *revision = revision.and_then(|Revision(part)| Revision::from_wire(place(part, current)));
+        *revision =
+            revision.and_then(|Revision(part)| Revision::from_wire(to_revision(part, current)));
     }
 }
 
-fn place_txn(request: &mut TxnRequest, current: i64) {
+fn resolve_txn(request: &mut TxnRequest, current: i64) {
     for condition in &mut request.compare {
         match &mut condition.target {
             CompareTarget::CreateRevision(part) | CompareTarget::ModRevision(part) => {
-                *part = place(*part, current);
+                *part = to_revision(*part, current);
             }
             _ => {}
         }
     }
     for operation in request.success.iter_mut().chain(&mut request.failure) {
         match operation {
-            RequestOp::Range(range) => place_range(range, current),
-            RequestOp::Txn(txn) => place_txn(txn, current),
+            RequestOp::Range(range) => resolve_range(range, current),
+            RequestOp::Txn(txn) => resolve_txn(txn, current),
             RequestOp::Put(_) | RequestOp::DeleteRange(_) => {}
         }
     }
@@ -249,7 +250,7 @@ fn place_txn(request: &mut TxnRequest, current: i64) {
 
 /// Counts of a run, which show that not all requests were refused.
 #[derive(Default)]
-struct Seen {
+struct RunCounts {
     changes: usize,
     reads_of_the_past: usize,
     nested: usize,
@@ -339,7 +340,7 @@ struct Run {
     model: Model,
     watches: Watches,
     watching: BTreeMap<WatchId, Watching>,
-    seen: Seen,
+    seen: RunCounts,
 }
 
 impl Run {
@@ -353,8 +354,8 @@ impl Run {
             gathered_events: 3,
         };
         let mut watches = Watches::new(options, &store);
-        watches.make_room(STREAM, u64::MAX);
-        let (watching, seen) = (BTreeMap::new(), Seen::default());
+        watches.add_credit(STREAM, u64::MAX);
+        let (watching, seen) = (BTreeMap::new(), RunCounts::default());
         Run { store, replica, model, watches, watching, seen }
     }
 
@@ -364,7 +365,7 @@ impl Run {
         self.seen.kinds[operation.kind()] += 1;
         let refused = match operation {
             Operation::Range(mut request) => {
-                place_range(&mut request, current);
+                resolve_range(&mut request, current);
                 let answer = self.store.range(&request);
                 assert_eq!(answer, self.model.range(&request), "{request:?}");
                 self.seen.reads_of_the_past += usize::from(request.revision.is_some());
@@ -385,7 +386,7 @@ impl Run {
                 answer.err()
             }
             Operation::Txn(mut request) => {
-                place_txn(&mut request, current);
+                resolve_txn(&mut request, current);
                 let answer = self.store.txn(&request);
                 assert_eq!(answer, self.model.txn(&request), "{request:#?}");
                 let replica = self.replica.store.applier(&self.replica.disk).txn(&request);
@@ -397,14 +398,14 @@ impl Run {
                 answer.err()
             }
             Operation::Compact(part) => {
-                let revision = Revision(place(part, current));
+                let revision = Revision(to_revision(part, current));
                 let answer = self.store.compact(&CompactRequest { revision });
                 assert_eq!(answer, self.model.compact(&CompactRequest { revision }));
                 assert_eq!(answer, self.replica.store.compact(&CompactRequest { revision }));
                 self.seen.compactions += usize::from(answer.is_ok());
                 answer.err()
             }
-            Operation::Hash(part) => self.hash(place(part, current)).err(),
+            Operation::Hash(part) => self.hash(to_revision(part, current)).err(),
             Operation::Grant(request) => {
                 let answer = self.store.grant_lease(&request);
                 assert_eq!(answer, self.model.grant(&request));
@@ -427,7 +428,7 @@ impl Run {
             }
         };
         self.replica.write();
-        self.tell_watches();
+        self.check_watches();
         let after = self.state();
         if let Some(error) = refused {
             assert_eq!(before, after, "a refused request has no effect");
@@ -470,9 +471,9 @@ impl Run {
     /// Begins a watch, in the place of the oldest if there are many.
     fn watch(&mut self, mut request: WatchRequest) {
         let current = self.model.revision();
-        let start = request.start.map(|Revision(part)| place(part, current));
+        let start = request.start.map(|Revision(part)| to_revision(part, current));
         request.start = start.and_then(Revision::from_wire);
-        if self.watching.len() == MOST_WATCHES {
+        if self.watching.len() == MAX_WATCHES {
             let (oldest, _) = self.watching.pop_first().expect("there are some");
             self.watches.cancel(STREAM, oldest, CancelReason::Asked);
             assert_eq!(self.news(), [(oldest, WatchNews::Canceled(CancelReason::Asked))]);
@@ -503,7 +504,7 @@ impl Run {
     }
 
     /// Each watch is sent the model's events, and no others.
-    fn tell_watches(&mut self) {
+    fn check_watches(&mut self) {
         let disk = MemDisk::new();
         assert_eq!(self.watches.follow(&self.store, &disk), []);
         while self.watches.is_behind() {
@@ -574,7 +575,7 @@ fn store_and_model_answer_alike() {
         max_shrink_iters: 20_000,
         ..ProptestConfig::default()
     };
-    let total = std::cell::RefCell::new(Seen::default());
+    let total = std::cell::RefCell::new(RunCounts::default());
     let steps = std::cell::Cell::new(0_usize);
     proptest!(config, |(operations in vec(operation(), OPERATIONS))| {
         let mut run = Run::new();

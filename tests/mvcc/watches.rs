@@ -29,7 +29,7 @@ impl Watched {
             &store,
         );
         let mut watched = Watched { store, watches };
-        watched.watches.make_room(STREAM, 1 << 30);
+        watched.watches.add_credit(STREAM, 1 << 30);
         watched
     }
 
@@ -128,13 +128,13 @@ fn guarantee_16_and_bug_17247_no_event_comes_twice_while_a_watch_catches_up() {
     let mut watched = Watched::new();
     for count in 0..40 {
         watched.write("a+b+");
-        watched.watches.make_room(OTHER, 200);
+        watched.watches.add_credit(OTHER, 200);
         if count % 7 == 0 {
             watched.watch(OTHER, from(2, keys("a", "")));
         }
         watched.turn();
     }
-    watched.watches.make_room(OTHER, 1 << 20);
+    watched.watches.add_credit(OTHER, 1 << 20);
     watched.catch_up();
     let mut received = vec![Vec::new(); 6];
     for (_, response) in watched.responses() {
@@ -161,7 +161,7 @@ fn guarantee_18_a_revision_comes_as_a_whole_or_in_marked_fragments() {
 fn guarantee_19_a_watch_resumes_from_any_revision_on_another_stream() {
     let mut watched = Watched::new();
     watched.write("a+ a+ a+ a-");
-    watched.watches.make_room(OTHER, 1 << 20);
+    watched.watches.add_credit(OTHER, 1 << 20);
     for start in 2..=6 {
         watched.watch(OTHER, from(start, keys("a", "")));
     }
@@ -191,17 +191,17 @@ fn guarantee_20_and_bug_15220_progress_is_sent_after_all_events_before_it() {
     watched.write("a+ a+");
     watched.watch(STREAM, from(2, keys("a", "")));
     watched.watch(STREAM, keys("b", ""));
-    watched.watches.ask_progress(STREAM);
+    watched.watches.request_progress(STREAM);
     assert_eq!(watched.sent(), ["1.0: created", "1.1: created"], "one is behind");
     watched.catch_up();
     assert_eq!(watched.sent(), ["1.0: 2:a+ 3:a+", "1.-1: at 3"]);
     // Without credit an event waits, and so does the progress that comes after it.
-    watched.watches.ask_progress(OTHER);
+    watched.watches.request_progress(OTHER);
     watched.watch(OTHER, keys("a", ""));
     watched.write("a+");
-    watched.watches.ask_progress(OTHER);
+    watched.watches.request_progress(OTHER);
     assert_eq!(watched.sent(), ["2.0: created", "1.0: 4:a+"]);
-    watched.watches.make_room(OTHER, 1000);
+    watched.watches.add_credit(OTHER, 1000);
     watched.catch_up();
     assert_eq!(watched.sent(), ["2.0: 4:a+", "2.-1: at 4"]);
 }
@@ -213,12 +213,12 @@ fn guarantee_20_idle_watches_that_asked_for_progress_are_sent_it_periodically() 
     watched.watch(STREAM, keys("a", ""));
     watched.sent();
     watched.write("b+");
-    watched.watches.tell_progress();
+    watched.watches.notify_progress();
     assert_eq!(watched.sent(), ["1.0: at 2"]);
     watched.write("a+");
-    watched.watches.tell_progress();
+    watched.watches.notify_progress();
     assert_eq!(watched.sent(), ["1.0: 3:a+", "1.1: 3:a+"], "it was sent something");
-    watched.watches.tell_progress();
+    watched.watches.notify_progress();
     assert_eq!(watched.sent(), ["1.0: at 3"]);
 }
 
@@ -261,7 +261,7 @@ fn guarantee_22_and_bugs_18089_and_19179_a_watch_is_canceled_below_the_compactio
     watched.watch(OTHER, keys("a", "z"));
     watched.write("a+ a+ a+");
     watched.compact(7);
-    watched.watches.make_room(OTHER, 1000);
+    watched.watches.add_credit(OTHER, 1000);
     watched.catch_up();
     let sent = watched.sent();
     assert_eq!(sent.last().map(String::as_str), Some("2.0: oldest 7"), "{sent:?}");
@@ -273,9 +273,9 @@ fn guarantee_23_and_bug_20221_a_watch_from_a_future_revision_is_sent_nothing_ear
     let mut watched = Watched::new();
     watched.write("a+");
     watched.watch(STREAM, WatchRequest { progress: true, ..from(5, keys("a", "")) });
-    watched.watches.ask_progress(STREAM);
+    watched.watches.request_progress(STREAM);
     watched.write("a+ a+");
-    watched.watches.tell_progress();
+    watched.watches.notify_progress();
     assert_eq!(watched.sent(), ["1.0: created"]);
     watched.write("a+ a+");
     assert_eq!(watched.sent(), ["1.0: 5:a+", "1.0: 6:a+", "1.-1: at 6"]);
@@ -296,7 +296,7 @@ fn guarantee_24_and_bug_17529_a_slow_stream_delays_no_other_and_loses_no_event()
         watched.write("a+");
         assert_eq!(watched.sent(), [format!("1.0: {revision}:a+")]);
         // The credit is too small for all events.
-        watched.watches.make_room(OTHER, 2500);
+        watched.watches.add_credit(OTHER, 2500);
         watched.catch_up();
         for (_, response) in watched.responses() {
             let WatchNews::Events { events, .. } = response.news else { panic!("an event") };
@@ -329,15 +329,15 @@ fn guarantee_24_a_watch_slightly_behind_does_not_wait_for_one_far_behind() {
 }
 
 #[test]
-fn guarantee_24_a_stream_without_room_causes_no_work_however_many_of_its_watches_wait() {
+fn guarantee_24_a_stream_without_credit_causes_no_work_however_many_of_its_watches_wait() {
     let mut watched = Watched::new();
-    watched.watches.make_room(OTHER, 0);
+    watched.watches.add_credit(OTHER, 0);
     for _ in 0..300 {
         watched.watch(OTHER, keys("a", ""));
     }
     watched.write("a+");
     let taken: usize = watched.responses().iter().map(|(_, response)| response.size()).sum();
-    watched.watches.make_room(OTHER, taken as u64 + 1);
+    watched.watches.add_credit(OTHER, taken as u64 + 1);
     for _ in 0..10 {
         watched.turn();
     }
@@ -350,14 +350,14 @@ fn guarantee_24_a_stream_without_room_causes_no_work_however_many_of_its_watches
 #[test]
 fn guarantee_24_a_busy_watch_does_not_starve_another_of_its_stream() {
     let mut watched = Watched::new();
-    watched.watches.make_room(OTHER, 1);
+    watched.watches.add_credit(OTHER, 1);
     watched.watch(OTHER, keys("a", ""));
     watched.watch(OTHER, keys("b", ""));
     watched.write("b+");
     let mut told = Vec::new();
     for _ in 0..10 {
         for (_, response) in watched.responses() {
-            watched.watches.make_room(OTHER, response.size() as u64);
+            watched.watches.add_credit(OTHER, response.size() as u64);
             if let WatchNews::Events { events, .. } = &response.news {
                 told.extend(events.iter().map(show));
             }
@@ -371,11 +371,11 @@ fn guarantee_24_a_busy_watch_does_not_starve_another_of_its_stream() {
 proptest! {
     /// A client need not add credit while some is left, so no watch may wait for that.
     #[test]
-    fn guarantee_24_no_watch_waits_while_its_stream_has_room(
+    fn guarantee_24_no_watch_waits_while_its_stream_has_credit(
         steps in prop::collection::vec((0..8_u8, 0..6_usize, 0..600_u64), 0..120),
     ) {
         let mut watched = Watched::new();
-        let mut room = 0_i64;
+        let mut credit = 0_i64;
         let ranges = [("a", ""), ("b", "e"), ("e", "k"), ("k", ""), ("a", "z"), ("c", "g")];
         for (key, range_end) in ranges {
             watched.watch(OTHER, keys(key, range_end));
@@ -384,14 +384,14 @@ proptest! {
             match kind {
                 0..3 => watched.write(["a+", "b+c+d+", "e+f+g+h+i+j+", "k+", "a+b+c+d+", "x+"][which]),
                 3 | 4 => {
-                    watched.watches.make_room(OTHER, bytes);
-                    room += bytes as i64;
+                    watched.watches.add_credit(OTHER, bytes);
+                    credit += bytes as i64;
                 }
                 5 | 6 => watched.turn(),
                 _ => watched.catch_up(),
             }
-            room -= watched.responses().iter().map(|(_, told)| told.size() as i64).sum::<i64>();
-            if room > 0 && !watched.watches.is_behind() {
+            credit -= watched.responses().iter().map(|(_, told)| told.size() as i64).sum::<i64>();
+            if credit > 0 && !watched.watches.is_behind() {
                 let in_step = Some(watched.store.revision().next());
                 for watch in (0..6).map(WatchId) {
                     prop_assert_eq!(watched.watches.position(OTHER, watch), in_step);

@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::key_set::KeySet;
-use crate::permitted_keys::Reach;
+use crate::permitted_keys::PermittedKeys;
 use crate::request::Identity;
 use crate::store::AuthStore;
 
@@ -10,7 +10,7 @@ use crate::store::AuthStore;
 #[derive(Clone, Copy, Debug)]
 pub struct Access<'a> {
     /// `None` allows all keys.
-    reach: Option<&'a Reach>,
+    permitted: Option<&'a PermittedKeys>,
 }
 
 impl Access<'_> {
@@ -19,7 +19,7 @@ impl Access<'_> {
     /// # Errors
     /// [`Error::PermissionDenied`].
     pub fn read(&self, key: &[u8], range_end: &[u8]) -> Result<(), Error> {
-        self.judge(|reach| &reach.read, key, range_end)
+        self.check(|permitted| &permitted.read, key, range_end)
     }
 
     /// Checks the permission to write and delete a range.
@@ -27,23 +27,24 @@ impl Access<'_> {
     /// # Errors
     /// [`Error::PermissionDenied`].
     pub fn write(&self, key: &[u8], range_end: &[u8]) -> Result<(), Error> {
-        self.judge(|reach| &reach.write, key, range_end)
+        self.check(|permitted| &permitted.write, key, range_end)
     }
 
     /// Whether every request is allowed.
     #[must_use]
     pub fn is_unlimited(&self) -> bool {
-        self.reach.is_none()
+        self.permitted.is_none()
     }
 
-    fn judge(
+    fn check(
         &self,
-        keys: impl FnOnce(&Reach) -> &KeySet,
+        keys: impl FnOnce(&PermittedKeys) -> &KeySet,
         key: &[u8],
         range_end: &[u8],
     ) -> Result<(), Error> {
-        let permitted = self.reach.is_none_or(|reach| keys(reach).covers(key, range_end));
-        permitted.then_some(()).ok_or(Error::PermissionDenied)
+        let is_allowed =
+            self.permitted.is_none_or(|permitted| keys(permitted).covers(key, range_end));
+        is_allowed.then_some(()).ok_or(Error::PermissionDenied)
     }
 }
 
@@ -56,14 +57,14 @@ impl AuthStore {
     /// [`Error::PermissionDenied`] if there is no such user.
     pub fn access(&self, by: Option<&Identity>) -> Result<Access<'_>, Error> {
         if !self.enabled {
-            return Ok(Access { reach: None });
+            return Ok(Access { permitted: None });
         }
         let by = by.ok_or(Error::UserEmpty)?;
         if by.revision < self.revision {
             return Err(Error::OldRevision);
         }
         let user = self.users.get(&by.user).ok_or(Error::PermissionDenied)?;
-        Ok(Access { reach: (!user.is_root()).then_some(&user.reach) })
+        Ok(Access { permitted: (!user.is_root()).then_some(&user.permitted) })
     }
 
     /// Checks that a request's sender may administrate users, roles, the cluster and the history of

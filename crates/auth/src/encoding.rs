@@ -3,7 +3,7 @@
 use quorate_proto::authpb;
 use quorate_proto::quoratepb::{AuthImage, AuthRole, AuthUser};
 
-use crate::permitted_keys::Reach;
+use crate::permitted_keys::PermittedKeys;
 use crate::request::{AuthRevision, Permission, PermissionKind};
 use crate::store::{AuthStore, Role, User};
 
@@ -37,7 +37,7 @@ impl AuthStore {
         let users = image.users.into_iter().map(|user| {
             let AuthUser { name, password, since, roles } = user;
             let (since, roles) = (AuthRevision(since), roles.into_iter().collect());
-            (name, User { password, since, roles, reach: Reach::default() })
+            (name, User { password, since, roles, permitted: PermittedKeys::default() })
         });
         let roles = image.roles.into_iter().map(|AuthRole { name, permissions }| {
             let permissions = permissions.into_iter().map(Permission::from_wire);

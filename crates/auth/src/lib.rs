@@ -8,6 +8,9 @@
 //! The store hashes no passwords and draws no random numbers. Drivers compute and compare hashes
 //! with [`passwords`], and supply the random part of each token. Tokens are not replicated state:
 //! each member has its own [`Tokens`].
+//!
+//! `store` applies the requests of `request`, and `encoding` converts it for snapshots. `access`
+//! checks a sender against `permitted_keys`, a pair of `key_set`s.
 
 mod access;
 mod encoding;

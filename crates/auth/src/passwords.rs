@@ -25,7 +25,10 @@ impl Cost {
     /// few hundredths of a second.
     pub const RECOMMENDED: Cost = Cost { memory_kib: 19 * 1024, passes: 2 };
     /// The minimum cost, a few microseconds, for simulations. It protects nothing.
-    pub const LEAST: Cost = Cost { memory_kib: 8, passes: 1 };
+    pub const MIN: Cost = Cost { memory_kib: 8, passes: 1 };
+    /// The former name of [`Cost::MIN`].
+    #[deprecated(note = "use `Cost::MIN`")]
+    pub const LEAST: Cost = Cost::MIN;
 }
 
 /// Hashes a password. `salt` should be 16 fresh random bytes.
@@ -77,7 +80,7 @@ mod tests {
 
     #[test]
     fn a_password_matches_only_its_own_hash() {
-        for cost in [Cost::LEAST, Cost::RECOMMENDED] {
+        for cost in [Cost::MIN, Cost::RECOMMENDED] {
             let right = hash("right", b"some salt", cost);
             assert!(verify("right", &right), "{right}");
             assert!(!verify("wrong", &right) && !verify("", &right), "{right}");
@@ -87,7 +90,7 @@ mod tests {
 
     #[test]
     fn malformed_hashes_match_no_password() {
-        let right = hash("right", b"some salt", Cost::LEAST);
+        let right = hash("right", b"some salt", Cost::MIN);
         let cut = &right[..right.len() - 4];
         let costly = right.replace("m=8,", "m=4294967295,t=4294967295,");
         for text in ["", "#", "right", "$argon2id$v=19$m=8,t=1,p=1$$", cut, &costly] {

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use crate::error::Error;
-use crate::permitted_keys::Reach;
+use crate::permitted_keys::PermittedKeys;
 use crate::request::{AuthRevision, Identity, Permission, PermissionKind, ROOT, Request, Response};
 
 /// Users, roles and permissions.
@@ -31,7 +31,7 @@ pub(crate) struct User {
     pub(crate) since: AuthRevision,
     pub(crate) roles: BTreeSet<String>,
     /// The keys that their roles allow together.
-    pub(crate) reach: Reach,
+    pub(crate) permitted: PermittedKeys,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -263,7 +263,8 @@ impl AuthStore {
             return Err(Error::UserExists);
         }
         let since = self.next_revision();
-        let user = User { password, since, roles: BTreeSet::new(), reach: Reach::default() };
+        let user =
+            User { password, since, roles: BTreeSet::new(), permitted: PermittedKeys::default() };
         self.users.insert(name.to_owned(), user);
         Ok(())
     }
@@ -279,8 +280,8 @@ impl AuthStore {
         match permissions.iter_mut().find(is_same) {
             Some(known) => known.kind = *kind,
             None => {
-                let place = permissions.partition_point(|known| known.key <= key);
-                permissions.insert(place, permission.clone());
+                let position = permissions.partition_point(|known| known.key <= key);
+                permissions.insert(position, permission.clone());
             }
         }
         self.merge(|_, user| user.roles.contains(name));
@@ -290,8 +291,8 @@ impl AuthStore {
     fn revoke(&mut self, name: &str, key: &Bytes, range_end: &Bytes) -> Result<(), Error> {
         let permissions = &mut self.roles.get_mut(name).ok_or(Error::RoleNotFound)?.permissions;
         let is_it = |known: &Permission| known.key == key && known.range_end == range_end;
-        let place = permissions.iter().position(is_it).ok_or(Error::PermissionNotGranted)?;
-        permissions.remove(place);
+        let position = permissions.iter().position(is_it).ok_or(Error::PermissionNotGranted)?;
+        permissions.remove(position);
         self.merge(|_, user| user.roles.contains(name));
         Ok(())
     }
@@ -302,7 +303,7 @@ impl AuthStore {
             if concerned(name, user) {
                 // A user can hold the role `root` although it was never added.
                 let roles = user.roles.iter().filter_map(|role| self.roles.get(role));
-                user.reach = Reach::of(roles.flat_map(|role| &role.permissions));
+                user.permitted = PermittedKeys::of(roles.flat_map(|role| &role.permissions));
             }
         }
     }

@@ -16,10 +16,10 @@ use crate::store::AuthStore;
 /// The largest number of tokens. Beyond it, the one that was unused for the longest time is
 /// dropped. Each token costs its client the check of a password, so that only a misbehaving client
 /// reaches the limit.
-const MOST: usize = 65_536;
+const MAX_TOKENS: usize = 65_536;
 
 /// Marks a vouched token. No client can forge one, since no header can contain this character.
-const VOUCHED: char = '\0';
+const VOUCHED_MARKER: char = '\0';
 
 /// Makes the token for a user whom the driver has identified itself: by a certificate, or by a
 /// token that it signed when users and roles were at the revision `given`. Members trust the driver
@@ -27,11 +27,11 @@ const VOUCHED: char = '\0';
 #[must_use]
 pub fn vouched(user: &str, given: Option<AuthRevision>) -> String {
     let given = given.map_or_else(String::new, |revision| revision.0.to_string());
-    format!("{VOUCHED}{given}{VOUCHED}{user}")
+    format!("{VOUCHED_MARKER}{given}{VOUCHED_MARKER}{user}")
 }
 
-fn identify_vouched(said: &str, store: &AuthStore) -> Result<Identity, Error> {
-    let (given, user) = said.split_once(VOUCHED).ok_or(Error::InvalidToken)?;
+fn identify_vouched(claim: &str, store: &AuthStore) -> Result<Identity, Error> {
+    let (given, user) = claim.split_once(VOUCHED_MARKER).ok_or(Error::InvalidToken)?;
     if !given.is_empty() {
         let given = AuthRevision(given.parse().map_err(|_| Error::InvalidToken)?);
         if !store.honours(user, given) {
@@ -52,18 +52,18 @@ struct Token {
     user: String,
     given: AuthRevision,
     /// The time of the token's creation or last use, in nanoseconds.
-    shown: u64,
+    last_used: u64,
 }
 
 impl Tokens {
     /// Adds a token that was issued at revision `given`. `now` is in nanoseconds.
     pub fn learn(&mut self, token: String, user: String, given: AuthRevision, now: u64) {
-        if self.known.len() >= MOST {
-            let longest = self.known.iter().min_by_key(|(_, token)| token.shown);
+        if self.known.len() >= MAX_TOKENS {
+            let longest = self.known.iter().min_by_key(|(_, token)| token.last_used);
             let longest = longest.map(|(name, _)| name.clone());
             self.known.remove(&longest.expect("a full table is not empty"));
         }
-        self.known.insert(token, Token { user, given, shown: now });
+        self.known.insert(token, Token { user, given, last_used: now });
     }
 
     /// Returns the token's user. A token that was unused for `ttl` nanoseconds has expired.
@@ -77,17 +77,17 @@ impl Tokens {
         now: u64,
         ttl: u64,
     ) -> Result<Identity, Error> {
-        if let Some(said) = token.strip_prefix(VOUCHED) {
-            return identify_vouched(said, store);
+        if let Some(claim) = token.strip_prefix(VOUCHED_MARKER) {
+            return identify_vouched(claim, store);
         }
         let known = self.known.get_mut(token).ok_or(Error::InvalidToken)?;
         let is_good =
-            now.saturating_sub(known.shown) < ttl && store.honours(&known.user, known.given);
+            now.saturating_sub(known.last_used) < ttl && store.honours(&known.user, known.given);
         if !is_good {
             self.known.remove(token);
             return Err(Error::InvalidToken);
         }
-        known.shown = now;
+        known.last_used = now;
         Ok(Identity { user: known.user.clone(), revision: store.revision() })
     }
 
@@ -95,7 +95,7 @@ impl Tokens {
     /// token yet. `None` for any other text.
     #[must_use]
     pub fn made_at(token: &str) -> Option<u64> {
-        let (_, index) = token.rsplit_once('.').filter(|_| !token.starts_with(VOUCHED))?;
+        let (_, index) = token.rsplit_once('.').filter(|_| !token.starts_with(VOUCHED_MARKER))?;
         index.parse().ok()
     }
 }

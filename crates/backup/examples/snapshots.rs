@@ -11,7 +11,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_auth::AuthStore;
-use quorate_backup::{Beside, Writer};
+use quorate_backup::{Metadata, Writer};
 use quorate_mvcc::{Change, KeyValue, Revision};
 
 /// The maximum number of children of a branch in the bucket `key`.
@@ -47,8 +47,8 @@ fn write(dir: &Path, keys: i64, value_bytes: usize, bump: i64) -> io::Result<()>
     let revision = Revision(keys + 3 + bump);
     let compacted = if bump > 0 { revision } else { Revision::NEVER_COMPACTED };
     let (leases, auth) = (Vec::new(), AuthStore::new());
-    let beside = Beside { compacted, leases, auth, applied: (1, 1), voters: vec![1] };
-    let mut writer = Writer::begin(File::create(dir.join(&name))?, beside)?;
+    let metadata = Metadata { compacted, leases, auth, applied: (1, 1), voters: vec![1] };
+    let mut writer = Writer::begin(File::create(dir.join(&name))?, metadata)?;
     for number in 0..keys + 2 {
         let key = number.min(keys);
         let kv = KeyValue {

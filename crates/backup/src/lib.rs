@@ -5,9 +5,12 @@
 //! reads one of ours or of etcd's. A backup holds the uncompacted revisions, leases, users and
 //! roles. It holds neither the cluster's members nor its log.
 //!
+//! `reading` and `writing` convert between a store and the buckets below, whose values are in
+//! `records`. `bolt` has the file's pages, and `stream` sends a backup without a file.
+//!
 //! ```text
 //! bucket       key                                      value
-//! key          revision u64 · '_' · sub revision u64     KeyValue; of a deletion the key alone
+//! key          revision u64 · '_' · sub revision u64    KeyValue; of a deletion the key alone
 //!              · 't' for a deletion                     empty at a revision that was bumped to
 //! lease        id u64                                   Lease
 //! auth         authEnabled, authRevision                u8, u64
@@ -36,7 +39,11 @@ use sha2::{Digest as _, Sha256};
 
 pub use reading::Backup;
 pub use stream::{Layout, Stream};
-pub use writing::{Beside, Writer};
+pub use writing::{Metadata, Writer};
+
+/// The former name of [`Metadata`].
+#[deprecated(note = "use `Metadata`")]
+pub type Beside = Metadata;
 
 /// The size of the checksum that ends a snapshot.
 const CHECKSUM_BYTES: u64 = 32;

@@ -50,7 +50,8 @@ impl Backup {
             match &key[..] {
                 // A compaction that was begun counts as well.
                 b"scheduledCompactRev" | b"finishedCompactRev" => {
-                    let revision = parse_revision(value).ok_or_else(|| wrong("a compaction"))?.0;
+                    let revision =
+                        parse_revision(value).ok_or_else(|| undecodable("a compaction"))?.0;
                     compacted = compacted.max(revision);
                 }
                 b"consistent_index" => applied = number(&value)?,
@@ -154,7 +155,7 @@ impl Backup {
     ) -> Result<(), E> {
         self.bolt.each("key", |key, value| {
             let (revision, sub, is_deletion) =
-                parse_revision(key).ok_or_else(|| wrong("a revision"))?;
+                parse_revision(key).ok_or_else(|| undecodable("a revision"))?;
             // etcdutl marks a bumped revision with an empty record, and compacts up to there.
             // etcd's compactions keep the record for ever.
             if value.is_empty() && revision <= self.compacted {
@@ -174,20 +175,20 @@ impl Backup {
     }
 }
 
-fn wrong(what: &str) -> BackupError {
+fn undecodable(what: &str) -> BackupError {
     BackupError::Damaged(format!("{what} in it cannot be decoded"))
 }
 
 fn decode<T: Message + Default>(value: Bytes, what: &str) -> Result<T, BackupError> {
-    T::decode(value).map_err(|_| wrong(what))
+    T::decode(value).map_err(|_| undecodable(what))
 }
 
 fn number(value: &Bytes) -> Result<u64, BackupError> {
-    Ok(u64::from_be_bytes(value[..].try_into().map_err(|_| wrong("a number"))?))
+    Ok(u64::from_be_bytes(value[..].try_into().map_err(|_| undecodable("a number"))?))
 }
 
 fn text(bytes: Vec<u8>) -> Result<String, BackupError> {
-    String::from_utf8(bytes).map_err(|_| wrong("a name"))
+    String::from_utf8(bytes).map_err(|_| undecodable("a name"))
 }
 
 /// A database consists of whole pages, so the file's length reveals a trailing checksum.
@@ -214,7 +215,7 @@ fn leases(bolt: &BoltReader) -> Result<Vec<(LeaseGrantRequest, Option<Ttl>)>, Ba
     let mut leases = Vec::new();
     bolt.each("lease", |_, value| {
         let lease: records::Lease = decode(value, "a lease")?;
-        let id = LeaseId::from_wire(lease.id).ok_or_else(|| wrong("a lease"))?;
+        let id = LeaseId::from_wire(lease.id).ok_or_else(|| undecodable("a lease"))?;
         let remaining = (lease.remaining > 0).then(|| Ttl::from_wire(lease.remaining));
         leases.push((LeaseGrantRequest { id, ttl: Ttl::from_wire(lease.ttl) }, remaining));
         Ok::<_, BackupError>(())
@@ -247,5 +248,5 @@ fn auth(bolt: &BoltReader) -> Result<AuthStore, BackupError> {
         image.users.push(AuthUser { name: text(name)?, password, since, roles });
         Ok::<_, BackupError>(())
     })?;
-    AuthStore::decode(image).ok_or_else(|| wrong("a permission"))
+    AuthStore::decode(image).ok_or_else(|| undecodable("a permission"))
 }

@@ -32,9 +32,9 @@ impl Layout {
 
     /// Records a write, and returns its bytes after the first pages.
     fn advance<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
-        let room = &mut self.head[self.position.min(HEAD_BYTES as u64) as usize..];
-        let (head, rest) = bytes.split_at(room.len().min(bytes.len()));
-        room[..head.len()].copy_from_slice(head);
+        let free = &mut self.head[self.position.min(HEAD_BYTES as u64) as usize..];
+        let (head, rest) = bytes.split_at(free.len().min(bytes.len()));
+        free[..head.len()].copy_from_slice(head);
         self.position += bytes.len() as u64;
         self.size = self.size.max(self.position);
         rest

@@ -22,12 +22,12 @@ fn change(number: i64, value: Bytes) -> Change {
     Change { sub: 0, is_deletion: false, kv }
 }
 
-fn beside() -> Beside {
+fn metadata() -> Metadata {
     let lease = |id, ttl| {
         let lease = Lease { grant: GrantNumber(0), ttl: Ttl(ttl), remaining: None };
         (LeaseId::from_wire(id).expect("not zero"), lease)
     };
-    Beside {
+    Metadata {
         compacted: Revision(1),
         leases: vec![lease(-5, 7), lease(1, 60), lease(2, 80)],
         auth: AuthStore::new(),
@@ -46,12 +46,12 @@ fn changes() -> Vec<Change> {
 }
 
 fn written(changes: &[Change]) -> File {
-    written_with(changes, beside())
+    written_with(changes, metadata())
 }
 
-fn written_with(changes: &[Change], beside: Beside) -> File {
+fn written_with(changes: &[Change], metadata: Metadata) -> File {
     let file = tempfile::tempfile().expect("a file");
-    let mut writer = Writer::begin(file, beside).expect("it is written");
+    let mut writer = Writer::begin(file, metadata).expect("it is written");
     changes.iter().for_each(|change| writer.add(change).expect("it is written"));
     writer.finish().expect("it is written")
 }
@@ -97,7 +97,7 @@ fn a_wrong_checksum_is_refused_and_a_missing_one_accepted() {
 #[test]
 fn a_bumped_revision_is_an_empty_record_that_is_no_change() {
     let changes = &changes()[..10];
-    let bumped = Beside { compacted: Revision(1_000), ..beside() };
+    let bumped = Metadata { compacted: Revision(1_000), ..metadata() };
     let file = written_with(changes, bumped);
     let bolt = bolt::reader::BoltReader::open(file.try_clone().expect("a handle"));
     let mut last = None;
@@ -119,23 +119,26 @@ fn a_bumped_revision_is_an_empty_record_that_is_no_change() {
 
 #[test]
 fn the_digest_changes_with_the_data_and_with_nothing_else() {
-    let digest = |changes: &[Change], beside| {
-        let backup = Backup::open(written_with(changes, beside)).expect("it is one");
+    let digest = |changes: &[Change], metadata| {
+        let backup = Backup::open(written_with(changes, metadata)).expect("it is one");
         backup.digest().expect("it is whole")
     };
     let changes = &changes()[..10];
-    let plain = digest(changes, beside());
-    assert_eq!(plain, digest(changes, Beside { applied: (10, 4), voters: vec![7], ..beside() }));
+    let plain = digest(changes, metadata());
+    assert_eq!(
+        plain,
+        digest(changes, Metadata { applied: (10, 4), voters: vec![7], ..metadata() })
+    );
     let other_value = [&changes[..9], &[change(11, "other".into())]].concat();
     let mut image = AuthStore::new().encode();
     image.roles.push(quorate_proto::quoratepb::AuthRole { name: "r".into(), ..Default::default() });
     let auth = AuthStore::decode(image).expect("a role");
     for other in [
-        digest(&changes[..9], beside()),
-        digest(&other_value, beside()),
-        digest(changes, Beside { compacted: Revision(5), ..beside() }),
-        digest(changes, Beside { leases: Vec::new(), ..beside() }),
-        digest(changes, Beside { auth, ..beside() }),
+        digest(&changes[..9], metadata()),
+        digest(&other_value, metadata()),
+        digest(changes, Metadata { compacted: Revision(5), ..metadata() }),
+        digest(changes, Metadata { leases: Vec::new(), ..metadata() }),
+        digest(changes, Metadata { auth, ..metadata() }),
     ] {
         assert_ne!(other, plain);
     }

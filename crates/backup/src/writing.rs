@@ -16,7 +16,7 @@ const STORAGE_VERSION: &str = "3.6.0";
 
 /// The content of a backup other than the changes of keys.
 #[derive(Clone, Debug)]
-pub struct Beside {
+pub struct Metadata {
     /// The last compaction.
     pub compacted: Revision,
     /// The leases.
@@ -33,7 +33,7 @@ pub struct Beside {
 #[derive(Debug)]
 pub struct Writer<W> {
     bolt: BoltWriter<W>,
-    beside: Beside,
+    metadata: Metadata,
     /// The revision of the last change.
     last: Revision,
 }
@@ -43,8 +43,8 @@ impl<W: Write + Seek> Writer<W> {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn begin(file: W, beside: Beside) -> io::Result<Writer<W>> {
-        Ok(Writer { bolt: BoltWriter::begin(file)?, beside, last: Revision::INITIAL })
+    pub fn begin(file: W, metadata: Metadata) -> io::Result<Writer<W>> {
+        Ok(Writer { bolt: BoltWriter::begin(file)?, metadata, last: Revision::INITIAL })
     }
 
     /// Adds a change that is newer than those before.
@@ -80,16 +80,16 @@ impl<W: Write + Seek> Writer<W> {
     /// # Errors
     /// If the file cannot be written.
     pub fn finish(self) -> io::Result<W> {
-        let Writer { mut bolt, beside, last } = self;
-        if beside.compacted > last {
+        let Writer { mut bolt, metadata, last } = self;
+        if metadata.compacted > last {
             // etcdutl takes the last record's revision for the store's, so a bumped revision needs
             // the empty record that etcdutl itself writes.
-            bolt.put(revision_key(beside.compacted, 0, false), Vec::new())?;
+            bolt.put(revision_key(metadata.compacted, 0, false), Vec::new())?;
         }
         bolt.end_bucket("key")?;
-        write_leases(&mut bolt, &beside.leases)?;
-        write_auth(&mut bolt, &beside.auth)?;
-        write_meta(&mut bolt, &beside)?;
+        write_leases(&mut bolt, &metadata.leases)?;
+        write_auth(&mut bolt, &metadata.auth)?;
+        write_meta(&mut bolt, &metadata)?;
         // The buckets of cluster state are there, as etcd expects, and empty: restoring a backup
         // founds a new cluster.
         for name in ["alarm", "cluster", "members", "members_removed"] {
@@ -144,14 +144,14 @@ fn write_auth(bolt: &mut BoltWriter<impl Write + Seek>, auth: &AuthStore) -> io:
     bolt.end_bucket("authUsers")
 }
 
-fn write_meta(bolt: &mut BoltWriter<impl Write + Seek>, beside: &Beside) -> io::Result<()> {
-    let voters: Vec<String> = beside.voters.iter().map(u64::to_string).collect();
+fn write_meta(bolt: &mut BoltWriter<impl Write + Seek>, metadata: &Metadata) -> io::Result<()> {
+    let voters: Vec<String> = metadata.voters.iter().map(u64::to_string).collect();
     let state = format!("{{\"voters\":[{}],\"auto_leave\":false}}", voters.join(","));
     bolt.put(b"confState".to_vec(), state.into_bytes())?;
-    let (index, term) = beside.applied;
+    let (index, term) = metadata.applied;
     bolt.put(b"consistent_index".to_vec(), index.to_be_bytes().to_vec())?;
-    let compaction = (beside.compacted > Revision::NEVER_COMPACTED)
-        .then(|| revision_key(beside.compacted, 0, false));
+    let compaction = (metadata.compacted > Revision::NEVER_COMPACTED)
+        .then(|| revision_key(metadata.compacted, 0, false));
     if let Some(compaction) = &compaction {
         bolt.put(b"finishedCompactRev".to_vec(), compaction.clone())?;
         bolt.put(b"scheduledCompactRev".to_vec(), compaction.clone())?;

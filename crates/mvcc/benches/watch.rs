@@ -39,7 +39,7 @@ fn watches(store: &Store, start: Option<Revision>) -> Watches {
             start: start.filter(|_| number < WATCHERS),
             ..WatchRequest::default()
         };
-        watches.make_room(stream, 1 << 40);
+        watches.add_credit(stream, 1 << 40);
         watches.create(stream, request, store);
     }
     while watches.poll().is_some() {}

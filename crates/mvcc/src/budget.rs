@@ -6,7 +6,7 @@ use crate::keyspace::Keyspace;
 /// exceed it by one of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// The value of [`Store::work_done`] at which the budget is spent.
+    /// The value of [`Store::work_done`](crate::Store::work_done) at which the budget is spent.
     end: u64,
 }
 

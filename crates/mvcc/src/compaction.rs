@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 
 use quorate_vfs::Disk;
 
-use crate::compaction::merge::{Merge, Step, release_tombstones};
+use crate::compaction::merge::{Merge, MergeStatus, release_tombstones};
 use crate::compaction::pins::{Pin, Pins};
 use crate::error::Error;
 use crate::index::Cursor;
@@ -26,20 +26,21 @@ use crate::revision_log::segment::Segment;
 use crate::revision_log::{RevisionLog, Slot};
 
 /// This many small adjacent segments are merged even if they have no dead records.
-const SMALL_NEIGHBOURS: usize = 4;
+const MIN_SMALL_SEGMENTS: usize = 4;
 
 /// The tail ends early only if its dead bytes reach `segment_bytes / MIN_DEAD_DIVISOR`: otherwise
 /// each compaction would leave another small segment. When space is short, the same dead fraction
 /// of any segment justifies a merge.
-const LEAST_DEAD_PART: u64 = 16;
+const MIN_DEAD_DIVISOR: u64 = 16;
 
-/// The result of a step of [`Store::work`].
+/// The result of a step of [`Store::work`](crate::Store::work).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// Nothing is left to do until the next compaction, or until the reads have ended that
-    /// [delay](Store::delayed_compaction) the last one.
+    /// [delay](crate::Store::delayed_compaction) the last one.
     pub is_idle: bool,
-    /// The work waits for the batch in flight, or for the next one of [`Store::take_ops`].
+    /// The work waits for the batch in flight, or for the next one of
+    /// [`Store::take_ops`](crate::Store::take_ops).
     pub waits_for_disk: bool,
     /// A damaged record that blocks the work, until it is repaired or until the next compaction.
     pub damage: Option<Damage>,
@@ -65,7 +66,7 @@ pub(crate) struct Compactor {
     /// Whether any segment may be worth merging.
     has_candidates: bool,
     /// Whether disk space is short.
-    is_thrifty: bool,
+    is_space_short: bool,
     /// Whether an operator has requested a defragmentation, which lasts until no work is left.
     is_defragmenting: bool,
     /// Whether a damaged record blocks merges.
@@ -84,7 +85,7 @@ impl Compactor {
         if self.sweep.is_none() {
             self.intact_from = previous;
         }
-        if keyspace.log().place.is_some() {
+        if keyspace.log().storage.is_some() {
             self.is_blocked = false;
             // A sweep in progress continues with the new revision, and then starts from the
             // beginning once more.
@@ -134,8 +135,8 @@ impl Compactor {
     }
 
     pub(crate) fn save_space(&mut self, is_short: bool) {
-        self.has_candidates |= is_short && !self.is_thrifty;
-        self.is_thrifty = is_short;
+        self.has_candidates |= is_short && !self.is_space_short;
+        self.is_space_short = is_short;
     }
 
     pub(crate) fn defragment(&mut self) {
@@ -220,12 +221,12 @@ impl Compactor {
         }
         let mut merge = self.merge.take().expect("a merge has begun");
         match merge.step(keyspace, disk, budget) {
-            Ok(Step::More) => self.merge = Some(merge),
-            Ok(Step::Waits) => {
+            Ok(MergeStatus::More) => self.merge = Some(merge),
+            Ok(MergeStatus::Waits) => {
                 self.merge = Some(merge);
                 return Progress { waits_for_disk: true, ..Progress::default() };
             }
-            Ok(Step::Done) => {
+            Ok(MergeStatus::Done) => {
                 merge.finish(keyspace.log_mut());
                 self.has_candidates = true;
             }
@@ -248,8 +249,8 @@ impl Compactor {
             release_tombstones(keyspace.log_mut());
         }
         self.end_dead_tail(keyspace.log_mut());
-        let Some(place) = &keyspace.log().place else { return false };
-        let Some(sources) = self.select_sources(keyspace, place.options.segment_bytes) else {
+        let Some(storage) = &keyspace.log().storage else { return false };
+        let Some(sources) = self.select_sources(keyspace, storage.options.segment_bytes) else {
             // Segments that are not on the disk yet may become candidates later.
             let (_, sealed) = keyspace.log().order.split_last().expect("a log always has a tail");
             self.has_candidates = !sealed.iter().all(|slot| keyspace.log().is_on_disk(*slot));
@@ -264,9 +265,10 @@ impl Compactor {
     /// Ends the tail if much of it is dead. The tail is never merged, so a store with few writes
     /// would otherwise never free its space.
     fn end_dead_tail(&self, log: &mut RevisionLog) {
-        let Some(place) = &log.place else { return };
+        let Some(storage) = &log.storage else { return };
         let tail = log.segment(log.tail_slot());
-        let is_much = tail.dead_bytes * LEAST_DEAD_PART >= u64::from(place.options.segment_bytes);
+        let is_much =
+            tail.dead_bytes * MIN_DEAD_DIVISOR >= u64::from(storage.options.segment_bytes);
         let is_wanted = tail.dead_bytes > 0 && self.is_space_wanted();
         if (is_much || is_wanted) && self.is_worth_merging(tail) {
             log.end_tail();
@@ -300,18 +302,18 @@ impl Compactor {
     }
 
     fn is_run_worth_merging(&self, log: &RevisionLog, run: &[Slot]) -> bool {
-        run.len() >= SMALL_NEIGHBOURS
+        run.len() >= MIN_SMALL_SEGMENTS
             || run.iter().any(|slot| self.is_worth_merging(log.segment(*slot)))
     }
 
     fn is_worth_merging(&self, segment: &Segment) -> bool {
-        let is_partly_dead = segment.dead_bytes * LEAST_DEAD_PART >= u64::from(segment.end);
+        let is_partly_dead = segment.dead_bytes * MIN_DEAD_DIVISOR >= u64::from(segment.end);
         segment.is_mostly_dead() || (self.is_space_wanted() && is_partly_dead)
     }
 
     /// Whether a small dead fraction justifies a merge.
     fn is_space_wanted(&self) -> bool {
-        self.is_thrifty || self.is_defragmenting
+        self.is_space_short || self.is_defragmenting
     }
 }
 

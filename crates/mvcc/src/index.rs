@@ -21,7 +21,7 @@ use std::ops::{Bound, Range};
 
 use bytes::Bytes;
 
-use crate::index::key_index::{Generation, KeyIndex, Life, Summary, Visible};
+use crate::index::key_index::{Generation, KeyIndex, KeyMetadata, KeyState, VisibleWrite};
 use crate::key_range::KeyRange;
 use crate::meter::{CHANGE_WORK, KEY_WORK, Meter};
 use crate::revision::{LeaseId, Revision};
@@ -35,11 +35,11 @@ mod sweep;
 
 pub(crate) use sweep::Cursor;
 
-use chunk::{Chunk, MAX_KEYS, Turn, fence};
+use chunk::{Chunk, MAX_KEYS, Transition, fence};
 use living_counts::LivingCounts;
 
 /// The largest size of a change in the index, without the key.
-pub(crate) const BYTES_A_CHANGE: u64 = 64;
+pub(crate) const BYTES_PER_CHANGE: u64 = 64;
 
 /// All keys that a read at or above the last compaction can see, deleted ones included.
 #[derive(Clone, Debug)]
@@ -60,7 +60,7 @@ pub(crate) struct Index {
 
 /// The position of a key, or the end of a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct Position {
     chunk: usize,
     /// The index within the chunk; at most its length.
     at: usize,
@@ -79,21 +79,21 @@ impl<'a> Entry<'a> {
     }
 
     /// The key, if it exists at the revision of the read.
-    pub(crate) fn found(&self) -> Option<Found<'a>> {
+    pub(crate) fn found(&self) -> Option<VisibleKey<'a>> {
         let Entry { chunk, at, revision } = *self;
-        Some(Found { chunk, at, visible: chunk.history(at).visible_at(revision)? })
+        Some(VisibleKey { chunk, at, visible: chunk.history(at).visible_at(revision)? })
     }
 }
 
 /// A key that exists at the revision of a read.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Found<'a> {
+pub(crate) struct VisibleKey<'a> {
     chunk: &'a Chunk,
     at: usize,
-    visible: Visible,
+    visible: VisibleWrite,
 }
 
-impl Found<'_> {
+impl VisibleKey<'_> {
     /// A copy of the key.
     pub(crate) fn key(&self) -> Bytes {
         Bytes::from(self.chunk.key(self.at))
@@ -109,9 +109,9 @@ impl Found<'_> {
     }
 
     /// The metadata of the visible write, which the index has only for a key's newest change.
-    pub(crate) fn summary(&self) -> Option<Summary> {
+    pub(crate) fn metadata(&self) -> Option<KeyMetadata> {
         let newest = self.visible.is_newest.then(|| self.chunk.history(self.at))?;
-        newest.summary()
+        newest.metadata()
     }
 }
 
@@ -135,8 +135,8 @@ impl Index {
     }
 
     /// The key's current generation and lease, `None` if it does not exist.
-    pub(crate) fn life(&self, key: &[u8]) -> Option<Life> {
-        self.get(key)?.life()
+    pub(crate) fn state(&self, key: &[u8]) -> Option<KeyState> {
+        self.get(key)?.state()
     }
 
     /// How many keys exist now.
@@ -162,8 +162,8 @@ impl Index {
             let key = self.get(key);
             return (u64::from(key.is_some_and(|key| key.visible_at(revision).is_some())), None);
         }
-        let Some((start, end)) = self.places(range) else { return (0, None) };
-        let living_up_to = |place| self.living_before(place) - self.living_before(start);
+        let Some((start, end)) = self.positions(range) else { return (0, None) };
+        let living_up_to = |position| self.living_before(position) - self.living_before(start);
         if self.newest <= revision {
             return (living_up_to(end), None);
         }
@@ -178,7 +178,7 @@ impl Index {
             then += keys.visible_within(part.start..at, revision) as u64;
             now += keys.living_within(part.start..at) as u64;
             if at < part.end {
-                return (living_up_to(Place { chunk, at }) + then - now, Some(keys.key(at)));
+                return (living_up_to(Position { chunk, at }) + then - now, Some(keys.key(at)));
             }
         }
         (living_up_to(end) + then - now, None)
@@ -198,7 +198,7 @@ impl Index {
         &'a self,
         range: KeyRange<'a>,
         revision: Revision,
-    ) -> impl DoubleEndedIterator<Item = Found<'a>> + 'a {
+    ) -> impl DoubleEndedIterator<Item = VisibleKey<'a>> + 'a {
         self.entries(range, revision).filter_map(|entry| entry.found())
     }
 
@@ -210,16 +210,16 @@ impl Index {
         revision: Revision,
     ) -> impl DoubleEndedIterator<Item = Entry<'a>> + use<'a> {
         // A single key needs one lookup, a range two.
-        let places = match range {
+        let positions = match range {
             KeyRange::Key(key) => {
-                let place = self.locate(key).ok();
-                place.map(|place| (place, Place { at: place.at + 1, ..place }))
+                let position = self.locate(key).ok();
+                position.map(|position| (position, Position { at: position.at + 1, ..position }))
             }
-            KeyRange::From(_) | KeyRange::Between(..) => self.places(range),
+            KeyRange::From(_) | KeyRange::Between(..) => self.positions(range),
         };
         // An inverted range is empty.
-        let nowhere = Place { chunk: 0, at: 0 };
-        let (start, end) = places.unwrap_or((nowhere, nowhere));
+        let nowhere = Position { chunk: 0, at: 0 };
+        let (start, end) = positions.unwrap_or((nowhere, nowhere));
         let visited = (start.chunk..end.chunk + 1).filter(move |&chunk| {
             self.changed[chunk] > revision || self.chunks[chunk].living() > 0
         });
@@ -240,17 +240,17 @@ impl Index {
         revision: Revision,
         location: Location,
         lease: Option<LeaseId>,
-    ) -> (Generation, Option<Life>) {
+    ) -> (Generation, Option<KeyState>) {
         match self.locate(key) {
-            Ok(place) => self.update(place, |history| {
-                let before = history.life();
+            Ok(position) => self.update(position, |history| {
+                let before = history.state();
                 history.put(revision, location, lease);
                 (history.generation().expect("a key that was written exists"), before)
             }),
-            Err(place) => {
+            Err(position) => {
                 let history = KeyIndex::create(revision, location, lease);
                 let generation = history.generation().expect("a key that is created exists");
-                self.insert(place, key, history);
+                self.insert(position, key, history);
                 (generation, None)
             }
         }
@@ -268,12 +268,12 @@ impl Index {
             return Err("a change has no key");
         }
         match self.locate(&record.kv.key) {
-            Ok(place) => {
-                self.update(place, |history| history.restore_next(record, location, compacted))
+            Ok(position) => {
+                self.update(position, |history| history.restore_next(record, location, compacted))
             }
-            Err(place) => {
+            Err(position) => {
                 let history = KeyIndex::restore_first(record, location, compacted)?;
-                self.insert(place, &record.kv.key, history);
+                self.insert(position, &record.kv.key, history);
                 Ok(())
             }
         }
@@ -285,21 +285,21 @@ impl Index {
         &mut self,
         range: KeyRange<'_>,
         revision: Revision,
-        mut write_tombstone: impl FnMut(&Bytes, Life, Location) -> Location,
+        mut write_tombstone: impl FnMut(&Bytes, KeyState, Location) -> Location,
     ) {
-        let Some((start, end)) = self.places(range) else { return };
+        let Some((start, end)) = self.positions(range) else { return };
         for chunk in start.chunk..=end.chunk {
             if self.chunks[chunk].living() == 0 {
                 continue;
             }
             for at in self.part(chunk, start, end) {
                 let history = self.chunks[chunk].history(at);
-                let (Some(newest), Some(life)) = (history.newest(), history.life()) else {
+                let (Some(newest), Some(state)) = (history.newest(), history.state()) else {
                     continue;
                 };
                 let tombstone =
-                    write_tombstone(&Bytes::from(self.chunks[chunk].key(at)), life, newest);
-                self.update(Place { chunk, at }, |key| key.tombstone(revision, tombstone));
+                    write_tombstone(&Bytes::from(self.chunks[chunk].key(at)), state, newest);
+                self.update(Position { chunk, at }, |key| key.tombstone(revision, tombstone));
             }
         }
     }
@@ -311,7 +311,7 @@ impl Index {
         if matches!(range, KeyRange::Key(_)) {
             return None;
         }
-        let (start, end) = self.places(range)?;
+        let (start, end) = self.positions(range)?;
         let mut is_first = true;
         for chunk in (start.chunk..=end.chunk).filter(|chunk| self.chunks[*chunk].living() > 0) {
             for at in self.part(chunk, start, end) {
@@ -328,45 +328,45 @@ impl Index {
     }
 
     fn get(&self, key: &[u8]) -> Option<&KeyIndex> {
-        let place = self.locate(key).ok()?;
-        Some(self.chunks[place.chunk].history(place.at))
+        let position = self.locate(key).ok()?;
+        Some(self.chunks[position.chunk].history(position.at))
     }
 
     /// The position of a key, or else its insertion point.
-    fn locate(&self, key: &[u8]) -> Result<Place, Place> {
+    fn locate(&self, key: &[u8]) -> Result<Position, Position> {
         let not_above = self.fences.partition_point(|fence| **fence <= *key);
         let chunk = not_above.checked_sub(1).expect("the first fence is below every key");
         match self.chunks[chunk].find(key) {
-            Ok(at) => Ok(Place { chunk, at }),
-            Err(at) => Err(Place { chunk, at }),
+            Ok(at) => Ok(Position { chunk, at }),
+            Err(at) => Err(Position { chunk, at }),
         }
     }
 
     /// The position of the first key that is not below `key`.
-    fn lower_bound(&self, key: &[u8]) -> Place {
-        self.locate(key).unwrap_or_else(|place| place)
+    fn lower_bound(&self, key: &[u8]) -> Position {
+        self.locate(key).unwrap_or_else(|position| position)
     }
 
-    fn end(&self) -> Place {
+    fn end(&self) -> Position {
         let chunk = self.chunks.len() - 1;
-        Place { chunk, at: self.chunks[chunk].len() }
+        Position { chunk, at: self.chunks[chunk].len() }
     }
 
     /// The half-open positions of a range, `None` if it is inverted.
-    fn places(&self, range: KeyRange<'_>) -> Option<(Place, Place)> {
+    fn positions(&self, range: KeyRange<'_>) -> Option<(Position, Position)> {
         let (first, last) = range.bounds()?;
         let before = |key: &[u8]| self.lower_bound(key);
-        let behind = |key: &[u8]| match self.locate(key) {
-            Ok(place) => Place { at: place.at + 1, ..place },
-            Err(place) => place,
+        let after = |key: &[u8]| match self.locate(key) {
+            Ok(position) => Position { at: position.at + 1, ..position },
+            Err(position) => position,
         };
         let start = match first {
             Bound::Included(key) => before(key),
-            Bound::Excluded(key) => behind(key),
-            Bound::Unbounded => Place { chunk: 0, at: 0 },
+            Bound::Excluded(key) => after(key),
+            Bound::Unbounded => Position { chunk: 0, at: 0 },
         };
         let end = match last {
-            Bound::Included(key) => behind(key),
+            Bound::Included(key) => after(key),
             Bound::Excluded(key) => before(key),
             Bound::Unbounded => self.end(),
         };
@@ -374,29 +374,29 @@ impl Index {
     }
 
     /// The part of a chunk between two positions.
-    fn part(&self, chunk: usize, start: Place, end: Place) -> Range<usize> {
+    fn part(&self, chunk: usize, start: Position, end: Position) -> Range<usize> {
         let first = if chunk == start.chunk { start.at } else { 0 };
         let last = if chunk == end.chunk { end.at } else { self.chunks[chunk].len() };
         first..last
     }
 
     /// How many keys before a position exist now.
-    fn living_before(&self, place: Place) -> u64 {
-        let within = self.chunks[place.chunk].living_within(0..place.at);
-        self.living.before(place.chunk) + within as u64
+    fn living_before(&self, position: Position) -> u64 {
+        let within = self.chunks[position.chunk].living_within(0..position.at);
+        self.living.before(position.chunk) + within as u64
     }
 
-    fn update<T>(&mut self, place: Place, change: impl FnOnce(&mut KeyIndex) -> T) -> T {
-        let chunk = &mut self.chunks[place.chunk];
-        let (result, turn) = chunk.update(place.at, change);
-        let changed = chunk.history(place.at).newest_revision();
-        if turn != Turn::None {
-            self.note_change(place.chunk, changed);
+    fn update<T>(&mut self, position: Position, change: impl FnOnce(&mut KeyIndex) -> T) -> T {
+        let chunk = &mut self.chunks[position.chunk];
+        let (result, transition) = chunk.update(position.at, change);
+        let changed = chunk.history(position.at).newest_revision();
+        if transition != Transition::None {
+            self.note_change(position.chunk, changed);
         }
-        match turn {
-            Turn::Born => self.living.add_one(place.chunk),
-            Turn::Died => self.living.subtract_one(place.chunk),
-            Turn::None => {}
+        match transition {
+            Transition::Created => self.living.add_one(position.chunk),
+            Transition::Deleted => self.living.subtract_one(position.chunk),
+            Transition::None => {}
         }
         result
     }
@@ -406,8 +406,8 @@ impl Index {
         self.newest = self.newest.max(revision);
     }
 
-    fn insert(&mut self, place: Place, key: &[u8], history: KeyIndex) {
-        let Place { chunk, at } = self.with_room(place, key);
+    fn insert(&mut self, position: Position, key: &[u8], history: KeyIndex) {
+        let Position { chunk, at } = self.split_to_fit(position, key);
         self.note_change(chunk, history.newest_revision());
         if history.is_living() {
             self.living.add_one(chunk);
@@ -417,33 +417,33 @@ impl Index {
 
     /// Splits chunks until the key fits into its chunk. Three splits suffice: one in the middle of
     /// a full chunk, one at the insertion point, and one that gives the key a chunk of its own.
-    fn with_room(&mut self, mut place: Place, key: &[u8]) -> Place {
+    fn split_to_fit(&mut self, mut position: Position, key: &[u8]) -> Position {
         for _ in 0..4 {
-            let chunk = &self.chunks[place.chunk];
-            if chunk.has_room_for(key) {
-                return place;
+            let chunk = &self.chunks[position.chunk];
+            if chunk.fits(key) {
+                return position;
             }
             // Ordered insertion fills each chunk completely.
-            let appends = place == self.end();
-            let at = if chunk.len() < MAX_KEYS || appends { place.at } else { chunk.len() / 2 };
-            self.split(Place { at, ..place }, key);
-            place = self.locate(key).expect_err("a split enters no key");
+            let appends = position == self.end();
+            let at = if chunk.len() < MAX_KEYS || appends { position.at } else { chunk.len() / 2 };
+            self.split(Position { at, ..position }, key);
+            position = self.locate(key).expect_err("a split enters no key");
         }
         unreachable!("an empty chunk takes any key");
     }
 
     /// Splits a chunk at a position. A split at either end makes an empty chunk, whose fence admits
     /// `key`.
-    fn split(&mut self, Place { chunk, at }: Place, key: &[u8]) {
+    fn split(&mut self, Position { chunk, at }: Position, key: &[u8]) {
         let split = &mut self.chunks[chunk];
         let lesser = if at == 0 { key.to_vec() } else { split.key(at - 1) };
         let greater = if at == split.len() { key.to_vec() } else { split.key(at) };
         let fence = fence(&lesser, &greater);
-        let behind = split.split_off(at);
-        let (parts, changed) = ([&**split, &behind], self.changed[chunk]);
+        let after = split.split_off(at);
+        let (parts, changed) = ([&**split, &after], self.changed[chunk]);
         self.living.splice(chunk..chunk + 1, parts.map(|part| part.living() as u64).into_iter());
         self.changed.splice(chunk..chunk + 1, parts.map(|part| part.changed().min(changed)));
-        self.chunks.insert(chunk + 1, Box::new(behind));
+        self.chunks.insert(chunk + 1, Box::new(after));
         self.fences.insert(chunk + 1, fence);
     }
 }

@@ -16,7 +16,7 @@ use crate::repair::check_record;
 use crate::revision_log::damage::{Damage, Defect};
 use crate::revision_log::keys_file::{KeysEntry, KeysReader};
 use crate::revision_log::segment::{Segment, SegmentId, SegmentInfo, SegmentUse};
-use crate::revision_log::{DataScan, Location, Place, RevisionLog};
+use crate::revision_log::{DataScan, Location, RevisionLog, Storage};
 
 /// The result of a survey.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -48,8 +48,8 @@ impl Survey {
 /// # Errors
 /// If the directory cannot be listed. Unreadable files are reported as damage.
 pub fn survey(disk: &dyn Disk, dir: &DiskPath, manifest: &Manifest) -> Result<Survey, DiskError> {
-    let place = Place { dir: dir.clone(), options: StoreOptions::default() };
-    let mut log = RevisionLog::new(Some(place), SegmentId(u64::MAX - 1));
+    let storage = Storage { dir: dir.clone(), options: StoreOptions::default() };
+    let mut log = RevisionLog::new(Some(storage), SegmentId(u64::MAX - 1));
     let (mut index, mut survey) = (Index::default(), Survey::default());
     for info in &manifest.segments {
         let slot = log.restore(Segment::restored(*info));

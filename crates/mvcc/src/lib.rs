@@ -16,9 +16,27 @@
 //! assert_eq!(store.range(&range)?.kvs[0].value, "blue");
 //! # Ok::<(), quorate_mvcc::Error>(())
 //! ```
+//!
+//! # The map
+//! | module | owns |
+//! | --- | --- |
+//! | `watch`, `scrub` | watchers and scrubbers, which only read a store |
+//! | `store` | the public interface, which delegates to the modules below; scans, hashes, exports |
+//! | `range`, `txn`, `long_write` | the execution of reads, transactions and large deletes |
+//! | `compaction` | sweeps of the index, merges of segments, and the pins that delay them |
+//! | `repair`, [`inspect`] | the repair of damaged files, and their offline survey |
+//! | `snapshot`, [`manifest`] | opening, receiving and retaining the files of a checkpoint |
+//! | `keyspace` | the replicated data (index, log, leases, revisions) and atomic writes to it |
+//! | `index` | the map in memory from keys to the locations of their changes |
+//! | `revision_log` | the records on the disk: segments, their formats, the cache |
+//! | `lease` | lease requests, and the table of leases |
+//! | `request`, `response`, `error`, `validate` | etcd's KV messages as types, and their rules |
+//! | `meter`, `budget`, `response_limit` | the bounds on a step's work and a response's memory |
+//! | `revision`, `key_range`, `options`, `fingerprint`, `varint` | shared types and functions |
 
 mod budget;
 mod compaction;
+mod deprecated;
 mod error;
 mod fingerprint;
 mod index;
@@ -47,6 +65,8 @@ mod watch;
 
 pub use budget::Budget;
 pub use compaction::Progress;
+#[expect(deprecated, reason = "the former names stay public")]
+pub use deprecated::{KeptScrubber, Part};
 pub use error::{Error, Failure};
 pub use lease::table::{GrantNumber, Lease, Leases, Ttl};
 pub use lease::{
@@ -68,12 +88,12 @@ pub use revision::{LeaseId, Revision};
 pub use revision_log::damage::{ChangeId, Damage, DamagedPart, Defect};
 pub use revision_log::segment::{Extent, SegmentId, SegmentInfo, SegmentUse};
 pub use scrub::Scrubber;
-pub use scrub::snapshot_files::KeptScrubber;
+pub use scrub::snapshot_files::SnapshotScrubber;
 pub use snapshot::incoming::{ChunkError, ChunkId, Incoming};
 pub use snapshot::open::{OpenError, Opened, Replacement};
 pub use store::Store;
 pub use store::hash::Hashing;
-pub use store::history::{Change, HistoryReader, Part};
+pub use store::history::{Change, HistoryPart, HistoryReader};
 pub use store::reads::Reader;
 pub use store::scan::{Scan, ScanPart};
 pub use store::writes::Applier;

@@ -24,7 +24,7 @@ use crate::lease::{LeaseRevokeRequest, LeaseRevokeResponse};
 use crate::meter::CHANGE_WORK;
 use crate::request::{DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};
 use crate::response::{DeleteRangeResponse, ResponseOp, TxnResponse};
-use crate::response_limit::Answer;
+use crate::response_limit::ResponseLimit;
 use crate::revision::LeaseId;
 use crate::revision_log::damage::Damage;
 use crate::txn::{assemble, execute_one, operations_of};
@@ -64,7 +64,7 @@ pub(crate) struct LongWrite {
     responses: Vec<ResponseOp>,
     /// The partial response of the delete in progress.
     deleted: DeleteRangeResponse,
-    answer: Answer,
+    response_limit: ResponseLimit,
     /// How many changes the parts so far have made.
     changes: u32,
     /// The digest and the number of keys before the write, which readers see until it ends.
@@ -86,7 +86,7 @@ impl LongWrite {
         keyspace: &mut Keyspace,
         deletion: Deletion<'_>,
         disk: &dyn Disk,
-        answer: Answer,
+        response_limit: ResponseLimit,
     ) -> Result<LongWrite, Failure> {
         let mut operations = VecDeque::new();
         let kind = match deletion {
@@ -113,7 +113,7 @@ impl LongWrite {
             operations,
             responses: Vec::new(),
             deleted: DeleteRangeResponse::default(),
-            answer,
+            response_limit,
             changes: 0,
             digest: keyspace.digest(),
             key_count: keyspace.index().living_keys(),
@@ -134,7 +134,7 @@ impl LongWrite {
 
     /// Stops building the response, for which no client waits any more.
     pub(crate) fn drop_response(&mut self) {
-        self.answer = Answer::Unwanted;
+        self.response_limit = ResponseLimit::Unwanted;
     }
 
     /// Writes a part, and returns whether it was the last. After an error the next call repeats the
@@ -145,10 +145,10 @@ impl LongWrite {
         disk: &dyn Disk,
         work: u64,
     ) -> Result<bool, Failure> {
-        let mut writer = Writer::behind(self.changes, keyspace, disk, self.answer);
+        let mut writer = Writer::begin(self.changes, keyspace, disk, self.response_limit);
         let is_done = self.next_part(&mut writer, work);
         match is_done {
-            Ok(_) => (self.changes, self.answer) = writer.end_part(),
+            Ok(_) => (self.changes, self.response_limit) = writer.end_part(),
             Err(_) => writer.roll_back(),
         }
         is_done
@@ -219,7 +219,7 @@ impl LongWrite {
                 Deleted::Revocation(LeaseRevokeResponse { revision, deleted: self.changes.into() })
             }
         };
-        self.answer.complete(response)
+        self.response_limit.complete(response)
     }
 }
 

@@ -17,16 +17,16 @@ use quorate_vfs::Disk;
 
 use crate::budget::Budget;
 use crate::error::Failure;
-use crate::index::Found;
-use crate::index::key_index::Summary;
+use crate::index::VisibleKey;
+use crate::index::key_index::KeyMetadata;
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
 use crate::meter::RECORD_WORK;
 use crate::range::sort::Sort;
-use crate::range::view::{Keys, Next, View};
+use crate::range::view::{RemainingKeys, View, WalkControl};
 use crate::request::{DeleteRangeRequest, RangeRequest, SortOrder, SortTarget};
 use crate::response::{KeyValue, RangeResponse};
-use crate::response_limit::{Answer, KEY_VALUE_BYTES};
+use crate::response_limit::{KEY_VALUE_BYTES, ResponseLimit};
 use crate::revision::Revision;
 use crate::validate::validate_range;
 
@@ -35,30 +35,31 @@ pub(crate) fn serve_range(
     keyspace: &Keyspace,
     request: &RangeRequest,
     disk: &dyn Disk,
-    mut answer: Answer,
+    mut response_limit: ResponseLimit,
 ) -> Result<RangeResponse, Failure> {
     validate_range(request)?;
-    read_range(keyspace, request, keyspace.current(), disk, &mut answer)
+    read_range(keyspace, request, keyspace.current(), disk, &mut response_limit)
 }
 
 /// Reads a range as of `current`, which is ahead of the keyspace's revision within a
-/// transaction that has written. Charges the response to `answer`, which must want one.
+/// transaction that has written. Charges the response to `response_limit`, which must want one.
 pub(crate) fn read_range(
     keyspace: &Keyspace,
     request: &RangeRequest,
     current: Revision,
     disk: &dyn Disk,
-    answer: &mut Answer,
+    response_limit: &mut ResponseLimit,
 ) -> Result<RangeResponse, Failure> {
     let at = keyspace.readable_revision(request.revision, current)?;
     let view = View { keyspace, disk, at, budget: Budget::UNLIMITED };
-    let mut read = RangeRead::new(request, answer.room().expect("the response is wanted"));
+    let mut read =
+        RangeRead::new(request, response_limit.remaining().expect("the response is wanted"));
     let mut kvs = Vec::new();
     while !read.is_done() {
-        read.step(request, view, answer, &mut kvs)?;
+        read.step(request, view, response_limit, &mut kvs)?;
         // Further passes over the range would all fall into this one step.
         if matches!(&read.phase, Phase::Sorting(sort) if sort.has_overflowed()) {
-            *answer = Answer::TooLarge;
+            *response_limit = ResponseLimit::TooLarge;
             return Err(Failure::TooLarge);
         }
     }
@@ -66,15 +67,15 @@ pub(crate) fn read_range(
 }
 
 /// Whether the previous key-values of a delete exceed `bytes`.
-pub(crate) fn answers_beyond(
+pub(crate) fn prev_kvs_exceed(
     keyspace: &Keyspace,
     request: &DeleteRangeRequest,
     bytes: u64,
 ) -> bool {
     let range = KeyRange::new(&request.key, &request.range_end);
     let found = keyspace.index().find(range, keyspace.current());
-    let mut answer = Answer::Within(bytes);
-    request.prev_kv && found.map(|found| with_value(&found)).any(|cost| !answer.take(cost))
+    let mut response_limit = ResponseLimit::Within(bytes);
+    request.prev_kv && found.map(|found| with_value(&found)).any(|cost| !response_limit.take(cost))
 }
 
 /// The progress of reading one range.
@@ -91,9 +92,9 @@ pub(crate) struct RangeRead {
 #[derive(Debug)]
 enum Phase {
     /// These keys are not counted yet.
-    Counting(Keys),
+    Counting(RemainingKeys),
     /// The response is in the order of the keys, and these come next.
-    Listing(Keys),
+    Listing(RemainingKeys),
     Sorting(Box<Sort>),
     Done,
 }
@@ -101,7 +102,7 @@ enum Phase {
 impl RangeRead {
     /// A read whose sort, if it needs one, holds at most `sort_bytes` and one more key.
     pub(crate) fn new(request: &RangeRequest, sort_bytes: u64) -> RangeRead {
-        let phase = Phase::Counting(Keys::of(request));
+        let phase = Phase::Counting(RemainingKeys::of(request));
         RangeRead { phase, count: 0, left: limit(request), more: false, sort_bytes }
     }
 
@@ -120,11 +121,16 @@ impl RangeRead {
         &mut self,
         request: &RangeRequest,
         view: View<'_>,
-        answer: &mut Answer,
+        response_limit: &mut ResponseLimit,
         kvs: &mut Vec<KeyValue>,
     ) -> Result<(), Failure> {
-        let mut batch =
-            Batch { request, found: Vec::new(), left: self.left, more: false, answer: *answer };
+        let mut batch = Batch {
+            request,
+            found: Vec::new(),
+            left: self.left,
+            more: false,
+            response_limit: *response_limit,
+        };
         match &mut self.phase {
             Phase::Counting(keys) => {
                 let (count, rest) = view.count(keys);
@@ -134,15 +140,19 @@ impl RangeRead {
             Phase::Listing(keys) => {
                 let descends = request.sort_order == SortOrder::Descend;
                 let rest = view.visit(keys, descends, |found| {
-                    Ok(if passes(request, view, &found)? { batch.add(found) } else { Next::GO_ON })
+                    Ok(if passes(request, view, &found)? {
+                        batch.add(found)
+                    } else {
+                        WalkControl::CONTINUE
+                    })
                 })?;
-                batch.fetch(view, answer, kvs)?;
+                batch.fetch(view, response_limit, kvs)?;
                 self.phase = rest.map_or(Phase::Done, Phase::Listing);
             }
             Phase::Sorting(sort) if sort.is_ranking() => sort.rank(request, view, self.left)?,
             Phase::Sorting(sort) => {
                 view.visit_each(sort.keys(), |found| batch.add(found));
-                batch.fetch(view, answer, kvs)?;
+                batch.fetch(view, response_limit, kvs)?;
                 if batch.more || !sort.advance(request, batch.found.len()) {
                     self.phase = Phase::Done;
                 }
@@ -157,7 +167,7 @@ impl RangeRead {
         if request.count_only || self.count == 0 {
             Phase::Done
         } else if request.sort_target == SortTarget::Key {
-            Phase::Listing(Keys::of(request))
+            Phase::Listing(RemainingKeys::of(request))
         } else {
             Phase::Sorting(Box::new(Sort::new(request, self.sort_bytes)))
         }
@@ -168,44 +178,44 @@ impl RangeRead {
 /// into the response limit.
 struct Batch<'a> {
     request: &'a RangeRequest,
-    found: Vec<Found<'a>>,
+    found: Vec<VisibleKey<'a>>,
     left: u64,
     more: bool,
-    answer: Answer,
+    response_limit: ResponseLimit,
 }
 
 impl<'a> Batch<'a> {
-    fn add(&mut self, found: Found<'a>) -> Next {
+    fn add(&mut self, found: VisibleKey<'a>) -> WalkControl {
         if self.left == 0 {
             self.more = true;
-            return Next::Stop;
+            return WalkControl::Stop;
         }
-        if !self.answer.take(cost(self.request, &found)) {
-            return Next::Stop;
+        if !self.response_limit.take(cost(self.request, &found)) {
+            return WalkControl::Stop;
         }
         self.left -= 1;
         self.found.push(found);
-        Next::Continue { reserved: fetch_work(self.request, &found) }
+        WalkControl::Continue { reserved: fetch_work(self.request, &found) }
     }
 
     fn fetch(
         &self,
         view: View<'_>,
-        answer: &mut Answer,
+        response_limit: &mut ResponseLimit,
         kvs: &mut Vec<KeyValue>,
     ) -> Result<(), Failure> {
-        if self.answer.is_wanted() {
+        if self.response_limit.is_wanted() {
             let fetched = view.fetch(&self.found, self.request.keys_only)?;
             if kvs.is_empty() { *kvs = fetched } else { kvs.extend(fetched) }
         }
-        *answer = self.answer;
-        answer.complete(())
+        *response_limit = self.response_limit;
+        response_limit.complete(())
     }
 }
 
 /// The work of returning a key.
-fn fetch_work(request: &RangeRequest, found: &Found<'_>) -> u64 {
-    match request.keys_only && found.summary().is_some() {
+fn fetch_work(request: &RangeRequest, found: &VisibleKey<'_>) -> u64 {
+    match request.keys_only && found.metadata().is_some() {
         true => RECORD_WORK + found.key_len() as u64,
         false => RECORD_WORK + found.location().size_bound(),
     }
@@ -215,11 +225,11 @@ pub(crate) fn limit(request: &RangeRequest) -> u64 {
     if request.limit == 0 { u64::MAX } else { request.limit }
 }
 
-fn passes(request: &RangeRequest, view: View<'_>, found: &Found<'_>) -> Result<bool, Failure> {
+fn passes(request: &RangeRequest, view: View<'_>, found: &VisibleKey<'_>) -> Result<bool, Failure> {
     if !is_filtered(request) {
         return Ok(true);
     }
-    let Summary { create_revision, mod_revision, .. } = view.summary(found)?;
+    let KeyMetadata { create_revision, mod_revision, .. } = view.metadata(found)?;
     Ok(request.min_mod_revision.is_none_or(|min| mod_revision >= min)
         && request.max_mod_revision.is_none_or(|max| mod_revision <= max)
         && request.min_create_revision.is_none_or(|min| create_revision >= min)
@@ -239,13 +249,13 @@ fn is_filtered(request: &RangeRequest) -> bool {
 }
 
 /// The size of a key in the response.
-fn cost(request: &RangeRequest, found: &Found<'_>) -> u64 {
+fn cost(request: &RangeRequest, found: &VisibleKey<'_>) -> u64 {
     match request.keys_only {
         true => KEY_VALUE_BYTES + found.key_len() as u64,
         false => with_value(found),
     }
 }
 
-fn with_value(found: &Found<'_>) -> u64 {
+fn with_value(found: &VisibleKey<'_>) -> u64 {
     KEY_VALUE_BYTES + found.location().size_bound()
 }

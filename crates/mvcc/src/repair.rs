@@ -78,7 +78,7 @@ impl<'a> Repairer<'a> {
         frame.extend_from_slice(&header.encode(segment.info.seed(), offset));
         frame.extend_from_slice(record);
         let dir =
-            &self.keyspace.log().place.as_ref().expect("a store with files has a directory").dir;
+            &self.keyspace.log().storage.as_ref().expect("a store with files has a directory").dir;
         let file = damage.segment.data_file(dir);
         self.keyspace.log_mut().enqueue_durable(file, offset, Bytes::from(frame));
         self.resume_merges();
@@ -86,17 +86,23 @@ impl<'a> Repairer<'a> {
     }
 
     /// Reads a damaged record again, and returns whether it is intact or gone.
-    pub(crate) fn look_again(&mut self, segment: SegmentId, offset: u32, disk: &dyn Disk) -> bool {
+    pub(crate) fn recheck_record(
+        &mut self,
+        segment: SegmentId,
+        offset: u32,
+        disk: &dyn Disk,
+    ) -> bool {
         let Some(slot) = self.keyspace.log().slot_of(segment) else { return true };
         let segment = self.keyspace.log().segment(slot);
-        let is_sound = self.keyspace.log().keys_entry(segment, offset, disk).is_some_and(|entry| {
-            let mut piece = (0, Bytes::new());
-            check_record(self.keyspace.log(), segment, &entry, &mut piece, disk).is_ok()
-        });
-        if is_sound {
+        let is_intact =
+            self.keyspace.log().keys_entry(segment, offset, disk).is_some_and(|entry| {
+                let mut piece = (0, Bytes::new());
+                check_record(self.keyspace.log(), segment, &entry, &mut piece, disk).is_ok()
+            });
+        if is_intact {
             self.resume_merges();
         }
-        is_sound
+        is_intact
     }
 
     /// Drops a damaged record, unless reads can still see it.
@@ -137,7 +143,7 @@ impl<'a> Repairer<'a> {
         let dir = self
             .keyspace
             .log()
-            .place
+            .storage
             .as_ref()
             .expect("a store with files has a directory")
             .dir

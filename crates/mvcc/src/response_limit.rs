@@ -9,7 +9,7 @@ use crate::response::KeyValue;
 
 /// Whether a response is wanted, and how large it may still become.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub(crate) enum ResponseLimit {
     /// The response is wanted, and may take this many bytes more.
     Within(u64),
     /// Nobody waits for the response.
@@ -18,34 +18,34 @@ pub(crate) enum Answer {
     TooLarge,
 }
 
-impl Answer {
-    pub(crate) const UNBOUNDED: Answer = Answer::Within(u64::MAX);
+impl ResponseLimit {
+    pub(crate) const UNBOUNDED: ResponseLimit = ResponseLimit::Within(u64::MAX);
 
     pub(crate) fn is_wanted(self) -> bool {
-        self.room().is_some()
+        self.remaining().is_some()
     }
 
     /// The remaining bytes, if the response is wanted.
-    pub(crate) fn room(self) -> Option<u64> {
+    pub(crate) fn remaining(self) -> Option<u64> {
         match self {
-            Answer::Within(left) => Some(left),
-            Answer::Unwanted | Answer::TooLarge => None,
+            ResponseLimit::Within(left) => Some(left),
+            ResponseLimit::Unwanted | ResponseLimit::TooLarge => None,
         }
     }
 
     /// Charges `bytes` to the limit. If they exceed it, abandons the response and returns false.
     pub(crate) fn take(&mut self, bytes: u64) -> bool {
-        let Answer::Within(left) = self else { return false };
+        let ResponseLimit::Within(left) = self else { return false };
         match left.checked_sub(bytes) {
             Some(rest) => *left = rest,
-            None => *self = Answer::TooLarge,
+            None => *self = ResponseLimit::TooLarge,
         }
         self.is_wanted()
     }
 
     /// Returns the response, unless it exceeded the limit.
     pub(crate) fn complete<T>(self, response: T) -> Result<T, Failure> {
-        if self == Answer::TooLarge { Err(Failure::TooLarge) } else { Ok(response) }
+        if self == ResponseLimit::TooLarge { Err(Failure::TooLarge) } else { Ok(response) }
     }
 }
 

@@ -23,12 +23,12 @@ pub struct Scrubber {
     until: Option<ChangeRevision>,
     /// The last change that this round has verified.
     done: Option<ChangeRevision>,
-    at: Option<Place>,
+    at: Option<SegmentCursor>,
     rounds: u64,
 }
 
 #[derive(Clone, Debug)]
-struct Place {
+struct SegmentCursor {
     segment: SegmentId,
     /// The extent of the keys file when the scrubber reached the segment.
     keys: Extent,
@@ -54,9 +54,9 @@ impl Scrubber {
         let mut left = budget as u64;
         while left > 0 {
             let slot = match self.next(log) {
-                Next::Segment(slot) => slot,
-                Next::Waits => break,
-                Next::End => {
+                NextSegment::Segment(slot) => slot,
+                NextSegment::Waits => break,
+                NextSegment::End => {
                     (self.until, self.done, self.at) = (None, None, None);
                     self.rounds += 1;
                     break;
@@ -103,40 +103,40 @@ impl Scrubber {
 
     /// Selects the next segment. The written part of the tail counts too: it may stay the tail for
     /// ever, and snapshots name it. Records in memory need no check.
-    fn next(&mut self, log: &RevisionLog) -> Next {
+    fn next(&mut self, log: &RevisionLog) -> NextSegment {
         if let Some(at) = &self.at {
             if let Some(slot) = log.slot_of(at.segment) {
-                return Next::Segment(slot);
+                return NextSegment::Segment(slot);
             }
             // A merge has moved the remaining records to another segment.
             self.at = None;
         }
-        let Some(place) = &log.place else { return Next::End };
+        let Some(storage) = &log.storage else { return NextSegment::End };
         let until = *self.until.get_or_insert_with(|| log.last_change());
         if self.done.is_some_and(|done| done >= until) {
-            return Next::End;
+            return NextSegment::End;
         }
         let is_next = |slot: &&Slot| {
             let segment = log.segment(**slot);
             segment.written > 0 && self.done.is_none_or(|done| segment.info.last > done)
         };
-        let Some(slot) = log.order.iter().find(is_next).copied() else { return Next::End };
+        let Some(slot) = log.order.iter().find(is_next).copied() else { return NextSegment::End };
         if log.is_being_written(slot) {
-            return Next::Waits;
+            return NextSegment::Waits;
         }
         let info = &log.segment(slot).info;
         let is_tail = slot == log.tail_slot();
         let in_memory = if is_tail { log.unwritten_keys() } else { Vec::new() };
-        let reader = KeysReader::new(&place.dir, info);
+        let reader = KeysReader::new(&storage.dir, info);
         let (entries, piece) = (VecDeque::new(), (0, Bytes::new()));
         let (segment, keys) = (info.id, info.keys);
-        self.at = Some(Place { segment, keys, reader, entries, in_memory, piece });
-        Next::Segment(slot)
+        self.at = Some(SegmentCursor { segment, keys, reader, entries, in_memory, piece });
+        NextSegment::Segment(slot)
     }
 }
 
 /// The next step of a scrubber.
-enum Next {
+enum NextSegment {
     Segment(Slot),
     /// The next segment is being written: how much of it is on the disk is unknown.
     Waits,

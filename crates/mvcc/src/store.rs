@@ -24,7 +24,7 @@ use quorate_vfs::DiskOp;
 
 use crate::budget::Budget;
 use crate::compaction::Compactor;
-use crate::index::BYTES_A_CHANGE;
+use crate::index::BYTES_PER_CHANGE;
 use crate::keyspace::Keyspace;
 use crate::lease::table::Leases;
 use crate::long_write::LongWrite;
@@ -142,7 +142,7 @@ impl Store {
         let bytes = |segment: SegmentUse| {
             let files = segment.data_bytes + segment.keys_bytes;
             // An upper bound: each indexed change has a record, and the keys file holds its key.
-            let index = segment.records * BYTES_A_CHANGE + segment.keys_bytes;
+            let index = segment.records * BYTES_PER_CHANGE + segment.keys_bytes;
             files + index
         };
         self.keyspace.log().uses().map(bytes).sum()

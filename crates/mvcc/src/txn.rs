@@ -19,27 +19,27 @@ use crate::keyspace::writer::Writer;
 use crate::range::read_range;
 use crate::request::{Compare, CompareResult, CompareTarget, RangeRequest, RequestOp, TxnRequest};
 use crate::response::{KeyValue, RangeResponse, ResponseOp, TxnResponse};
-use crate::response_limit::Answer;
+use crate::response_limit::ResponseLimit;
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::damage::Damage;
 use crate::validate::validate_applied_txn;
 
 /// The branch that each transaction takes, in pre-order: the outer one first, then those nested in
 /// its branch.
-type Path = Vec<bool>;
+type BranchPath = Vec<bool>;
 
 /// Runs a transaction in one step.
 pub(crate) fn apply_txn(
     keyspace: &mut Keyspace,
     request: &TxnRequest,
     disk: &dyn Disk,
-    answer: Answer,
+    response_limit: ResponseLimit,
 ) -> Result<TxnResponse, Failure> {
     validate_applied_txn(request)?;
-    let mut path = Path::new();
+    let mut path = BranchPath::new();
     decide(keyspace, request, &mut path, disk)?;
     check(keyspace, request, &mut path.iter())?;
-    keyspace.transact(disk, answer, |writer| {
+    keyspace.transact(disk, response_limit, |writer| {
         let response = execute(writer, request, &mut path.iter())?;
         Ok::<_, Failure>(TxnResponse { revision: writer.revision(), ..response })
     })
@@ -51,9 +51,9 @@ pub(crate) fn operations_of<'r>(
     keyspace: &Keyspace,
     request: &'r TxnRequest,
     disk: &dyn Disk,
-) -> Result<(Path, Vec<&'r RequestOp>), Failure> {
+) -> Result<(BranchPath, Vec<&'r RequestOp>), Failure> {
     validate_applied_txn(request)?;
-    let (mut path, mut operations) = (Path::new(), Vec::new());
+    let (mut path, mut operations) = (BranchPath::new(), Vec::new());
     decide(keyspace, request, &mut path, disk)?;
     check(keyspace, request, &mut path.iter())?;
     assemble(request, &mut path.iter(), &mut |operation| {
@@ -66,7 +66,7 @@ pub(crate) fn operations_of<'r>(
 fn decide(
     keyspace: &Keyspace,
     request: &TxnRequest,
-    path: &mut Path,
+    path: &mut BranchPath,
     disk: &dyn Disk,
 ) -> Result<(), Damage> {
     let mut holds = true;
@@ -148,12 +148,12 @@ pub(crate) fn execute_one(
     operation: &RequestOp,
 ) -> Result<ResponseOp, Failure> {
     Ok(match operation {
-        RequestOp::Range(_) if !writer.answer.is_wanted() => {
+        RequestOp::Range(_) if !writer.response_limit.is_wanted() => {
             ResponseOp::Range(RangeResponse::default())
         }
         RequestOp::Range(range) => {
             let (revision, disk) = (writer.revision(), writer.disk);
-            match read_range(writer.keyspace, range, revision, disk, &mut writer.answer) {
+            match read_range(writer.keyspace, range, revision, disk, &mut writer.response_limit) {
                 Err(Failure::Refused(_)) => unreachable!("the range's revision was checked"),
                 // The transaction continues without building a response.
                 Err(Failure::TooLarge) => ResponseOp::Range(RangeResponse::default()),

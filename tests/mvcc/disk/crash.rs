@@ -8,7 +8,7 @@ use quorate_vfs::{DiskOp, MemDisk};
 use super::support::{Content, Draws, Machine, OPTIONS, Request, dir};
 
 /// Policies for which unsynced changes survive a power loss.
-const POLICIES: [fn(u64) -> bool; 5] = [
+const POWER_LOSS_POLICIES: [fn(u64) -> bool; 5] = [
     |_| false,
     |_| true,
     |number| number % 2 == 0,
@@ -16,7 +16,7 @@ const POLICIES: [fn(u64) -> bool; 5] = [
     |number| number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 63 == 1,
 ];
 
-struct Life {
+struct CrashTest {
     machine: Machine,
     /// An in-memory store that gets the same requests.
     twin: Store,
@@ -27,7 +27,7 @@ struct Life {
     draws: Draws,
 }
 
-impl Life {
+impl CrashTest {
     /// Carries out a batch, and tests a power loss on a copy of the disk after each operation.
     fn write(&mut self) {
         for operation in self.machine.store.take_ops() {
@@ -38,7 +38,7 @@ impl Life {
     }
 
     fn lose_power(&mut self) {
-        for policy in POLICIES {
+        for policy in POWER_LOSS_POLICIES {
             let mut disk = self.machine.disk.clone();
             let mut number = 0;
             disk.power_loss(|_| {
@@ -84,14 +84,15 @@ fn goes_on(mut disk: MemDisk, manifest: Option<&Manifest>, content: &Content, dr
 fn after_a_loss_of_power_at_any_operation_the_store_matches_its_manifests() {
     let draws = Draws::new(0);
     let (machine, twin) = (Machine::new(), Store::new());
-    let mut life = Life { machine, twin, manifests: Vec::new(), operations: 0, merged: 0, draws };
+    let mut life =
+        CrashTest { machine, twin, manifests: Vec::new(), operations: 0, merged: 0, draws };
     let mut requests = Draws::new(7);
     for number in 1..=220 {
         let request = match number % 40 {
             0 => Request::Compact(life.twin.revision().0 - 2),
             _ => requests.request(life.twin.revision()),
         };
-        let Life { machine, twin, .. } = &mut life;
+        let CrashTest { machine, twin, .. } = &mut life;
         let answer = super::support::apply(&mut machine.store, &machine.disk, &request);
         assert_eq!(answer, super::support::apply(twin, &MemDisk::new(), &request));
         for _ in 0..3 {

@@ -615,7 +615,7 @@ fn a_merge_resumes_whichever_of_its_reads_was_misdirected() {
                 }
                 Some(Damage { segment, part: DamagedPart::Record { offset, .. }, .. }) => {
                     records += 1;
-                    assert!(machine.store.look_again(segment, offset, &machine.disk));
+                    assert!(machine.store.recheck_record(segment, offset, &machine.disk));
                 }
                 _ if progress.is_idle => break,
                 _ => {}

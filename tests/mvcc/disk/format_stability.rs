@@ -79,9 +79,9 @@ fn an_import_splits_no_revision_between_segments_and_its_digest_knows_the_compac
     let mut copy = Machine::new();
     let store = &mut copy.store;
     for change in all.changes {
-        store.enter(change, history.compacted()).expect("a store had it");
+        store.import(change, history.compacted()).expect("a store had it");
     }
-    store.finish_entering(history.compacted(), &[]).expect("there is no lease");
+    store.finish_import(history.compacted(), &[]).expect("there is no lease");
     let segments = copy.checkpoint().segments;
     assert!(segments.len() > 3, "{segments:?}");
     assert!(

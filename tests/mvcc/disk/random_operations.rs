@@ -118,7 +118,7 @@ fn read() -> impl Strategy<Value = RequestOp> {
 }
 
 /// A scan, and what the store in memory answered when it began.
-struct Reading {
+struct PendingScan {
     scan: Scan,
     work: u64,
     parts: Vec<ScanPart>,
@@ -126,8 +126,13 @@ struct Reading {
     is_rewound: bool,
 }
 
-impl Reading {
-    fn begin(read: &RequestOp, work: u64, store: &mut Store, twin: &mut Store) -> Option<Reading> {
+impl PendingScan {
+    fn begin(
+        read: &RequestOp,
+        work: u64,
+        store: &mut Store,
+        twin: &mut Store,
+    ) -> Option<PendingScan> {
         let (scan, expected) = match read {
             RequestOp::Range(range) => {
                 (store.scan_range(range), twin.range(range).map(ResponseOp::Range))
@@ -137,7 +142,7 @@ impl Reading {
         };
         let mut scan = scan.inspect_err(|error| assert_eq!(expected, Err(*error))).ok()?;
         scan.limit_sorts(work);
-        Some(Reading { scan, work, parts: Vec::new(), expected, is_rewound: false })
+        Some(PendingScan { scan, work, parts: Vec::new(), expected, is_rewound: false })
     }
 
     /// Returns false once the scan has given its answer twice.
@@ -183,7 +188,7 @@ struct Member {
     /// The requests since that manifest.
     log: Vec<Request>,
     restarts: usize,
-    scans: Vec<Reading>,
+    scans: Vec<PendingScan>,
 }
 
 impl Member {
@@ -259,7 +264,7 @@ fn run(steps: Vec<Step>) -> (usize, usize) {
                 assert_eq!(answer, twin.reader(&MemDisk::new()).range(&range), "{range:?}");
             }
             Step::Scan(read, work) => {
-                member.scans.extend(Reading::begin(&read, work, &mut member.store, &mut twin));
+                member.scans.extend(PendingScan::begin(&read, work, &mut member.store, &mut twin));
             }
             Step::Write => member.write(),
             Step::Checkpoint => member.checkpoint(),

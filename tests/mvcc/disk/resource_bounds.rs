@@ -19,18 +19,18 @@ const OPTIONS: StoreOptions = StoreOptions {
 };
 
 /// A disk that counts what is read.
-struct Counting {
+struct CountingDisk {
     disk: MemDisk,
     read_bytes: Cell<u64>,
 }
 
-impl Counting {
+impl CountingDisk {
     fn take(&self) -> u64 {
         self.read_bytes.take()
     }
 }
 
-impl ReadDisk for Counting {
+impl ReadDisk for CountingDisk {
     fn list(&self, dir: &DiskPath) -> Result<Vec<DiskPath>, DiskError> {
         self.disk.list(dir)
     }
@@ -44,7 +44,7 @@ impl ReadDisk for Counting {
     }
 }
 
-impl Disk for Counting {
+impl Disk for CountingDisk {
     fn create_dir(&mut self, dir: &DiskPath) -> Result<(), DiskError> {
         self.disk.create_dir(dir)
     }
@@ -76,7 +76,7 @@ fn put(number: u64) -> Request {
     Request::Put(PutRequest { key, value: vec![7; 256].into(), ..PutRequest::default() })
 }
 
-fn write(store: &mut Store, disk: &mut Counting) {
+fn write(store: &mut Store, disk: &mut CountingDisk) {
     let operations = store.take_ops();
     if !operations.is_empty() {
         DiskOp::execute_all(&operations, disk).expect("room");
@@ -85,8 +85,8 @@ fn write(store: &mut Store, disk: &mut Counting) {
 }
 
 /// A store of `keys` keys, of which two in three are written `times` times.
-fn filled(keys: u64, times: u64) -> (Store, Counting) {
-    let mut disk = Counting { disk: MemDisk::new(), read_bytes: Cell::new(0) };
+fn filled(keys: u64, times: u64) -> (Store, CountingDisk) {
+    let mut disk = CountingDisk { disk: MemDisk::new(), read_bytes: Cell::new(0) };
     let (mut store, _) = Store::open(&mut disk, &dir(), None, OPTIONS).expect("an empty disk");
     let is_written = |round: u64, number: u64| round == 0 || !number.is_multiple_of(3);
     let rounds = (0..times).flat_map(|round| (0..keys).map(move |number| (round, number)));
@@ -184,7 +184,7 @@ fn segments_are_merged_also_where_compactions_come_faster_than_sweeps() {
     let (mut store, mut disk) = filled(keys, 1);
     let bytes = |store: &Store| store.segments().iter().map(|one| one.data_bytes).sum::<u64>();
     let live = bytes(&store);
-    let mut most = 0;
+    let mut limit = 0;
     for round in 0..keys * 8 {
         apply(&mut store, &disk, &put(round % keys));
         write(&mut store, &mut disk);
@@ -197,9 +197,9 @@ fn segments_are_merged_also_where_compactions_come_faster_than_sweeps() {
             assert!(!store.work(&disk, 256 << 10).is_idle);
             write(&mut store, &mut disk);
         }
-        most = most.max(bytes(&store));
+        limit = limit.max(bytes(&store));
     }
-    assert!(most < live * 4, "{live} bytes became {most}");
+    assert!(limit < live * 4, "{live} bytes became {limit}");
 }
 
 #[test]
@@ -240,7 +240,7 @@ fn the_limit_on_responses_does_not_affect_what_a_request_changes() {
     ];
     let txn = TxnRequest { success, ..TxnRequest::default() };
     let (mut whole, mut lean) = (filled(300, 2), filled(300, 2));
-    assert!(whole.0.answers_beyond(&delete, 10_000) && !whole.0.answers_beyond(&delete, 1 << 20));
+    assert!(whole.0.prev_kvs_exceed(&delete, 10_000) && !whole.0.prev_kvs_exceed(&delete, 1 << 20));
     assert!(whole.0.applier(&whole.1).txn(&txn).is_ok());
     let mut applier = lean.0.applier(&lean.1).answering_within(10_000);
     assert_eq!(applier.txn(&txn), Err(Failure::TooLarge));

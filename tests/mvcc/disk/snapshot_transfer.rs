@@ -5,11 +5,11 @@ use quorate_vfs::{DiskFailure, DiskOp, MemDisk, ReadDisk};
 
 use super::support::{BESIDE, Content, Draws, Machine, OPTIONS, Request, dir};
 
-const CHUNK: u32 = 170;
+const CHUNK_BYTES: u32 = 170;
 
 /// Fetches up to `limit` chunks. Returns whether the transfer is complete.
-fn fetch(sender: &Machine, receiver: &mut Machine, incoming: &mut Incoming, most: usize) -> bool {
-    for _ in 0..most {
+fn fetch(sender: &Machine, receiver: &mut Machine, incoming: &mut Incoming, limit: usize) -> bool {
+    for _ in 0..limit {
         let Some(chunk) = incoming.next_missing(&receiver.disk).expect("the disk is sound") else {
             return true;
         };
@@ -48,7 +48,7 @@ fn a_store_arrives_whole_while_the_sender_writes_and_compacts() {
     let manifest = sender.checkpoint();
     let content = sender.content();
     let mut receiver = Machine::aged(5, 30);
-    let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK);
+    let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
     let mut draws = Draws::new(1);
     while !fetch(&sender, &mut receiver, &mut incoming, 2) {
         live_on(&mut sender, &mut draws, 3);
@@ -78,12 +78,12 @@ fn a_transfer_resumes_after_each_loss_of_power() {
         let mut draws = Draws::new(seed);
         let (mut fetched, mut losses) = (0, 0);
         let incoming = loop {
-            let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK);
+            let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
             let others = incoming.remove_others(&receiver.disk).expect("the disk is sound");
             assert_eq!(others, []);
-            let most = 1 + draws.below(30) as usize;
-            fetched += most;
-            if fetch(&sender, &mut receiver, &mut incoming, most) {
+            let limit = 1 + draws.below(30) as usize;
+            fetched += limit;
+            if fetch(&sender, &mut receiver, &mut incoming, limit) {
                 break incoming;
             }
             receiver.disk.power_loss(|_| draws.below(2) == 0);
@@ -94,7 +94,7 @@ fn a_transfer_resumes_after_each_loss_of_power() {
         install(&mut receiver, incoming);
         receiver.content().assert_is(&content);
         // A restart fetches again what was not synced of one segment.
-        let chunks = manifest.total_bytes() as usize / CHUNK as usize;
+        let chunks = manifest.total_bytes() as usize / CHUNK_BYTES as usize;
         assert!(fetched <= chunks + losses * 10, "{fetched} chunks for {chunks}");
     }
 }
@@ -107,7 +107,7 @@ fn a_transfer_that_resumes_after_a_failed_sync_does_not_trust_the_page_cache() {
     // Each segment has a sync of its data, and one of its keys.
     for failing in 0..2 * manifest.segments.len() {
         let mut receiver = Machine::new();
-        let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK);
+        let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
         let mut syncs = 0;
         'fetching: loop {
             let chunk = incoming.next_missing(&receiver.disk).expect("the disk is sound");
@@ -127,7 +127,7 @@ fn a_transfer_that_resumes_after_a_failed_sync_does_not_trust_the_page_cache() {
         }
         let opened = Store::open(&mut receiver.disk, &dir(), None, OPTIONS);
         receiver.store = opened.expect("an empty store").0;
-        let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK);
+        let mut incoming = receiver.store.receive(manifest.clone(), &[], CHUNK_BYTES);
         assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
         install(&mut receiver, incoming);
         receiver.content().assert_is(&content);
@@ -139,12 +139,12 @@ fn a_second_snapshot_soon_after_the_first_fetches_only_what_is_new() {
     let mut sender = Machine::aged(23, 200);
     let first = sender.checkpoint();
     let mut receiver = Machine::new();
-    let mut incoming = receiver.store.receive(first.clone(), &[], CHUNK);
+    let mut incoming = receiver.store.receive(first.clone(), &[], CHUNK_BYTES);
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
     install(&mut receiver, incoming);
     live_on(&mut sender, &mut Draws::new(9), 10);
     let second = sender.checkpoint();
-    let mut incoming = receiver.store.receive(second, &[], CHUNK);
+    let mut incoming = receiver.store.receive(second, &[], CHUNK_BYTES);
     let (here, total) = incoming.received();
     assert!(here * 10 >= total * 8, "{here} of {total} bytes are here");
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
@@ -157,7 +157,7 @@ fn a_transfer_that_replaces_another_is_not_disturbed_by_its_pending_operations()
     let mut sender = Machine::aged(28, 200);
     let first = sender.checkpoint();
     let mut receiver = Machine::new();
-    let mut incoming = receiver.store.receive(first.clone(), &[], CHUNK);
+    let mut incoming = receiver.store.receive(first.clone(), &[], CHUNK_BYTES);
     fetch(&sender, &mut receiver, &mut incoming, 6);
     // These operations are on their way to the disk while the next snapshot comes.
     let mut under_way = Vec::new();
@@ -169,7 +169,7 @@ fn a_transfer_that_replaces_another_is_not_disturbed_by_its_pending_operations()
     live_on(&mut sender, &mut Draws::new(4), 5);
     let second = sender.checkpoint();
     sender.store.retain(&[&first, &second], None);
-    let mut incoming = receiver.store.receive(second, &[], CHUNK);
+    let mut incoming = receiver.store.receive(second, &[], CHUNK_BYTES);
     let mut behind = Vec::new();
     for _ in 0..3 {
         let chunk = incoming.next_missing(&receiver.disk).expect("sound").expect("not all is here");
@@ -189,7 +189,7 @@ fn every_bit_that_flips_on_the_way_is_noticed() {
     let mut sender = Machine::aged(24, 25);
     let manifest = sender.checkpoint();
     let mut receiver = Machine::new();
-    let mut incoming = receiver.store.receive(manifest, &[], CHUNK);
+    let mut incoming = receiver.store.receive(manifest, &[], CHUNK_BYTES);
     let mut refused = 0;
     while let Some(chunk) = incoming.next_missing(&receiver.disk).expect("the disk is sound") {
         let data = sender.store.reader(&sender.disk).chunk(&chunk).expect("it is there");
@@ -227,7 +227,7 @@ fn sound_records_that_are_not_those_of_the_segment_are_fetched_anew() {
     let mut manifest = honest.clone();
     manifest.segments[1].data.crc ^= 1;
     let mut receiver = Machine::new();
-    let mut incoming = receiver.store.receive(manifest, &[], CHUNK);
+    let mut incoming = receiver.store.receive(manifest, &[], CHUNK_BYTES);
     let mut different = 0;
     for _ in 0..100 {
         let chunk = incoming.next_missing(&receiver.disk).expect("the disk is sound");
@@ -252,7 +252,7 @@ fn chunks_that_come_late_or_twice_are_not_taken() {
     let mut sender = Machine::aged(26, 60);
     let manifest = sender.checkpoint();
     let mut receiver = Machine::new();
-    let mut incoming = receiver.store.receive(manifest, &[], CHUNK);
+    let mut incoming = receiver.store.receive(manifest, &[], CHUNK_BYTES);
     let first = incoming.next_missing(&receiver.disk).expect("sound").expect("all is missing");
     let read = |chunk: &ChunkId| sender.store.reader(&sender.disk).chunk(chunk).expect("there");
     assert_eq!(incoming.accept(&first, b""), Err(ChunkError::Unexpected));
@@ -270,10 +270,10 @@ fn chunks_that_come_late_or_twice_are_not_taken() {
 fn an_empty_store_arrives_too_and_others_transfers_are_removed() {
     let mut receiver = Machine::aged(3, 10);
     let mut sender = Machine::aged(27, 50);
-    let mut incoming = receiver.store.receive(sender.checkpoint(), &[], CHUNK);
+    let mut incoming = receiver.store.receive(sender.checkpoint(), &[], CHUNK_BYTES);
     fetch(&sender, &mut receiver, &mut incoming, 3);
     let nothing = Machine::new().checkpoint();
-    let mut incoming = receiver.store.receive(nothing, &[], CHUNK);
+    let mut incoming = receiver.store.receive(nothing, &[], CHUNK_BYTES);
     let others = incoming.remove_others(&receiver.disk).expect("the disk is sound");
     assert!(!others.is_empty());
     DiskOp::execute_all(&others, &mut receiver.disk).expect("they are there");
@@ -288,14 +288,14 @@ fn segments_that_are_known_to_be_damaged_are_fetched_again() {
     let mut sender = Machine::aged(30, 200);
     let first = sender.checkpoint();
     let mut receiver = Machine::new();
-    let mut incoming = receiver.store.receive(first, &[], CHUNK);
+    let mut incoming = receiver.store.receive(first, &[], CHUNK_BYTES);
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
     let here = install(&mut receiver, incoming);
     let [damaged, ..] = here.segments[..] else { panic!("a store has segments") };
     receiver.disk.flip_bit(&damaged.id.data_file(&dir()), 1000);
     live_on(&mut sender, &mut Draws::new(3), 10);
     let second = sender.checkpoint();
-    let mut incoming = receiver.store.receive(second, &[damaged.id], CHUNK);
+    let mut incoming = receiver.store.receive(second, &[damaged.id], CHUNK_BYTES);
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
     let shares = install(&mut receiver, incoming);
     assert!(shares.segments.iter().all(|info| info.id != damaged.id));
@@ -308,12 +308,12 @@ fn segments_that_an_arriving_store_shares_are_retained_until_it_is_complete() {
     let mut sender = Machine::aged(31, 200);
     let first = sender.checkpoint();
     let mut receiver = Machine::new();
-    let mut incoming = receiver.store.receive(first, &[], CHUNK);
+    let mut incoming = receiver.store.receive(first, &[], CHUNK_BYTES);
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
     install(&mut receiver, incoming);
     live_on(&mut sender, &mut Draws::new(6), 10);
     let second = sender.checkpoint();
-    let mut incoming = receiver.store.receive(second, &[], CHUNK);
+    let mut incoming = receiver.store.receive(second, &[], CHUNK_BYTES);
     // Meanwhile the receiver merges all its segments, and drops the old ones.
     receiver.apply(&Request::Compact(receiver.store.revision().0));
     receiver.work();
@@ -333,8 +333,8 @@ fn a_store_that_replaces_another_reuses_no_segment_name() {
     let second = sender.checkpoint();
     sender.store.retain(&[&first, &second], None);
     let mut receiver = Machine::new();
-    let mut incoming = receiver.store.receive(first, &[], CHUNK);
-    let mut later = receiver.store.receive(second, &[], CHUNK);
+    let mut incoming = receiver.store.receive(first, &[], CHUNK_BYTES);
+    let mut later = receiver.store.receive(second, &[], CHUNK_BYTES);
     assert!(fetch(&sender, &mut receiver, &mut incoming, usize::MAX));
     let (manifest, operations) = incoming.finish();
     DiskOp::execute_all(&operations, &mut receiver.disk).expect("all is there");

@@ -13,11 +13,11 @@ use super::support::{Draws, Machine, Request, everything};
 
 /// The changes of each revision as the store itself answered them, in the order of the keys.
 #[derive(Default)]
-struct Truth {
+struct ExpectedEvents {
     revisions: BTreeMap<Revision, Vec<Event>>,
 }
 
-impl Truth {
+impl ExpectedEvents {
     /// Records the differences between the two newest revisions.
     fn note(&mut self, machine: &Machine) {
         let revision = machine.store.revision();
@@ -63,7 +63,7 @@ impl Client {
         is_within && !is_filtered
     }
 
-    fn expected(&self, truth: &Truth, through: Revision) -> Vec<Event> {
+    fn expected(&self, truth: &ExpectedEvents, through: Revision) -> Vec<Event> {
         if through < self.next {
             return Vec::new();
         }
@@ -75,7 +75,7 @@ impl Client {
         events
     }
 
-    fn take(&mut self, response: WatchResponse, truth: &Truth, oldest: Revision) {
+    fn take(&mut self, response: WatchResponse, truth: &ExpectedEvents, oldest: Revision) {
         match response.news {
             WatchNews::Created => assert!(!std::mem::replace(&mut self.begun, true), "once"),
             WatchNews::Events { events, is_fragment } => {
@@ -136,7 +136,7 @@ fn request(draws: &mut Draws, current: Revision, oldest: Revision) -> WatchReque
 
 struct Clients {
     watches: Watches,
-    truth: Truth,
+    truth: ExpectedEvents,
     clients: BTreeMap<(StreamId, WatchId), Client>,
     /// The number of watches that a compaction has canceled.
     compacted: u32,
@@ -199,7 +199,7 @@ fn guarantees_15_to_24_each_watch_is_sent_exactly_the_events_it_asked_for() {
         let options =
             WatchOptions { read_bytes: 300, response_bytes: 200, ..WatchOptions::default() };
         let watches = Watches::new(options, &machine.store);
-        let (truth, clients) = (Truth::default(), BTreeMap::new());
+        let (truth, clients) = (ExpectedEvents::default(), BTreeMap::new());
         let mut all = Clients { watches, truth, clients, compacted: 0 };
         let begin = machine.store.revision();
         for _ in 0..400 {
@@ -209,10 +209,10 @@ fn guarantees_15_to_24_each_watch_is_sent_exactly_the_events_it_asked_for() {
                     let request = request(&mut draws, machine.store.revision(), oldest);
                     all.create(StreamId(draws.below(4)), request, &machine);
                 }
-                1 | 2 => all.watches.make_room(StreamId(draws.below(4)), draws.below(2500)),
+                1 | 2 => all.watches.add_credit(StreamId(draws.below(4)), draws.below(2500)),
                 3 | 4 => assert_eq!(all.watches.catch_up(&machine.store, &machine.disk), []),
-                5 => all.watches.ask_progress(StreamId(draws.below(4))),
-                6 if draws.below(4) == 0 => all.watches.tell_progress(),
+                5 => all.watches.request_progress(StreamId(draws.below(4))),
+                6 if draws.below(4) == 0 => all.watches.notify_progress(),
                 6 if draws.below(4) == 0 => machine.work(),
                 6 if draws.below(4) == 0 => {
                     let manifest = machine.checkpoint();
@@ -235,7 +235,7 @@ fn guarantees_15_to_24_each_watch_is_sent_exactly_the_events_it_asked_for() {
             all.receive(&machine);
         }
         for stream in 0..4 {
-            all.watches.make_room(StreamId(stream), 1 << 40);
+            all.watches.add_credit(StreamId(stream), 1 << 40);
         }
         while all.watches.is_behind() {
             assert_eq!(all.watches.catch_up(&machine.store, &machine.disk), []);

@@ -5,11 +5,11 @@
 //! no transactions and no free pages.
 //!
 //! ```text
-//! page      id u64 · kind u16 · entries u16 · further pages that belong to it u32 · entries
-//! leaf      kind u32 (1: a bucket) · where the key begins, from here u32 · length of the key u32 · of the value u32
-//! branch    where the key begins, from here u32 · length of the key u32 · page u64
+//! page      id u64 · kind u16 · entries u16 · overflow pages u32 · entries
+//! leaf      kind u32 (1: a bucket) · relative key offset u32 · key length u32 · value length u32
+//! branch    relative key offset u32 · key length u32 · page u64
 //! bucket    its root's page u64, 0: the page follows here · sequence u64
-//! meta      magic u32 · version u32 · size of a page u32 · flags u32 · root bucket · list of free pages u64
+//! meta      magic u32 · version u32 · size of a page u32 · flags u32 · root bucket · freelist u64
 //!           · number of pages u64 · transaction u64 · checksum u64 (FNV-1a)
 //! ```
 //! Numbers are little-endian.
@@ -21,10 +21,10 @@ pub(crate) mod writer;
 
 pub(crate) const MAGIC: u32 = 0xED0C_DAED;
 pub(crate) const VERSION: u32 = 2;
-pub(crate) const PAGE_HEADER: usize = 16;
-pub(crate) const ENTRY: usize = 16;
+pub(crate) const PAGE_HEADER_BYTES: usize = 16;
+pub(crate) const ENTRY_BYTES: usize = 16;
 /// The size of a meta page's fields before the checksum.
-pub(crate) const META: usize = 56;
+pub(crate) const META_BYTES: usize = 56;
 
 pub(crate) const BRANCH: u16 = 1;
 pub(crate) const LEAF: u16 = 2;

@@ -6,7 +6,10 @@ use std::os::unix::fs::FileExt as _;
 
 use bytes::{Buf as _, Bytes};
 
-use super::{BRANCH, BUCKET, ENTRY, LEAF, MAGIC, META, META_PAGE, PAGE_HEADER, VERSION, fnv};
+use super::{
+    BRANCH, BUCKET, ENTRY_BYTES, LEAF, MAGIC, META_BYTES, META_PAGE, PAGE_HEADER_BYTES, VERSION,
+    fnv,
+};
 use crate::BackupError;
 
 #[derive(Debug)]
@@ -38,7 +41,7 @@ impl BoltReader {
         // offset of the second one.
         let second = (9..=16).map(|power| 1 << power);
         for at in std::iter::once(0).chain(second) {
-            let mut bytes = [0; PAGE_HEADER + META + 8];
+            let mut bytes = [0; PAGE_HEADER_BYTES + META_BYTES + 8];
             match file.read_exact_at(&mut bytes, at) {
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => break,
                 read => read?,
@@ -53,12 +56,12 @@ impl BoltReader {
             .ok_or(BackupError::Foreign("it has no valid bbolt meta page"))
     }
 
-    /// Calls `see` with each entry of a bucket, in the order of their keys; does nothing if there
+    /// Calls `visit` with each entry of a bucket, in the order of their keys; does nothing if there
     /// is no such bucket.
     pub(crate) fn each<E: From<BackupError>>(
         &self,
         bucket: &str,
-        mut see: impl FnMut(Bytes, Bytes) -> Result<(), E>,
+        mut visit: impl FnMut(Bytes, Bytes) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut found = None;
         self.walk(self.page(self.root)?, |kind, key, value| {
@@ -75,30 +78,30 @@ impl BoltReader {
         bucket.advance(8);
         // A small bucket is inline in its parent's entry.
         let root = if root == 0 { parse(bucket)? } else { self.page(root)? };
-        self.walk(root, |_, key, value| see(key, value))
+        self.walk(root, |_, key, value| visit(key, value))
     }
 
     fn walk<E: From<BackupError>>(
         &self,
         root: Page,
-        mut see: impl FnMut(u32, Bytes, Bytes) -> Result<(), E>,
+        mut visit: impl FnMut(u32, Bytes, Bytes) -> Result<(), E>,
     ) -> Result<(), E> {
         // The pages from the root to the current one, each with its next entry.
-        let mut way = vec![(root, 0)];
+        let mut stack = vec![(root, 0)];
         // A walk visits each page once, unless damage has made a cycle.
         let mut left = self.pages;
-        while let Some((page, next)) = way.last_mut() {
+        while let Some((page, next)) = stack.last_mut() {
             if *next == page.entries {
-                way.pop();
+                stack.pop();
                 continue;
             }
             let entry = page.entry(*next)?;
             *next += 1;
             match entry {
-                Entry::Leaf { kind, key, value } => see(kind, key, value)?,
+                Entry::Leaf { kind, key, value } => visit(kind, key, value)?,
                 Entry::Branch(below) => {
                     left = left.checked_sub(1).ok_or_else(|| damaged("its pages form a cycle"))?;
-                    way.push((self.page(below)?, 0));
+                    stack.push((self.page(below)?, 0));
                 }
             }
         }
@@ -145,8 +148,9 @@ enum Entry {
 impl Page {
     fn entry(&self, number: usize) -> Result<Entry, BackupError> {
         let Page { kind, content, .. } = self;
-        let at = number * ENTRY;
-        let entry = content.get(at..at + ENTRY).ok_or_else(|| damaged("a page is cut off"))?;
+        let at = number * ENTRY_BYTES;
+        let entry =
+            content.get(at..at + ENTRY_BYTES).ok_or_else(|| damaged("a page is cut off"))?;
         let word = |at: usize| u32::from_le_bytes(entry[at..at + 4].try_into().expect("4 bytes"));
         if *kind == BRANCH {
             return Ok(Entry::Branch(u64::from_le_bytes(entry[8..].try_into().expect("8 bytes"))));
@@ -164,10 +168,10 @@ impl Page {
 
 /// Decodes an intact meta page into its transaction id and a reader of its tree.
 fn meta(bytes: &[u8], file: &File) -> Result<Option<(u64, BoltReader)>, BackupError> {
-    let (header, mut meta) = bytes.split_at(PAGE_HEADER);
+    let (header, mut meta) = bytes.split_at(PAGE_HEADER_BYTES);
     let kind = u16::from_le_bytes([header[8], header[9]]);
-    let checksum = u64::from_le_bytes(meta[META..].try_into().expect("8 bytes"));
-    if kind != META_PAGE || fnv(&meta[..META]) != checksum {
+    let checksum = u64::from_le_bytes(meta[META_BYTES..].try_into().expect("8 bytes"));
+    if kind != META_PAGE || fnv(&meta[..META_BYTES]) != checksum {
         return Ok(None);
     }
     let (magic, version, page_bytes) = (meta.get_u32_le(), meta.get_u32_le(), meta.get_u32_le());
@@ -183,7 +187,7 @@ fn meta(bytes: &[u8], file: &File) -> Result<Option<(u64, BoltReader)>, BackupEr
 }
 
 fn parse(mut page: Bytes) -> Result<Page, BackupError> {
-    if page.len() < PAGE_HEADER {
+    if page.len() < PAGE_HEADER_BYTES {
         return Err(damaged("a page is cut off"));
     }
     page.advance(8);

@@ -84,10 +84,10 @@ fn check(lengths: impl IntoIterator<Item = (usize, usize)>) -> (usize, usize) {
 #[test]
 fn every_number_of_leaves_gives_a_sound_tree() {
     // A revision has 17 bytes. Longer keys, as names of users, make small branches and high trees.
-    for (key_len, most, height) in [(17, 260, 2), (900, 100, 4), (1_300, 50, 4), (5_000, 40, 5)] {
+    for (key_len, limit, height) in [(17, 260, 2), (900, 100, 4), (1_300, 50, 4), (5_000, 40, 5)] {
         // Each entry fills a leaf of two pages.
         let entry = (key_len, 2 * PAGE - 32 - key_len);
-        let heights = (0..=most).map(|leaves| check(vec![entry; leaves]).0);
+        let heights = (0..=limit).map(|leaves| check(vec![entry; leaves]).0);
         assert_eq!(heights.max(), Some(height), "keys of {key_len} bytes");
     }
 }

@@ -2,7 +2,9 @@
 
 use std::io::{self, Seek, SeekFrom, Write};
 
-use super::{BRANCH, BUCKET, ENTRY, FREE_LIST, LEAF, MAGIC, META_PAGE, PAGE_HEADER, VERSION, fnv};
+use super::{
+    BRANCH, BUCKET, ENTRY_BYTES, FREE_LIST, LEAF, MAGIC, META_PAGE, PAGE_HEADER_BYTES, VERSION, fnv,
+};
 
 const PAGE_BYTES: usize = 4096;
 /// The first page after the two meta pages and the empty freelist.
@@ -38,7 +40,7 @@ struct Page {
 impl Page {
     /// Whether an entry of this size should begin the next leaf.
     fn is_full(&self, next_bytes: usize) -> bool {
-        let used = PAGE_HEADER + self.bytes;
+        let used = PAGE_HEADER_BYTES + self.bytes;
         let size = used.next_multiple_of(PAGE_BYTES);
         used + next_bytes > size && (size - used) * PADDING_RATIO <= size
     }
@@ -57,7 +59,7 @@ impl<W: Write + Seek> BoltWriter<W> {
 
     /// Adds an entry to the current bucket. Keys must ascend.
     pub(crate) fn put(&mut self, key: Vec<u8>, value: Vec<u8>) -> io::Result<()> {
-        let bytes = ENTRY + key.len() + value.len();
+        let bytes = ENTRY_BYTES + key.len() + value.len();
         if self.current.is_full(bytes) {
             self.end_leaf(0)?;
         }
@@ -80,7 +82,7 @@ impl<W: Write + Seek> BoltWriter<W> {
         for (name, root) in buckets {
             let mut value = root.to_le_bytes().to_vec();
             value.extend(0u64.to_le_bytes());
-            self.current.bytes += ENTRY + name.len() + value.len();
+            self.current.bytes += ENTRY_BYTES + name.len() + value.len();
             self.current.entries.push((name, value));
         }
         let root = self.end_tree(BUCKET)?;
@@ -134,7 +136,7 @@ impl<W: Write + Seek> BoltWriter<W> {
         }
         self.levels[height].push(child);
         // No branch holds this many children, so at least two remain for the next one.
-        if self.levels[height].len() > PAGE_BYTES / ENTRY {
+        if self.levels[height].len() > PAGE_BYTES / ENTRY_BYTES {
             self.end_branch(height)?;
         }
         Ok(())
@@ -165,17 +167,18 @@ impl<W: Write + Seek> BoltWriter<W> {
         entries: usize,
         content: &[u8],
     ) -> io::Result<u64> {
-        let pages = (PAGE_HEADER + content.len()).div_ceil(PAGE_BYTES);
+        let pages = (PAGE_HEADER_BYTES + content.len()).div_ceil(PAGE_BYTES);
         let entries = u16::try_from(entries).expect("a leaf of small entries has few pages");
-        let mut header = Vec::with_capacity(PAGE_HEADER);
+        let mut header = Vec::with_capacity(PAGE_HEADER_BYTES);
         header.extend(id.to_le_bytes());
         header.extend(kind.to_le_bytes());
         header.extend(entries.to_le_bytes());
         header.extend((pages as u32 - 1).to_le_bytes());
         self.file.write_all(&header)?;
         self.file.write_all(content)?;
-        self.file
-            .write_all(&[0; PAGE_BYTES][..pages * PAGE_BYTES - PAGE_HEADER - content.len()])?;
+        self.file.write_all(
+            &[0; PAGE_BYTES][..pages * PAGE_BYTES - PAGE_HEADER_BYTES - content.len()],
+        )?;
         Ok(pages as u64)
     }
 }
@@ -183,9 +186,9 @@ impl<W: Write + Seek> BoltWriter<W> {
 /// How many of these pages the next branch takes. No branch may have a single child: bbolt panics
 /// when it rebalances below one.
 fn children_of_next_branch(pages: &[Child]) -> usize {
-    let mut bytes = PAGE_HEADER;
+    let mut bytes = PAGE_HEADER_BYTES;
     let fitting = pages.iter().take_while(|(key, _)| {
-        bytes += ENTRY + key.len();
+        bytes += ENTRY_BYTES + key.len();
         bytes <= PAGE_BYTES
     });
     let count = fitting.count().max(2);
@@ -204,11 +207,11 @@ fn lay_out<T>(
     parts: impl Fn(u32, &T) -> ([u32; 4], [&[u8]; 2]),
 ) -> Vec<u8> {
     let mut content = Vec::with_capacity(capacity);
-    content.resize(entries.len() * ENTRY, 0);
+    content.resize(entries.len() * ENTRY_BYTES, 0);
     for (number, entry) in entries.iter().enumerate() {
-        let at = number * ENTRY;
+        let at = number * ENTRY_BYTES;
         let (head, [key, value]) = parts((content.len() - at) as u32, entry);
-        content[at..at + ENTRY].copy_from_slice(head.map(u32::to_le_bytes).as_flattened());
+        content[at..at + ENTRY_BYTES].copy_from_slice(head.map(u32::to_le_bytes).as_flattened());
         content.extend_from_slice(key);
         content.extend_from_slice(value);
     }

@@ -23,7 +23,7 @@ use crate::revision_log::{Location, Record, RevisionLog, Slot};
 
 /// A merge step handles a quarter as many records as a sweep step, because its index lookups are
 /// random. Each takes microseconds among a million keys.
-const DEARER_LOOKUPS: usize = 4;
+const MERGE_LOOKUP_COST: usize = 4;
 
 /// Segments that are being merged into one.
 #[derive(Clone, Debug)]
@@ -61,13 +61,13 @@ struct Copying {
 
 /// The bytes that one step appends to the target's files.
 #[derive(Default)]
-struct Copied {
+struct CopiedBytes {
     data: Vec<u8>,
     keys: Vec<u8>,
 }
 
 /// The result of a step of a merge.
-pub(super) enum Step {
+pub(super) enum MergeStatus {
     More,
     Waits,
     Done,
@@ -91,24 +91,24 @@ impl Merge {
         keyspace: &mut Keyspace,
         disk: &dyn Disk,
         budget: usize,
-    ) -> Result<Step, Damage> {
+    ) -> Result<MergeStatus, Damage> {
         match &mut self.phase {
             Phase::Copying(copying) => {
                 if !keyspace.log().is_done(copying.batch) {
-                    return Ok(Step::Waits);
+                    return Ok(MergeStatus::Waits);
                 }
                 self.copy_step(keyspace, disk, budget)
             }
             Phase::Written(batch) => {
                 if !keyspace.log().is_done(*batch) {
-                    return Ok(Step::Waits);
+                    return Ok(MergeStatus::Waits);
                 }
-                let Some(target) = self.target else { return Ok(Step::Done) };
+                let Some(target) = self.target else { return Ok(MergeStatus::Done) };
                 let segment = keyspace.log_mut().segment_mut(target);
                 segment.written = segment.end;
                 let reader = keys_reader(keyspace.log(), target);
                 self.phase = Phase::Switching(reader);
-                Ok(Step::More)
+                Ok(MergeStatus::More)
             }
             Phase::Switching(reader) => {
                 let target = self.target.expect("a merge switches only if it has a target");
@@ -148,13 +148,13 @@ impl Merge {
         keyspace: &mut Keyspace,
         disk: &dyn Disk,
         budget: usize,
-    ) -> Result<Step, Damage> {
+    ) -> Result<MergeStatus, Damage> {
         let Merge { sources, cleaned, target, keys, phase } = self;
         let Phase::Copying(copying) = phase else { unreachable!("the merge is copying") };
-        let (mut copied, mut looked_up) = (Copied::default(), 0);
-        let most = max_lookups(keyspace.log());
+        let (mut copied, mut looked_up) = (CopiedBytes::default(), 0);
+        let limit = max_lookups(keyspace.log());
         let is_last = loop {
-            if copied.data.len() >= budget || looked_up >= most {
+            if copied.data.len() >= budget || looked_up >= limit {
                 break false;
             }
             let slot = sources[copying.source];
@@ -177,7 +177,7 @@ impl Merge {
             let here = Location::new(slot, entry.offset, entry.frame_len);
             let (key, revision) = (&entry.record.kv.key, entry.record.revision.main);
             let lives = keyspace.index().location_of(key, revision) == Some(here);
-            if !lives && !is_needed(keyspace.log(), &entry.record, sources[0], *target) {
+            if !lives && !is_needed_tombstone(keyspace.log(), &entry.record, sources[0], *target) {
                 continue;
             }
             let body = copy_body(keyspace.log(), slot, &entry, &mut copying.piece, disk)?;
@@ -186,7 +186,7 @@ impl Merge {
                 segment.info.cleaned = *cleaned;
                 keyspace.log_mut().occupy(segment)
             });
-            add(keyspace.log_mut().segment_mut(slot), keys, &entry, &body, &mut copied);
+            append_record(keyspace.log_mut().segment_mut(slot), keys, &entry, &body, &mut copied);
         };
         let mut batch = 0;
         // A step without live records queues nothing, so it must not wait for a batch.
@@ -204,7 +204,7 @@ impl Merge {
         if is_last {
             *phase = Phase::Written(batch);
         }
-        Ok(Step::More)
+        Ok(MergeStatus::More)
     }
 }
 
@@ -216,16 +216,16 @@ fn switch_step(
     reader: &mut KeysReader,
     disk: &dyn Disk,
     budget: usize,
-) -> Result<Step, Damage> {
+) -> Result<MergeStatus, Damage> {
     // Each entry needs a lookup, which costs about four times as much as reading it.
-    let most = max_lookups(keyspace.log()).min(budget.div_ceil(256));
+    let limit = max_lookups(keyspace.log()).min(budget.div_ceil(256));
     let mut looked_up = 0;
-    while looked_up < most {
+    while looked_up < limit {
         let id = keyspace.log().segment(target).info.id;
         let block = reader.next_block(disk);
         let block = block.map_err(|what| Damage::of_keys(id, what))?;
         if block.is_empty() {
-            return Ok(Step::Done);
+            return Ok(MergeStatus::Done);
         }
         for entry in block {
             looked_up += 1;
@@ -234,8 +234,8 @@ fn switch_step(
             let from = keyspace.index().location_of(key, revision);
             match from.filter(|from| sources.contains(&from.slot())) {
                 Some(from) => {
-                    let is_led = keyspace.index_mut().relocate_change(key, revision, from, to);
-                    assert!(is_led, "the record was found there just now");
+                    let is_moved = keyspace.index_mut().relocate_change(key, revision, from, to);
+                    assert!(is_moved, "the record was found there just now");
                 }
                 None if from == Some(to) => {}
                 None if entry.record.is_tombstone => note_kept(keyspace.log_mut(), target, &entry),
@@ -243,22 +243,27 @@ fn switch_step(
             }
         }
     }
-    Ok(Step::More)
+    Ok(MergeStatus::More)
 }
 
 fn max_lookups(log: &RevisionLog) -> usize {
-    log.changes_per_step().div_ceil(DEARER_LOOKUPS)
+    log.changes_per_step().div_ceil(MERGE_LOOKUP_COST)
 }
 
 fn keys_reader(log: &RevisionLog, slot: Slot) -> KeysReader {
-    let place = log.place.as_ref().expect("only a log with a directory is merged");
-    KeysReader::new(&place.dir, &log.segment(slot).info)
+    let storage = log.storage.as_ref().expect("only a log with a directory is merged");
+    KeysReader::new(&storage.dir, &log.segment(slot).info)
 }
 
 /// Whether a dead record is a tombstone that may still hide a write: in a segment older than a
 /// merge's first source, or in the merge's target. The target has writes that were alive when
 /// they were copied, and a compaction since then may have ended them.
-fn is_needed(log: &RevisionLog, record: &Record, first: Slot, target: Option<Slot>) -> bool {
+fn is_needed_tombstone(
+    log: &RevisionLog,
+    record: &Record,
+    first: Slot,
+    target: Option<Slot>,
+) -> bool {
     if !record.is_tombstone {
         return false;
     }
@@ -300,12 +305,12 @@ fn copy_body(
 }
 
 /// Appends a record to the target segment.
-fn add(
+fn append_record(
     target: &mut Segment,
     keys: &mut KeysWriter,
     entry: &KeysEntry,
     body: &[u8],
-    copied: &mut Copied,
+    copied: &mut CopiedBytes,
 ) {
     let info = &mut target.info;
     if info.records == 0 {
@@ -332,10 +337,10 @@ fn note_kept(log: &mut RevisionLog, target: Slot, tombstone: &KeysEntry) {
 
 /// Counts a segment's kept tombstones as dead, once the next merge would drop them all.
 pub(super) fn release_tombstones(log: &mut RevisionLog) {
-    for place in 0..log.order.len() {
-        let slot = log.order[place];
+    for position in 0..log.order.len() {
+        let slot = log.order[position];
         let Some(kept) = log.segment(slot).kept else { continue };
-        let older = log.order[..place].iter().rev().map(|slot| &log.segment(*slot).info);
+        let older = log.order[..position].iter().rev().map(|slot| &log.segment(*slot).info);
         let mut hidden_in = older.take_while(|info| info.last.main >= kept.since);
         if hidden_in.all(|info| info.cleaned >= kept.newest) {
             let segment = log.segment_mut(slot);

@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 use crate::revision::Revision;
 
 /// Keeps a revision and all later ones in the index, until its last clone is dropped or the store
-/// [breaks](Store::break_pins) it.
+/// [breaks](crate::Store::break_pins) it.
 #[derive(Clone, Debug)]
 pub(crate) struct Pin(Arc<Revision>);
 

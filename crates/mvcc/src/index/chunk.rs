@@ -88,7 +88,7 @@ impl Chunk {
     }
 
     /// Whether the chunk stays within its limits with this key. An empty chunk takes any key.
-    pub(super) fn has_room_for(&self, key: &[u8]) -> bool {
+    pub(super) fn fits(&self, key: &[u8]) -> bool {
         let common = common_prefix(&self.prefix, key);
         let grown = self.suffixes.len() + self.len() * (self.prefix.len() - common);
         let bytes = grown + key.len() - common;
@@ -122,21 +122,21 @@ impl Chunk {
         &mut self,
         at: usize,
         change: impl FnOnce(&mut KeyIndex) -> T,
-    ) -> (T, Turn) {
+    ) -> (T, Transition) {
         let history = &mut self.histories[at];
         let was_living = history.is_living();
         let result = change(history);
-        let turn = match (was_living, history.is_living()) {
-            (false, true) => Turn::Born,
-            (true, false) => Turn::Died,
-            _ => Turn::None,
+        let transition = match (was_living, history.is_living()) {
+            (false, true) => Transition::Created,
+            (true, false) => Transition::Deleted,
+            _ => Transition::None,
         };
-        match turn {
-            Turn::Born => self.living += 1,
-            Turn::Died => self.living -= 1,
-            Turn::None => {}
+        match transition {
+            Transition::Created => self.living += 1,
+            Transition::Deleted => self.living -= 1,
+            Transition::None => {}
         }
-        (result, turn)
+        (result, transition)
     }
 
     /// The revision of the newest change. Looks at all keys.
@@ -216,7 +216,7 @@ impl Chunk {
             at += 1;
             stays
         });
-        self.tighten();
+        self.shrink();
     }
 
     /// Splits the chunk, and returns the keys from `at` on.
@@ -224,52 +224,51 @@ impl Chunk {
         let start = self.start(at);
         let histories = self.histories.split_off(at);
         let living = histories.iter().filter(|history| history.is_living()).count();
-        let mut behind = Chunk {
+        let mut after = Chunk {
             prefix: self.prefix.clone(),
             suffixes: self.suffixes.split_off(start),
             ends: self.ends.split_off(at),
             histories,
             living,
         };
-        for end in &mut behind.ends {
+        for end in &mut after.ends {
             *end -= start as u32;
         }
         self.living -= living;
-        self.tighten();
-        behind.tighten();
-        behind
+        self.shrink();
+        after.shrink();
+        after
     }
 
     /// Whether this chunk and the next are small enough to merge.
-    pub(super) fn merges_with(&self, behind: &Chunk) -> bool {
-        if self.len() == 0 || behind.len() == 0 {
+    pub(super) fn merges_with(&self, after: &Chunk) -> bool {
+        if self.len() == 0 || after.len() == 0 {
             return true;
         }
-        let common = common_prefix(&self.prefix, &behind.prefix);
+        let common = common_prefix(&self.prefix, &after.prefix);
         let bytes =
             |chunk: &Chunk| chunk.suffixes.len() + chunk.len() * (chunk.prefix.len() - common);
         // The result is at most half full, so that the next insertions do not split it again.
-        self.len() + behind.len() <= MAX_KEYS / 2
-            && bytes(self) + bytes(behind) <= MAX_KEY_BYTES / 2
+        self.len() + after.len() <= MAX_KEYS / 2 && bytes(self) + bytes(after) <= MAX_KEY_BYTES / 2
     }
 
     /// Appends the keys of the next chunk.
-    pub(super) fn merge(&mut self, mut behind: Chunk) {
+    pub(super) fn merge(&mut self, mut after: Chunk) {
         if self.len() == 0 {
-            *self = behind;
+            *self = after;
             return;
         }
-        if behind.len() == 0 {
+        if after.len() == 0 {
             return;
         }
-        let common = common_prefix(&self.prefix, &behind.prefix);
+        let common = common_prefix(&self.prefix, &after.prefix);
         self.shorten_prefix(common);
-        behind.shorten_prefix(common);
+        after.shorten_prefix(common);
         let start = self.suffixes.len() as u32;
-        self.suffixes.append(&mut behind.suffixes);
-        self.ends.extend(behind.ends.iter().map(|end| start + end));
-        self.histories.append(&mut behind.histories);
-        self.living += behind.living;
+        self.suffixes.append(&mut after.suffixes);
+        self.ends.extend(after.ends.iter().map(|end| start + end));
+        self.histories.append(&mut after.histories);
+        self.living += after.living;
     }
 
     /// Shortens the prefix to `len`, and moves the rest of it into each suffix.
@@ -292,7 +291,7 @@ impl Chunk {
     }
 
     /// Maximises the prefix, and frees spare capacity.
-    fn tighten(&mut self) {
+    fn shrink(&mut self) {
         let Some(last) = self.len().checked_sub(1) else {
             *self = Chunk::default();
             return;
@@ -320,10 +319,10 @@ impl Chunk {
 
 /// The effect of a change on a key's existence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Turn {
+pub(super) enum Transition {
     None,
-    Born,
-    Died,
+    Created,
+    Deleted,
 }
 
 /// The shortest key with `lesser < key <= greater`.

@@ -24,13 +24,13 @@ pub(crate) struct KeyIndex {
     /// The lease of the newest write; without meaning while the key is deleted.
     lease: Option<LeaseId>,
     /// `None` if there are no older changes.
-    older: Option<Box<Older>>,
+    older: Option<Box<OlderChanges>>,
 }
 
 /// The changes before the newest, strictly ascending by revision and all below it: no transaction
 /// writes a key twice.
 #[derive(Clone, Debug)]
-struct Older {
+struct OlderChanges {
     /// A queue, because compactions remove from the front: a vector would shift a hot key's whole
     /// history at each step.
     changes: VecDeque<Change>,
@@ -57,12 +57,12 @@ impl Generation {
 
 /// The generation and the lease of an existing key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Life {
+pub(crate) struct KeyState {
     generation: Generation,
     lease: Option<LeaseId>,
 }
 
-impl Life {
+impl KeyState {
     /// The revision that created the key.
     pub(crate) fn created(&self) -> Revision {
         self.generation.created
@@ -76,17 +76,17 @@ impl Life {
 
 /// A key's metadata: all fields of a [`KeyValue`] except key and value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Summary {
+pub(crate) struct KeyMetadata {
     pub(crate) create_revision: Revision,
     pub(crate) mod_revision: Revision,
     pub(crate) version: i64,
     pub(crate) lease: Option<LeaseId>,
 }
 
-impl Summary {
+impl KeyMetadata {
     /// The summary of a key that was read.
-    pub(crate) fn of(kv: &KeyValue) -> Summary {
-        Summary {
+    pub(crate) fn of(kv: &KeyValue) -> KeyMetadata {
+        KeyMetadata {
             create_revision: kv.create_revision,
             mod_revision: kv.mod_revision,
             version: kv.version,
@@ -97,7 +97,7 @@ impl Summary {
 
 /// The write that a read at some revision sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Visible {
+pub(crate) struct VisibleWrite {
     pub(crate) location: Location,
     /// Whether this is the key's newest change, whose metadata the index has.
     pub(crate) is_newest: bool,
@@ -105,22 +105,22 @@ pub(crate) struct Visible {
 
 #[derive(Clone, Copy, Debug)]
 struct Change {
-    stamp: Stamp,
+    packed: PackedRevision,
     location: Location,
 }
 
 /// A change's revision, and in the lowest bit whether it is a tombstone.
 #[derive(Clone, Copy, Debug)]
-struct Stamp(i64);
+struct PackedRevision(i64);
 
-impl Stamp {
+impl PackedRevision {
     /// Far beyond what a store reaches: a million transactions a second take 146,000 years.
-    const LAST: Revision = Revision(i64::MAX >> 1);
+    const MAX_REVISION: Revision = Revision(i64::MAX >> 1);
 
-    fn new(revision: Revision, is_tombstone: bool) -> Stamp {
-        let fits = (Revision(0)..=Stamp::LAST).contains(&revision);
+    fn new(revision: Revision, is_tombstone: bool) -> PackedRevision {
+        let fits = (Revision(0)..=PackedRevision::MAX_REVISION).contains(&revision);
         assert!(fits, "a change's revision is positive and has a bit to spare");
-        Stamp(revision.0 << 1 | i64::from(is_tombstone))
+        PackedRevision(revision.0 << 1 | i64::from(is_tombstone))
     }
 
     fn revision(self) -> Revision {
@@ -134,17 +134,17 @@ impl Stamp {
 
 impl Change {
     fn new(revision: Revision, is_tombstone: bool, location: Location) -> Change {
-        Change { stamp: Stamp::new(revision, is_tombstone), location }
+        Change { packed: PackedRevision::new(revision, is_tombstone), location }
     }
 
     fn revision(&self) -> Revision {
-        self.stamp.revision()
+        self.packed.revision()
     }
 }
 
 /// The result of one call of [`KeyIndex::compact`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Compacted {
+pub(crate) struct CompactResult {
     /// The number of dropped changes.
     pub(crate) dropped: usize,
     pub(crate) outcome: Outcome,
@@ -256,13 +256,13 @@ impl KeyIndex {
         assert!(self.newest.revision() < change.revision(), "a key is written once a revision");
         let older = std::mem::replace(&mut self.newest, change);
         // The default capacity of four would be wasted: most keys are written rarely.
-        let empty = || Box::new(Older { changes: VecDeque::with_capacity(1) });
+        let empty = || Box::new(OlderChanges { changes: VecDeque::with_capacity(1) });
         self.older.get_or_insert_with(empty).changes.push_back(older);
     }
 
     /// Whether the key exists now.
     pub(crate) fn is_living(&self) -> bool {
-        !self.newest.stamp.is_tombstone()
+        !self.newest.packed.is_tombstone()
     }
 
     /// The living generation, `None` if the key is deleted.
@@ -271,14 +271,14 @@ impl KeyIndex {
     }
 
     /// The key's current generation and lease, `None` if it does not exist.
-    pub(crate) fn life(&self) -> Option<Life> {
+    pub(crate) fn state(&self) -> Option<KeyState> {
         let generation = self.generation()?;
-        Some(Life { generation, lease: self.lease })
+        Some(KeyState { generation, lease: self.lease })
     }
 
     /// Rolls back the newest change, which was made at `revision`, so that the key is as it was
     /// before. False if there was no change before: the key is deleted then, and has to be removed.
-    pub(crate) fn roll_back(&mut self, revision: Revision, before: Option<Life>) -> bool {
+    pub(crate) fn roll_back(&mut self, revision: Revision, before: Option<KeyState>) -> bool {
         assert_eq!(self.newest.revision(), revision, "only the newest change is rolled back");
         let Some(older) = &mut self.older else {
             assert!(before.is_none(), "a key that had no change before did not live");
@@ -290,14 +290,14 @@ impl KeyIndex {
             self.older = None;
         }
         assert_eq!(self.is_living(), before.is_some(), "the key lives as it did before");
-        self.generation = before.map_or(Generation::ENDED, |life| life.generation);
-        self.lease = before.and_then(|life| life.lease);
+        self.generation = before.map_or(Generation::ENDED, |state| state.generation);
+        self.lease = before.and_then(|state| state.lease);
         true
     }
 
     /// Turns the newest change into a tombstone, before the key is removed.
     pub(crate) fn mark_deleted(&mut self) {
-        self.newest.stamp = Stamp::new(self.newest.revision(), true);
+        self.newest.packed = PackedRevision::new(self.newest.revision(), true);
     }
 
     /// The revision of the newest change.
@@ -311,21 +311,21 @@ impl KeyIndex {
     }
 
     /// The write that is visible at a revision, `None` if the key does not exist there.
-    pub(crate) fn visible_at(&self, revision: Revision) -> Option<Visible> {
+    pub(crate) fn visible_at(&self, revision: Revision) -> Option<VisibleWrite> {
         // Almost every read sees the newest change.
         if self.newest.revision() <= revision {
-            return self.newest().map(|location| Visible { location, is_newest: true });
+            return self.newest().map(|location| VisibleWrite { location, is_newest: true });
         }
         let change = *self.older_changes()?.get(self.older_up_to(revision).checked_sub(1)?)?;
         let location = change.location;
-        (!change.stamp.is_tombstone()).then_some(Visible { location, is_newest: false })
+        (!change.packed.is_tombstone()).then_some(VisibleWrite { location, is_newest: false })
     }
 
     /// The summary of the newest write, `None` if the key is deleted.
-    pub(crate) fn summary(&self) -> Option<Summary> {
+    pub(crate) fn metadata(&self) -> Option<KeyMetadata> {
         let Generation { created, version } = self.generation()?;
         let mod_revision = self.newest.revision();
-        Some(Summary { create_revision: created, mod_revision, version, lease: self.lease })
+        Some(KeyMetadata { create_revision: created, mod_revision, version, lease: self.lease })
     }
 
     fn older_changes(&self) -> Option<&VecDeque<Change>> {
@@ -361,10 +361,11 @@ impl KeyIndex {
     pub(crate) fn compact(
         &mut self,
         revision: Revision,
-        most: usize,
+        limit: usize,
         mut drop: impl FnMut(Location),
-    ) -> Compacted {
-        let stays = |change: &Change| !change.stamp.is_tombstone() || change.revision() == revision;
+    ) -> CompactResult {
+        let stays =
+            |change: &Change| !change.packed.is_tombstone() || change.revision() == revision;
         let covered = self.older_up_to(revision);
         let (dead, is_gone) = if self.newest.revision() <= revision {
             (covered, !stays(&self.newest))
@@ -372,9 +373,9 @@ impl KeyIndex {
             let newest = covered.checked_sub(1).map(|at| &self.older_changes().expect("some")[at]);
             (covered - usize::from(newest.is_some_and(stays)), false)
         };
-        let mut dropped = dead.min(most);
+        let mut dropped = dead.min(limit);
         self.drop_oldest(dropped, &mut drop);
-        let outcome = if dropped < dead || (is_gone && dropped == most) {
+        let outcome = if dropped < dead || (is_gone && dropped == limit) {
             Outcome::Unfinished
         } else if is_gone {
             drop(self.newest.location);
@@ -383,7 +384,7 @@ impl KeyIndex {
         } else {
             Outcome::Kept
         };
-        Compacted { dropped, outcome }
+        CompactResult { dropped, outcome }
     }
 
     fn drop_oldest(&mut self, count: usize, drop: &mut impl FnMut(Location)) {
@@ -412,6 +413,6 @@ impl KeyIndex {
 /// A record's revision, if the index can hold it.
 fn storable(record: &Record) -> Result<Revision, &'static str> {
     let revision = record.revision.main;
-    let fits = (Revision(0)..=Stamp::LAST).contains(&revision);
+    let fits = (Revision(0)..=PackedRevision::MAX_REVISION).contains(&revision);
     fits.then_some(revision).ok_or("a revision is out of range")
 }

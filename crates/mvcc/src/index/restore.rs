@@ -1,7 +1,7 @@
 //! Fills the index from the records on a disk, and rolls back transactions that failed.
 
-use super::{Index, Place};
-use crate::index::key_index::{KeyIndex, Life};
+use super::{Index, Position};
+use crate::index::key_index::{KeyIndex, KeyState};
 use crate::meter::CHANGE_WORK;
 use crate::revision::Revision;
 use crate::revision_log::{Location, Record};
@@ -30,19 +30,19 @@ impl Index {
         if is_dead {
             dead(location);
         }
-        let Ok(place) = self.locate(&record.kv.key) else {
+        let Ok(position) = self.locate(&record.kv.key) else {
             return if is_dead { Ok(()) } else { self.restore(record, location, compacted) };
         };
-        let history = self.chunks[place.chunk].history(place.at);
+        let history = self.chunks[position.chunk].history(position.at);
         if history.newest_revision() >= revision {
             return Err("a key changes twice at one revision");
         }
         history.changes_from(Revision::default()).for_each(|(_, location)| dead(location));
         if is_dead {
-            self.remove(place);
+            self.remove(position);
         } else {
             let only = KeyIndex::restore_first(record, location, compacted)?;
-            self.update(place, |history| *history = only);
+            self.update(position, |history| *history = only);
         }
         Ok(())
     }
@@ -52,10 +52,10 @@ impl Index {
     ///
     /// # Panics
     /// If the key has no such change.
-    pub(crate) fn roll_back(&mut self, key: &[u8], revision: Revision, before: Option<Life>) {
-        let place = self.locate(key).expect("a key that was changed is there");
-        if !self.update(place, |history| history.roll_back(revision, before)) {
-            self.remove(place);
+    pub(crate) fn roll_back(&mut self, key: &[u8], revision: Revision, before: Option<KeyState>) {
+        let position = self.locate(key).expect("a key that was changed is there");
+        if !self.update(position, |history| history.roll_back(revision, before)) {
+            self.remove(position);
         }
     }
 
@@ -71,11 +71,11 @@ impl Index {
         revision > compacted || (!is_superseded && (!record.is_tombstone || revision == compacted))
     }
 
-    fn remove(&mut self, place: Place) {
-        self.update(place, KeyIndex::mark_deleted);
-        self.chunks[place.chunk].remove(&[place.at]);
-        if self.chunks[place.chunk].len() == 0 {
-            self.merge_small(place.chunk, place.chunk);
+    fn remove(&mut self, position: Position) {
+        self.update(position, KeyIndex::mark_deleted);
+        self.chunks[position.chunk].remove(&[position.at]);
+        if self.chunks[position.chunk].len() == 0 {
+            self.merge_small(position.chunk, position.chunk);
         }
     }
 }

@@ -5,7 +5,7 @@
 //! allows as a swept one does, and a later compaction finishes the work of an earlier one.
 
 use crate::index::chunk::Chunk;
-use crate::index::{Index, Place};
+use crate::index::{Index, Position};
 use crate::meter::KEY_WORK;
 use crate::revision::Revision;
 use crate::revision_log::Location;
@@ -38,23 +38,23 @@ impl Index {
     ) -> Option<Cursor> {
         assert!(budget > 0, "a sweep without a budget makes no progress");
         let start = self.lower_bound(&cursor.0);
-        let (mut place, mut left, mut removed) = (start, budget, 0);
+        let (mut position, mut left, mut removed) = (start, budget, 0);
         let rest = loop {
-            let chunk = &mut self.chunks[place.chunk];
+            let chunk = &mut self.chunks[position.chunk];
             let before = chunk.len();
-            let stopped = chunk.sweep(place.at, revision, &mut left, &mut drop);
+            let stopped = chunk.sweep(position.at, revision, &mut left, &mut drop);
             removed += before - chunk.len();
             if let Some(at) = stopped {
                 break Some(Cursor(chunk.key(at).into()));
             }
-            if place.chunk + 1 == self.chunks.len() {
+            if position.chunk + 1 == self.chunks.len() {
                 break None;
             }
-            place = Place { chunk: place.chunk + 1, at: 0 };
+            position = Position { chunk: position.chunk + 1, at: 0 };
         };
         self.meter.add((budget - left) as u64 * KEY_WORK);
         if removed > 0 {
-            self.merge_small(start.chunk, place.chunk);
+            self.merge_small(start.chunk, position.chunk);
         }
         rest
     }
@@ -99,7 +99,7 @@ impl Index {
         from: Location,
         to: Location,
     ) -> bool {
-        let Ok(Place { chunk, at }) = self.locate(key) else { return false };
+        let Ok(Position { chunk, at }) = self.locate(key) else { return false };
         let history = &mut self.chunks[chunk].histories_mut()[at];
         match history.location_mut(revision) {
             Some(location) if *location == from => {

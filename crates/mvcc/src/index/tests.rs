@@ -21,7 +21,7 @@ struct Change {
     revision: Revision,
     location: Location,
     /// `None` is a tombstone.
-    written: Option<Summary>,
+    written: Option<KeyMetadata>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -33,13 +33,13 @@ impl Twin {
     fn put(&mut self, key: &[u8], revision: Revision, location: Location, lease: Option<LeaseId>) {
         let changes = self.keys.entry(key.to_vec()).or_default();
         let before = changes.last().and_then(|change| change.written);
-        let summary = Summary {
+        let metadata = KeyMetadata {
             create_revision: before.map_or(revision, |before| before.create_revision),
             mod_revision: revision,
             version: before.map_or(1, |before| before.version + 1),
             lease,
         };
-        changes.push(Change { revision, location, written: Some(summary) });
+        changes.push(Change { revision, location, written: Some(metadata) });
     }
 
     fn matching(&self, range: KeyRange<'_>) -> Vec<(Vec<u8>, Vec<Change>)> {
@@ -101,7 +101,7 @@ fn check_structure(index: &Index) {
             assert!(next.is_none_or(|fence| **fence > *name), "all are below the next one's");
             assert_eq!(chunk.find(&name), Ok(key));
             let history = chunk.history(key);
-            let turned = history.life().map_or(history.newest_revision(), |life| life.created());
+            let turned = history.state().map_or(history.newest_revision(), |state| state.created());
             assert!(turned <= index.changed[at], "a chunk's last creation or deletion is known");
             alive += usize::from(chunk.history(key).is_living());
             last = Some(name);
@@ -157,8 +157,8 @@ impl Pair {
         let expected: Vec<_> =
             expected.into_iter().map(|(key, change)| (key, change.location)).collect();
         assert_eq!(buried, expected);
-        for (place, (key, _)) in buried.into_iter().enumerate() {
-            let location = Location::nth(first + 1 + place as u64);
+        for (position, (key, _)) in buried.into_iter().enumerate() {
+            let location = Location::nth(first + 1 + position as u64);
             let changes = self.twin.keys.get_mut(&key).expect("it was found there");
             changes.push(Change { revision, location, written: None });
         }
@@ -167,20 +167,20 @@ impl Pair {
         }
     }
 
-    fn check_read(&self, range: KeyRange<'_>, revision: Revision, most: usize) {
+    fn check_read(&self, range: KeyRange<'_>, revision: Revision, limit: usize) {
         let expected = self.twin.visible(range, revision);
         assert_eq!(self.index.count(range, revision), expected.len() as u64, "{range:?}");
-        let check = |found: &Found<'_>, expected: &(Vec<u8>, Change)| {
+        let check = |found: &VisibleKey<'_>, expected: &(Vec<u8>, Change)| {
             assert_eq!(found.key(), expected.0);
             assert_eq!(found.location(), expected.1.location);
             let is_newest = self.twin.keys[&expected.0].last() == Some(&expected.1);
-            assert_eq!(found.summary(), expected.1.written.filter(|_| is_newest));
+            assert_eq!(found.metadata(), expected.1.written.filter(|_| is_newest));
         };
-        let found: Vec<_> = self.index.find(range, revision).take(most).collect();
-        assert_eq!(found.len(), expected.len().min(most));
+        let found: Vec<_> = self.index.find(range, revision).take(limit).collect();
+        assert_eq!(found.len(), expected.len().min(limit));
         found.iter().zip(&expected).for_each(|(found, expected)| check(found, expected));
-        let found: Vec<_> = self.index.find(range, revision).rev().take(most).collect();
-        assert_eq!(found.len(), expected.len().min(most));
+        let found: Vec<_> = self.index.find(range, revision).rev().take(limit).collect();
+        assert_eq!(found.len(), expected.len().min(limit));
         found.iter().zip(expected.iter().rev()).for_each(|(found, one)| check(found, one));
         let locations: Vec<_> = self.index.visible(range, revision).collect();
         let expected: Vec<_> = expected.into_iter().map(|(_, change)| change.location).collect();
@@ -228,7 +228,7 @@ enum Step {
         key: Vec<u8>,
         end: Vec<u8>,
         part: i64,
-        most: usize,
+        limit: usize,
     },
     /// A part of a sweep that is never finished, and then a whole one.
     Compact {
@@ -259,7 +259,7 @@ fn step() -> impl Strategy<Value = Step> {
         120 => key().prop_map(Step::Put),
         3 => (key(), Just(Vec::new())).prop_map(|(key, end)| Step::Delete(key, end)),
         1 => (key(), range_end()).prop_map(|(key, end)| Step::Delete(key, end)),
-        8 => read.prop_map(|(key, end, part, most)| Step::Read { key, end, part, most }),
+        8 => read.prop_map(|(key, end, part, limit)| Step::Read { key, end, part, limit }),
         1 => ([part(), part()], 0..9_usize, 1..200_usize).prop_map(|(parts, abandoned, budget)| {
             Step::Compact { parts, abandoned, budget }
         }),
@@ -278,19 +278,19 @@ proptest! {
         let (mut pair, mut compacted) = (Pair::new(), Revision(0));
         for step in steps {
             // A revision between the last compaction and the current one.
-            let place = |part: i64| {
+            let position = |part: i64| {
                 Revision(compacted.0 + (pair.revision.0 - compacted.0) * part / 256)
             };
             match step {
                 Step::Put(key) => pair.put(&key),
                 Step::Delete(key, end) => pair.delete(KeyRange::new(&key, &end)),
-                Step::Read { key, end, part, most } => {
+                Step::Read { key, end, part, limit } => {
                     let range = KeyRange::new(&key, &end);
-                    pair.check_read(range, place(part), most);
-                    pair.check_read(range, pair.revision, most);
+                    pair.check_read(range, position(part), limit);
+                    pair.check_read(range, pair.revision, limit);
                 }
                 Step::Compact { parts, abandoned, budget } => {
-                    let (first, second) = (place(parts[0]), place(parts[0].max(parts[1])));
+                    let (first, second) = (position(parts[0]), position(parts[0].max(parts[1])));
                     let (mut dropped, mut cursor) = (Vec::new(), Cursor::default());
                     for _ in 0..abandoned {
                         let drop = |location| dropped.push(location);
@@ -379,13 +379,13 @@ fn chunks_that_lose_a_few_keys_stay_apart() {
 
 #[test]
 fn a_chunk_at_its_limit_splits_with_the_next_key_wherever_that_lies() {
-    for place in [0, 1, MAX_KEYS / 2, MAX_KEYS / 2 + 1, MAX_KEYS] {
+    for position in [0, 1, MAX_KEYS / 2, MAX_KEYS / 2 + 1, MAX_KEYS] {
         let mut pair = Pair::new();
         for number in 0..MAX_KEYS as u32 {
             pair.put(&numbered(2 * number + 1));
         }
         assert_eq!(pair.index.chunks.len(), 1);
-        pair.put(&numbered(2 * place as u32));
+        pair.put(&numbered(2 * position as u32));
         assert_eq!(pair.index.chunks.len(), 2);
         pair.check_held();
         pair.check_read(KeyRange::From(b""), pair.revision, usize::MAX);

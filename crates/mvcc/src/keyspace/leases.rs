@@ -9,7 +9,7 @@ use crate::lease::{
     LeaseCheckpoint, LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
 };
 use crate::request::DeleteRangeRequest;
-use crate::response_limit::Answer;
+use crate::response_limit::ResponseLimit;
 use crate::revision::LeaseId;
 use crate::revision_log::damage::Damage;
 
@@ -44,7 +44,7 @@ impl Keyspace {
         let id = request.id;
         let keys: Vec<Bytes> = self.leases.keys(id).map(Bytes::copy_from_slice).collect();
         let deleted = keys.len() as u64;
-        let revision = self.transact(disk, Answer::Unwanted, |writer| {
+        let revision = self.transact(disk, ResponseLimit::Unwanted, |writer| {
             for key in keys {
                 let deletion = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
                 writer.delete_range(&deletion)?;

@@ -29,7 +29,7 @@ impl Keyspace {
     }
 
     /// Appends a change of another store, whose last compaction was `compacted`.
-    pub(crate) fn enter(
+    pub(crate) fn import(
         &mut self,
         mut record: Record,
         compacted: Revision,
@@ -43,8 +43,8 @@ impl Keyspace {
             self.log.end_transaction();
         }
         if record.is_tombstone {
-            let before = self.index.life(&record.kv.key);
-            record.kv.create_revision = before.map_or(Revision(0), |life| life.created());
+            let before = self.index.state(&record.kv.key);
+            record.kv.create_revision = before.map_or(Revision(0), |state| state.created());
         }
         let Keyspace { index, log, digest, .. } = self;
         let location = log.next_location(&record);
@@ -56,7 +56,7 @@ impl Keyspace {
     }
 
     /// Sets the last compaction of an import, and grants its leases.
-    pub(crate) fn finish_entering(
+    pub(crate) fn finish_import(
         &mut self,
         compacted: Revision,
         leases: &[(LeaseGrantRequest, Option<Ttl>)],
@@ -81,7 +81,7 @@ impl Keyspace {
     pub(crate) fn attach_keys(&mut self, range: KeyRange<'_>) {
         let Keyspace { index, leases, current, .. } = self;
         for found in index.find(range, *current) {
-            let lease = found.summary().and_then(|summary| summary.lease);
+            let lease = found.metadata().and_then(|metadata| metadata.lease);
             if lease.is_some() {
                 leases.attach(&found.key(), None, lease);
             }

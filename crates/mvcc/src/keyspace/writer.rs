@@ -10,30 +10,30 @@ use quorate_vfs::Disk;
 
 use crate::error::Failure;
 use crate::fingerprint::Fingerprint;
-use crate::index::key_index::Life;
+use crate::index::key_index::KeyState;
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
 use crate::request::{DeleteRangeRequest, PutRequest};
 use crate::response::{DeleteRangeResponse, KeyValue, PutResponse};
-use crate::response_limit::{Answer, KEY_VALUE_BYTES, kv_bytes};
+use crate::response_limit::{KEY_VALUE_BYTES, ResponseLimit, kv_bytes};
 use crate::revision::{ChangeRevision, LeaseId, Revision};
 use crate::revision_log::damage::Damage;
-use crate::revision_log::{Mark, Record};
+use crate::revision_log::{Record, Savepoint};
 
 /// A transaction in progress: see [`Keyspace::transact`].
 pub(crate) struct Writer<'a> {
     pub(crate) keyspace: &'a mut Keyspace,
     pub(crate) disk: &'a dyn Disk,
     /// Whether its response is wanted, and how large it may still become.
-    pub(crate) answer: Answer,
+    pub(crate) response_limit: ResponseLimit,
     /// The revision that the transaction takes if it changes something.
     main: Revision,
     /// How many changes the earlier parts of a long write have made.
     earlier: u32,
     /// The keys changed so far, each with its state before.
-    changes: Vec<(Bytes, Option<Life>)>,
+    changes: Vec<(Bytes, Option<KeyState>)>,
     /// The state of the log and the digest before the transaction.
-    before: (Mark, Fingerprint),
+    before: (Savepoint, Fingerprint),
 }
 
 impl Keyspace {
@@ -45,10 +45,10 @@ impl Keyspace {
     pub(crate) fn transact<T, E: Into<Failure>>(
         &mut self,
         disk: &dyn Disk,
-        answer: Answer,
+        response_limit: ResponseLimit,
         change: impl FnOnce(&mut Writer<'_>) -> Result<T, E>,
     ) -> Result<T, Failure> {
-        let mut writer = Writer::behind(0, self, disk, answer);
+        let mut writer = Writer::begin(0, self, disk, response_limit);
         match change(&mut writer) {
             Ok(response) => writer.commit().complete(response),
             Err(error) => {
@@ -66,15 +66,15 @@ impl Keyspace {
 
 impl<'a> Writer<'a> {
     /// Begins a transaction, or a part of a long write that has made `earlier` changes.
-    pub(crate) fn behind(
+    pub(crate) fn begin(
         earlier: u32,
         keyspace: &'a mut Keyspace,
         disk: &'a dyn Disk,
-        answer: Answer,
+        response_limit: ResponseLimit,
     ) -> Writer<'a> {
         let main = keyspace.current.next();
-        let before = (keyspace.log.mark(), keyspace.digest);
-        Writer { keyspace, disk, answer, main, earlier, changes: Vec::new(), before }
+        let before = (keyspace.log.savepoint(), keyspace.digest);
+        Writer { keyspace, disk, response_limit, main, earlier, changes: Vec::new(), before }
     }
 
     /// The store's revision as the transaction sees it.
@@ -84,31 +84,31 @@ impl<'a> Writer<'a> {
 
     /// Commits the transaction, and advances the revision if a key changed. Returns the remaining
     /// response limit.
-    fn commit(self) -> Answer {
+    fn commit(self) -> ResponseLimit {
         let is_alone = self.changes.is_empty() || !self.keyspace.log.is_tail_held();
         assert!(is_alone, "no write comes between the parts of a long one");
         self.keyspace.current = self.revision();
         self.keyspace.log.end_transaction();
-        self.answer
+        self.response_limit
     }
 
     /// Ends a part of a long write. Returns the number of changes so far, and the remaining
     /// response limit.
-    pub(crate) fn end_part(self) -> (u32, Answer) {
+    pub(crate) fn end_part(self) -> (u32, ResponseLimit) {
         self.keyspace.log.end_transaction();
-        (self.earlier + self.changes.len() as u32, self.answer)
+        (self.earlier + self.changes.len() as u32, self.response_limit)
     }
 
     /// Undoes the transaction.
     pub(crate) fn roll_back(self) {
         let Keyspace { index, log, leases, digest, .. } = self.keyspace;
         for (key, before) in self.changes.into_iter().rev() {
-            let undone = index.life(&key);
+            let undone = index.state(&key);
             index.roll_back(&key, self.main, before);
             leases.attach(&key, lease_of(undone), lease_of(before));
         }
-        let (mark, before) = self.before;
-        log.roll_back(mark);
+        let (savepoint, before) = self.before;
+        log.roll_back(savepoint);
         *digest = before;
     }
 
@@ -121,7 +121,7 @@ impl<'a> Writer<'a> {
     /// If `ignore_value` or `ignore_lease` is set and the key does not exist, which `check_put`
     /// rules out.
     pub(crate) fn put(&mut self, request: &PutRequest) -> Result<PutResponse, Damage> {
-        let answers_previous = request.prev_kv && self.answer.is_wanted();
+        let answers_previous = request.prev_kv && self.response_limit.is_wanted();
         let previous = if answers_previous || request.ignore_value {
             self.newest(&request.key, true)?
         } else if request.ignore_lease {
@@ -152,7 +152,8 @@ impl<'a> Writer<'a> {
         log.push(record);
         leases.attach(&request.key, lease_of(before), lease);
         self.changes.push((request.key.clone(), before));
-        let prev_kv = previous.filter(|kv| answers_previous && self.answer.take(kv_bytes(kv)));
+        let prev_kv =
+            previous.filter(|kv| answers_previous && self.response_limit.take(kv_bytes(kv)));
         Ok(PutResponse { revision: self.main, prev_kv })
     }
 
@@ -164,25 +165,25 @@ impl<'a> Writer<'a> {
         &mut self,
         request: &DeleteRangeRequest,
     ) -> Result<DeleteRangeResponse, Damage> {
-        let answers_previous = request.prev_kv && self.answer.is_wanted();
+        let answers_previous = request.prev_kv && self.response_limit.is_wanted();
         let mut newest_writes = Vec::new();
         let (main, changes) = (self.main, &mut self.changes);
         let before = changes.len();
         let Keyspace { index, log, leases, digest, .. } = &mut *self.keyspace;
         let range = KeyRange::new(&request.key, &request.range_end);
-        index.delete(range, main, |key, life, newest| {
+        index.delete(range, main, |key, state, newest| {
             if answers_previous {
                 newest_writes.push(newest);
             }
             let revision = ChangeRevision { main, sub: self.earlier + changes.len() as u32 };
-            let record = tombstone(key, life.created(), revision);
-            leases.attach(key, life.lease(), None);
-            changes.push((record.kv.key.clone(), Some(life)));
+            let record = tombstone(key, state.created(), revision);
+            leases.attach(key, state.lease(), None);
+            changes.push((record.kv.key.clone(), Some(state)));
             digest.record(&record);
             log.push(record)
         });
         let costs = newest_writes.iter().map(|newest| KEY_VALUE_BYTES + newest.size_bound());
-        if !self.answer.take(costs.sum()) {
+        if !self.response_limit.take(costs.sum()) {
             newest_writes.clear();
         }
         let mut prev_kvs = Vec::with_capacity(newest_writes.len());
@@ -200,8 +201,8 @@ impl<'a> Writer<'a> {
     }
 }
 
-fn lease_of(life: Option<Life>) -> Option<LeaseId> {
-    life.and_then(|life| life.lease())
+fn lease_of(state: Option<KeyState>) -> Option<LeaseId> {
+    state.and_then(|state| state.lease())
 }
 
 fn tombstone(key: &Bytes, created: Revision, revision: ChangeRevision) -> Record {

@@ -15,7 +15,7 @@ use bytes::Bytes;
 
 use crate::error::Error;
 use crate::revision::LeaseId;
-use crate::varint::{get_number, put_number};
+use crate::varint::{get_varint, put_varint};
 
 /// A time to live, in seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -103,10 +103,10 @@ impl Leases {
         if ttl > Ttl::MAX {
             return Err(Error::TtlTooLarge);
         }
-        let Entry::Vacant(place) = self.granted.entry(id) else { return Err(Error::LeaseExists) };
+        let Entry::Vacant(entry) = self.granted.entry(id) else { return Err(Error::LeaseExists) };
         let grant = GrantNumber(self.grants);
         self.grants += 1;
-        Ok(place.insert(Lease { grant, ttl, remaining: None }))
+        Ok(entry.insert(Lease { grant, ttl, remaining: None }))
     }
 
     /// Removes a lease, whose keys were deleted before.
@@ -150,22 +150,22 @@ impl Leases {
     /// ```
     pub(crate) fn encode(&self) -> Bytes {
         let mut bytes = Vec::with_capacity(10 + 16 * self.granted.len());
-        put_number(self.grants, &mut bytes);
+        put_varint(self.grants, &mut bytes);
         let mut previous = i64::MIN;
         for (id, lease) in &self.granted {
             let id = LeaseId::to_wire(Some(*id));
-            put_number(id.wrapping_sub(previous) as u64, &mut bytes);
+            put_varint(id.wrapping_sub(previous) as u64, &mut bytes);
             previous = id;
-            put_number(lease.grant.0, &mut bytes);
-            put_number(lease.ttl.0, &mut bytes);
-            put_number(lease.remaining.map_or(0, |left| left.0 + 1), &mut bytes);
+            put_varint(lease.grant.0, &mut bytes);
+            put_varint(lease.ttl.0, &mut bytes);
+            put_varint(lease.remaining.map_or(0, |left| left.0 + 1), &mut bytes);
         }
         Bytes::from(bytes)
     }
 
     /// Decodes the output of [`encode`](Self::encode). The error says why the bytes are invalid.
     pub(crate) fn decode(mut bytes: Bytes) -> Result<Leases, &'static str> {
-        let number = |bytes: &mut Bytes| get_number(bytes).ok_or("its leases are cut off");
+        let number = |bytes: &mut Bytes| get_varint(bytes).ok_or("its leases are cut off");
         let mut leases = Leases { grants: number(&mut bytes)?, ..Leases::default() };
         let mut previous = i64::MIN;
         while !bytes.is_empty() {
@@ -175,8 +175,8 @@ impl Leases {
             let grant = GrantNumber(number(&mut bytes)?);
             let (ttl, remaining) = (Ttl(number(&mut bytes)?), number(&mut bytes)?);
             let remaining = remaining.checked_sub(1).map(Ttl);
-            let is_sound = ttl <= Ttl::MAX && remaining.is_none_or(|left| left < ttl);
-            if !is_sound || grant.0 >= leases.grants {
+            let is_intact = ttl <= Ttl::MAX && remaining.is_none_or(|left| left < ttl);
+            if !is_intact || grant.0 >= leases.grants {
                 return Err("a lease has an invalid TTL or grant number");
             }
             if leases.granted.insert(id, Lease { grant, ttl, remaining }).is_some() {

@@ -1,6 +1,6 @@
 //! Estimates from the index whether a read fits into one step.
 
-use crate::index::Found;
+use crate::index::VisibleKey;
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
 use crate::meter::{KEY_WORK, RECORD_WORK};
@@ -62,7 +62,7 @@ impl Estimate<'_> {
         (range, at): (KeyRange<'_>, Revision),
         descends: bool,
         mut max_keys: u64,
-        work: impl Fn(&Found<'_>) -> u64,
+        work: impl Fn(&VisibleKey<'_>) -> u64,
     ) -> Option<()> {
         self.take(KEY_WORK)?;
         let mut entries = self.keyspace.index().entries(range, at);
@@ -82,6 +82,6 @@ impl Estimate<'_> {
     }
 }
 
-fn record_work(found: &Found<'_>) -> u64 {
+fn record_work(found: &VisibleKey<'_>) -> u64 {
     RECORD_WORK + found.location().size_bound()
 }

@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::view::{Keys, Next, View};
+use super::view::{RemainingKeys, View, WalkControl};
 use super::{is_filtered, limit, passes};
 use crate::error::Failure;
-use crate::index::Found;
+use crate::index::VisibleKey;
 use crate::meter::RECORD_WORK;
 use crate::request::{RangeRequest, SortOrder, SortTarget};
 use crate::response_limit::KEY_VALUE_BYTES;
@@ -29,13 +29,17 @@ enum Rank {
 struct Ranked(Rank, Bytes);
 
 impl Ranked {
-    fn of(request: &RangeRequest, view: View<'_>, found: &Found<'_>) -> Result<Ranked, Failure> {
+    fn of(
+        request: &RangeRequest,
+        view: View<'_>,
+        found: &VisibleKey<'_>,
+    ) -> Result<Ranked, Failure> {
         let descends = request.sort_order == SortOrder::Descend;
         let number = |number: i64| Rank::Number(if descends { -number } else { number });
         let rank = match request.sort_target {
-            SortTarget::Version => number(view.summary(found)?.version),
-            SortTarget::CreateRevision => number(view.summary(found)?.create_revision.0),
-            SortTarget::ModRevision => number(view.summary(found)?.mod_revision.0),
+            SortTarget::Version => number(view.metadata(found)?.version),
+            SortTarget::CreateRevision => number(view.metadata(found)?.create_revision.0),
+            SortTarget::ModRevision => number(view.metadata(found)?.mod_revision.0),
             SortTarget::Value if descends => Rank::DescendingValue(Reverse(view.kv(found)?.value)),
             SortTarget::Value => Rank::Value(view.kv(found)?.value),
             SortTarget::Key => unreachable!("the keys lie in their order"),
@@ -55,13 +59,13 @@ impl Ranked {
 #[derive(Debug)]
 pub(super) struct Sort {
     /// The range that this pass has yet to rank, and how many more candidates it takes.
-    unranked: Option<(Keys, u64)>,
-    first: First,
+    unranked: Option<(RemainingKeys, u64)>,
+    first: TopKeys,
 }
 
 /// The first keys in sort order that were not returned yet.
 #[derive(Debug, Default)]
-struct First {
+struct TopKeys {
     kept: BTreeSet<Ranked>,
     bytes: u64,
     max_bytes: u64,
@@ -72,7 +76,7 @@ struct First {
     has_overflowed: bool,
 }
 
-impl First {
+impl TopKeys {
     /// Keeps at most `max_keys`. Offering a key twice changes nothing.
     fn offer(&mut self, key: Ranked, max_keys: u64) {
         let is_answered = self.answered.as_ref().is_some_and(|answered| key <= *answered);
@@ -99,7 +103,10 @@ impl First {
 
 impl Sort {
     pub(super) fn new(request: &RangeRequest, max_bytes: u64) -> Sort {
-        Sort { unranked: Some(candidates(request)), first: First { max_bytes, ..First::default() } }
+        Sort {
+            unranked: Some(candidates(request)),
+            first: TopKeys { max_bytes, ..TopKeys::default() },
+        }
     }
 
     pub(super) fn is_ranking(&self) -> bool {
@@ -127,7 +134,7 @@ impl Sort {
                 self.first.offer(Ranked::of(request, view, &found)?, left.saturating_add(1));
                 candidates -= 1;
             }
-            Ok(if candidates == 0 { Next::Stop } else { Next::GO_ON })
+            Ok(if candidates == 0 { WalkControl::Stop } else { WalkControl::CONTINUE })
         })?;
         self.unranked = rest.map(|rest| (rest, candidates));
         Ok(())
@@ -154,8 +161,8 @@ impl Sort {
 
 /// The range of a pass, and its number of candidates. As in etcd, with `SortOrder::None` and no
 /// filters the limit applies before the sort.
-fn candidates(request: &RangeRequest) -> (Keys, u64) {
+fn candidates(request: &RangeRequest) -> (RemainingKeys, u64) {
     let cut_first = request.sort_order == SortOrder::None && !is_filtered(request);
     let candidates = if cut_first { limit(request).saturating_add(1) } else { u64::MAX };
-    (Keys::of(request), candidates)
+    (RemainingKeys::of(request), candidates)
 }

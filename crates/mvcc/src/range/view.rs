@@ -7,8 +7,8 @@ use quorate_vfs::Disk;
 
 use crate::budget::Budget;
 use crate::error::Failure;
-use crate::index::Found;
-use crate::index::key_index::Summary;
+use crate::index::VisibleKey;
+use crate::index::key_index::KeyMetadata;
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
 use crate::meter::{KEY_WORK, RECORD_WORK};
@@ -20,14 +20,14 @@ use crate::revision_log::damage::Damage;
 
 /// The keys that a walk has yet to visit, in etcd's convention.
 #[derive(Debug)]
-pub(crate) struct Keys {
+pub(crate) struct RemainingKeys {
     pub(crate) key: Bytes,
     pub(crate) range_end: Bytes,
 }
 
-impl Keys {
-    pub(crate) fn of(request: &RangeRequest) -> Keys {
-        Keys { key: request.key.clone(), range_end: request.range_end.clone() }
+impl RemainingKeys {
+    pub(crate) fn of(request: &RangeRequest) -> RemainingKeys {
+        RemainingKeys { key: request.key.clone(), range_end: request.range_end.clone() }
     }
 
     fn range(&self) -> KeyRange<'_> {
@@ -35,26 +35,26 @@ impl Keys {
     }
 
     /// The rest of the range, from `next` on in the walk's direction.
-    fn resuming_at(&self, mut next: Vec<u8>, descends: bool) -> Keys {
+    fn resuming_at(&self, mut next: Vec<u8>, descends: bool) -> RemainingKeys {
         if descends {
             next.push(0);
-            Keys { key: self.key.clone(), range_end: next.into() }
+            RemainingKeys { key: self.key.clone(), range_end: next.into() }
         } else {
-            Keys { key: next.into(), range_end: self.range_end.clone() }
+            RemainingKeys { key: next.into(), range_end: self.range_end.clone() }
         }
     }
 }
 
 /// What a walk does after a key.
-pub(crate) enum Next {
+pub(crate) enum WalkControl {
     /// Continue, and reserve this much of the budget for the caller's later work on the key.
     Continue { reserved: u64 },
     /// Skip the remaining keys.
     Stop,
 }
 
-impl Next {
-    pub(crate) const GO_ON: Next = Next::Continue { reserved: 0 };
+impl WalkControl {
+    pub(crate) const CONTINUE: WalkControl = WalkControl::Continue { reserved: 0 };
 }
 
 #[derive(Clone, Copy)]
@@ -67,7 +67,7 @@ pub(crate) struct View<'s> {
 
 impl<'s> View<'s> {
     /// Counts keys. Also returns the rest of the range if the budget ran out.
-    pub(crate) fn count(self, keys: &Keys) -> (u64, Option<Keys>) {
+    pub(crate) fn count(self, keys: &RemainingKeys) -> (u64, Option<RemainingKeys>) {
         let max_keys = (self.budget.remaining(self.keyspace) / KEY_WORK).max(1);
         let (count, next) = self.keyspace.index().count_some(keys.range(), self.at, max_keys);
         (count, next.map(|next| keys.resuming_at(next, false)))
@@ -76,19 +76,19 @@ impl<'s> View<'s> {
     /// Visits the existing keys. Returns the rest of the range if the budget ran out.
     pub(crate) fn visit(
         self,
-        keys: &Keys,
+        keys: &RemainingKeys,
         descends: bool,
-        mut visit: impl FnMut(Found<'s>) -> Result<Next, Failure>,
-    ) -> Result<Option<Keys>, Failure> {
+        mut visit: impl FnMut(VisibleKey<'s>) -> Result<WalkControl, Failure>,
+    ) -> Result<Option<RemainingKeys>, Failure> {
         let mut entries = self.keyspace.index().entries(keys.range(), self.at);
         let (mut all_reserved, mut is_spent) = (0, false);
         while let Some(entry) = if descends { entries.next_back() } else { entries.next() } {
             if is_spent {
                 return Ok(Some(keys.resuming_at(entry.key(), descends)));
             }
-            match entry.found().map_or(Ok(Next::GO_ON), &mut visit)? {
-                Next::Continue { reserved } => all_reserved += reserved,
-                Next::Stop => break,
+            match entry.found().map_or(Ok(WalkControl::CONTINUE), &mut visit)? {
+                WalkControl::Continue { reserved } => all_reserved += reserved,
+                WalkControl::Stop => break,
             }
             is_spent = self.budget.remaining(self.keyspace) <= all_reserved;
         }
@@ -99,13 +99,13 @@ impl<'s> View<'s> {
     pub(crate) fn visit_each<'k>(
         self,
         keys: impl Iterator<Item = &'k [u8]>,
-        mut visit: impl FnMut(Found<'s>) -> Next,
+        mut visit: impl FnMut(VisibleKey<'s>) -> WalkControl,
     ) {
         let mut all_reserved = 0;
         for key in keys {
             let entry = self.keyspace.index().entries(KeyRange::Key(key), self.at).next();
             let found = entry.and_then(|entry| entry.found()).expect("a revision never changes");
-            let Next::Continue { reserved } = visit(found) else { return };
+            let WalkControl::Continue { reserved } = visit(found) else { return };
             all_reserved += reserved;
             if self.budget.remaining(self.keyspace) <= all_reserved {
                 return;
@@ -115,32 +115,32 @@ impl<'s> View<'s> {
 
     pub(crate) fn fetch(
         self,
-        found: &[Found<'_>],
+        found: &[VisibleKey<'_>],
         keys_only: bool,
     ) -> Result<Vec<KeyValue>, Damage> {
         if keys_only {
             return found.iter().map(|found| self.without_value(found)).collect();
         }
-        let locations: Vec<Location> = found.iter().map(Found::location).collect();
+        let locations: Vec<Location> = found.iter().map(VisibleKey::location).collect();
         let records = self.keyspace.log().get_all(&locations, self.disk)?;
         Ok(records.into_iter().map(|record| record.kv).collect())
     }
 
-    fn without_value(self, found: &Found<'_>) -> Result<KeyValue, Damage> {
-        let Summary { create_revision, mod_revision, version, lease } = self.summary(found)?;
+    fn without_value(self, found: &VisibleKey<'_>) -> Result<KeyValue, Damage> {
+        let KeyMetadata { create_revision, mod_revision, version, lease } = self.metadata(found)?;
         let (key, value) = (found.key(), Bytes::new());
-        if found.summary().is_some() {
+        if found.metadata().is_some() {
             self.keyspace.count_work(RECORD_WORK + key.len() as u64);
         }
         Ok(KeyValue { key, value, create_revision, mod_revision, version, lease })
     }
 
     /// A key's metadata. Fetches the record only if the write is not the key's newest.
-    pub(crate) fn summary(self, found: &Found<'_>) -> Result<Summary, Damage> {
-        found.summary().map_or_else(|| Ok(Summary::of(&self.kv(found)?)), Ok)
+    pub(crate) fn metadata(self, found: &VisibleKey<'_>) -> Result<KeyMetadata, Damage> {
+        found.metadata().map_or_else(|| Ok(KeyMetadata::of(&self.kv(found)?)), Ok)
     }
 
-    pub(crate) fn kv(self, found: &Found<'_>) -> Result<KeyValue, Damage> {
+    pub(crate) fn kv(self, found: &VisibleKey<'_>) -> Result<KeyValue, Damage> {
         Ok(self.keyspace.log().get(found.location(), self.disk)?.kv)
     }
 }

@@ -13,7 +13,7 @@ use crate::manifest::Manifest;
 use crate::range::serve_range;
 use crate::repair::Repairer;
 use crate::request::RangeRequest;
-use crate::response_limit::Answer;
+use crate::response_limit::ResponseLimit;
 use crate::revision::Revision;
 use crate::revision_log::damage::{Damage, DamagedPart};
 use crate::revision_log::keys_file::{KeysEntry, KeysReader};
@@ -42,7 +42,7 @@ impl Repairer<'_> {
         let before = Revision(entry.record.revision.main.0 - 1);
         let key = entry.record.kv.key.clone();
         let request = RangeRequest { key, revision: Some(before), ..RangeRequest::default() };
-        let found = serve_range(self.keyspace, &request, disk, Answer::UNBOUNDED);
+        let found = serve_range(self.keyspace, &request, disk, ResponseLimit::UNBOUNDED);
         let kept = found.ok().and_then(|range| range.kvs.into_iter().next());
         kept.is_some_and(|kv| self.salvage_with(damage, &kv.value, disk))
     }
@@ -86,7 +86,7 @@ impl Repairer<'_> {
     }
 
     fn body_in(&self, info: &SegmentInfo, wanted: &KeysEntry, disk: &dyn Disk) -> Option<Bytes> {
-        let dir = &self.keyspace.log().place.as_ref()?.dir;
+        let dir = &self.keyspace.log().storage.as_ref()?.dir;
         let mut reader = KeysReader::new(dir, info);
         while let Ok(entries) = reader.next_block(disk) {
             let last = entries.last()?;
@@ -104,7 +104,7 @@ impl Repairer<'_> {
 
     /// The record's own body, if only its header is damaged, or a single bit.
     fn own_bytes(&self, segment: SegmentId, entry: &KeysEntry, disk: &dyn Disk) -> Option<Bytes> {
-        let file = segment.data_file(&self.keyspace.log().place.as_ref()?.dir);
+        let file = segment.data_file(&self.keyspace.log().storage.as_ref()?.dir);
         let start = u64::from(entry.offset) + HEADER_BYTES as u64;
         let body = disk.read(&file, start, entry.body_len() as usize).ok()?;
         if body.len() < entry.body_len() as usize {

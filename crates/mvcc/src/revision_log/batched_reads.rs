@@ -15,7 +15,7 @@ use super::{RevisionLog, body_of};
 
 /// The largest gap between two records that share a read, in bytes: reading the gap takes about as
 /// long as another system call.
-const GAP_BYTES: u64 = 4 << 10;
+const MAX_GAP_BYTES: u64 = 4 << 10;
 
 /// The size of one disk read.
 const READ_BYTES: u64 = 64 << 10;
@@ -57,27 +57,31 @@ impl RevisionLog {
 
     /// Reads from the first of these records to the last one. `None` if the disk fails: the caller
     /// then reads each record by itself, and finds the damage.
-    fn read_together(&self, records: &[(Location, usize)], disk: &dyn Disk) -> Option<Piece> {
+    fn read_together(&self, records: &[(Location, usize)], disk: &dyn Disk) -> Option<ReadBuffer> {
         let ((first, _), (last, _)) = (records.first()?, records.last()?);
-        let dir = &self.place.as_ref().expect("a log with written records has a directory").dir;
+        let dir = &self.storage.as_ref().expect("a log with written records has a directory").dir;
         let file = self.segment(first.slot()).data_file(dir);
         let len = end(*last) - u64::from(first.offset());
         let bytes = disk.read(file, first.offset().into(), len as usize).ok()?;
         let wanted: u64 = records.iter().map(|(location, _)| location.size_bound()).sum();
-        Some(Piece { begin: first.offset(), bytes, is_sparse: 2 * wanted < len })
+        Some(ReadBuffer { begin: first.offset(), bytes, is_sparse: 2 * wanted < len })
     }
 
     /// Decodes the record at a location from `piece`, if it is intact.
-    fn find(&self, piece: &Piece, location: Location, is_cached: bool) -> Option<Record> {
+    fn find(&self, piece: &ReadBuffer, location: Location, is_cached: bool) -> Option<Record> {
         let (segment, offset) = (self.segment(location.slot()), location.offset());
         let body = piece.body(segment, offset).ok()?;
         let body = if piece.is_sparse { Bytes::copy_from_slice(&body) } else { body };
-        if is_cached { self.take(segment, offset, &body).ok() } else { Record::decode_body(&body) }
+        if is_cached {
+            self.decode_and_cache(segment, offset, &body).ok()
+        } else {
+            Record::decode_body(&body)
+        }
     }
 }
 
 /// A part of a segment's data.
-struct Piece {
+struct ReadBuffer {
     /// The offset of `bytes` in the data file.
     begin: u32,
     bytes: Bytes,
@@ -86,7 +90,7 @@ struct Piece {
     is_sparse: bool,
 }
 
-impl Piece {
+impl ReadBuffer {
     fn body(&self, segment: &Segment, offset: u32) -> Result<Bytes, Defect> {
         let within = (offset - self.begin) as usize;
         let frame = self.bytes.slice(within.min(self.bytes.len())..);
@@ -101,7 +105,7 @@ fn close_together(records: &[(Location, usize)]) -> usize {
     let follows = |pair: &&[(Location, usize)]| {
         let [(before, _), (next, _)] = pair else { unreachable!("they come in pairs") };
         next.slot() == first.slot()
-            && u64::from(next.offset()) <= end(*before) + GAP_BYTES
+            && u64::from(next.offset()) <= end(*before) + MAX_GAP_BYTES
             && end(*next) - u64::from(first.offset()) <= READ_BYTES
     };
     1 + records.windows(2).take_while(follows).count()

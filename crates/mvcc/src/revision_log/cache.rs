@@ -10,18 +10,18 @@ use bytes::Bytes;
 use super::segment::SegmentId;
 
 /// The table has one entry for this many bytes of the limit: smaller records do not fill the ring.
-const BYTES_AN_ENTRY: usize = 256;
+const BYTES_PER_ENTRY: usize = 256;
 
 /// How many records of the same hash the table holds.
-const WAYS: usize = 4;
+const ENTRIES_PER_GROUP: usize = 4;
 
 /// A record's segment and offset. Unlike slots, segment ids are never reused.
-type Place = (SegmentId, u32);
+type CacheKey = (SegmentId, u32);
 
 /// A bounded cache of records.
 #[derive(Clone, Debug)]
 pub(crate) struct Cache {
-    /// How many groups of [`WAYS`] entries the table has, once it is needed.
+    /// How many groups of [`ENTRIES_PER_GROUP`] entries the table has, once it is needed.
     groups: usize,
     table: Vec<Entry>,
     /// How long the ring is when it is full, in bytes.
@@ -34,7 +34,7 @@ pub(crate) struct Cache {
 /// An entry of the table. One of length 0 is empty.
 #[derive(Clone, Copy, Debug, Default)]
 struct Entry {
-    place: Place,
+    key: CacheKey,
     len: u32,
     /// The value of `Cache::written` at the record's first byte.
     begin: u64,
@@ -43,40 +43,40 @@ struct Entry {
 impl Cache {
     /// A cache of at most `limit_bytes`, its table included.
     pub(crate) fn new(limit_bytes: usize) -> Cache {
-        let groups = limit_bytes / (BYTES_AN_ENTRY * WAYS);
-        let table_bytes = groups * WAYS * size_of::<Entry>();
+        let groups = limit_bytes / (BYTES_PER_ENTRY * ENTRIES_PER_GROUP);
+        let table_bytes = groups * ENTRIES_PER_GROUP * size_of::<Entry>();
         let ring_bytes = if groups > 0 { limit_bytes - table_bytes } else { 0 };
         Cache { groups, table: Vec::new(), ring_bytes, ring: Vec::new(), written: 0 }
     }
 
     /// Returns a copy of a cached record.
-    pub(crate) fn get(&mut self, place: Place) -> Option<Bytes> {
-        let group = self.table.get(self.group(place))?;
-        let entry = *group.iter().find(|entry| entry.place == place && self.holds(entry))?;
+    pub(crate) fn get(&mut self, key: CacheKey) -> Option<Bytes> {
+        let group = self.table.get(self.group(key))?;
+        let entry = *group.iter().find(|entry| entry.key == key && self.holds(entry))?;
         let begin = self.position(entry.begin);
         let bytes = Bytes::copy_from_slice(&self.ring[begin..begin + entry.len as usize]);
         if self.written - entry.begin > self.ring_bytes as u64 / 2 {
-            self.insert(place, &bytes);
+            self.insert(key, &bytes);
         }
         Some(bytes)
     }
 
     /// Keeps a record's bytes, unless they would take more than half of the ring.
-    pub(crate) fn insert(&mut self, place: Place, bytes: &[u8]) {
+    pub(crate) fn insert(&mut self, key: CacheKey, bytes: &[u8]) {
         if bytes.is_empty() || bytes.len() > self.ring_bytes / 2 {
             return;
         }
         if self.table.is_empty() {
-            self.table = vec![Entry::default(); self.groups * WAYS];
+            self.table = vec![Entry::default(); self.groups * ENTRIES_PER_GROUP];
             self.ring.reserve_exact(self.ring_bytes);
         }
         let begin = self.write(bytes);
-        let range = self.group(place);
+        let range = self.group(key);
         let group = &mut self.table[range];
         // Replace the record's own entry first, so that it never has two.
-        let age = |entry: &&mut Entry| (entry.place != place, entry.begin);
+        let age = |entry: &&mut Entry| (entry.key != key, entry.begin);
         let entry = group.iter_mut().min_by_key(age).expect("a group has entries");
-        *entry = Entry { place, len: bytes.len() as u32, begin };
+        *entry = Entry { key, len: bytes.len() as u32, begin };
     }
 
     /// The size of the cache in bytes, never above its limit.
@@ -110,12 +110,12 @@ impl Cache {
     }
 
     /// The table entries that may hold a record. Adjacent records map to distant groups.
-    fn group(&self, (segment, offset): Place) -> std::ops::Range<usize> {
+    fn group(&self, (segment, offset): CacheKey) -> std::ops::Range<usize> {
         let number = segment.0.rotate_left(32) ^ u64::from(offset);
         // Fibonacci hashing: the upper bits depend on the whole number.
         let spread = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         let group = ((spread * self.groups as u64) >> 32) as usize;
-        group * WAYS..(group + 1) * WAYS
+        group * ENTRIES_PER_GROUP..(group + 1) * ENTRIES_PER_GROUP
     }
 }
 
@@ -134,11 +134,10 @@ mod tests {
         let favourite = (SegmentId(1), 0);
         let mut misses = 0;
         for number in 1..5000 {
-            let (place, own) =
-                ((SegmentId(1), number), bytes(number, 1 + number as usize * 7 % 900));
-            cache.insert(place, &own);
+            let (key, own) = ((SegmentId(1), number), bytes(number, 1 + number as usize * 7 % 900));
+            cache.insert(key, &own);
             assert!(cache.bytes() <= limit);
-            assert_eq!(cache.get(place).as_deref(), Some(&own[..]), "it came last");
+            assert_eq!(cache.get(key).as_deref(), Some(&own[..]), "it came last");
             match cache.get(favourite) {
                 Some(kept) => assert_eq!(kept, bytes(0, 100)),
                 None => {
@@ -155,13 +154,13 @@ mod tests {
     #[test]
     fn the_cache_returns_the_newest_bytes_and_uses_most_of_its_room() {
         let mut cache = Cache::new(1 << 20);
-        let place = |number| (SegmentId(u64::from(number % 3)), number * 340);
+        let key = |number| (SegmentId(u64::from(number % 3)), number * 340);
         for number in 0..10_000 {
-            cache.insert(place(number), &bytes(number, 340));
+            cache.insert(key(number), &bytes(number, 340));
         }
         let mut there = 0;
         for number in 0..10_000 {
-            if let Some(kept) = cache.get(place(number)) {
+            if let Some(kept) = cache.get(key(number)) {
                 assert_eq!(kept, bytes(number, 340));
                 there += 1;
             }

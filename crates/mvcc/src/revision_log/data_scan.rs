@@ -6,14 +6,14 @@ use quorate_vfs::{Disk, DiskPath};
 use super::damage::Defect;
 use super::keys_file::{KeysEntry, KeysReader, KeysWriter};
 use super::record::{FrameHeader, HEADER_BYTES, Record};
-use super::segment::{Extent, Seed, SegmentInfo};
+use super::segment::{ChecksumSeed, Extent, SegmentInfo};
 
 /// The size of one disk read.
 const READ_BYTES: usize = 256 << 10;
 
 /// A record from a data file.
 #[derive(Debug)]
-pub(crate) struct Scanned {
+pub(crate) struct ScannedRecord {
     pub(crate) record: Record,
     /// The offset of the frame in the data file.
     pub(crate) offset: u32,
@@ -21,10 +21,10 @@ pub(crate) struct Scanned {
     pub(crate) body_crc: u32,
 }
 
-impl Scanned {
+impl ScannedRecord {
     /// The entry of the keys file for this record.
     pub(crate) fn into_entry(self) -> KeysEntry {
-        let Scanned { mut record, offset, body_crc } = self;
+        let ScannedRecord { mut record, offset, body_crc } = self;
         let frame_len = record.frame_len();
         record.kv.value = Bytes::new();
         KeysEntry { record, offset, frame_len, body_crc }
@@ -50,7 +50,7 @@ pub(crate) fn rebuild_keys(
     loop {
         let revision = match scan.next(disk) {
             Ok(None) => break,
-            Ok(Some(Scanned { record, offset, body_crc })) => {
+            Ok(Some(ScannedRecord { record, offset, body_crc })) => {
                 writer.add(&record, (offset, body_crc), &mut rebuilt, &mut bytes);
                 record.revision
             }
@@ -59,7 +59,7 @@ pub(crate) fn rebuild_keys(
                 let entry = intact.iter().find(|entry| u64::from(entry.offset) == at);
                 let entry = entry.ok_or((at, what))?;
                 writer.add_entry(entry, entry.offset, &mut rebuilt, &mut bytes);
-                scan.pass_over(entry.frame_len);
+                scan.skip(entry.frame_len);
                 entry.record.revision
             }
         };
@@ -91,7 +91,7 @@ fn intact_entries(dir: &DiskPath, info: &SegmentInfo, disk: &dyn Disk) -> Vec<Ke
 #[derive(Debug)]
 pub(crate) struct DataScan {
     file: DiskPath,
-    seed: Seed,
+    seed: ChecksumSeed,
     /// The valid length of the file.
     len: u64,
     scanned: Extent,
@@ -105,7 +105,7 @@ impl DataScan {
     }
 
     /// A walk over a file with the data of a segment.
-    pub(crate) fn of_file(file: &DiskPath, seed: Seed, len: u64) -> DataScan {
+    pub(crate) fn of_file(file: &DiskPath, seed: ChecksumSeed, len: u64) -> DataScan {
         let (scanned, buffer) = (Extent::default(), Bytes::new());
         DataScan { file: file.clone(), seed, len, scanned, buffer }
     }
@@ -119,7 +119,7 @@ impl DataScan {
     ///
     /// # Errors
     /// The offset and the kind of damage. The scan cannot continue from there.
-    pub(crate) fn next(&mut self, disk: &dyn Disk) -> Result<Option<Scanned>, (u64, Defect)> {
+    pub(crate) fn next(&mut self, disk: &dyn Disk) -> Result<Option<ScannedRecord>, (u64, Defect)> {
         let at = self.scanned.len;
         if at == self.len {
             return Ok(None);
@@ -128,12 +128,12 @@ impl DataScan {
     }
 
     /// Skips a damaged record. The checksum of the bytes read so far is unknown from then on.
-    fn pass_over(&mut self, frame_len: u32) {
+    fn skip(&mut self, frame_len: u32) {
         self.scanned.len += u64::from(frame_len);
         self.buffer = Bytes::new();
     }
 
-    fn decode(&mut self, disk: &dyn Disk) -> Result<Scanned, Defect> {
+    fn decode(&mut self, disk: &dyn Disk) -> Result<ScannedRecord, Defect> {
         let offset = self.scanned.len as u32;
         self.fill(HEADER_BYTES, disk)?;
         let header = FrameHeader::decode(&self.buffer, self.seed, offset).ok_or(Defect::Header)?;
@@ -146,7 +146,7 @@ impl DataScan {
         }
         let record = Record::decode_body(&body).ok_or(Defect::Undecodable)?;
         self.scanned.append(&frame);
-        Ok(Scanned { record, offset, body_crc: header.body_crc })
+        Ok(ScannedRecord { record, offset, body_crc: header.body_crc })
     }
 
     fn fill(&mut self, wanted: usize, disk: &dyn Disk) -> Result<(), Defect> {

@@ -14,17 +14,17 @@
 //!
 //! Numbers without a width are varints (LEB128). The data file has no gaps, so an entry's offset
 //! follows from the lengths of the earlier ones. A block's checksum also covers the segment's
-//! [seed](Seed) and the block's own offset.
+//! [seed](ChecksumSeed) and the block's own offset.
 
 use bytes::{Buf, BufMut, Bytes};
 use quorate_vfs::{Disk, DiskPath};
 
 use super::damage::Defect;
 use super::record::{HEADER_BYTES, Record};
-use super::segment::{Extent, Seed, SegmentInfo};
+use super::segment::{ChecksumSeed, Extent, SegmentInfo};
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, LeaseId, Revision};
-use crate::varint::{get_number, put_number};
+use crate::varint::{get_varint, put_varint};
 
 /// A block ends once its content reaches this size.
 const BLOCK_BYTES: usize = 16 << 10;
@@ -128,22 +128,22 @@ impl KeysWriter {
     ) {
         let EntryFields { record, value_len, body_crc } = *fields;
         if self.content.is_empty() {
-            put_number(u64::from(offset), &mut self.content);
+            put_varint(u64::from(offset), &mut self.content);
             self.previous = 0;
         }
         let Record { revision, is_tombstone, ref kv } = *record;
         let content = &mut self.content;
         content.put_u8(if is_tombstone { TOMBSTONE } else { PUT });
-        put_number((revision.main.0 - self.previous) as u64, content);
+        put_varint((revision.main.0 - self.previous) as u64, content);
         self.previous = revision.main.0;
-        put_number(u64::from(revision.sub), content);
-        put_number(kv.key.len() as u64, content);
-        put_number((revision.main.0 - kv.create_revision.0) as u64, content);
+        put_varint(u64::from(revision.sub), content);
+        put_varint(kv.key.len() as u64, content);
+        put_varint((revision.main.0 - kv.create_revision.0) as u64, content);
         if !is_tombstone {
-            put_number(kv.version as u64, content);
+            put_varint(kv.version as u64, content);
             let lease = LeaseId::to_wire(kv.lease);
-            put_number((lease << 1 ^ lease >> 63) as u64, content);
-            put_number(value_len as u64, content);
+            put_varint((lease << 1 ^ lease >> 63) as u64, content);
+            put_varint(value_len as u64, content);
         }
         content.put_u32_le(body_crc);
         content.put_slice(&kv.key);
@@ -177,7 +177,7 @@ impl KeysWriter {
 #[derive(Clone, Debug)]
 pub(crate) struct KeysReader {
     file: DiskPath,
-    seed: Seed,
+    seed: ChecksumSeed,
     /// The valid length of the file.
     len: u64,
     /// The extent of the decoded blocks.
@@ -250,11 +250,11 @@ impl KeysReader {
     }
 }
 
-fn block_checksum(seed: Seed, at: u64, content: &[u8]) -> u32 {
-    let mut place = [0; 12];
-    place[..8].copy_from_slice(&at.to_le_bytes());
-    place[8..].copy_from_slice(&(content.len() as u32).to_le_bytes());
-    let crc = crc32c::crc32c_append(crc32c::crc32c(&seed.to_bytes()), &place);
+fn block_checksum(seed: ChecksumSeed, at: u64, content: &[u8]) -> u32 {
+    let mut position = [0; 12];
+    position[..8].copy_from_slice(&at.to_le_bytes());
+    position[8..].copy_from_slice(&(content.len() as u32).to_le_bytes());
+    let crc = crc32c::crc32c_append(crc32c::crc32c(&seed.to_bytes()), &position);
     crc32c::crc32c_append(crc, content)
 }
 
@@ -263,7 +263,7 @@ fn decode(mut content: Bytes) -> Option<Vec<KeysEntry>> {
     if content.is_empty() {
         return Some(entries);
     }
-    let mut offset = u32::try_from(get_number(&mut content)?).ok()?;
+    let mut offset = u32::try_from(get_varint(&mut content)?).ok()?;
     let mut previous = 0_i64;
     while content.has_remaining() {
         let entry = decode_entry(&mut content, previous, offset)?;
@@ -280,17 +280,17 @@ fn decode_entry(content: &mut Bytes, previous: i64, offset: u32) -> Option<KeysE
         TOMBSTONE => true,
         _ => return None,
     };
-    let main = Revision(previous.checked_add(get_number(content)? as i64)?);
-    let revision = ChangeRevision { main, sub: u32::try_from(get_number(content)?).ok()? };
-    let key_len = usize::try_from(get_number(content)?).ok()?;
-    let create_revision = Revision(main.0.checked_sub(get_number(content)? as i64)?);
+    let main = Revision(previous.checked_add(get_varint(content)? as i64)?);
+    let revision = ChangeRevision { main, sub: u32::try_from(get_varint(content)?).ok()? };
+    let key_len = usize::try_from(get_varint(content)?).ok()?;
+    let create_revision = Revision(main.0.checked_sub(get_varint(content)? as i64)?);
     let mut kv = KeyValue { create_revision, mod_revision: main, ..KeyValue::default() };
     let mut value_len = 0;
     if !is_tombstone {
-        kv.version = get_number(content)? as i64;
-        let lease = get_number(content)?;
+        kv.version = get_varint(content)? as i64;
+        let lease = get_varint(content)?;
         kv.lease = LeaseId::from_wire((lease >> 1) as i64 ^ -((lease & 1) as i64));
-        value_len = usize::try_from(get_number(content)?).ok()?;
+        value_len = usize::try_from(get_varint(content)?).ok()?;
     }
     let body_crc = content.try_get_u32_le().ok()?;
     if key_len > content.len() {

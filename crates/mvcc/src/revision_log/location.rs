@@ -19,7 +19,7 @@ pub(crate) struct Slot(pub(crate) u32);
 
 impl Slot {
     /// How many segments there can be at once: 16 TiB at the default size of a segment.
-    pub(crate) const LIMIT: u32 = 1 << SLOT_BITS;
+    pub(crate) const MAX_COUNT: u32 = 1 << SLOT_BITS;
 }
 
 /// Where a record lies. Valid until a merge of segments moves the record.
@@ -30,7 +30,7 @@ impl Location {
     /// # Panics
     /// If the slot is beyond the limit.
     pub(crate) fn new(slot: Slot, offset: u32, frame_bytes: u32) -> Location {
-        assert!(slot.0 < Slot::LIMIT, "a store has at most {} segments", Slot::LIMIT);
+        assert!(slot.0 < Slot::MAX_COUNT, "a store has at most {} segments", Slot::MAX_COUNT);
         let size = size_class(frame_bytes);
         Location(
             u64::from(slot.0) << (OFFSET_BITS + SIZE_BITS)
@@ -75,17 +75,17 @@ impl fmt::Debug for Location {
 
 /// The smallest class whose bound is not below a size.
 fn size_class(bytes: u32) -> u32 {
-    let least = 1_u64 << MANTISSA_BITS;
+    let minimum = 1_u64 << MANTISSA_BITS;
     let bytes = u64::from(bytes);
-    if bytes < least {
+    if bytes < minimum {
         return bytes as u32;
     }
     let mut shift = u64::from(bytes.ilog2() - MANTISSA_BITS);
     let mut mantissa = bytes.div_ceil(1 << shift);
-    if mantissa == 2 * least {
-        (mantissa, shift) = (least, shift + 1);
+    if mantissa == 2 * minimum {
+        (mantissa, shift) = (minimum, shift + 1);
     }
-    ((shift + 1) << MANTISSA_BITS | (mantissa - least)) as u32
+    ((shift + 1) << MANTISSA_BITS | (mantissa - minimum)) as u32
 }
 
 #[cfg(test)]
@@ -96,7 +96,7 @@ mod tests {
     fn locations_round_trip_and_sizes_are_rounded_up_a_little() {
         let edges = [0, 1, 127, 128, 129, 255, 256, 257, 511, 513, 65_535, 1 << 20, u32::MAX];
         for size in edges.into_iter().chain((0..4000).map(|n| n * 37)) {
-            for (slot, offset) in [(0, 0), (1, u32::MAX), (Slot::LIMIT - 1, 77)] {
+            for (slot, offset) in [(0, 0), (1, u32::MAX), (Slot::MAX_COUNT - 1, 77)] {
                 let location = Location::new(Slot(slot), offset, size);
                 assert_eq!((location.slot(), location.offset()), (Slot(slot), offset));
                 let (bound, size) = (location.size_bound(), u64::from(size));

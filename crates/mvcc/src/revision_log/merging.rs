@@ -28,17 +28,17 @@ impl RevisionLog {
         {
             return Ok(piece.1.slice(within..within + len));
         }
-        let place = self.place.as_ref().expect("a store with files has a directory");
+        let storage = self.storage.as_ref().expect("a store with files has a directory");
         let left = u64::from(segment.written).saturating_sub(u64::from(entry.offset));
         let wanted = len.max(READ_BYTES).min(usize::try_from(left).unwrap_or(usize::MAX));
-        let file = segment.info.id.data_file(&place.dir);
+        let file = segment.info.id.data_file(&storage.dir);
         *piece = (entry.offset, disk.read(&file, u64::from(entry.offset), wanted)?);
         if piece.1.len() < len { Err(Defect::Missing) } else { Ok(piece.1.slice(..len)) }
     }
 
     /// Queues the writes of a merge step, and after the last step the syncs.
     pub(crate) fn write_merged(&mut self, slot: Slot, data: Vec<u8>, keys: Vec<u8>, is_last: bool) {
-        let dir = &self.place.as_ref().expect("only a log with a directory is merged").dir;
+        let dir = &self.storage.as_ref().expect("only a log with a directory is merged").dir;
         let segment = self.slots[slot.0 as usize].as_mut().expect("a target is in use");
         let info = &mut segment.info;
         let (data_file, keys_file) = (info.id.data_file(dir), info.id.keys_file(dir));
@@ -82,9 +82,9 @@ impl RevisionLog {
 
     /// Discards the target of an abandoned merge.
     pub(crate) fn discard(&mut self, slot: Slot) {
-        let place = self.place.as_ref().expect("only a log with a directory is merged");
+        let storage = self.storage.as_ref().expect("only a log with a directory is merged");
         let id = self.segment(slot).info.id;
-        for file in [id.data_file(&place.dir), id.keys_file(&place.dir)] {
+        for file in [id.data_file(&storage.dir), id.keys_file(&storage.dir)] {
             if self.files.remove(&file) {
                 self.queue.push(DiskOp::Remove { file });
             }

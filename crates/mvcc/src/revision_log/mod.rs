@@ -27,27 +27,27 @@ use quorate_vfs::{Disk, DiskOp, DiskPath};
 
 use self::cache::Cache;
 use self::damage::{ChangeId, Damage, DamagedPart, Defect};
-pub(crate) use self::data_scan::{DataScan, Scanned, rebuild_keys};
+pub(crate) use self::data_scan::{DataScan, ScannedRecord, rebuild_keys};
 use self::keys_file::{KeysEntry, KeysReader, KeysWriter};
 pub(crate) use self::location::{Location, Slot};
 pub(crate) use self::record::Record;
 use self::record::{FrameHeader, HEADER_BYTES};
 use self::segment::{Extent, Segment, SegmentId, SegmentInfo, SegmentUse};
-pub(crate) use self::walk::WalkPlace;
+pub(crate) use self::walk::WalkPosition;
 use crate::meter::{CHANGE_WORK, Meter, RECORD_WORK};
 use crate::options::StoreOptions;
 use crate::revision::{ChangeRevision, Revision};
 
 /// The directory and the options of a log on a disk.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct Storage {
     pub(crate) dir: DiskPath,
     pub(crate) options: StoreOptions,
 }
 
 /// A record that is not on the disk yet.
 #[derive(Clone, Debug)]
-struct Recent {
+struct UnwrittenRecord {
     segment: SegmentId,
     slot: Slot,
     offset: u32,
@@ -56,7 +56,7 @@ struct Recent {
 
 /// The end of the log between two transactions, for a rollback.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Mark {
+pub(crate) struct Savepoint {
     recent: usize,
     end: u32,
     first: ChangeRevision,
@@ -68,7 +68,7 @@ pub(crate) struct Mark {
 #[derive(Clone, Debug)]
 pub(crate) struct RevisionLog {
     /// `None`: everything stays in memory.
-    pub(crate) place: Option<Place>,
+    pub(crate) storage: Option<Storage>,
     slots: Vec<Option<Segment>>,
     /// The segments in revision order. The last one is the tail.
     pub(crate) order: Vec<Slot>,
@@ -77,7 +77,7 @@ pub(crate) struct RevisionLog {
     pub(crate) files: BTreeSet<DiskPath>,
     /// Records that are not on the disk yet, oldest first: those in the batch in flight, then those
     /// encoded in the queue, then those not encoded yet.
-    recent: VecDeque<Recent>,
+    recent: VecDeque<UnwrittenRecord>,
     encoded: usize,
     submitted: usize,
     /// Encodes the tail's keys file.
@@ -86,9 +86,9 @@ pub(crate) struct RevisionLog {
     held_tail: Option<bool>,
     /// Operations for the next batch.
     queue: Vec<DiskOp>,
-    is_under_way: bool,
+    is_in_flight: bool,
     /// The segments into whose files the batch in flight writes.
-    written_under_way: BTreeSet<SegmentId>,
+    segments_in_flight: BTreeSet<SegmentId>,
     /// How many batches were returned.
     batches: u64,
     /// In a cell, since reads fill it and have only `&self`.
@@ -106,10 +106,10 @@ impl Default for RevisionLog {
 
 impl RevisionLog {
     /// An empty log whose first segment has the id `first`.
-    pub(crate) fn new(place: Option<Place>, first: SegmentId) -> RevisionLog {
-        let cache_bytes = place.as_ref().map_or(0, |place| place.options.cache_bytes);
+    pub(crate) fn new(storage: Option<Storage>, first: SegmentId) -> RevisionLog {
+        let cache_bytes = storage.as_ref().map_or(0, |storage| storage.options.cache_bytes);
         let mut log = RevisionLog {
-            place,
+            storage,
             slots: Vec::new(),
             order: Vec::new(),
             next_id: first,
@@ -120,8 +120,8 @@ impl RevisionLog {
             keys: KeysWriter::default(),
             held_tail: None,
             queue: Vec::new(),
-            is_under_way: false,
-            written_under_way: BTreeSet::new(),
+            is_in_flight: false,
+            segments_in_flight: BTreeSet::new(),
             batches: 0,
             cache: RefCell::new(Cache::new(cache_bytes)),
             keys_block: RefCell::new(None),
@@ -157,29 +157,29 @@ impl RevisionLog {
         let (id, offset) = (segment.info.id, segment.end);
         let end = offset.checked_add(record.frame_len());
         segment.end = end.expect("a segment is far below 4 GiB");
-        self.recent.push_back(Recent { segment: id, slot, offset, record });
+        self.recent.push_back(UnwrittenRecord { segment: id, slot, offset, record });
         location
     }
 
-    pub(crate) fn mark(&self) -> Mark {
+    pub(crate) fn savepoint(&self) -> Savepoint {
         let tail = self.segment(self.tail_slot());
         let SegmentInfo { first, last, records, .. } = tail.info;
-        Mark { recent: self.recent.len(), end: tail.end, first, last, records }
+        Savepoint { recent: self.recent.len(), end: tail.end, first, last, records }
     }
 
     /// Removes the records that were pushed since a savepoint.
     ///
     /// # Panics
     /// If the log has [ended a transaction](Self::end_transaction) since then.
-    pub(crate) fn roll_back(&mut self, mark: Mark) {
-        assert!(mark.recent >= self.encoded, "encoded records cannot be rolled back");
-        self.recent.truncate(mark.recent);
+    pub(crate) fn roll_back(&mut self, savepoint: Savepoint) {
+        assert!(savepoint.recent >= self.encoded, "encoded records cannot be rolled back");
+        self.recent.truncate(savepoint.recent);
         let slot = self.tail_slot();
         let tail = self.segment_mut(slot);
-        assert!(mark.end <= tail.end, "a transaction adds to the tail");
-        tail.end = mark.end;
+        assert!(savepoint.end <= tail.end, "a transaction adds to the tail");
+        tail.end = savepoint.end;
         (tail.info.first, tail.info.last, tail.info.records) =
-            (mark.first, mark.last, mark.records);
+            (savepoint.first, savepoint.last, savepoint.records);
     }
 
     /// The record at a location.
@@ -213,14 +213,19 @@ impl RevisionLog {
     /// The record at a location on the disk.
     fn read(&self, location: Location, disk: &dyn Disk) -> Result<Record, Damage> {
         let (segment, offset) = (self.segment(location.slot()), location.offset());
-        let dir = &self.place.as_ref().expect("a log with written records has a directory").dir;
+        let dir = &self.storage.as_ref().expect("a log with written records has a directory").dir;
         read_frame(dir, segment, offset, location.size_bound() as usize, disk)
-            .and_then(|(_, body)| self.take(segment, offset, &body))
+            .and_then(|(_, body)| self.decode_and_cache(segment, offset, &body))
             .map_err(|what| self.damage(segment, offset, what, disk))
     }
 
     /// Decodes a record, and puts its body into the cache.
-    fn take(&self, segment: &Segment, offset: u32, body: &Bytes) -> Result<Record, Defect> {
+    fn decode_and_cache(
+        &self,
+        segment: &Segment,
+        offset: u32,
+        body: &Bytes,
+    ) -> Result<Record, Defect> {
         let record = Record::decode_body(body).ok_or(Defect::Undecodable)?;
         self.cache.borrow_mut().insert((segment.info.id, offset), body);
         Ok(record)
@@ -275,14 +280,14 @@ impl RevisionLog {
         offset: u32,
         disk: &dyn Disk,
     ) -> Option<KeysEntry> {
-        let place = self.place.as_ref()?;
+        let storage = self.storage.as_ref()?;
         let (id, keys) = (segment.info.id, segment.info.keys);
         let mut known = self.keys_block.borrow_mut();
         let found = known.as_ref().filter(|known| (known.segment, known.keys) == (id, keys));
         if let Some(entry) = found.and_then(|known| entry_at(&known.entries, offset)) {
             return Some(entry);
         }
-        let mut reader = KeysReader::new(&place.dir, &segment.info);
+        let mut reader = KeysReader::new(&storage.dir, &segment.info);
         while let Ok(entries) = reader.next_block(disk) {
             match entries.last() {
                 None => break,
@@ -349,7 +354,7 @@ impl RevisionLog {
 
     /// Frees the dead records of an in-memory log.
     pub(crate) fn forget(&mut self, dead: &BTreeSet<Location>) {
-        assert!(self.place.is_none(), "a log with a directory drops records by merging segments");
+        assert!(self.storage.is_none(), "a log with a directory drops records by merging segments");
         self.recent.retain(|recent| {
             !dead.contains(&Location::new(recent.slot, recent.offset, recent.record.frame_len()))
         });
@@ -367,8 +372,8 @@ impl RevisionLog {
 
     /// How many changes one step of a sweep visits.
     pub(crate) fn changes_per_step(&self) -> usize {
-        let place = self.place.as_ref();
-        place.map_or(StoreOptions::default(), |place| place.options).changes_a_step
+        let storage = self.storage.as_ref();
+        storage.map_or(StoreOptions::default(), |storage| storage.options).changes_a_step
     }
 
     /// The size of the cache, in bytes.
@@ -404,7 +409,7 @@ impl RevisionLog {
     pub(crate) fn resume_tail(&mut self) {
         let [.., last, empty] = self.order[..] else { return };
         assert_eq!(self.segment(empty).end, 0, "nothing was logged yet");
-        let options = self.place.as_ref().expect("a restored log has a directory").options;
+        let options = self.storage.as_ref().expect("a restored log has a directory").options;
         if self.segment(last).end < options.segment_bytes {
             self.order.pop();
             self.vacate(empty);

@@ -10,12 +10,12 @@
 //! ```
 //!
 //! Numbers are little-endian, and checksums are CRC-32C. The header's checksum also covers the
-//! segment's [seed](Seed) and the frame's offset, which detects misdirected reads and writes. The
-//! body does not depend on its location, and is the same on every member.
+//! segment's [seed](ChecksumSeed) and the frame's offset, which detects misdirected reads and
+//! writes. The body does not depend on its location, and is the same on every member.
 
 use bytes::{Buf, BufMut, Bytes};
 
-use super::segment::Seed;
+use super::segment::ChecksumSeed;
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, LeaseId, Revision};
 
@@ -117,7 +117,7 @@ impl FrameHeader {
     }
 
     /// The header's bytes in a segment, at an offset of its data.
-    pub(crate) fn encode(self, seed: Seed, offset: u32) -> [u8; HEADER_BYTES] {
+    pub(crate) fn encode(self, seed: ChecksumSeed, offset: u32) -> [u8; HEADER_BYTES] {
         let mut header = [0; HEADER_BYTES];
         header[..4].copy_from_slice(&self.checksum(seed, offset).to_le_bytes());
         header[4..8].copy_from_slice(&self.body_crc.to_le_bytes());
@@ -126,18 +126,18 @@ impl FrameHeader {
     }
 
     /// Decodes a header; `None` if it is corrupt, or belongs to another segment or offset.
-    pub(crate) fn decode(bytes: &[u8], seed: Seed, offset: u32) -> Option<FrameHeader> {
+    pub(crate) fn decode(bytes: &[u8], seed: ChecksumSeed, offset: u32) -> Option<FrameHeader> {
         let mut bytes = bytes.get(..HEADER_BYTES)?;
         let stored = bytes.get_u32_le();
         let header = FrameHeader { body_crc: bytes.get_u32_le(), body_len: bytes.get_u32_le() };
         (header.checksum(seed, offset) == stored).then_some(header)
     }
 
-    fn checksum(self, seed: Seed, offset: u32) -> u32 {
-        let mut covered = [0; Seed::BYTES + 12];
-        covered[..Seed::BYTES].copy_from_slice(&seed.to_bytes());
-        let (place, own) = covered[Seed::BYTES..].split_at_mut(4);
-        place.copy_from_slice(&offset.to_le_bytes());
+    fn checksum(self, seed: ChecksumSeed, offset: u32) -> u32 {
+        let mut covered = [0; ChecksumSeed::BYTES + 12];
+        covered[..ChecksumSeed::BYTES].copy_from_slice(&seed.to_bytes());
+        let (position, own) = covered[ChecksumSeed::BYTES..].split_at_mut(4);
+        position.copy_from_slice(&offset.to_le_bytes());
         own[..4].copy_from_slice(&self.body_crc.to_le_bytes());
         own[4..].copy_from_slice(&self.body_len.to_le_bytes());
         crc32c::crc32c(&covered)
@@ -194,13 +194,15 @@ mod tests {
     #[test]
     fn a_frame_is_valid_in_its_own_place_only() {
         let first = ChangeRevision { main: Revision(5), sub: 1 };
-        let seed = Seed { first, cleaned: Revision(-1) };
+        let seed = ChecksumSeed { first, cleaned: Revision(-1) };
         let header = FrameHeader { body_crc: 77, body_len: 1000 };
         let bytes = header.encode(seed, 4096);
         assert_eq!(FrameHeader::decode(&bytes, seed, 4096), Some(header));
         assert_eq!(FrameHeader::decode(&bytes, seed, 4097), None);
         let later = ChangeRevision { main: Revision(5), sub: 2 };
-        for other in [Seed { first: later, ..seed }, Seed { cleaned: Revision(4), ..seed }] {
+        for other in
+            [ChecksumSeed { first: later, ..seed }, ChecksumSeed { cleaned: Revision(4), ..seed }]
+        {
             assert_eq!(FrameHeader::decode(&bytes, other, 4096), None);
         }
         for bit in 0..HEADER_BYTES * 8 {

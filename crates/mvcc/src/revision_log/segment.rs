@@ -102,8 +102,8 @@ impl SegmentInfo {
         SegmentInfo { id, first: none, last: none, cleaned, records: 0, data, keys }
     }
 
-    pub(crate) fn seed(&self) -> Seed {
-        Seed { first: self.first, cleaned: self.cleaned }
+    pub(crate) fn seed(&self) -> ChecksumSeed {
+        ChecksumSeed { first: self.first, cleaned: self.cleaned }
     }
 
     /// The revision of the first change in it.
@@ -141,18 +141,18 @@ pub struct SegmentUse {
 /// Identifies a segment in the checksums of its files, so that another segment's records fail them.
 /// Two segments share a seed only if they begin with the same bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Seed {
+pub(crate) struct ChecksumSeed {
     /// The first change.
     pub(crate) first: ChangeRevision,
     /// See `SegmentInfo::cleaned`.
     pub(crate) cleaned: Revision,
 }
 
-impl Seed {
+impl ChecksumSeed {
     pub(crate) const BYTES: usize = 8 + 4 + 8;
 
-    pub(crate) fn to_bytes(self) -> [u8; Seed::BYTES] {
-        let mut bytes = [0; Seed::BYTES];
+    pub(crate) fn to_bytes(self) -> [u8; ChecksumSeed::BYTES] {
+        let mut bytes = [0; ChecksumSeed::BYTES];
         bytes[..8].copy_from_slice(&self.first.main.0.to_le_bytes());
         bytes[8..12].copy_from_slice(&self.first.sub.to_le_bytes());
         bytes[12..].copy_from_slice(&self.cleaned.0.to_le_bytes());

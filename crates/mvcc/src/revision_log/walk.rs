@@ -8,14 +8,14 @@ use quorate_vfs::Disk;
 use super::damage::{Damage, Defect};
 use super::record::{FrameHeader, HEADER_BYTES, Record};
 use super::segment::{Segment, SegmentId};
-use super::{Recent, RevisionLog, Slot};
+use super::{RevisionLog, Slot, UnwrittenRecord};
 use crate::meter::RECORD_WORK;
 use crate::revision::{ChangeRevision, Revision};
 
 /// The size of one disk read.
 const READ_BYTES: usize = 256 << 10;
 /// The maximum number of marks in `flush_bytes` of data.
-const MARKS_A_FLUSH: u32 = 16;
+const MARKS_PER_FLUSH: u32 = 16;
 
 /// A walk over the log's records, whether they can still be seen or not.
 pub(crate) struct Walk<'a> {
@@ -31,9 +31,9 @@ pub(crate) struct Walk<'a> {
     /// The segment and offset of the last record, if it came from the disk and did not follow a
     /// skipped one.
     last: Option<(usize, u32)>,
-    has_passed_over: bool,
+    has_skipped: bool,
     /// The revision of the last skipped record.
-    passed_over: Revision,
+    last_skipped: Revision,
     /// The segment and offset at which the walk began.
     begin: (usize, u32),
 }
@@ -42,7 +42,7 @@ impl RevisionLog {
     /// The changes of the newest transaction, if they are still in memory, as they always are right
     /// after it.
     pub(crate) fn newest(&self, revision: Revision) -> impl Iterator<Item = &Record> {
-        let is_older = |recent: &Recent| recent.record.revision.main < revision;
+        let is_older = |recent: &UnwrittenRecord| recent.record.revision.main < revision;
         let begin = self.recent.iter().rposition(is_older).map_or(0, |last| last + 1);
         self.recent.range(begin..).map(|recent| &recent.record)
     }
@@ -85,20 +85,25 @@ impl RevisionLog {
             piece: (0, Bytes::new()),
             recent,
             last: None,
-            has_passed_over: false,
-            passed_over: Revision(0),
+            has_skipped: false,
+            last_skipped: Revision(0),
             begin: (segment, offset),
         }
     }
 
     /// Resumes a walk that stopped after the change `last`. If a merge has replaced its segment,
     /// earlier changes may be repeated.
-    pub(crate) fn walk_on(&self, last: ChangeRevision, (segment, offset): WalkPlace) -> Walk<'_> {
+    pub(crate) fn resume_walk(
+        &self,
+        last: ChangeRevision,
+        (segment, offset): WalkPosition,
+    ) -> Walk<'_> {
         let mut walk = self.walk(last.main);
         let slot = self.order.get(walk.segment);
         if slot.is_some_and(|slot| self.segment(*slot).info.id == segment) {
             walk.offset = offset;
-            let is_before = |recent: &Recent| recent.segment == segment && recent.offset < offset;
+            let is_before =
+                |recent: &UnwrittenRecord| recent.segment == segment && recent.offset < offset;
             while self.recent.get(walk.recent).is_some_and(is_before) {
                 walk.recent += 1;
             }
@@ -108,26 +113,28 @@ impl RevisionLog {
 }
 
 /// The segment and offset of a walk's next record.
-pub(crate) type WalkPlace = (SegmentId, u32);
+pub(crate) type WalkPosition = (SegmentId, u32);
 
 impl Walk<'_> {
     /// Marks the last record as the first of its revision, so that later walks need not read the
     /// segment from its beginning. Returns whether the next walk will begin later than this one
     /// did.
     pub(crate) fn mark(&self, revision: Revision) -> bool {
-        let (Some((at, offset)), Some(place)) = (self.last, &self.log.place) else { return false };
+        let (Some((at, offset)), Some(storage)) = (self.last, &self.log.storage) else {
+            return false;
+        };
         let segment = self.log.segment(self.log.order[at]);
-        segment.mark(revision, offset, place.options.flush_bytes / MARKS_A_FLUSH);
+        segment.mark(revision, offset, storage.options.flush_bytes / MARKS_PER_FLUSH);
         (at, segment.begin_of(revision)) > self.begin
     }
 
     /// The revision of the last record that was skipped because it is unreadable and the caller did
     /// not want it; 0 if none was.
-    pub(crate) fn passed_over(&self) -> Revision {
-        self.passed_over
+    pub(crate) fn last_skipped(&self) -> Revision {
+        self.last_skipped
     }
 
-    pub(crate) fn place(&self) -> WalkPlace {
+    pub(crate) fn position(&self) -> WalkPosition {
         (self.log.segment(self.log.order[self.segment]).info.id, self.offset)
     }
 
@@ -166,8 +173,8 @@ impl Walk<'_> {
                 Ok((header, body)) => {
                     let at = self.offset;
                     self.offset += header.frame_len() as u32;
-                    let has_passed_over = std::mem::take(&mut self.has_passed_over);
-                    self.last = (!has_passed_over).then_some((self.segment, at));
+                    let has_skipped = std::mem::take(&mut self.has_skipped);
+                    self.last = (!has_skipped).then_some((self.segment, at));
                     let record = Record::decode_body(&body);
                     let damage = || self.log.damage(segment, at, Defect::Undecodable, disk);
                     return record.ok_or_else(damage).map(Some);
@@ -178,8 +185,8 @@ impl Walk<'_> {
                     match entry.filter(|entry| !matters(&entry.record)) {
                         Some(entry) => {
                             self.offset = entry.end();
-                            self.has_passed_over = true;
-                            self.passed_over = entry.record.revision.main;
+                            self.has_skipped = true;
+                            self.last_skipped = entry.record.revision.main;
                         }
                         None => return Err(self.log.damage(segment, at, what, disk)),
                     }
@@ -214,11 +221,11 @@ impl Walk<'_> {
         }
         let within = (self.offset - self.piece.0) as usize;
         if within + len > self.piece.1.len() {
-            let place =
-                self.log.place.as_ref().expect("a log with written records has a directory");
+            let storage =
+                self.log.storage.as_ref().expect("a log with written records has a directory");
             let left = (segment.written - self.offset) as usize;
             let wanted = len.max(READ_BYTES).min(left);
-            let file = segment.info.id.data_file(&place.dir);
+            let file = segment.info.id.data_file(&storage.dir);
             let bytes = disk.read(&file, u64::from(self.offset), wanted);
             self.piece = (self.offset, bytes.map_err(Defect::from)?);
             if self.piece.1.len() < len {

@@ -9,7 +9,7 @@ use quorate_vfs::{DiskOp, DiskPath};
 
 use super::record::{FrameHeader, HEADER_BYTES};
 use super::segment::{SegmentId, SegmentInfo};
-use super::{Recent, RevisionLog, Slot};
+use super::{RevisionLog, Slot, UnwrittenRecord};
 
 impl RevisionLog {
     /// Ends a transaction: queues the records in memory if there are enough to write, and begins a
@@ -17,11 +17,11 @@ impl RevisionLog {
     pub(crate) fn end_transaction(&mut self) {
         let slot = self.tail_slot();
         let tail = self.segment(slot);
-        let limit = match &self.place {
-            Some(place) => {
+        let limit = match &self.storage {
+            Some(storage) => {
                 let is_due = u64::from(tail.end) - tail.info.data.len
-                    >= u64::from(place.options.flush_bytes);
-                let segment_bytes = place.options.segment_bytes;
+                    >= u64::from(storage.options.flush_bytes);
+                let segment_bytes = storage.options.segment_bytes;
                 if is_due {
                     self.encode();
                 }
@@ -39,7 +39,8 @@ impl RevisionLog {
     pub(crate) fn flush(&mut self) {
         self.encode();
         self.sync_tail();
-        let dir = self.place.as_ref().expect("only a log with a directory is flushed").dir.clone();
+        let dir =
+            self.storage.as_ref().expect("only a log with a directory is flushed").dir.clone();
         self.queue.push(DiskOp::SyncDir { dir });
     }
 
@@ -70,13 +71,13 @@ impl RevisionLog {
 
     /// Whether a batch was carried out.
     pub(crate) fn is_done(&self, batch: u64) -> bool {
-        batch < self.batches || (batch == self.batches && !self.is_under_way)
+        batch < self.batches || (batch == self.batches && !self.is_in_flight)
     }
 
     /// Whether an operation on the segment's files is queued or in flight.
     pub(crate) fn is_being_written(&self, slot: Slot) -> bool {
         let id = self.segment(slot).info.id;
-        self.written_under_way.contains(&id) || segments_of(&self.queue).any(|other| other == id)
+        self.segments_in_flight.contains(&id) || segments_of(&self.queue).any(|other| other == id)
     }
 
     /// Keeps the tail from ending during a long write: the changes of a revision lie in one
@@ -108,7 +109,7 @@ impl RevisionLog {
 
     /// Whether [`take_ops`](Self::take_ops) would return any.
     pub(crate) fn has_ops(&self) -> bool {
-        !self.is_under_way && !self.queue.is_empty()
+        !self.is_in_flight && !self.queue.is_empty()
     }
 
     /// The next batch of operations; none while one is in flight.
@@ -116,10 +117,10 @@ impl RevisionLog {
         if !self.has_ops() {
             return Vec::new();
         }
-        self.is_under_way = true;
+        self.is_in_flight = true;
         self.batches += 1;
         self.submitted = self.encoded;
-        self.written_under_way = segments_of(&self.queue).collect();
+        self.segments_in_flight = segments_of(&self.queue).collect();
         std::mem::take(&mut self.queue)
     }
 
@@ -128,13 +129,13 @@ impl RevisionLog {
     /// # Panics
     /// If no batch is in flight.
     pub(crate) fn ops_done(&mut self) {
-        assert!(self.is_under_way, "a batch is done after it was handed out");
-        self.is_under_way = false;
-        self.written_under_way.clear();
+        assert!(self.is_in_flight, "a batch is done after it was handed out");
+        self.is_in_flight = false;
+        self.segments_in_flight.clear();
         let submitted = std::mem::take(&mut self.submitted);
         self.encoded -= submitted;
         let mut body = Vec::new();
-        for Recent { segment, slot, offset, record } in self.recent.drain(..submitted) {
+        for UnwrittenRecord { segment, slot, offset, record } in self.recent.drain(..submitted) {
             let end = offset + record.frame_len();
             let of = self.slots[slot.0 as usize].as_mut().expect("a written segment is in use");
             of.written = end;
@@ -154,7 +155,7 @@ impl RevisionLog {
     /// Puts the tail's records into the queue, as bytes.
     fn encode(&mut self) {
         let slot = self.tail_slot();
-        let place = self.place.as_ref().expect("only a log with a directory is encoded");
+        let storage = self.storage.as_ref().expect("only a log with a directory is encoded");
         let segment = self.slots[slot.0 as usize].as_mut().expect("the tail is in use");
         let info = &mut segment.info;
         let (begin, keys_begin) = (info.data.len, info.keys.len);
@@ -163,7 +164,7 @@ impl RevisionLog {
             return;
         }
         let (mut data, mut keys) = (Vec::with_capacity(len as usize), Vec::new());
-        for Recent { offset, record, .. } in self.recent.range(self.encoded..) {
+        for UnwrittenRecord { offset, record, .. } in self.recent.range(self.encoded..) {
             let crc = put_frame(record, info, *offset, &mut data);
             self.keys.add(record, (*offset, crc), info, &mut keys);
         }
@@ -171,7 +172,7 @@ impl RevisionLog {
         info.data.append(&data);
         self.encoded = self.recent.len();
         let id = info.id;
-        let (data_file, keys_file) = (id.data_file(&place.dir), id.keys_file(&place.dir));
+        let (data_file, keys_file) = (id.data_file(&storage.dir), id.keys_file(&storage.dir));
         if !segment.has_files {
             segment.has_files = true;
             self.files.extend([data_file.clone(), keys_file.clone()]);
@@ -189,7 +190,7 @@ impl RevisionLog {
     /// Queues the tail's last keys block, and the syncs of its files.
     fn sync_tail(&mut self) {
         let slot = self.tail_slot();
-        let dir = &self.place.as_ref().expect("only a log with a directory is synced").dir;
+        let dir = &self.storage.as_ref().expect("only a log with a directory is synced").dir;
         let segment = self.slots[slot.0 as usize].as_mut().expect("the tail is in use");
         if !segment.has_files {
             return;
@@ -212,7 +213,7 @@ impl RevisionLog {
             *is_to_end = true;
             return;
         }
-        if self.place.is_some() {
+        if self.storage.is_some() {
             self.encode();
             self.sync_tail();
         }

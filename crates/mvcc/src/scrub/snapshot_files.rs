@@ -14,19 +14,19 @@ use crate::store::Store;
 
 /// Verifies the files that only snapshots refer to, in repeated rounds of small steps.
 #[derive(Clone, Debug, Default)]
-pub struct KeptScrubber {
+pub struct SnapshotScrubber {
     /// The last segment that this round has verified.
     done: Option<SegmentId>,
     /// The part of the current file that was read.
     read: Extent,
     /// Whether the current file is the keys file, which follows the data file.
-    is_of_keys: bool,
+    is_keys_file: bool,
     /// Whether this is the second read of a file that did not match. The first read may have been
     /// misdirected.
-    is_in_doubt: bool,
+    is_rereading: bool,
 }
 
-impl KeptScrubber {
+impl SnapshotScrubber {
     /// Reads about `budget` bytes more, from where the last step ended. Returns whether a file was
     /// read to its end and does not match its snapshot.
     pub fn step(
@@ -37,19 +37,19 @@ impl KeptScrubber {
         budget: usize,
     ) -> bool {
         let log = store.keyspace().log();
-        let Some(place) = &log.place else { return false };
+        let Some(storage) = &log.storage else { return false };
         let named = snapshots.iter().flat_map(|manifest| &manifest.segments);
         let left = named.filter(|info| {
             self.done.is_none_or(|done| info.id > done) && log.slot_of(info.id).is_none()
         });
         // Several manifests may name a segment, with different lengths.
         let Some(info) = left.min_by_key(|info| (info.id, Reverse(info.data.len))) else {
-            *self = KeptScrubber::default();
+            *self = SnapshotScrubber::default();
             return false;
         };
-        let (file, whole) = match self.is_of_keys {
-            true => (info.id.keys_file(&place.dir), info.keys),
-            false => (info.id.data_file(&place.dir), info.data),
+        let (file, whole) = match self.is_keys_file {
+            true => (info.id.keys_file(&storage.dir), info.keys),
+            false => (info.id.data_file(&storage.dir), info.data),
         };
         let length = (whole.len.saturating_sub(self.read.len)).min(budget as u64);
         let read = disk.read(&file, self.read.len, length as usize);
@@ -60,18 +60,18 @@ impl KeptScrubber {
                 return false;
             }
         }
-        let is_sound = is_there && self.read == whole;
+        let is_intact = is_there && self.read == whole;
         self.read = Extent::default();
-        if !is_sound && !std::mem::replace(&mut self.is_in_doubt, true) {
+        if !is_intact && !std::mem::replace(&mut self.is_rereading, true) {
             return false;
         }
-        self.is_in_doubt = false;
-        if self.is_of_keys || !is_sound {
+        self.is_rereading = false;
+        if self.is_keys_file || !is_intact {
             self.done = Some(info.id);
-            self.is_of_keys = false;
+            self.is_keys_file = false;
         } else {
-            self.is_of_keys = true;
+            self.is_keys_file = true;
         }
-        !is_sound
+        !is_intact
     }
 }

@@ -16,9 +16,9 @@ use crate::revision_log::damage::Defect;
 use crate::revision_log::keys_file::KeysWriter;
 use crate::revision_log::record::{FrameHeader, HEADER_BYTES};
 use crate::revision_log::segment::{Extent, SegmentId, SegmentInfo};
-use crate::revision_log::{DataScan, Record, RevisionLog, Scanned};
+use crate::revision_log::{DataScan, Record, RevisionLog, ScannedRecord};
 
-const PREFIX: &str = "in-";
+const TEMPORARY_PREFIX: &str = "in-";
 
 /// A byte range of a segment's data file, which one member requests from another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,9 +66,9 @@ pub struct Incoming {
     /// For each segment of the manifest, its local info once it is complete.
     complete: Vec<Option<SegmentInfo>>,
     /// The segment that is being fetched.
-    arriving: Option<Arriving>,
+    arriving: Option<IncomingSegment>,
     /// Disk operations to return with the next chunk.
-    owed: Vec<DiskOp>,
+    pending_ops: Vec<DiskOp>,
     /// The local data file of each fetched segment.
     data_files: Vec<Option<DiskPath>>,
     /// Whether each segment's keys file exists.
@@ -78,7 +78,7 @@ pub struct Incoming {
 
 /// A segment that is being received.
 #[derive(Clone, Debug)]
-struct Arriving {
+struct IncomingSegment {
     /// The segment's index in the manifest.
     number: usize,
     /// The records that were accepted so far.
@@ -102,11 +102,11 @@ impl Incoming {
         max_chunk: u32,
     ) -> Incoming {
         assert!(max_chunk > 0, "max_chunk must not be zero");
-        let place = log.place.as_ref().expect("a store in memory receives nothing");
-        let dir = place.dir.clone();
-        let sound = |info: &SegmentInfo| !damaged.contains(&info.id);
+        let storage = log.storage.as_ref().expect("a store in memory receives nothing");
+        let dir = storage.dir.clone();
+        let intact = |info: &SegmentInfo| !damaged.contains(&info.id);
         let have = log.segments_on_disk().map(|slot| log.segment(slot).info);
-        let have: Vec<SegmentInfo> = have.filter(sound).collect();
+        let have: Vec<SegmentInfo> = have.filter(intact).collect();
         let is_same = |one: &SegmentInfo, other: &SegmentInfo| {
             (one.first, one.last, one.records, one.data)
                 == (other.first, other.last, other.records, other.data)
@@ -122,7 +122,7 @@ impl Incoming {
             first_id,
             complete,
             arriving: None,
-            owed: Vec::new(),
+            pending_ops: Vec::new(),
             data_files,
             keys_files,
             max_chunk,
@@ -164,7 +164,7 @@ impl Incoming {
             if arriving.is(&self.manifest.segments[number]) {
                 // The earlier transfer may not have synced the segment.
                 let operations = self.complete(arriving);
-                self.owed.extend(operations);
+                self.pending_ops.extend(operations);
             } else {
                 self.arriving = Some(arriving);
             }
@@ -193,9 +193,9 @@ impl Incoming {
         }
         arriving.rest.extend_from_slice(data);
         let begin = arriving.info.data.len;
-        let sound = arriving.sound_records();
-        let sound = match sound {
-            Ok(sound) => sound,
+        let intact = arriving.intact_records();
+        let intact = match intact {
+            Ok(intact) => intact,
             Err((offset, what)) => {
                 // The damage may be in the record's bytes from an earlier chunk.
                 arriving.rest.clear();
@@ -203,9 +203,9 @@ impl Incoming {
                 return Err(ChunkError::Damaged { segment: remote.id, offset, what });
             }
         };
-        let data = arriving.take(sound);
+        let data = arriving.take(intact);
         let (data_file, _) = self.files(arriving.number);
-        let mut operations = std::mem::take(&mut self.owed);
+        let mut operations = std::mem::take(&mut self.pending_ops);
         if !std::mem::replace(&mut arriving.has_file, true) {
             operations.push(DiskOp::Create { file: data_file.clone() });
         }
@@ -218,8 +218,8 @@ impl Incoming {
             return Ok(operations);
         }
         if !arriving.is(&remote) {
-            self.owed = operations;
-            self.arriving = Some(Arriving::new(arriving.number, &remote, true));
+            self.pending_ops = operations;
+            self.arriving = Some(IncomingSegment::new(arriving.number, &remote, true));
             return Err(ChunkError::Different { segment: remote.id });
         }
         operations.extend(self.complete(arriving));
@@ -227,8 +227,8 @@ impl Incoming {
     }
 
     /// Returns the operations that make a complete and intact segment durable.
-    fn complete(&mut self, arriving: Arriving) -> Vec<DiskOp> {
-        let Arriving { number, mut info, mut keys, mut blocks, .. } = arriving;
+    fn complete(&mut self, arriving: IncomingSegment) -> Vec<DiskOp> {
+        let IncomingSegment { number, mut info, mut keys, mut blocks, .. } = arriving;
         let (data_file, keys_file) = self.files(number);
         // Sync the data first: a later transfer takes the keys file as proof of that sync.
         let mut operations = vec![
@@ -250,14 +250,15 @@ impl Incoming {
     }
 
     /// Ends a complete transfer. Returns the local manifest and the last disk operations. Once
-    /// these and all earlier ones have completed, call [`Store::note_arrival`]; the manifest can
-    /// then be [opened](Store::open).
+    /// these and all earlier ones have completed, call
+    /// [`Store::note_arrival`](crate::Store::note_arrival); the manifest can then be
+    /// [opened](crate::Store::open).
     ///
     /// # Panics
     /// If a segment is incomplete.
     #[must_use]
     pub fn finish(self) -> (Manifest, Vec<DiskOp>) {
-        let mut operations = self.owed.clone();
+        let mut operations = self.pending_ops.clone();
         let mut segments = Vec::with_capacity(self.complete.len());
         let mut id = self.first_id;
         for (number, complete) in self.complete.iter().enumerate() {
@@ -286,7 +287,7 @@ impl Incoming {
             let stem = file.name().rsplit_once('.').map_or(file.name(), |(stem, _)| stem);
             ends.iter().any(|end| stem.ends_with(end))
         };
-        let is_other = |file: &DiskPath| file.name().starts_with(PREFIX) && !is_own(file);
+        let is_other = |file: &DiskPath| file.name().starts_with(TEMPORARY_PREFIX) && !is_own(file);
         let others = disk.list(&self.dir)?.into_iter().filter(is_other);
         Ok(others.map(|file| DiskOp::Remove { file }).collect())
     }
@@ -294,7 +295,7 @@ impl Incoming {
     /// The temporary files of a segment. Their names are unique to this transfer, because another
     /// transfer may still have queued the creation of its files.
     fn own_files(&self, number: usize) -> (DiskPath, DiskPath) {
-        let stem = format!("{PREFIX}{}", self.first_id);
+        let stem = format!("{TEMPORARY_PREFIX}{}", self.first_id);
         let end = name_end(&self.manifest.segments[number]);
         let file = |kind| self.dir.join(&format!("{stem}{end}.{kind}"));
         (file("data"), file("keys"))
@@ -308,8 +309,9 @@ impl Incoming {
         disk: &dyn Disk,
     ) -> Result<Option<DiskPath>, DiskError> {
         let end = format!("{}.{kind}", name_end(&self.manifest.segments[number]));
-        let is_it =
-            |file: &DiskPath| file.name().starts_with(PREFIX) && file.name().ends_with(&end);
+        let is_it = |file: &DiskPath| {
+            file.name().starts_with(TEMPORARY_PREFIX) && file.name().ends_with(&end)
+        };
         Ok(disk.list(&self.dir)?.into_iter().find(is_it))
     }
 
@@ -321,7 +323,7 @@ impl Incoming {
     }
 
     /// Recovers the intact prefix of a segment that an earlier transfer left.
-    fn resume(&mut self, number: usize, disk: &dyn Disk) -> Result<Arriving, DiskError> {
+    fn resume(&mut self, number: usize, disk: &dyn Disk) -> Result<IncomingSegment, DiskError> {
         let remote = self.manifest.segments[number];
         let (own_data, keys_file) = self.own_files(number);
         let data_file = self.left_behind(number, "data", disk)?.unwrap_or(own_data);
@@ -333,9 +335,9 @@ impl Incoming {
         };
         self.keys_files[number] = found_len(&keys_file)?.is_some();
         let Some(len) = found_len(&data_file)? else {
-            return Ok(Arriving::new(number, &remote, false));
+            return Ok(IncomingSegment::new(number, &remote, false));
         };
-        let mut arriving = Arriving::new(number, &remote, true);
+        let mut arriving = IncomingSegment::new(number, &remote, true);
         let mut scan = DataScan::of_file(&data_file, remote.seed(), len.min(remote.data.len));
         while let Ok(Some(scanned)) = scan.next(disk) {
             if !arriving.follows(&scanned.record) {
@@ -345,7 +347,7 @@ impl Incoming {
             arriving.info.data = scan.extent();
         }
         if arriving.info.data.len == remote.data.len && !arriving.is(&remote) {
-            return Ok(Arriving::new(number, &remote, true));
+            return Ok(IncomingSegment::new(number, &remote, true));
         }
         Ok(arriving)
     }
@@ -354,9 +356,9 @@ impl Incoming {
     /// page cache may show records that no later sync would persist.
     fn rewrite_unless_synced(
         &mut self,
-        resumed: Arriving,
+        resumed: IncomingSegment,
         disk: &dyn Disk,
-    ) -> Result<Arriving, DiskError> {
+    ) -> Result<IncomingSegment, DiskError> {
         let (number, extent) = (resumed.number, resumed.info.data);
         if extent.len == 0 || self.left_behind(number, "keys", disk)?.is_some() {
             return Ok(resumed);
@@ -365,9 +367,9 @@ impl Incoming {
         let data = disk.read(&file, 0, extent.len as usize)?;
         if (data.len() as u64, crc32c::crc32c(&data)) != (extent.len, extent.crc) {
             // The disk has misdirected the read.
-            return Ok(Arriving::new(number, &self.manifest.segments[number], true));
+            return Ok(IncomingSegment::new(number, &self.manifest.segments[number], true));
         }
-        self.owed.push(DiskOp::Write { file, offset: 0, data });
+        self.pending_ops.push(DiskOp::Write { file, offset: 0, data });
         Ok(resumed)
     }
 }
@@ -378,10 +380,10 @@ pub(crate) fn read_chunk(
     chunk: &ChunkId,
     disk: &dyn Disk,
 ) -> Result<Bytes, DiskError> {
-    let Some(place) = &log.place else {
+    let Some(storage) = &log.storage else {
         return Err(DiskError::NotFound { path: DiskPath::root() });
     };
-    let file = chunk.segment.data_file(&place.dir);
+    let file = chunk.segment.data_file(&storage.dir);
     disk.read(&file, chunk.offset, chunk.len as usize)
 }
 
@@ -390,9 +392,9 @@ pub(crate) fn remove_unfinished(
     log: &RevisionLog,
     disk: &dyn Disk,
 ) -> Result<Vec<DiskOp>, DiskError> {
-    let Some(place) = &log.place else { return Ok(Vec::new()) };
-    let files = disk.list(&place.dir)?.into_iter();
-    let unfinished = files.filter(|file| file.name().starts_with(PREFIX));
+    let Some(storage) = &log.storage else { return Ok(Vec::new()) };
+    let files = disk.list(&storage.dir)?.into_iter();
+    let unfinished = files.filter(|file| file.name().starts_with(TEMPORARY_PREFIX));
     Ok(unfinished.map(|file| DiskOp::Remove { file }).collect())
 }
 
@@ -402,9 +404,9 @@ fn name_end(remote: &SegmentInfo) -> String {
     format!("-{}-{crc:08x}-{len}", remote.id)
 }
 
-impl Arriving {
-    fn new(number: usize, remote: &SegmentInfo, has_file: bool) -> Arriving {
-        Arriving {
+impl IncomingSegment {
+    fn new(number: usize, remote: &SegmentInfo, has_file: bool) -> IncomingSegment {
+        IncomingSegment {
             number,
             info: SegmentInfo {
                 first: remote.first,
@@ -419,9 +421,9 @@ impl Arriving {
     }
 
     /// Decodes and verifies the complete records in `rest`.
-    fn sound_records(&self) -> Result<Vec<Scanned>, (u64, Defect)> {
+    fn intact_records(&self) -> Result<Vec<ScannedRecord>, (u64, Defect)> {
         let rest = Bytes::copy_from_slice(&self.rest);
-        let mut sound: Vec<Scanned> = Vec::new();
+        let mut intact: Vec<ScannedRecord> = Vec::new();
         let mut at = 0;
         while rest.len() - at >= HEADER_BYTES {
             let offset = self.info.data.len + at as u64;
@@ -440,7 +442,7 @@ impl Arriving {
                 return Err(damaged(Defect::Body));
             }
             let record = Record::decode_body(&body).ok_or(damaged(Defect::Undecodable))?;
-            let follows = match sound.last() {
+            let follows = match intact.last() {
                 Some(before) => before.record.revision < record.revision,
                 None => self.follows(&record),
             };
@@ -448,25 +450,25 @@ impl Arriving {
                 return Err(damaged(Defect::Foreign));
             }
             let (offset, body_crc) = (offset as u32, header.body_crc);
-            sound.push(Scanned { record, offset, body_crc });
+            intact.push(ScannedRecord { record, offset, body_crc });
             at += frame_len;
         }
-        Ok(sound)
+        Ok(intact)
     }
 
     /// Accepts these records, and returns their bytes from `rest`.
-    fn take(&mut self, sound: Vec<Scanned>) -> Bytes {
-        let len: usize = sound.iter().map(|scanned| scanned.record.frame_len() as usize).sum();
+    fn take(&mut self, intact: Vec<ScannedRecord>) -> Bytes {
+        let len: usize = intact.iter().map(|scanned| scanned.record.frame_len() as usize).sum();
         let data = self.rest.split_to(len).freeze();
-        for scanned in &sound {
+        for scanned in &intact {
             self.add(scanned);
         }
         self.info.data.append(&data);
         data
     }
 
-    fn add(&mut self, scanned: &Scanned) {
-        let Scanned { record, offset, body_crc } = scanned;
+    fn add(&mut self, scanned: &ScannedRecord) {
+        let ScannedRecord { record, offset, body_crc } = scanned;
         self.info.last = record.revision;
         self.info.records += 1;
         self.keys.add(record, (*offset, *body_crc), &mut self.info, &mut self.blocks);

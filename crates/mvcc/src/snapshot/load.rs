@@ -87,8 +87,8 @@ impl Loader {
 impl SegmentLoader {
     fn new(info: SegmentInfo, keyspace: &mut Keyspace) -> SegmentLoader {
         let slot = keyspace.log_mut().restore(Segment::restored(info));
-        let place = keyspace.log().place.as_ref().expect("a store with files has a directory");
-        let (reader, block) = (KeysReader::new(&place.dir, &info), Vec::new().into_iter());
+        let storage = keyspace.log().storage.as_ref().expect("a store with files has a directory");
+        let (reader, block) = (KeysReader::new(&storage.dir, &info), Vec::new().into_iter());
         SegmentLoader { slot, info, reader, block, newest: None, end: 0, records: 0 }
     }
 
@@ -105,14 +105,18 @@ impl SegmentLoader {
                 self.block = block.map_err(|_| "its keys file cannot be read")?.into_iter();
             }
             match self.block.next() {
-                Some(entry) => self.enter(&entry, keyspace)?,
+                Some(entry) => self.load_entry(&entry, keyspace)?,
                 None => return self.check_end().map(|()| true),
             }
         }
         Ok(false)
     }
 
-    fn enter(&mut self, entry: &KeysEntry, keyspace: &mut Keyspace) -> Result<(), &'static str> {
+    fn load_entry(
+        &mut self,
+        entry: &KeysEntry,
+        keyspace: &mut Keyspace,
+    ) -> Result<(), &'static str> {
         let KeysEntry { record, offset, frame_len, .. } = entry;
         let is_newer = match self.newest {
             Some(newest) => newest < record.revision,

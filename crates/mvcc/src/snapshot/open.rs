@@ -15,7 +15,7 @@ use crate::options::StoreOptions;
 use crate::revision_log::damage::Defect;
 use crate::revision_log::keys_file::check_keys;
 use crate::revision_log::segment::{SegmentId, SegmentInfo};
-use crate::revision_log::{Place, RevisionLog, rebuild_keys};
+use crate::revision_log::{RevisionLog, Storage, rebuild_keys};
 use crate::snapshot::load::Loader;
 
 /// How often loading a replacement restarts: a read can fail although the file is intact.
@@ -42,8 +42,8 @@ pub enum OpenError {
     Disk(#[from] DiskError),
     /// Both files of a segment are damaged, so its keys are unknown.
     #[error(
-        "segment {segment} of the store is damaged twice: its keys file at byte {keys_at} ({keys}), \
-         and its data at byte {data_at} ({data})"
+        "segment {segment} of the store is damaged twice: its keys file at byte {keys_at} \
+         ({keys}), and its data at byte {data_at} ({data})"
     )]
     Lost {
         /// The segment.
@@ -80,13 +80,13 @@ pub(crate) fn open(
         disk.create_dir(dir)?;
         disk.sync_dir(&parent)?;
     }
-    let place = Place { dir: dir.clone(), options };
+    let storage = Storage { dir: dir.clone(), options };
     let mut opened = Opened::default();
-    let empty = empty_at(disk, place, manifest, SegmentId::default())?;
+    let empty = empty_at(disk, storage, manifest, SegmentId::default())?;
     let keyspace = match manifest {
         Some(manifest) => {
-            let mut loading = Loading { disk, dir, manifest, opened: &mut opened };
-            loading.run(empty)?
+            let mut opener = Opener { disk, dir, manifest, opened: &mut opened };
+            opener.run(empty)?
         }
         None => empty,
     };
@@ -98,11 +98,11 @@ pub(crate) fn open(
 /// the disk and in the manifest, and not below `unused`.
 fn empty_at(
     disk: &dyn Disk,
-    place: Place,
+    storage: Storage,
     manifest: Option<&Manifest>,
     unused: SegmentId,
 ) -> Result<Keyspace, OpenError> {
-    let dir = &place.dir.clone();
+    let dir = &storage.dir.clone();
     let (mut files, mut newest) = (BTreeSet::new(), SegmentId::default());
     for file in disk.list(dir)? {
         newest = newest.max(SegmentId::of_file(file.name()).unwrap_or_default());
@@ -110,7 +110,7 @@ fn empty_at(
     }
     let named = manifest.iter().flat_map(|manifest| &manifest.segments).map(|info| info.id);
     let newest = named.fold(newest, SegmentId::max);
-    let mut log = RevisionLog::new(Some(place), newest.next().max(unused));
+    let mut log = RevisionLog::new(Some(storage), newest.next().max(unused));
     log.files = files;
     Ok(Keyspace::new(log))
 }
@@ -138,13 +138,13 @@ impl Replacement {
         disk: &dyn Disk,
         work: u64,
     ) -> Result<bool, OpenError> {
-        let place = old.log().place.clone().expect("a store in memory is not replaced");
-        let (dir, manifest) = (&place.dir.clone(), &self.manifest);
+        let storage = old.log().storage.clone().expect("a store in memory is not replaced");
+        let (dir, manifest) = (&storage.dir.clone(), &self.manifest);
         let mut loader = match self.loader.take() {
             Some(loader) => loader,
             None => {
                 // Some segments have an id but no files yet, such as those being received.
-                let empty = empty_at(disk, place, Some(manifest), old.log().unused_id())?;
+                let empty = empty_at(disk, storage, Some(manifest), old.log().unused_id())?;
                 old.log_mut().skip_ids(empty.log().unused_id());
                 Loader::new(empty, manifest, manifest.segments.clone())
             }
@@ -163,10 +163,10 @@ impl Replacement {
             }
             Err((segment, reason)) => {
                 // If the segment is damaged, the error says where.
-                let (disk, opened) = (&mut ReadOnly(disk), &mut Opened::default());
-                let mut loading = Loading { disk, dir, manifest, opened };
+                let (disk, opened) = (&mut ReadOnlyDisk(disk), &mut Opened::default());
+                let mut opener = Opener { disk, dir, manifest, opened };
                 for info in manifest.segments.iter().filter(|info| info.id == segment) {
-                    loading.with_intact_keys(*info, loader.keyspace.log_mut())?;
+                    opener.with_intact_keys(*info, loader.keyspace.log_mut())?;
                 }
                 Err(OpenError::Incoherent { segment, reason })
             }
@@ -182,12 +182,12 @@ impl Replacement {
         while !self.prepare(old, disk, u64::MAX)? {}
         let (manifest, mut keyspace) =
             (&self.manifest, self.loader.expect("the replacement is loaded").keyspace);
-        let dir = &old.log().place.as_ref().expect("a replaced store has a directory").dir;
+        let dir = &old.log().storage.as_ref().expect("a replaced store has a directory").dir;
         // The old keyspace may have created and removed files meanwhile.
         keyspace.log_mut().files = disk.list(dir)?.into_iter().collect();
         keyspace.log_mut().skip_ids(old.log().unused_id());
-        let (disk, opened) = (&mut ReadOnly(disk), &mut Opened::default());
-        Loading { disk, dir, manifest, opened }.finish(&manifest.segments, &mut keyspace)?;
+        let (disk, opened) = (&mut ReadOnlyDisk(disk), &mut Opened::default());
+        Opener { disk, dir, manifest, opened }.finish(&manifest.segments, &mut keyspace)?;
         // The old meter already includes the work of loading.
         keyspace.count_work(old.work_done() - keyspace.work_done());
         Ok(keyspace)
@@ -195,14 +195,14 @@ impl Replacement {
 }
 
 /// Loads, checks and repairs the files that a manifest names.
-struct Loading<'a> {
+struct Opener<'a> {
     disk: &'a mut dyn Disk,
     dir: &'a DiskPath,
     manifest: &'a Manifest,
     opened: &'a mut Opened,
 }
 
-impl Loading<'_> {
+impl Opener<'_> {
     fn run(&mut self, mut empty: Keyspace) -> Result<Keyspace, OpenError> {
         let mut segments = self.manifest.segments.clone();
         let mut keyspace = match self.load_all(&segments, empty.clone()) {
@@ -238,10 +238,10 @@ impl Loading<'_> {
         keyspace: &mut Keyspace,
     ) -> Result<(), OpenError> {
         for info in segments {
-            self.fill_up(info, keyspace.log_mut())?;
+            self.pad(info, keyspace.log_mut())?;
         }
         if let Some(last) = segments.last() {
-            self.cut_off(last)?;
+            self.truncate(last)?;
             keyspace.log_mut().resume_tail();
         }
         Ok(())
@@ -276,7 +276,7 @@ impl Loading<'_> {
     }
 
     /// Pads a segment's data file that is missing or too short.
-    fn fill_up(&mut self, info: &SegmentInfo, log: &mut RevisionLog) -> Result<(), OpenError> {
+    fn pad(&mut self, info: &SegmentInfo, log: &mut RevisionLog) -> Result<(), OpenError> {
         let file = info.id.data_file(self.dir);
         match self.disk.len(&file) {
             Ok(len) if len >= info.data.len => return Ok(()),
@@ -294,7 +294,7 @@ impl Loading<'_> {
     }
 
     /// Truncates the last segment to its length at the checkpoint.
-    fn cut_off(&mut self, last: &SegmentInfo) -> Result<(), OpenError> {
+    fn truncate(&mut self, last: &SegmentInfo) -> Result<(), OpenError> {
         let data = (last.id.data_file(self.dir), last.data.len);
         let keys = (last.id.keys_file(self.dir), last.keys.len);
         for (file, len) in [data, keys] {
@@ -336,36 +336,36 @@ impl Loading<'_> {
 
 /// A disk that refuses changes. Creating a directory and syncing succeed without doing anything,
 /// since the store's files are there and durable; everything else is an error.
-struct ReadOnly<'a>(&'a dyn Disk);
+struct ReadOnlyDisk<'a>(&'a dyn Disk);
 
-impl ReadOnly<'_> {
+impl ReadOnlyDisk<'_> {
     fn refuse(path: &DiskPath) -> Result<(), DiskError> {
         let message = "the store is opened read-only".to_owned();
         Err(DiskError::Io { path: path.clone(), operation: "change", message })
     }
 }
 
-impl DiskView for ReadOnly<'_> {
+impl DiskView for ReadOnlyDisk<'_> {
     fn source(&self) -> &dyn ReadDisk {
         self.0
     }
 }
 
-impl Disk for ReadOnly<'_> {
+impl Disk for ReadOnlyDisk<'_> {
     fn create_dir(&mut self, _: &DiskPath) -> Result<(), DiskError> {
         Ok(())
     }
 
     fn create(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        ReadOnly::refuse(file)
+        ReadOnlyDisk::refuse(file)
     }
 
     fn set_len(&mut self, file: &DiskPath, _: u64) -> Result<(), DiskError> {
-        ReadOnly::refuse(file)
+        ReadOnlyDisk::refuse(file)
     }
 
     fn write(&mut self, file: &DiskPath, _: u64, _: &[u8]) -> Result<(), DiskError> {
-        ReadOnly::refuse(file)
+        ReadOnlyDisk::refuse(file)
     }
 
     fn sync(&mut self, _: &DiskPath) -> Result<(), DiskError> {
@@ -377,10 +377,10 @@ impl Disk for ReadOnly<'_> {
     }
 
     fn rename(&mut self, from: &DiskPath, _: &DiskPath) -> Result<(), DiskError> {
-        ReadOnly::refuse(from)
+        ReadOnlyDisk::refuse(from)
     }
 
     fn remove(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        ReadOnly::refuse(file)
+        ReadOnlyDisk::refuse(file)
     }
 }

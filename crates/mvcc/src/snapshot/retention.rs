@@ -15,15 +15,15 @@ use crate::revision_log::segment::SegmentId;
 use crate::snapshot::incoming::Incoming;
 
 /// Obsolete files below `segment_bytes / MIN_OBSOLETE_DIVISOR` never justify a new snapshot.
-const LEAST_PINNED_PART: u64 = 16;
+const MIN_OBSOLETE_DIVISOR: u64 = 16;
 
 /// Queues the removal of the files that neither the log, a manifest nor a transfer needs.
 pub(crate) fn retain(log: &mut RevisionLog, manifests: &[&Manifest], arriving: Option<&Incoming>) {
     let named = manifests.iter().flat_map(|manifest| &manifest.segments).map(|info| info.id);
     let shared = arriving.into_iter().flat_map(Incoming::shared);
     let kept: BTreeSet<SegmentId> = named.chain(shared).chain(log.ids()).collect();
-    let Some(place) = &log.place else { return };
-    let dir = place.dir.clone();
+    let Some(storage) = &log.storage else { return };
+    let dir = storage.dir.clone();
     let mut operations = Vec::new();
     log.files.retain(|file| {
         let stays = SegmentId::of_file(file.name()).is_none_or(|id| kept.contains(&id));
@@ -46,14 +46,14 @@ pub(crate) fn note_arrival(log: &mut RevisionLog, finished: &[DiskOp]) {
 
 /// Whether the manifests keep enough obsolete files to justify a new snapshot.
 pub(crate) fn is_crowded_by(log: &RevisionLog, manifests: &[&Manifest]) -> bool {
-    let Some(place) = &log.place else { return false };
+    let Some(storage) = &log.storage else { return false };
     let own: BTreeMap<SegmentId, u64> = log.sizes().collect();
     let named = manifests.iter().flat_map(|manifest| &manifest.segments);
     let others = named.filter(|info| !own.contains_key(&info.id));
     // Several manifests may name a segment, with different lengths.
     let others: BTreeMap<_, _> =
         others.map(|info| (info.id, info.data.len + info.keys.len)).collect();
-    let pinned: u64 = others.values().sum();
-    let least = u64::from(place.options.segment_bytes) / LEAST_PINNED_PART;
-    pinned > least && pinned * 3 >= own.values().sum()
+    let obsolete: u64 = others.values().sum();
+    let minimum = u64::from(storage.options.segment_bytes) / MIN_OBSOLETE_DIVISOR;
+    obsolete > minimum && obsolete * 3 >= own.values().sum()
 }

@@ -10,7 +10,7 @@ use crate::error::{Error, Failure};
 use crate::meter::{CHANGE_WORK, RECORD_WORK};
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, Revision};
-use crate::revision_log::{Record, WalkPlace};
+use crate::revision_log::{Record, WalkPosition};
 use crate::store::Store;
 
 /// One change of one key.
@@ -26,7 +26,7 @@ pub struct Change {
 
 /// The changes that one step of a [`HistoryReader`] has read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Part {
+pub struct HistoryPart {
     /// The changes in their order; none if all records that the step read are dead.
     pub changes: Vec<Change>,
     /// The history ends with this part.
@@ -39,7 +39,7 @@ pub struct HistoryReader {
     through: Revision,
     compacted: Revision,
     /// The last visited change, and the position after it.
-    done: Option<(ChangeRevision, WalkPlace)>,
+    done: Option<(ChangeRevision, WalkPosition)>,
     pin: Option<Pin>,
 }
 
@@ -80,13 +80,18 @@ impl HistoryReader {
     /// # Errors
     /// Refused: [`Error::Compacted`] if the store has been compacted since the beginning, and no
     /// pin holds. Damaged: a change cannot be read; the reader can continue once that is repaired.
-    pub fn next(&mut self, store: &Store, disk: &dyn Disk, budget: usize) -> Result<Part, Failure> {
+    pub fn next(
+        &mut self,
+        store: &Store,
+        disk: &dyn Disk,
+        budget: usize,
+    ) -> Result<HistoryPart, Failure> {
         let mut changes = Vec::new();
         let is_last = self.visit(store, disk, budget, |record| {
             let Record { revision, is_tombstone: is_deletion, kv } = record;
             changes.push(Change { sub: revision.sub, is_deletion, kv });
         })?;
-        Ok(Part { changes, is_last })
+        Ok(HistoryPart { changes, is_last })
     }
 
     /// Like [`next`](Self::next), but calls `see` with each change. Returns whether the history has
@@ -114,7 +119,7 @@ impl HistoryReader {
             is_later || keyspace.index().keeps(record, self.compacted)
         };
         let mut walk = match self.done {
-            Some((last, place)) => keyspace.log().walk_on(last, place),
+            Some((last, position)) => keyspace.log().resume_walk(last, position),
             None => keyspace.log().walk(Revision::INITIAL),
         };
         let mut left = budget as u64;
@@ -124,7 +129,7 @@ impl HistoryReader {
             }
             // After a merge the walk restarts at an earlier record. Skipped records count as work.
             let seen = self.done.map(|(last, _)| last).filter(|last| record.revision <= *last);
-            self.done = Some((seen.unwrap_or(record.revision), walk.place()));
+            self.done = Some((seen.unwrap_or(record.revision), walk.position()));
             let lookup = if record.revision.main > self.compacted { 0 } else { CHANGE_WORK };
             left = left.saturating_sub(RECORD_WORK + lookup + u64::from(record.frame_len()));
             if seen.is_none() && is_kept(&record) {
@@ -170,13 +175,13 @@ mod tests {
             loop {
                 let part = reader.next(&store, &MemDisk::new(), 1).expect("in memory");
                 for change in part.changes {
-                    other.enter(change, reader.compacted()).expect("a store had it");
+                    other.import(change, reader.compacted()).expect("a store had it");
                 }
                 if part.is_last {
                     break;
                 }
             }
-            other.finish_entering(reader.compacted(), &[]).expect("no leases");
+            other.finish_import(reader.compacted(), &[]).expect("no leases");
             assert_eq!(other.revision(), store.revision());
             for revision in 1..=8 {
                 let range = RangeRequest {

@@ -103,7 +103,7 @@ impl Store {
         repair::waits_for_keys(self.keyspace.log(), damage, disk)
     }
 
-    /// Overwrites a damaged record with a [peer's copy](Reader::record_at).
+    /// Overwrites a damaged record with a [peer's copy](crate::Reader::record_at).
     /// [`take_ops`](Store::take_ops) returns the write; once it completes, the record is readable
     /// again. For a damaged keys file, `record` is ignored and the file is rebuilt.
     ///
@@ -120,8 +120,8 @@ impl Store {
 
     /// Reads a damaged record once more, and returns whether it is intact: the disk may have
     /// misdirected the first read.
-    pub fn look_again(&mut self, segment: SegmentId, offset: u32, disk: &dyn Disk) -> bool {
-        self.repairer().look_again(segment, offset, disk)
+    pub fn recheck_record(&mut self, segment: SegmentId, offset: u32, disk: &dyn Disk) -> bool {
+        self.repairer().recheck_record(segment, offset, disk)
     }
 
     /// Drops a damaged record that is compacted, and that no peer has any more. A merge rewrites

@@ -7,7 +7,7 @@ use crate::error::{Error, Failure};
 use crate::range::{estimate, serve_range};
 use crate::request::{RangeRequest, RequestOp, TxnRequest};
 use crate::response::{KvHash, RangeResponse};
-use crate::response_limit::Answer;
+use crate::response_limit::ResponseLimit;
 use crate::revision::Revision;
 use crate::revision_log::damage::{ChangeId, Damage};
 use crate::snapshot::incoming::{ChunkId, read_chunk};
@@ -21,13 +21,13 @@ use crate::validate::{validate_applied_txn, validate_range};
 pub struct Reader<'a> {
     store: &'a Store,
     disk: &'a dyn Disk,
-    answer: Answer,
+    response_limit: ResponseLimit,
 }
 
 impl Store {
     /// Returns a reader of the store. `disk` is the one on which the store was opened.
     pub fn reader<'a>(&'a self, disk: &'a dyn Disk) -> Reader<'a> {
-        Reader { store: self, disk, answer: Answer::UNBOUNDED }
+        Reader { store: self, disk, response_limit: ResponseLimit::UNBOUNDED }
     }
 
     /// Reads keys of an in-memory store.
@@ -95,7 +95,7 @@ impl Reader<'_> {
     /// Limits the memory of responses. A larger read fails before it fetches any record.
     #[must_use]
     pub fn answering_within(self, bytes: u64) -> Self {
-        Reader { answer: Answer::Within(bytes), ..self }
+        Reader { response_limit: ResponseLimit::Within(bytes), ..self }
     }
 
     /// The current revision.
@@ -117,7 +117,7 @@ impl Reader<'_> {
     /// [`Error::FutureRevision`] above the current revision. Damaged: a record of the response is
     /// unreadable. Too large: the response exceeds its limit.
     pub fn range(&self, request: &RangeRequest) -> Result<RangeResponse, Failure> {
-        serve_range(&self.store.keyspace, request, self.disk, self.answer)
+        serve_range(&self.store.keyspace, request, self.disk, self.response_limit)
     }
 
     /// Hashes the uncompacted history up to `revision`, by default the current one: etcd's HashKV.

@@ -13,10 +13,10 @@ use crate::compaction::pins::Pin;
 use crate::error::{Error, Failure};
 use crate::meter::KEY_WORK;
 use crate::range::RangeRead;
-use crate::range::view::{Keys, Next, View};
+use crate::range::view::{RemainingKeys, View, WalkControl};
 use crate::request::{CompareTarget, RangeRequest, RequestOp, SortTarget, TxnRequest};
 use crate::response::{KeyValue, RangeResponse, ResponseOp, TxnResponse};
-use crate::response_limit::Answer;
+use crate::response_limit::ResponseLimit;
 use crate::revision::Revision;
 use crate::store::Store;
 use crate::txn::{branch, compare};
@@ -42,7 +42,7 @@ pub struct Scan {
     /// The responses of the finished ranges, without their keys.
     outlines: Vec<RangeResponse>,
     reading: Option<RangeRead>,
-    answer: Answer,
+    response_limit: ResponseLimit,
     sort_bytes: u64,
 }
 
@@ -68,7 +68,7 @@ impl Scan {
             ranges: Vec::new(),
             outlines: Vec::new(),
             reading: None,
-            answer: Answer::UNBOUNDED,
+            response_limit: ResponseLimit::UNBOUNDED,
             sort_bytes: u64::MAX,
         }
     }
@@ -81,7 +81,7 @@ impl Scan {
 
     /// Makes the scan fail as too large once its keys would take more memory together.
     pub fn limit_answer(&mut self, bytes: u64) {
-        self.answer = Answer::Within(bytes);
+        self.response_limit = ResponseLimit::Within(bytes);
     }
 
     /// Limits the memory for sorting. A sort that needs more passes over its range several times.
@@ -111,7 +111,7 @@ impl Scan {
     /// Makes the next steps return the same keys once more, without a limit on the response.
     pub fn rewind(&mut self) {
         self.outlines.clear();
-        (self.reading, self.answer) = (None, Answer::UNBOUNDED);
+        (self.reading, self.response_limit) = (None, ResponseLimit::UNBOUNDED);
     }
 
     /// Continues until the budget is spent, and adds the keys that it finds to `parts`.
@@ -153,10 +153,12 @@ impl Scan {
     /// Decides or checks the next operation. No key is returned before all are decided.
     fn decide(&mut self, view: View<'_>) -> Result<(), Failure> {
         let holds = match self.undecided.last_mut() {
-            Some(RequestOp::Txn(txn)) => match judge(txn, &mut self.conditions, view)? {
-                Some(holds) => holds,
-                None => return Ok(()),
-            },
+            Some(RequestOp::Txn(txn)) => {
+                match evaluate_conditions(txn, &mut self.conditions, view)? {
+                    Some(holds) => holds,
+                    None => return Ok(()),
+                }
+            }
             Some(RequestOp::Range(range)) => match range.revision {
                 Some(at) if at > self.revision => return Err(Error::FutureRevision.into()),
                 Some(at) if at < self.pin.revision() => return Err(Error::Compacted.into()),
@@ -191,7 +193,7 @@ impl Scan {
         }
         let read = self.reading.get_or_insert_with(|| RangeRead::new(request, self.sort_bytes));
         let mut kvs = Vec::new();
-        read.step(request, View { at, ..view }, &mut self.answer, &mut kvs)?;
+        read.step(request, View { at, ..view }, &mut self.response_limit, &mut kvs)?;
         if !kvs.is_empty() {
             parts.push(ScanPart { range, kvs });
         }
@@ -220,19 +222,19 @@ impl Scan {
 
 /// Continues to evaluate a transaction's conditions, and removes the compared keys from their
 /// ranges. Returns whether all hold, once that is known.
-fn judge(
+fn evaluate_conditions(
     txn: &mut TxnRequest,
     (held, has_key): &mut (usize, bool),
     view: View<'_>,
 ) -> Result<Option<bool>, Failure> {
     let Some(condition) = txn.compare.get_mut(*held) else { return Ok(Some(true)) };
     let needs_value = matches!(condition.target, CompareTarget::Value(_));
-    let keys = Keys { key: condition.key.clone(), range_end: condition.range_end.clone() };
+    let keys = RemainingKeys { key: condition.key.clone(), range_end: condition.range_end.clone() };
     let mut holds = true;
     let rest = view.visit(&keys, false, |found| {
         let record = view.keyspace.log().get_needed(found.location(), needs_value, view.disk)?;
         (*has_key, holds) = (true, compare(condition, &record.kv));
-        Ok(if holds { Next::GO_ON } else { Next::Stop })
+        Ok(if holds { WalkControl::CONTINUE } else { WalkControl::Stop })
     })?;
     if let Some(rest) = rest {
         condition.key = rest.key;

@@ -142,10 +142,10 @@ impl Store {
     ///
     /// # Errors
     /// The reason why this change cannot follow the earlier ones.
-    pub fn enter(&mut self, change: Change, compacted: Revision) -> Result<(), &'static str> {
+    pub fn import(&mut self, change: Change, compacted: Revision) -> Result<(), &'static str> {
         let Change { sub, is_deletion, kv } = change;
         let revision = ChangeRevision { main: kv.mod_revision, sub };
-        self.keyspace.enter(Record { revision, is_tombstone: is_deletion, kv }, compacted)
+        self.keyspace.import(Record { revision, is_tombstone: is_deletion, kv }, compacted)
     }
 
     /// Completes an import: sets the last compaction, and grants the leases with their remaining
@@ -153,11 +153,11 @@ impl Store {
     ///
     /// # Errors
     /// Those of [`grant_lease`](Store::grant_lease).
-    pub fn finish_entering(
+    pub fn finish_import(
         &mut self,
         compacted: Revision,
         leases: &[(LeaseGrantRequest, Option<Ttl>)],
     ) -> Result<(), Error> {
-        self.keyspace.finish_entering(compacted, leases)
+        self.keyspace.finish_import(compacted, leases)
     }
 }

@@ -10,7 +10,7 @@ use crate::long_write::{self, Deleted, Deletion, LongWrite};
 use crate::range;
 use crate::request::{DeleteRangeRequest, PutRequest, TxnRequest};
 use crate::response::{DeleteRangeResponse, PutResponse, TxnResponse};
-use crate::response_limit::Answer;
+use crate::response_limit::ResponseLimit;
 use crate::revision::Revision;
 use crate::store::Store;
 use crate::txn::apply_txn;
@@ -20,13 +20,13 @@ use crate::validate::{validate_delete_range, validate_put};
 pub struct Applier<'a> {
     store: &'a mut Store,
     disk: &'a dyn Disk,
-    answer: Answer,
+    response_limit: ResponseLimit,
 }
 
 impl Store {
     /// Returns an applier of requests. `disk` is the one on which the store was opened.
     pub fn applier<'a>(&'a mut self, disk: &'a dyn Disk) -> Applier<'a> {
-        Applier { store: self, disk, answer: Answer::UNBOUNDED }
+        Applier { store: self, disk, response_limit: ResponseLimit::UNBOUNDED }
     }
 
     /// Writes a key of an in-memory store, at a new revision.
@@ -98,8 +98,8 @@ impl Store {
     /// Whether the response to a delete would have more than `bytes` bytes of previous key-values,
     /// as the store is now. The index answers this without a read.
     #[must_use]
-    pub fn answers_beyond(&self, request: &DeleteRangeRequest, bytes: u64) -> bool {
-        range::answers_beyond(&self.keyspace, request, bytes)
+    pub fn prev_kvs_exceed(&self, request: &DeleteRangeRequest, bytes: u64) -> bool {
+        range::prev_kvs_exceed(&self.keyspace, request, bytes)
     }
 
     /// Whether a request's deletions may take more than `work` units. The check itself takes less.
@@ -120,13 +120,13 @@ impl Store {
     #[must_use]
     pub fn is_ahead_of_disk(&self) -> bool {
         // One batch is in flight while the next one fills.
-        let most = self
+        let limit = self
             .keyspace
             .log()
-            .place
+            .storage
             .as_ref()
-            .map(|place| 2 * u64::from(place.options.flush_bytes));
-        most.is_some_and(|most| self.unwritten_bytes() > most)
+            .map(|storage| 2 * u64::from(storage.options.flush_bytes));
+        limit.is_some_and(|limit| self.unwritten_bytes() > limit)
     }
 
     pub(crate) fn last_long_write(&self) -> Option<Revision> {
@@ -144,14 +144,14 @@ impl Applier<'_> {
     /// the record already, and then cannot repair it.
     #[must_use]
     pub fn without_answers(self) -> Self {
-        Applier { answer: Answer::Unwanted, ..self }
+        Applier { response_limit: ResponseLimit::Unwanted, ..self }
     }
 
     /// Limits the memory of responses. A request with a larger response still takes effect, so that
     /// members with different limits hold the same store.
     #[must_use]
     pub fn answering_within(self, bytes: u64) -> Self {
-        Applier { answer: Answer::Within(bytes), ..self }
+        Applier { response_limit: ResponseLimit::Within(bytes), ..self }
     }
 
     /// Writes a key at a new revision.
@@ -163,7 +163,7 @@ impl Applier<'_> {
     pub fn put(&mut self, request: &PutRequest) -> Result<PutResponse, Failure> {
         validate_put(request)?;
         self.store.keyspace.check_put(request)?;
-        self.store.keyspace.transact(self.disk, self.answer, |writer| writer.put(request))
+        self.store.keyspace.transact(self.disk, self.response_limit, |writer| writer.put(request))
     }
 
     /// Deletes keys. Takes one revision if any of them exists.
@@ -176,7 +176,9 @@ impl Applier<'_> {
         request: &DeleteRangeRequest,
     ) -> Result<DeleteRangeResponse, Failure> {
         validate_delete_range(request)?;
-        self.store.keyspace.transact(self.disk, self.answer, |writer| writer.delete_range(request))
+        self.store
+            .keyspace
+            .transact(self.disk, self.response_limit, |writer| writer.delete_range(request))
     }
 
     /// Runs a transaction. Takes one revision if it changes a key.
@@ -185,7 +187,7 @@ impl Applier<'_> {
     /// Refused: those of [`Store::txn`]. Damaged: a record that it compares or returns is
     /// unreadable. Too large: the responses of its operations together exceed the limit.
     pub fn txn(&mut self, request: &TxnRequest) -> Result<TxnResponse, Failure> {
-        apply_txn(&mut self.store.keyspace, request, self.disk, self.answer)
+        apply_txn(&mut self.store.keyspace, request, self.disk, self.response_limit)
     }
 
     /// Revokes a lease, and deletes its keys. Takes one revision if it has any.
@@ -211,7 +213,8 @@ impl Applier<'_> {
     /// If a long write is in progress.
     pub fn begin_long_write(&mut self, deletion: Deletion<'_>) -> Result<(), Failure> {
         assert!(!self.store.is_in_long_write(), "requests are applied one after the other");
-        let write = LongWrite::begin(&mut self.store.keyspace, deletion, self.disk, self.answer)?;
+        let write =
+            LongWrite::begin(&mut self.store.keyspace, deletion, self.disk, self.response_limit)?;
         self.store.long_write = Some(Box::new(write));
         Ok(())
     }
@@ -229,7 +232,7 @@ impl Applier<'_> {
     pub fn write_part(&mut self, work: u64) -> Result<Option<Deleted>, Failure> {
         let Store { keyspace, compactor, long_write, last_long_write } = &mut *self.store;
         let write = long_write.as_mut().expect("a long write has begun");
-        if !self.answer.is_wanted() {
+        if !self.response_limit.is_wanted() {
             write.drop_response();
         }
         let is_done = write.write_part(keyspace, self.disk, work)?;

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_vfs::Disk;
 
-use super::delivery::Gathered;
-use super::watcher_index::{Interest, WatchedKeys};
-use super::{CancelReason, Place, WatcherId, Watches};
+use super::delivery::EventBatch;
+use super::watcher_index::{WatchedKeys, WatcherIndex};
+use super::{CancelReason, WatcherId, WatcherState, Watches};
 use crate::revision::Revision;
 use crate::revision_log::Record;
 use crate::revision_log::damage::{Damage, DamagedPart};
@@ -23,7 +23,7 @@ pub(super) struct CohortId(u64);
 struct Cohort {
     /// The revision that comes next.
     position: Revision,
-    interest: Interest,
+    index: WatcherIndex,
 }
 
 /// All cohorts.
@@ -49,14 +49,14 @@ impl Cohorts {
     ) -> CohortId {
         let cohort = self.by_position.get(&position).copied();
         let cohort = cohort.unwrap_or_else(|| self.begin(position));
-        self.by_id.get_mut(&cohort).expect("the cohort exists").interest.insert(keys, id);
+        self.by_id.get_mut(&cohort).expect("the cohort exists").index.insert(keys, id);
         cohort
     }
 
     pub(super) fn leave(&mut self, cohort: CohortId, keys: &WatchedKeys, id: WatcherId) {
-        let interest = &mut self.by_id.get_mut(&cohort).expect("it is there").interest;
-        interest.remove(keys, id);
-        if interest.len() == 0 {
+        let index = &mut self.by_id.get_mut(&cohort).expect("it is there").index;
+        index.remove(keys, id);
+        if index.len() == 0 {
             self.take(cohort);
         }
     }
@@ -68,7 +68,7 @@ impl Cohorts {
     fn begin(&mut self, position: Revision) -> CohortId {
         self.last_id += 1;
         let id = CohortId(self.last_id);
-        self.add(id, Cohort { position, interest: Interest::default() });
+        self.add(id, Cohort { position, index: WatcherIndex::default() });
         id
     }
 
@@ -110,7 +110,7 @@ impl Cohorts {
 }
 
 /// The position at which a cohort's turn ended.
-struct Reached {
+struct TurnEnd {
     next: Revision,
     /// The next record is damaged, and its key is unknown.
     is_blocked: bool,
@@ -120,7 +120,7 @@ impl Watches {
     /// Whether [`catch_up`](Self::catch_up) has something to do now.
     #[must_use]
     pub fn is_behind(&self) -> bool {
-        !self.cohorts.turns.is_empty() || !self.with_room.is_empty()
+        !self.cohorts.turns.is_empty() || !self.with_credit.is_empty()
     }
 
     /// Lets the cohorts that damage has blocked try again: it may have been repaired.
@@ -137,28 +137,28 @@ impl Watches {
         self.resume_waiting(store.compact_revision());
         let Some((id, mut cohort)) = self.cohorts.next_turn() else { return Vec::new() };
         if cohort.position < store.compact_revision() {
-            for id in cohort.interest.ids() {
+            for id in cohort.index.ids() {
                 self.end(id, CancelReason::Compacted(store.compact_revision()));
             }
             return Vec::new();
         }
-        let mut gathered = Gathered::default();
-        let reached = self.read_on(id, &mut cohort, &mut gathered, store, disk);
+        let mut batch = EventBatch::default();
+        let reached = self.read_turn(id, &mut cohort, &mut batch, store, disk);
         cohort.position = reached.next;
-        let damage = std::mem::take(&mut gathered.damage);
-        self.deliver(gathered, &mut cohort.interest);
-        if cohort.interest.len() == 0 {
+        let damage = std::mem::take(&mut batch.damage);
+        self.deliver(batch, &mut cohort.index);
+        if cohort.index.len() == 0 {
             return damage;
         }
         if cohort.position > self.head {
-            for id in cohort.interest.ids() {
-                self.in_step.insert(&self.watchers[&id].keys, id);
-                self.set_place(id, Place::InStep, cohort.position);
+            for id in cohort.index.ids() {
+                self.synced.insert(&self.watchers[&id].keys, id);
+                self.set_state(id, WatcherState::Synced, cohort.position);
             }
         } else {
             if reached.is_blocked {
                 self.cohorts.blocked.insert(id);
-                cohort.interest.ids().into_iter().for_each(|watcher| self.release_room(watcher));
+                cohort.index.ids().into_iter().for_each(|watcher| self.release_credit(watcher));
             }
             self.cohorts.add(id, cohort);
         }
@@ -166,56 +166,56 @@ impl Watches {
     }
 
     /// Reads the log from a cohort's position on, and gathers the events of its watchers.
-    fn read_on(
+    fn read_turn(
         &mut self,
         id: CohortId,
         cohort: &mut Cohort,
-        gathered: &mut Gathered,
+        batch: &mut EventBatch,
         store: &Store,
         disk: &dyn Disk,
-    ) -> Reached {
+    ) -> TurnEnd {
         let begin = cohort.position;
         let mut walk = store.keyspace().log().walk(begin);
         let (mut read, mut present) = (0, None);
         loop {
             let is_wanted = |record: &Record| {
                 (begin..=self.head).contains(&record.revision.main)
-                    && gathered.is_wanted(record, &cohort.interest, &self.watchers)
+                    && batch.is_wanted(record, &cohort.index, &self.watchers)
             };
             let record = match walk.next(disk, is_wanted) {
                 Ok(Some(record)) if record.revision.main <= self.head => record,
                 // Later records are parts of a long write that has not ended.
                 Ok(_) => {
-                    return Reached { next: self.head.next(), is_blocked: false };
+                    return TurnEnd { next: self.head.next(), is_blocked: false };
                 }
                 Err(damage) => {
                     let DamagedPart::Record { change: Some(change), .. } = &damage.part else {
                         // The damaged record may belong to the last revision that was read.
                         let next = present.map_or(begin, |present: Revision| present.max(begin));
-                        gathered.cut(next);
-                        gathered.damage.push(damage);
-                        return Reached { next, is_blocked: true };
+                        batch.cut(next);
+                        batch.damage.push(damage);
+                        return TurnEnd { next, is_blocked: true };
                     };
-                    gathered.stop_watchers_of(&change.key, change.revision, &cohort.interest);
-                    gathered.damage.push(damage);
+                    batch.stop_watchers_of(&change.key, change.revision, &cohort.index);
+                    batch.damage.push(damage);
                     continue;
                 }
             };
             let revision = record.revision.main;
             if present != Some(revision) {
                 // A small record may come with a large previous value.
-                let is_over = read.max(gathered.bytes) >= self.options.read_bytes
-                    || gathered.len() >= self.options.gathered_events;
+                let is_over = read.max(batch.bytes) >= self.options.read_bytes
+                    || batch.len() >= self.options.gathered_events;
                 // The turn ends where the next one can continue.
                 if is_over && (walk.mark(revision) || revision > begin) {
-                    return Reached { next: revision.max(begin), is_blocked: false };
+                    return TurnEnd { next: revision.max(begin), is_blocked: false };
                 }
-                self.absorb_cohorts(id, cohort, walk.passed_over(), revision);
+                self.absorb_cohorts(id, cohort, walk.last_skipped(), revision);
                 present = Some(revision);
             }
             read += u64::from(record.frame_len());
             if revision >= begin {
-                gathered.add(&record, &cohort.interest, &self.watchers, store, disk);
+                batch.add(&record, &cohort.index, &self.watchers, store, disk);
             }
         }
     }
@@ -226,32 +226,32 @@ impl Watches {
         &mut self,
         id: CohortId,
         cohort: &mut Cohort,
-        passed_over: Revision,
+        last_skipped: Revision,
         through: Revision,
     ) {
-        let from = cohort.position.max(passed_over.next());
+        let from = cohort.position.max(last_skipped.next());
         if through < from {
             return;
         }
         while let Some((_, met)) = self.cohorts.by_position.range(from..=through).next() {
             let met = self.cohorts.take(*met).expect("an indexed cohort exists");
-            for watcher in met.interest.ids() {
-                cohort.interest.insert(&self.watchers[&watcher].keys, watcher);
-                self.set_place(watcher, Place::Behind(id), met.position);
+            for watcher in met.index.ids() {
+                cohort.index.insert(&self.watchers[&watcher].keys, watcher);
+                self.set_state(watcher, WatcherState::Behind(id), met.position);
             }
         }
     }
 
     /// Lets watchers wait for the repair of a damaged record, at its revision.
     pub(super) fn block(&mut self, position: Revision, watchers: &[WatcherId]) {
-        let mut interest = Interest::default();
+        let mut index = WatcherIndex::default();
         for id in watchers {
-            interest.insert(&self.watchers[id].keys, *id);
+            index.insert(&self.watchers[id].keys, *id);
         }
-        let cohort = self.cohorts.block(Cohort { position, interest });
+        let cohort = self.cohorts.block(Cohort { position, index });
         for id in watchers {
-            self.set_place(*id, Place::Behind(cohort), position);
-            self.release_room(*id);
+            self.set_state(*id, WatcherState::Behind(cohort), position);
+            self.release_credit(*id);
         }
     }
 }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use quorate_vfs::Disk;
 
 use super::messages::{Event, EventKind, WatchNews};
-use super::watcher_index::Interest;
-use super::{Place, Watcher, WatcherId, Watches};
+use super::watcher_index::WatcherIndex;
+use super::{Watcher, WatcherId, WatcherState, Watches};
 use crate::response::KeyValue;
 use crate::revision::Revision;
 use crate::revision_log::Record;
@@ -19,7 +19,7 @@ use crate::store::Store;
 
 /// Events to deliver, in the order of the changes.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Gathered {
+pub(super) struct EventBatch {
     events: Vec<(WatcherId, Arc<Event>)>,
     /// The size of the events in memory, in bytes: with previous values, and each event once.
     pub(super) bytes: u64,
@@ -29,7 +29,7 @@ pub(super) struct Gathered {
     pub(super) damage: Vec<Damage>,
 }
 
-impl Gathered {
+impl EventBatch {
     pub(super) fn len(&self) -> usize {
         self.events.len()
     }
@@ -38,11 +38,11 @@ impl Gathered {
     pub(super) fn is_wanted(
         &self,
         record: &Record,
-        interest: &Interest,
+        index: &WatcherIndex,
         watchers: &BTreeMap<WatcherId, Watcher>,
     ) -> bool {
         let mut is_wanted = false;
-        interest.visit(&record.kv.key, &mut |id| {
+        index.visit(&record.kv.key, &mut |id| {
             is_wanted |= !self.stopped.contains_key(&id) && watchers[&id].wants(record);
         });
         is_wanted
@@ -52,13 +52,13 @@ impl Gathered {
     pub(super) fn add(
         &mut self,
         record: &Record,
-        interest: &Interest,
+        index: &WatcherIndex,
         watchers: &BTreeMap<WatcherId, Watcher>,
         store: &Store,
         disk: &dyn Disk,
     ) {
         let (mut plain, mut with_previous) = (None, None);
-        interest.visit(&record.kv.key, &mut |id| {
+        index.visit(&record.kv.key, &mut |id| {
             let watcher = &watchers[&id];
             if !watcher.wants(record) || self.stopped.contains_key(&id) {
                 return;
@@ -86,8 +86,13 @@ impl Gathered {
     }
 
     /// Blocks all watchers of a key from a revision on.
-    pub(super) fn stop_watchers_of(&mut self, key: &[u8], revision: Revision, interest: &Interest) {
-        interest.visit(key, &mut |id| {
+    pub(super) fn stop_watchers_of(
+        &mut self,
+        key: &[u8],
+        revision: Revision,
+        index: &WatcherIndex,
+    ) {
+        index.visit(key, &mut |id| {
             self.stopped.entry(id).or_insert(revision);
         });
     }
@@ -157,46 +162,46 @@ impl Watches {
             return Vec::new();
         }
         self.head = current;
-        if self.in_step.len() == 0 {
+        if self.synced.len() == 0 {
             return Vec::new();
         }
-        let mut interest = std::mem::take(&mut self.in_step);
-        let mut gathered = Gathered::default();
+        let mut index = std::mem::take(&mut self.synced);
+        let mut batch = EventBatch::default();
         let mut newest = store.keyspace().log().newest(current).peekable();
         if last.next() < current || newest.peek().is_none() {
             // The store was replaced: the changes in between have to be read.
-            for id in interest.ids() {
+            for id in index.ids() {
                 let from = self.watchers[&id].from.max(last.next());
-                self.assign_place(id, from, store.compact_revision());
+                self.attach(id, from, store.compact_revision());
             }
             return Vec::new();
         }
         for record in newest {
-            gathered.add(record, &interest, &self.watchers, store, disk);
+            batch.add(record, &index, &self.watchers, store, disk);
         }
-        let damage = std::mem::take(&mut gathered.damage);
-        self.deliver(gathered, &mut interest);
-        self.in_step = interest;
+        let damage = std::mem::take(&mut batch.damage);
+        self.deliver(batch, &mut index);
+        self.synced = index;
         damage
     }
 
     /// Delivers the gathered events. Watchers without credit, and those that damage blocks, leave
-    /// `interest`.
-    pub(super) fn deliver(&mut self, mut gathered: Gathered, interest: &mut Interest) {
-        for (id, events) in gathered.by_watcher() {
+    /// `index`.
+    pub(super) fn deliver(&mut self, mut batch: EventBatch, index: &mut WatcherIndex) {
+        for (id, events) in batch.by_watcher() {
             let first = events[0].kv.mod_revision;
-            if !self.streams[&id.stream].room.admits(id.watch, &events) {
-                interest.remove(&self.watchers[&id].keys, id);
-                self.set_place(id, Place::Waiting, first);
-                self.wait_for_room(id);
-                gathered.stopped.remove(&id);
+            if !self.streams[&id.stream].credit.admits(id.watch, &events) {
+                index.remove(&self.watchers[&id].keys, id);
+                self.set_state(id, WatcherState::Waiting, first);
+                self.wait_for_credit(id);
+                batch.stopped.remove(&id);
                 continue;
             }
             self.send(id, events);
         }
         let mut blocked = BTreeMap::<Revision, Vec<WatcherId>>::new();
-        for (id, revision) in gathered.stopped {
-            interest.remove(&self.watchers[&id].keys, id);
+        for (id, revision) in batch.stopped {
+            index.remove(&self.watchers[&id].keys, id);
             blocked.entry(revision).or_default().push(id);
         }
         for (revision, watchers) in blocked {
@@ -206,17 +211,17 @@ impl Watches {
 
     /// Sends events to one watcher, in fragments if they are large and the watch allows that.
     fn send(&mut self, id: WatcherId, events: Vec<Arc<Event>>) {
-        let rank = self.room_mut(id.stream).next_rank();
+        let rank = self.credit_mut(id.stream).next_rank();
         let watcher = self.watchers.get_mut(&id).expect("a watcher with events exists");
         (watcher.rank, watcher.is_quiet) = (rank, false);
-        let most = if watcher.request.fragment { self.options.response_bytes } else { usize::MAX };
+        let limit = if watcher.request.fragment { self.options.response_bytes } else { usize::MAX };
         let (mut part, mut bytes) = (Vec::new(), 0_usize);
-        if most == usize::MAX {
+        if limit == usize::MAX {
             part = events;
         } else {
             for event in events {
                 let size = event.size();
-                if !part.is_empty() && bytes.saturating_add(size) > most {
+                if !part.is_empty() && bytes.saturating_add(size) > limit {
                     let events = std::mem::take(&mut part);
                     self.respond(
                         id.stream,
@@ -230,6 +235,6 @@ impl Watches {
             }
         }
         self.respond(id.stream, id.watch, WatchNews::Events { events: part, is_fragment: false });
-        self.release_room(id);
+        self.release_credit(id);
     }
 }

@@ -17,7 +17,7 @@ pub(super) type Rank = u64;
 
 /// A stream's credit, and the watchers that wait for it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Room {
+pub(super) struct Credit {
     /// Events are sent while this is positive, so that one response may overdraw it.
     bytes: i64,
     waiting: BTreeSet<(Rank, WatchId)>,
@@ -26,7 +26,7 @@ pub(super) struct Room {
     last_rank: Rank,
 }
 
-impl Room {
+impl Credit {
     pub(super) fn is_left(&self) -> bool {
         self.bytes > 0
     }
@@ -55,7 +55,7 @@ impl Room {
         self.waiting.remove(&(rank, watch));
     }
 
-    fn lets_in(&self) -> bool {
+    fn can_resume(&self) -> bool {
         self.is_left() && !self.waiting.is_empty()
     }
 }
@@ -64,63 +64,63 @@ impl Watches {
     /// Adds flow-control credit to a stream, which begins with none. Each response uses up its
     /// [size](WatchResponse::size), and the driver returns that credit once it has freed the
     /// response.
-    pub fn make_room(&mut self, stream: StreamId, bytes: u64) {
-        let room = &mut self.streams.entry(stream).or_default().room;
-        room.bytes = room.bytes.saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
-        if room.lets_in() {
-            self.with_room.insert(stream);
+    pub fn add_credit(&mut self, stream: StreamId, bytes: u64) {
+        let credit = &mut self.streams.entry(stream).or_default().credit;
+        credit.bytes = credit.bytes.saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
+        if credit.can_resume() {
+            self.with_credit.insert(stream);
         }
     }
 
     /// Lets a watcher wait for credit. It takes over the reservation if it has gone without events
     /// for longer than the watcher that has it.
-    pub(super) fn wait_for_room(&mut self, id: WatcherId) {
+    pub(super) fn wait_for_credit(&mut self, id: WatcherId) {
         let rank = self.watchers[&id].rank;
-        let room = self.room_mut(id.stream);
-        room.waiting.insert((rank, id.watch));
-        if room.reserved.is_none_or(|(reserved, _)| rank < reserved) {
-            self.reserve_room(id.stream, Some((rank, id.watch)));
+        let credit = self.credit_mut(id.stream);
+        credit.waiting.insert((rank, id.watch));
+        if credit.reserved.is_none_or(|(reserved, _)| rank < reserved) {
+            self.reserve_credit(id.stream, Some((rank, id.watch)));
         }
     }
 
     /// Resumes watchers of streams that have credit again, each from its position.
     pub(super) fn resume_waiting(&mut self, compacted: Revision) {
-        for stream in std::mem::take(&mut self.with_room) {
+        for stream in std::mem::take(&mut self.with_credit) {
             for _ in 0..self.options.let_in_at_once {
-                let room = self.room_mut(stream);
-                if !room.lets_in() {
+                let credit = self.credit_mut(stream);
+                if !credit.can_resume() {
                     break;
                 }
-                let (_, watch) = room.waiting.pop_first().expect("a watcher waits");
+                let (_, watch) = credit.waiting.pop_first().expect("a watcher waits");
                 let id = WatcherId { stream, watch };
-                self.assign_place(id, self.watchers[&id].from, compacted);
+                self.attach(id, self.watchers[&id].from, compacted);
             }
-            if self.room_mut(stream).lets_in() {
-                self.with_room.insert(stream);
+            if self.credit_mut(stream).can_resume() {
+                self.with_credit.insert(stream);
             }
         }
     }
 
     /// Passes a watcher's reservation, if it has one, to the next waiting watcher.
-    pub(super) fn release_room(&mut self, id: WatcherId) {
-        let room = self.room_mut(id.stream);
-        if room.reserved.is_some_and(|(_, reserved)| reserved == id.watch) {
-            let next = room.waiting.first().copied();
-            self.reserve_room(id.stream, next);
+    pub(super) fn release_credit(&mut self, id: WatcherId) {
+        let credit = self.credit_mut(id.stream);
+        if credit.reserved.is_some_and(|(_, reserved)| reserved == id.watch) {
+            let next = credit.waiting.first().copied();
+            self.reserve_credit(id.stream, next);
         }
     }
 
     /// Sets the reservation. The watcher resumes at once if credit is left, since the client may
     /// never add more.
-    fn reserve_room(&mut self, stream: StreamId, watcher: Option<(Rank, WatchId)>) {
-        let room = self.room_mut(stream);
-        room.reserved = watcher;
-        if room.lets_in() {
-            self.with_room.insert(stream);
+    fn reserve_credit(&mut self, stream: StreamId, watcher: Option<(Rank, WatchId)>) {
+        let credit = self.credit_mut(stream);
+        credit.reserved = watcher;
+        if credit.can_resume() {
+            self.with_credit.insert(stream);
         }
     }
 
-    pub(super) fn room_mut(&mut self, stream: StreamId) -> &mut Room {
-        &mut self.streams.get_mut(&stream).expect("the stream is known").room
+    pub(super) fn credit_mut(&mut self, stream: StreamId) -> &mut Credit {
+        &mut self.streams.get_mut(&stream).expect("the stream is known").credit
     }
 }

@@ -35,12 +35,12 @@ mod watcher_index;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use self::catching_up::{CohortId, Cohorts};
-use self::flow_control::{Rank, Room};
-use self::long_write_events::Parts;
+use self::flow_control::{Credit, Rank};
+use self::long_write_events::LongWriteEvents;
 pub use self::messages::{
     CancelReason, Event, EventKind, StreamId, WatchId, WatchNews, WatchRequest, WatchResponse,
 };
-use self::watcher_index::{Interest, WatchedKeys};
+use self::watcher_index::{WatchedKeys, WatcherIndex};
 use crate::revision::Revision;
 use crate::store::Store;
 
@@ -83,16 +83,16 @@ struct Watcher {
     request: WatchRequest,
     /// The watcher needs no events below this revision.
     from: Revision,
-    place: Place,
+    state: WatcherState,
     rank: Rank,
     /// Whether the watcher has received no events since the last round of progress notifications.
     is_quiet: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum WatcherState {
     /// The watcher is at the end of the log, or starts at a future revision.
-    InStep,
+    Synced,
     /// The watcher catches up with this cohort.
     Behind(CohortId),
     /// The watcher waits for credit.
@@ -102,7 +102,7 @@ enum Place {
 /// A client's connection.
 #[derive(Clone, Debug, Default)]
 struct Stream {
-    room: Room,
+    credit: Credit,
     /// How many of its watchers are not synced.
     behind: usize,
     /// The highest start revision of the stream's watches.
@@ -118,12 +118,12 @@ pub struct Watches {
     streams: BTreeMap<StreamId, Stream>,
     /// The store's current revision, up to which synced watchers have received all events.
     head: Revision,
-    in_step: Interest,
+    synced: WatcherIndex,
     /// The events of a long write that is in progress.
-    parts: Option<Parts>,
+    parts: Option<LongWriteEvents>,
     cohorts: Cohorts,
     /// Streams that have both credit and waiting watchers.
-    with_room: BTreeSet<StreamId>,
+    with_credit: BTreeSet<StreamId>,
     /// Streams that asked for their progress and were not answered yet.
     progress_requests: BTreeSet<StreamId>,
     responses: VecDeque<(StreamId, WatchResponse)>,
@@ -138,10 +138,10 @@ impl Watches {
             watchers: BTreeMap::new(),
             streams: BTreeMap::new(),
             head: store.revision(),
-            in_step: Interest::default(),
+            synced: WatcherIndex::default(),
             parts: None,
             cohorts: Cohorts::default(),
-            with_room: BTreeSet::new(),
+            with_credit: BTreeSet::new(),
             progress_requests: BTreeSet::new(),
             responses: VecDeque::new(),
         }
@@ -184,10 +184,10 @@ impl Watches {
     #[must_use]
     pub fn position(&self, stream: StreamId, watch: WatchId) -> Option<Revision> {
         let watcher = self.watchers.get(&WatcherId { stream, watch })?;
-        Some(match watcher.place {
-            Place::InStep => watcher.from.max(self.head.next()),
-            Place::Behind(cohort) => watcher.from.max(self.cohorts.position(cohort)),
-            Place::Waiting => watcher.from,
+        Some(match watcher.state {
+            WatcherState::Synced => watcher.from.max(self.head.next()),
+            WatcherState::Behind(cohort) => watcher.from.max(self.cohorts.position(cohort)),
+            WatcherState::Waiting => watcher.from,
         })
     }
 
@@ -219,14 +219,14 @@ impl Watches {
             }
         };
         of_stream.latest_start = of_stream.latest_start.max(request.start.unwrap_or_default());
-        let rank = of_stream.room.next_rank();
+        let rank = of_stream.credit.next_rank();
         let from = request.start.map_or(self.head.next(), |start| start.max(Revision::INITIAL));
         let id = WatcherId { stream, watch };
         // `attach` sets the real state.
-        let place = Place::InStep;
-        self.watchers.insert(id, Watcher { keys, request, from, place, rank, is_quiet: true });
+        let state = WatcherState::Synced;
+        self.watchers.insert(id, Watcher { keys, request, from, state, rank, is_quiet: true });
         self.respond(stream, watch, WatchNews::Created);
-        self.assign_place(id, from, store.compact_revision());
+        self.attach(id, from, store.compact_revision());
     }
 
     /// Ends a watch, and sends its client the reason. If there is no such watch (any more), nothing
@@ -253,7 +253,7 @@ impl Watches {
             self.watchers.remove(&id);
         }
         self.streams.remove(&stream);
-        self.with_room.remove(&stream);
+        self.with_credit.remove(&stream);
         self.progress_requests.remove(&stream);
         self.responses.retain(|(to, _)| *to != stream);
     }
@@ -261,19 +261,22 @@ impl Watches {
     /// Requests a progress notification for a stream. It names no watch, and is sent once all
     /// watches of the stream were sent everything up to the store's current revision, and none
     /// begins later.
-    pub fn ask_progress(&mut self, stream: StreamId) {
+    pub fn request_progress(&mut self, stream: StreamId) {
         self.progress_requests.insert(stream);
     }
 
     /// Sends progress notifications to the watches that asked for them and were sent nothing since
     /// the last call. To be called every few minutes.
-    pub fn tell_progress(&mut self) {
+    pub fn notify_progress(&mut self) {
         let mut due = Vec::new();
         for (id, watcher) in &mut self.watchers {
             let is_quiet = std::mem::replace(&mut watcher.is_quiet, true);
             let has_begun = watcher.request.start.is_none_or(|start| start <= self.head);
             let is_due = watcher.request.progress && is_quiet && has_begun;
-            if is_due && watcher.place == Place::InStep && self.streams[&id.stream].room.is_left() {
+            if is_due
+                && watcher.state == WatcherState::Synced
+                && self.streams[&id.stream].credit.is_left()
+            {
                 due.push(*id);
             }
         }
@@ -284,12 +287,12 @@ impl Watches {
 
     fn answer_progress_requests(&mut self) {
         let (streams, head) = (&self.streams, self.head);
-        let is_in_step = |stream: &StreamId| {
+        let is_synced = |stream: &StreamId| {
             let of_stream = streams.get(stream);
             of_stream.is_none_or(|stream| stream.behind == 0 && stream.latest_start <= head)
         };
         let ready: Vec<_> =
-            self.progress_requests.iter().filter(|id| is_in_step(id)).copied().collect();
+            self.progress_requests.iter().filter(|id| is_synced(id)).copied().collect();
         for stream in ready {
             self.progress_requests.remove(&stream);
             // An unknown stream gets no answer.
@@ -301,29 +304,29 @@ impl Watches {
 
     /// Adds a detached watcher to the synced ones or to a cohort. Cancels it if `from` is
     /// compacted.
-    fn assign_place(&mut self, id: WatcherId, from: Revision, compacted: Revision) {
+    fn attach(&mut self, id: WatcherId, from: Revision, compacted: Revision) {
         let keys = &self.watchers[&id].keys;
         if from > self.head {
-            self.in_step.insert(keys, id);
-            self.set_place(id, Place::InStep, from);
+            self.synced.insert(keys, id);
+            self.set_state(id, WatcherState::Synced, from);
         } else if from < compacted {
             self.end(id, CancelReason::Compacted(compacted));
         } else {
             let cohort = self.cohorts.join(from, keys, id);
-            self.set_place(id, Place::Behind(cohort), from);
+            self.set_state(id, WatcherState::Behind(cohort), from);
         }
     }
 
     /// Updates a watcher's state and position, and its stream's count of watchers that are behind.
-    fn set_place(&mut self, id: WatcherId, place: Place, from: Revision) {
+    fn set_state(&mut self, id: WatcherId, state: WatcherState, from: Revision) {
         let watcher = self.watchers.get_mut(&id).expect("the watcher exists");
-        let was_in_step = watcher.place == Place::InStep;
-        (watcher.place, watcher.from) = (place, watcher.from.max(from));
+        let was_synced = watcher.state == WatcherState::Synced;
+        (watcher.state, watcher.from) = (state, watcher.from.max(from));
         let stream = self.streams.get_mut(&id.stream).expect("a watcher has a stream");
-        stream.behind += usize::from(was_in_step);
-        stream.behind -= usize::from(place == Place::InStep);
-        if place == Place::InStep {
-            self.release_room(id);
+        stream.behind += usize::from(was_synced);
+        stream.behind -= usize::from(state == WatcherState::Synced);
+        if state == WatcherState::Synced {
+            self.release_credit(id);
         }
     }
 
@@ -332,13 +335,13 @@ impl Watches {
         if let Some(parts) = &mut self.parts {
             parts.watchers.remove(&id);
         }
-        let Watcher { keys, place, rank, .. } = &self.watchers[&id];
-        match place {
-            Place::InStep => self.in_step.remove(keys, id),
-            Place::Behind(cohort) => self.cohorts.leave(*cohort, keys, id),
-            Place::Waiting => {
+        let Watcher { keys, state, rank, .. } = &self.watchers[&id];
+        match state {
+            WatcherState::Synced => self.synced.remove(keys, id),
+            WatcherState::Behind(cohort) => self.cohorts.leave(*cohort, keys, id),
+            WatcherState::Waiting => {
                 let stream = self.streams.get_mut(&id.stream).expect("a watcher has a stream");
-                stream.room.stop_waiting(*rank, id.watch);
+                stream.credit.stop_waiting(*rank, id.watch);
             }
         }
     }
@@ -348,14 +351,14 @@ impl Watches {
         let watcher = self.watchers.remove(&id).expect("the watcher exists");
         let WatcherId { stream, watch } = id;
         let of_stream = self.streams.get_mut(&stream).expect("a watcher has a stream");
-        of_stream.behind -= usize::from(watcher.place != Place::InStep);
+        of_stream.behind -= usize::from(watcher.state != WatcherState::Synced);
         if watcher.request.start == Some(of_stream.latest_start) {
             let ids = WatcherId { stream, watch: WatchId(i64::MIN) }..;
             let left = self.watchers.range(ids).take_while(|(id, _)| id.stream == stream);
             let starts = left.filter_map(|(_, watcher)| watcher.request.start);
             of_stream.latest_start = starts.max().unwrap_or_default();
         }
-        self.release_room(id);
+        self.release_credit(id);
         self.respond(stream, watch, WatchNews::Canceled(reason));
     }
 
@@ -367,7 +370,7 @@ impl Watches {
 
     fn respond(&mut self, stream: StreamId, watch: WatchId, news: WatchNews) {
         let response = WatchResponse { watch, revision: self.head, news };
-        self.room_mut(stream).take(&response);
+        self.credit_mut(stream).take(&response);
         self.responses.push_back((stream, response));
     }
 }

@@ -15,22 +15,22 @@ use super::WatcherId;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum WatchedKeys {
     One(Bytes),
-    Range(Bytes, End),
+    Range(Bytes, RangeEnd),
 }
 
 /// Where a range ends.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum End {
+pub(super) enum RangeEnd {
     /// An exclusive end.
     Before(Bytes),
     Never,
 }
 
-impl End {
+impl RangeEnd {
     fn is_past(&self, key: &[u8]) -> bool {
         match self {
-            End::Before(end) => key < end.as_ref(),
-            End::Never => true,
+            RangeEnd::Before(end) => key < end.as_ref(),
+            RangeEnd::Never => true,
         }
     }
 }
@@ -42,8 +42,8 @@ impl WatchedKeys {
         let key = if key.is_empty() { Bytes::from_static(&[0]) } else { key.clone() };
         match range_end.as_ref() {
             [] => Some(WatchedKeys::One(key)),
-            [0] => Some(WatchedKeys::Range(key, End::Never)),
-            end if key < end => Some(WatchedKeys::Range(key, End::Before(range_end.clone()))),
+            [0] => Some(WatchedKeys::Range(key, RangeEnd::Never)),
+            end if key < end => Some(WatchedKeys::Range(key, RangeEnd::Before(range_end.clone()))),
             _ => None,
         }
     }
@@ -51,13 +51,13 @@ impl WatchedKeys {
 
 /// A set of watchers, indexed by their keys.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Interest {
+pub(super) struct WatcherIndex {
     keys: BTreeMap<Bytes, BTreeSet<WatcherId>>,
     ranges: Option<Box<Node>>,
     len: usize,
 }
 
-impl Interest {
+impl WatcherIndex {
     pub(super) fn len(&self) -> usize {
         self.len
     }
@@ -122,24 +122,24 @@ impl Interest {
 #[derive(Clone, Debug)]
 struct Node {
     start: Bytes,
-    end: End,
+    end: RangeEnd,
     watchers: BTreeSet<WatcherId>,
     /// The greatest range end in this subtree.
-    reach: End,
+    max_end: RangeEnd,
     height: u32,
     left: Option<Box<Node>>,
     right: Option<Box<Node>>,
 }
 
 impl Node {
-    fn order(&self, start: &Bytes, end: &End) -> Ordering {
+    fn order(&self, start: &Bytes, end: &RangeEnd) -> Ordering {
         (start, end).cmp(&(&self.start, &self.end))
     }
 
     fn find<'a>(
         mut node: &'a mut Option<Box<Node>>,
         start: &Bytes,
-        end: &End,
+        end: &RangeEnd,
     ) -> Option<&'a mut BTreeSet<WatcherId>> {
         while let Some(at) = node {
             match at.order(start, end) {
@@ -151,13 +151,13 @@ impl Node {
         None
     }
 
-    fn insert(node: Option<Box<Node>>, start: &Bytes, end: &End) -> Box<Node> {
+    fn insert(node: Option<Box<Node>>, start: &Bytes, end: &RangeEnd) -> Box<Node> {
         let Some(mut node) = node else {
             return Box::new(Node {
                 start: start.clone(),
                 end: end.clone(),
                 watchers: BTreeSet::new(),
-                reach: end.clone(),
+                max_end: end.clone(),
                 height: 1,
                 left: None,
                 right: None,
@@ -170,7 +170,7 @@ impl Node {
         node.balanced()
     }
 
-    fn remove(node: Option<Box<Node>>, start: &Bytes, end: &End) -> Option<Box<Node>> {
+    fn remove(node: Option<Box<Node>>, start: &Bytes, end: &RangeEnd) -> Option<Box<Node>> {
         let mut node = node.expect("only a watched range is removed");
         match node.order(start, end) {
             Ordering::Less => node.left = Node::remove(node.left.take(), start, end),
@@ -203,51 +203,51 @@ impl Node {
         if left > right + 1 {
             let mut below = self.left.take().expect("the higher subtree is not empty");
             if height(below.left.as_deref()) < height(below.right.as_deref()) {
-                below = below.turned_left();
+                below = below.rotate_left();
             }
             self.left = Some(below);
-            return self.turned_right();
+            return self.rotate_right();
         }
         if right > left + 1 {
             let mut below = self.right.take().expect("the higher subtree is not empty");
             if height(below.right.as_deref()) < height(below.left.as_deref()) {
-                below = below.turned_right();
+                below = below.rotate_right();
             }
             self.right = Some(below);
-            return self.turned_left();
+            return self.rotate_left();
         }
-        self.renew();
+        self.recompute();
         self
     }
 
-    fn turned_left(mut self: Box<Node>) -> Box<Node> {
+    fn rotate_left(mut self: Box<Node>) -> Box<Node> {
         let mut top = self.right.take().expect("a rotation has a pivot");
         self.right = top.left.take();
-        self.renew();
+        self.recompute();
         top.left = Some(self);
-        top.renew();
+        top.recompute();
         top
     }
 
-    fn turned_right(mut self: Box<Node>) -> Box<Node> {
+    fn rotate_right(mut self: Box<Node>) -> Box<Node> {
         let mut top = self.left.take().expect("a rotation has a pivot");
         self.left = top.right.take();
-        self.renew();
+        self.recompute();
         top.right = Some(self);
-        top.renew();
+        top.recompute();
         top
     }
 
     /// Recomputes `height` and `max_end` from the children.
-    fn renew(&mut self) {
+    fn recompute(&mut self) {
         let below = [self.left.as_deref(), self.right.as_deref()];
         self.height = 1 + below.iter().map(|node| height(*node)).max().expect("there are two");
-        let reaches = below.iter().flatten().map(|node| &node.reach);
-        self.reach = reaches.fold(&self.end, std::cmp::max).clone();
+        let ends = below.iter().flatten().map(|node| &node.max_end);
+        self.max_end = ends.fold(&self.end, std::cmp::max).clone();
     }
 
     fn visit(node: Option<&Node>, key: &[u8], visitor: &mut impl FnMut(WatcherId)) {
-        let Some(node) = node.filter(|node| node.reach.is_past(key)) else { return };
+        let Some(node) = node.filter(|node| node.max_end.is_past(key)) else { return };
         Node::visit(node.left.as_deref(), key, visitor);
         if node.start.as_ref() <= key {
             if node.end.is_past(key) {
@@ -293,7 +293,7 @@ mod tests {
         fn a_key_finds_exactly_its_watchers(
             steps in prop::collection::vec((any::<bool>(), 0_u8..20, 0_u8..22), 1..200),
         ) {
-            let (mut interest, mut listed) = (Interest::default(), Vec::new());
+            let (mut index, mut listed) = (WatcherIndex::default(), Vec::new());
             for (number, (is_new, first, end)) in steps.into_iter().enumerate() {
                 if is_new || listed.is_empty() {
                     let end = match end {
@@ -303,24 +303,24 @@ mod tests {
                     };
                     let Some(keys) = WatchedKeys::new(&key(first), &end) else { continue };
                     let id = WatcherId { stream: StreamId(1), watch: WatchId(number as i64) };
-                    interest.insert(&keys, id);
+                    index.insert(&keys, id);
                     listed.push((keys, id));
                 } else {
                     let (keys, id) = listed.swap_remove(usize::from(first) % listed.len());
-                    interest.remove(&keys, id);
+                    index.remove(&keys, id);
                 }
-                prop_assert!(is_balanced(interest.ranges.as_deref()));
-                prop_assert_eq!(interest.len(), listed.len());
+                prop_assert!(is_balanced(index.ranges.as_deref()));
+                prop_assert_eq!(index.len(), listed.len());
                 for number in 0..20 {
                     let looked_up = key(number);
                     let mut found = Vec::new();
-                    interest.visit(&looked_up, &mut |id| found.push(id));
+                    index.visit(&looked_up, &mut |id| found.push(id));
                     found.sort();
                     let is_watched = |keys: &WatchedKeys| match keys {
                         WatchedKeys::One(one) => *one == looked_up,
                         WatchedKeys::Range(start, end) => *start <= looked_up && match end {
-                            End::Never => true,
-                            End::Before(end) => looked_up < *end,
+                            RangeEnd::Never => true,
+                            RangeEnd::Before(end) => looked_up < *end,
                         },
                     };
                     let expected = listed.iter().filter(|(keys, _)| is_watched(keys));
@@ -329,7 +329,7 @@ mod tests {
                     prop_assert_eq!(found, expected);
                 }
             }
-            let mut ids = interest.ids();
+            let mut ids = index.ids();
             ids.sort();
             let mut expected: Vec<_> = listed.iter().map(|(_, id)| *id).collect();
             expected.sort();

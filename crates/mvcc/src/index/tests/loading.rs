@@ -10,9 +10,9 @@ fn lives() -> impl Strategy<Value = Vec<(u8, bool, bool)>> {
 fn record(key: &[u8], change: &Change) -> Record {
     let mut kv = KeyValue { key: Bytes::copy_from_slice(key), ..KeyValue::default() };
     kv.mod_revision = change.revision;
-    if let Some(summary) = change.written {
-        kv.create_revision = summary.create_revision;
-        (kv.version, kv.lease) = (summary.version, summary.lease);
+    if let Some(metadata) = change.written {
+        kv.create_revision = metadata.create_revision;
+        (kv.version, kv.lease) = (metadata.version, metadata.lease);
     }
     let revision = ChangeRevision { main: change.revision, sub: 0 };
     Record { revision, is_tombstone: change.written.is_none(), kv }
@@ -57,14 +57,14 @@ proptest! {
             }
         }
 
-        let (mut index, mut told) = (Index::default(), Vec::new());
+        let (mut index, mut reported) = (Index::default(), Vec::new());
         for (record, location) in records.values() {
-            let loaded = index.load(record, *location, compacted, |dead| told.push(dead));
+            let loaded = index.load(record, *location, compacted, |dead| reported.push(dead));
             assert_eq!(loaded, Ok(()));
         }
-        told.sort();
+        reported.sort();
         dead.sort();
-        assert_eq!(told, dead);
+        assert_eq!(reported, dead);
         pair.index = index;
         pair.check_held();
         for revision in compacted.0.max(1)..=pair.revision.0 {
@@ -91,17 +91,17 @@ proptest! {
         for (number, (key, puts)) in writes.iter().enumerate() {
             let location = Location::nth(1_000_000 + number as u64);
             if *puts {
-                let (_, life) = pair.index.put(key, revision, location, None);
-                undo.push((key, life));
+                let (_, state) = pair.index.put(key, revision, location, None);
+                undo.push((key, state));
             } else {
-                pair.index.delete(KeyRange::Key(key), revision, |_, life, _| {
-                    undo.push((key, Some(life)));
+                pair.index.delete(KeyRange::Key(key), revision, |_, state, _| {
+                    undo.push((key, Some(state)));
                     location
                 });
             }
         }
-        for (key, life) in undo.into_iter().rev() {
-            pair.index.roll_back(key, revision, life);
+        for (key, state) in undo.into_iter().rev() {
+            pair.index.roll_back(key, revision, state);
         }
         pair.check_held();
         pair.check_read(KeyRange::From(b""), pair.revision, usize::MAX);

@@ -32,13 +32,13 @@ fn memory_a_key_stays_within_what_the_headers_say() {
         ("a million shuffled", bytes_a_key(10 * KEYS, shuffled(10 * KEYS), 1), 62),
         ("written twice", bytes_a_key(KEYS, |number| number, 2), 106),
     ];
-    for (what, bytes, most) in measured {
-        assert!(bytes <= most, "{what}: {bytes} bytes a key");
+    for (what, bytes, limit) in measured {
+        assert!(bytes <= limit, "{what}: {bytes} bytes a key");
     }
     // The quota relies on this bound of the memory.
     for writes in [1, 2, 3, 8] {
         let bytes = bytes_a_key(KEYS / 10, shuffled(KEYS / 10), writes);
-        let most = writes * (BYTES_A_CHANGE + 31);
-        assert!(bytes <= most, "{bytes} bytes for a key of {writes} changes");
+        let limit = writes * (BYTES_PER_CHANGE + 31);
+        assert!(bytes <= limit, "{bytes} bytes for a key of {writes} changes");
     }
 }

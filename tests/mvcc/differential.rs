@@ -1,6 +1,5 @@
-//! Random operations on a store in memory and on a model that keeps every keyspace whole: they must
-//! answer alike, refusals included, and a second store, which applies the same to a disk, and now
-//! and then starts again from there, must stay the same.
+//! Runs random operations on an in-memory store and on a model that keeps every keyspace. Both must
+//! respond alike, refusals included. So must a second store on a disk, which restarts now and then.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,9 +23,9 @@ use crate::model::{Model, Watching};
 const CASES: u32 = 600;
 const OPERATIONS: std::ops::Range<usize> = 170..200;
 
-/// The largest number of watches. All are on one stream.
+/// The stream of all watches.
 const STREAM: StreamId = StreamId(1);
-const MOST_WATCHES: usize = 4;
+const MAX_WATCHES: usize = 4;
 
 #[derive(Clone, Debug)]
 enum Operation {
@@ -38,7 +37,7 @@ enum Operation {
     Hash(i64),
     Grant(LeaseGrantRequest),
     Revoke(LeaseId),
-    /// What a lease has left.
+    /// Sets a lease's remaining TTL.
     Checkpoint(LeaseId, Option<Ttl>),
     Watch(WatchRequest),
     Restart,
@@ -86,13 +85,13 @@ fn a_lease() -> impl Strategy<Value = LeaseId> {
     lease().prop_map(|lease| lease.or(LeaseId::from_wire(1)).expect("not zero"))
 }
 
-/// A place in the store's life, in 256ths: [`place`] makes a revision of it, now and then one
-/// that is not there any more or not there yet.
+/// A point in the store's history, in 256ths. [`to_revision`] converts it, sometimes to a compacted
+/// or future revision.
 fn moment() -> impl Strategy<Value = Option<Revision>> {
     prop_oneof![4 => Just(None), 3 => (1..256_i64).prop_map(|part| Some(Revision(part)))]
 }
 
-fn place(part: i64, current: i64) -> i64 {
+fn to_revision(part: i64, current: i64) -> i64 {
     part * (current + 5) / 256 - 2
 }
 
@@ -218,7 +217,7 @@ fn operation() -> impl Strategy<Value = Operation> {
     ]
 }
 
-fn place_range(request: &mut RangeRequest, current: i64) {
+fn resolve_range(request: &mut RangeRequest, current: i64) {
     for revision in [
         &mut request.revision,
         &mut request.min_mod_revision,
@@ -226,23 +225,24 @@ fn place_range(request: &mut RangeRequest, current: i64) {
         &mut request.min_create_revision,
         &mut request.max_create_revision,
     ] {
-        *revision = revision.and_then(|Revision(part)| Revision::from_wire(place(part, current)));
+        *revision =
+            revision.and_then(|Revision(part)| Revision::from_wire(to_revision(part, current)));
     }
 }
 
-fn place_txn(request: &mut TxnRequest, current: i64) {
+fn resolve_txn(request: &mut TxnRequest, current: i64) {
     for condition in &mut request.compare {
         match &mut condition.target {
             CompareTarget::CreateRevision(part) | CompareTarget::ModRevision(part) => {
-                *part = place(*part, current);
+                *part = to_revision(*part, current);
             }
             _ => {}
         }
     }
     for operation in request.success.iter_mut().chain(&mut request.failure) {
         match operation {
-            RequestOp::Range(range) => place_range(range, current),
-            RequestOp::Txn(txn) => place_txn(txn, current),
+            RequestOp::Range(range) => resolve_range(range, current),
+            RequestOp::Txn(txn) => resolve_txn(txn, current),
             RequestOp::Put(_) | RequestOp::DeleteRange(_) => {}
         }
     }
@@ -250,7 +250,7 @@ fn place_txn(request: &mut TxnRequest, current: i64) {
 
 /// Counts of a run, which show that not all requests were refused.
 #[derive(Default)]
-struct Seen {
+struct RunCounts {
     changes: usize,
     reads_of_the_past: usize,
     nested: usize,
@@ -260,7 +260,7 @@ struct Seen {
     expired: usize,
     /// Events that watches were sent.
     sent: usize,
-    /// Watches that came too late, and began before what is left.
+    /// Watches that began below the compaction.
     too_late: usize,
     kinds: [usize; Operation::KINDS],
     refusals: [usize; 9],
@@ -295,7 +295,7 @@ impl Replica {
     }
 
     fn open(disk: &mut MemDisk, manifest: Option<&Manifest>) -> Store {
-        // Small, so that a short life has many segments.
+        // Small sizes give a short run many segments.
         let options = StoreOptions {
             segment_bytes: 600,
             flush_bytes: 150,
@@ -306,7 +306,7 @@ impl Replica {
         Store::open(disk, &dir, manifest, options).expect("nothing is damaged").0
     }
 
-    /// A step of what it does in the background, and all that it has for the disk.
+    /// Does a step of background work, and all pending disk operations.
     fn write(&mut self) {
         assert_eq!(self.store.work(&self.disk, 1000).damage, None);
         let operations = self.store.take_ops();
@@ -325,7 +325,7 @@ impl Replica {
     }
 }
 
-/// The answer of a store on a disk without damage.
+/// The response of a store on a disk without damage.
 fn intact<T>(answer: Result<T, Failure>) -> Result<T, Error> {
     answer.map_err(|failure| match failure {
         Failure::Refused(error) => error,
@@ -340,7 +340,7 @@ struct Run {
     model: Model,
     watches: Watches,
     watching: BTreeMap<WatchId, Watching>,
-    seen: Seen,
+    seen: RunCounts,
 }
 
 impl Run {
@@ -354,8 +354,8 @@ impl Run {
             gathered_events: 3,
         };
         let mut watches = Watches::new(options, &store);
-        watches.make_room(STREAM, u64::MAX);
-        let (watching, seen) = (BTreeMap::new(), Seen::default());
+        watches.add_credit(STREAM, u64::MAX);
+        let (watching, seen) = (BTreeMap::new(), RunCounts::default());
         Run { store, replica, model, watches, watching, seen }
     }
 
@@ -365,7 +365,7 @@ impl Run {
         self.seen.kinds[operation.kind()] += 1;
         let refused = match operation {
             Operation::Range(mut request) => {
-                place_range(&mut request, current);
+                resolve_range(&mut request, current);
                 let answer = self.store.range(&request);
                 assert_eq!(answer, self.model.range(&request), "{request:?}");
                 self.seen.reads_of_the_past += usize::from(request.revision.is_some());
@@ -386,7 +386,7 @@ impl Run {
                 answer.err()
             }
             Operation::Txn(mut request) => {
-                place_txn(&mut request, current);
+                resolve_txn(&mut request, current);
                 let answer = self.store.txn(&request);
                 assert_eq!(answer, self.model.txn(&request), "{request:#?}");
                 let replica = self.replica.store.applier(&self.replica.disk).txn(&request);
@@ -398,14 +398,14 @@ impl Run {
                 answer.err()
             }
             Operation::Compact(part) => {
-                let revision = Revision(place(part, current));
+                let revision = Revision(to_revision(part, current));
                 let answer = self.store.compact(&CompactRequest { revision });
                 assert_eq!(answer, self.model.compact(&CompactRequest { revision }));
                 assert_eq!(answer, self.replica.store.compact(&CompactRequest { revision }));
                 self.seen.compactions += usize::from(answer.is_ok());
                 answer.err()
             }
-            Operation::Hash(part) => self.hash(place(part, current)).err(),
+            Operation::Hash(part) => self.hash(to_revision(part, current)).err(),
             Operation::Grant(request) => {
                 let answer = self.store.grant_lease(&request);
                 assert_eq!(answer, self.model.grant(&request));
@@ -428,7 +428,7 @@ impl Run {
             }
         };
         self.replica.write();
-        self.tell_watches();
+        self.check_watches();
         let after = self.state();
         if let Some(error) = refused {
             assert_eq!(before, after, "a refused request has no effect");
@@ -442,7 +442,7 @@ impl Run {
         self.seen.changes += usize::from(before.1.0 != after.1.0);
     }
 
-    /// The digest, and what it is of.
+    /// The digest, and the state that it covers.
     fn state(&self) -> (u64, (Revision, Revision, Leases)) {
         let Run { store, .. } = self;
         (store.digest(), (store.revision(), store.compact_revision(), store.leases().clone()))
@@ -471,9 +471,9 @@ impl Run {
     /// Begins a watch, in the place of the oldest if there are many.
     fn watch(&mut self, mut request: WatchRequest) {
         let current = self.model.revision();
-        let start = request.start.map(|Revision(part)| place(part, current));
+        let start = request.start.map(|Revision(part)| to_revision(part, current));
         request.start = start.and_then(Revision::from_wire);
-        if self.watching.len() == MOST_WATCHES {
+        if self.watching.len() == MAX_WATCHES {
             let (oldest, _) = self.watching.pop_first().expect("there are some");
             self.watches.cancel(STREAM, oldest, CancelReason::Asked);
             assert_eq!(self.news(), [(oldest, WatchNews::Canceled(CancelReason::Asked))]);
@@ -504,7 +504,7 @@ impl Run {
     }
 
     /// Each watch is sent the model's events, and no others.
-    fn tell_watches(&mut self) {
+    fn check_watches(&mut self) {
         let disk = MemDisk::new();
         assert_eq!(self.watches.follow(&self.store, &disk), []);
         while self.watches.is_behind() {
@@ -542,7 +542,7 @@ impl Run {
         hash
     }
 
-    /// Reads everything, everywhere in the store's life and one beyond both of its ends.
+    /// Reads all keys at every revision, and at one beyond each end.
     fn audit(&self) {
         let mut leases = self.model.leases.clone();
         leases.sort_unstable();
@@ -575,7 +575,7 @@ fn store_and_model_answer_alike() {
         max_shrink_iters: 20_000,
         ..ProptestConfig::default()
     };
-    let total = std::cell::RefCell::new(Seen::default());
+    let total = std::cell::RefCell::new(RunCounts::default());
     let steps = std::cell::Cell::new(0_usize);
     proptest!(config, |(operations in vec(operation(), OPERATIONS))| {
         let mut run = Run::new();
@@ -602,7 +602,7 @@ fn store_and_model_answer_alike() {
     });
     let total = total.into_inner();
     assert!(steps.get() >= 100_000, "{} operations", steps.get());
-    // Far below what a run reaches: this fails when the generator has gone blind.
+    // These floors are far below normal counts. They detect a broken generator.
     assert!(total.kinds.iter().all(|count| *count >= 1_000), "by kind: {:?}", total.kinds);
     assert!(total.sent >= 10_000, "{} events sent", total.sent);
     assert!(total.too_late >= 50, "{} watches that came too late", total.too_late);

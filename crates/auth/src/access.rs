@@ -2,53 +2,54 @@
 
 use crate::error::Error;
 use crate::key_set::KeySet;
-use crate::reach::Reach;
+use crate::permitted_keys::PermittedKeys;
 use crate::request::Identity;
 use crate::store::AuthStore;
 
-/// What the sender of a request may do with keys.
+/// The key permissions of a request's sender.
 #[derive(Clone, Copy, Debug)]
 pub struct Access<'a> {
-    /// `None` for everything.
-    reach: Option<&'a Reach>,
+    /// `None` allows all keys.
+    permitted: Option<&'a PermittedKeys>,
 }
 
 impl Access<'_> {
-    /// Whether the keys of a range may be seen.
+    /// Checks the permission to read a range.
     ///
     /// # Errors
     /// [`Error::PermissionDenied`].
     pub fn read(&self, key: &[u8], range_end: &[u8]) -> Result<(), Error> {
-        self.judge(|reach| &reach.read, key, range_end)
+        self.check(|permitted| &permitted.read, key, range_end)
     }
 
-    /// Whether the keys of a range may be written and deleted.
+    /// Checks the permission to write and delete a range.
     ///
     /// # Errors
     /// [`Error::PermissionDenied`].
     pub fn write(&self, key: &[u8], range_end: &[u8]) -> Result<(), Error> {
-        self.judge(|reach| &reach.write, key, range_end)
+        self.check(|permitted| &permitted.write, key, range_end)
     }
 
     /// Whether every request is allowed.
     #[must_use]
     pub fn is_unlimited(&self) -> bool {
-        self.reach.is_none()
+        self.permitted.is_none()
     }
 
-    fn judge(
+    fn check(
         &self,
-        keys: impl FnOnce(&Reach) -> &KeySet,
+        keys: impl FnOnce(&PermittedKeys) -> &KeySet,
         key: &[u8],
         range_end: &[u8],
     ) -> Result<(), Error> {
-        let permitted = self.reach.is_none_or(|reach| keys(reach).covers(key, range_end));
-        permitted.then_some(()).ok_or(Error::PermissionDenied)
+        let is_allowed =
+            self.permitted.is_none_or(|permitted| keys(permitted).covers(key, range_end));
+        is_allowed.then_some(()).ok_or(Error::PermissionDenied)
     }
 }
 
 impl AuthStore {
-    /// Looks up what the sender of a request may do with keys, now.
+    /// Looks up the current key permissions of a request's sender.
     ///
     /// # Errors
     /// While authentication is on: [`Error::UserEmpty`] without an identity, [`Error::OldRevision`]
@@ -56,21 +57,20 @@ impl AuthStore {
     /// [`Error::PermissionDenied`] if there is no such user.
     pub fn access(&self, by: Option<&Identity>) -> Result<Access<'_>, Error> {
         if !self.enabled {
-            return Ok(Access { reach: None });
+            return Ok(Access { permitted: None });
         }
         let by = by.ok_or(Error::UserEmpty)?;
         if by.revision < self.revision {
             return Err(Error::OldRevision);
         }
         let user = self.users.get(&by.user).ok_or(Error::PermissionDenied)?;
-        Ok(Access { reach: (!user.is_root()).then_some(&user.reach) })
+        Ok(Access { permitted: (!user.is_root()).then_some(&user.permitted) })
     }
 
-    /// Whether the sender of a request may administrate: users, roles, the cluster, the history of
+    /// Checks that a request's sender may administrate users, roles, the cluster and the history of
     /// all keys. Changes to other users since the sender was identified do not matter, or no two
-    /// changes could be under way at once. But a sender who logged in with a password that was
-    /// changed since is refused, also where the member that identified them had not applied that
-    /// change yet.
+    /// changes could be concurrent. But a sender whose password has changed since the login is
+    /// refused, even if the member that identified them had not applied that change yet.
     ///
     /// # Errors
     /// While authentication is on: [`Error::UserEmpty`] without an identity,

@@ -1,9 +1,9 @@
 //! The replicated state machine: revisions, generations, transactions, compaction, watches.
 //!
-//! A [`Store`] is what a cluster's members agree on. Committed requests change it, each as a
-//! whole or not at all; reads see it at any revision that was not compacted. It answers as etcd's
-//! KV service does, down to the texts of its refusals, and knows nothing of the protocol, of Raft
-//! or of time: equal requests in equal order make equal stores.
+//! A [`Store`] is the state that a cluster's members agree on. Committed requests change it
+//! atomically, and reads see it at any revision that is not compacted. It responds like etcd's KV
+//! service, error texts included. It knows nothing of protobuf, Raft or time: the same requests in
+//! the same order produce the same store.
 //!
 //! ```
 //! use quorate_mvcc::{PutRequest, RangeRequest, Revision, Store};
@@ -16,65 +16,66 @@
 //! assert_eq!(store.range(&range)?.kvs[0].value, "blue");
 //! # Ok::<(), quorate_mvcc::Error>(())
 //! ```
+//!
+//! # The map
+//! | module | owns |
+//! | --- | --- |
+//! | `watch`, `scrub` | watchers and scrubbers, which only read a store |
+//! | `store` | the public interface, which delegates to the modules below; scans, hashes, exports |
+//! | `range`, `txn`, `long_write` | the execution of reads, transactions and large deletes |
+//! | `compaction` | sweeps of the index, merges of segments, and the pins that delay them |
+//! | `repair`, [`inspect`] | the repair of damaged files, and their offline survey |
+//! | `snapshot`, [`manifest`] | opening, receiving and retaining the files of a checkpoint |
+//! | `keyspace` | the replicated data (index, log, leases, revisions) and atomic writes to it |
+//! | `index` | the map in memory from keys to the locations of their changes |
+//! | `revision_log` | the records on the disk: segments, their formats, the cache |
+//! | `lease` | lease requests, and the table of leases |
+//! | `request`, `response`, `error`, `validate` | etcd's KV messages as types, and their rules |
+//! | `meter`, `budget`, `response_limit` | the bounds on a step's work and a response's memory |
+//! | `revision`, `key_range`, `options`, `fingerprint`, `varint` | shared types and functions |
 
-mod answer;
 mod budget;
 mod compaction;
+mod deprecated;
 mod error;
 mod fingerprint;
-mod hash;
-mod history;
-mod incoming;
 mod index;
 pub mod inspect;
-mod kept;
-mod key_index;
 mod key_range;
+mod keyspace;
 mod lease;
-mod lease_table;
-mod load;
 mod long_write;
-mod long_write_state;
-mod maintenance;
-mod maintenance_state;
 pub mod manifest;
 mod meter;
-mod number;
-mod open;
 mod options;
-mod pin;
 mod range;
 mod repair;
 mod request;
 mod response;
-mod retain;
+mod response_limit;
 mod revision;
 mod revision_log;
-mod salvage;
-mod scan;
+mod scrub;
+mod snapshot;
 mod store;
 mod txn;
 mod validate;
+mod varint;
 mod watch;
-mod write;
-mod write_set;
 
 pub use budget::Budget;
+pub use compaction::Progress;
+#[expect(deprecated, reason = "the former names stay public")]
+pub use deprecated::{KeptScrubber, Part};
 pub use error::{Error, Failure};
-pub use hash::Hashing;
-pub use history::{Change, HistoryReader, Part};
-pub use incoming::{ChunkError, ChunkId, Incoming};
-pub use kept::KeptScrubber;
+pub use lease::table::{GrantNumber, Lease, Leases, Ttl};
 pub use lease::{
     LeaseCheckpoint, LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
 };
-pub use lease_table::{GrantNumber, Lease, Leases, Ttl};
 pub use long_write::{Deleted, Deletion};
-pub use maintenance::Progress;
 pub use manifest::{Manifest, ManifestError};
-pub use open::{OpenError, Opened, Replacement};
 pub use options::StoreOptions;
-pub use repair::{RepairError, Scrubber};
+pub use repair::RepairError;
 pub use request::{
     CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest,
     RangeRequest, RequestOp, SortOrder, SortTarget, TxnRequest,
@@ -86,8 +87,16 @@ pub use response::{
 pub use revision::{LeaseId, Revision};
 pub use revision_log::damage::{ChangeId, Damage, DamagedPart, Defect};
 pub use revision_log::segment::{Extent, SegmentId, SegmentInfo, SegmentUse};
-pub use scan::{Scan, ScanPart};
-pub use store::{Applier, Reader, Store};
+pub use scrub::Scrubber;
+pub use scrub::snapshot_files::SnapshotScrubber;
+pub use snapshot::incoming::{ChunkError, ChunkId, Incoming};
+pub use snapshot::open::{OpenError, Opened, Replacement};
+pub use store::Store;
+pub use store::hash::Hashing;
+pub use store::history::{Change, HistoryPart, HistoryReader};
+pub use store::reads::Reader;
+pub use store::scan::{Scan, ScanPart};
+pub use store::writes::Applier;
 pub use validate::{
     DEFAULT_MAX_TXN_OPERATIONS, MAX_TXN_DEPTH, validate_delete_range, validate_operations,
     validate_put, validate_range, validate_txn,

@@ -1,8 +1,8 @@
 //! The manifest of a checkpoint: which files, and how much of each, are the store at one moment.
 //!
-//! Owns its encoding. It is the whole of what a member keeps in its snapshots and sends to one that
-//! is far behind, and grows with the number of segments and of leases only. Equal manifests have
-//! equal bytes.
+//! Owns the encoding. A member's snapshot holds only this of the store, and sends it to a member
+//! that is far behind. It grows with the number of segments and leases. Equal manifests have equal
+//! bytes.
 //!
 //! ```text
 //! header    magic "qr-manif" · version u32 · length in all u32
@@ -10,7 +10,7 @@
 //! beside    length u32 · the bytes
 //! leases    length u32 · the table of leases
 //! segments  number u32, and for each: name u64 · number of records u64
-//!           first revision i64 · place in it u32 · last revision i64 · place in it u32
+//!           first revision i64 · sub revision u32 · last revision i64 · sub revision u32
 //!           cleaned at revision i64
 //!           length of its data u64 · checksum u32 · length of its keys u64 · checksum u32
 //! checksum  u32, CRC-32C of all before
@@ -20,7 +20,7 @@
 
 use bytes::{Buf, BufMut, Bytes};
 
-use crate::lease_table::Leases;
+use crate::lease::table::Leases;
 use crate::revision::{ChangeRevision, Revision};
 use crate::revision_log::segment::{Extent, SegmentId, SegmentInfo};
 
@@ -43,43 +43,42 @@ pub struct Manifest {
     pub beside: Bytes,
     /// The [leases](Leases), encoded.
     pub(crate) leases: Bytes,
-    /// Oldest first. The last one may have been appended to since.
+    /// The segments, oldest first. The last one may have grown since.
     pub segments: Vec<SegmentInfo>,
 }
 
-/// Why bytes are no manifest.
+/// Why a manifest cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ManifestError {
-    /// They begin as no manifest does.
-    #[error("these bytes are no manifest of a store")]
+    /// The magic number is missing.
+    #[error("these bytes are not a store manifest")]
     Foreign,
-    /// They are of a version that this program does not know.
+    /// The format version is unknown.
     #[error(
-        "the manifest is of version {found}, but this program reads version {VERSION}: start the one \
-         that wrote it"
+        "the manifest is of version {found}, but this program reads version {VERSION}: use the \
+         release that wrote it"
     )]
     Version {
-        /// The version that they say.
+        /// The version in the header.
         found: u32,
     },
-    /// There are fewer or more of them than there should be, or some of them changed.
+    /// The length or the checksum does not match.
     #[error("the manifest is damaged: {0}; an older snapshot, or a peer, has another one")]
     Damaged(&'static str),
-    /// They are intact, but no store can have written them.
-    #[error("the manifest is intact, but no store wrote it: {0}")]
+    /// The checksum matches, but the content violates an invariant.
+    #[error("the manifest is intact, but inconsistent: {0}")]
     Incoherent(&'static str),
 }
 
 impl Manifest {
-    /// How many bytes of data and keys it names.
+    /// The total size of the data and keys files.
     #[must_use]
     pub fn total_bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.data.len + segment.keys.len).sum()
     }
 
-    /// # Panics
-    /// If they were never checked: only what was decoded or made by a store is a manifest.
+    /// Decodes the leases. They are valid, since a store encoded them or `decode` checked them.
     pub(crate) fn leases(&self) -> Leases {
         Leases::decode(self.leases.clone()).expect("a manifest's leases were checked")
     }
@@ -122,22 +121,22 @@ impl Manifest {
     /// Decodes the bytes of [`encode`](Self::encode).
     ///
     /// # Errors
-    /// If they are not such bytes, whatever else they are.
+    /// If the bytes are not a valid manifest.
     pub fn decode(bytes: &[u8]) -> Result<Manifest, ManifestError> {
         let Some(mut rest) = bytes.strip_prefix(MAGIC) else { return Err(ManifestError::Foreign) };
         if bytes.len() < FIXED_BYTES {
-            return Err(ManifestError::Damaged("it was cut off"));
+            return Err(ManifestError::Damaged("it is truncated"));
         }
         let found = rest.get_u32_le();
         if found != VERSION {
             return Err(ManifestError::Version { found });
         }
         if rest.get_u32_le() as usize != bytes.len() {
-            return Err(ManifestError::Damaged("its length is not the one that it says"));
+            return Err(ManifestError::Damaged("its length does not match its header"));
         }
         let (covered, stored) = bytes.split_last_chunk().expect("its length was checked");
         if crc32c::crc32c(covered) != u32::from_le_bytes(*stored) {
-            return Err(ManifestError::Damaged("its checksum differs from that of its bytes"));
+            return Err(ManifestError::Damaged("its checksum does not match"));
         }
         let (current, compacted) = (Revision(rest.get_i64_le()), Revision(rest.get_i64_le()));
         let digest = rest.get_u64_le();
@@ -145,9 +144,7 @@ impl Manifest {
         Leases::decode(leases.clone()).map_err(ManifestError::Incoherent)?;
         let count = rest.get_u32_le() as usize;
         if rest.len() != count * SEGMENT_BYTES + 4 {
-            return Err(ManifestError::Incoherent(
-                "the number of segments is not that of its bytes",
-            ));
+            return Err(ManifestError::Incoherent("the segment count does not match its length"));
         }
         let segments = (0..count).map(|_| decode_segment(&mut rest)).collect();
         let manifest = Manifest { current, compacted, digest, beside, leases, segments };
@@ -157,16 +154,16 @@ impl Manifest {
 
     fn check(&self) -> Result<(), &'static str> {
         if self.current < Revision::INITIAL {
-            return Err("no store is below revision 1");
+            return Err("the revision is below 1");
         }
         if self.compacted < Revision::NEVER_COMPACTED || self.compacted > self.current {
-            return Err("the compacted revision is none that the store had");
+            return Err("the compacted revision is out of range");
         }
         let mut newest = ChangeRevision { main: Revision::INITIAL, sub: u32::MAX };
         let mut ids: Vec<SegmentId> = Vec::with_capacity(self.segments.len());
         for segment in &self.segments {
             if segment.records == 0 || segment.data.len == 0 || segment.keys.len == 0 {
-                return Err("a segment has nothing in it");
+                return Err("a segment is empty");
             }
             if u32::try_from(segment.data.len).is_err() {
                 return Err("a segment is beyond 4 GiB");
@@ -188,9 +185,9 @@ impl Manifest {
     }
 }
 
-/// A part that says how long it is, before the number of segments and the checksum.
+/// Reads a length-prefixed section. The segment count and the checksum must fit after it.
 fn section(bytes: &mut &[u8]) -> Result<Bytes, ManifestError> {
-    const TOO_LONG: ManifestError = ManifestError::Incoherent("a part of it is longer than all");
+    const TOO_LONG: ManifestError = ManifestError::Incoherent("a section extends beyond its end");
     let len = bytes.try_get_u32_le().map_err(|_| TOO_LONG)? as usize;
     let (section, rest) = bytes.split_at_checked(len).ok_or(TOO_LONG)?;
     if rest.len() < 8 {

@@ -2,87 +2,83 @@
 //!
 //! Owns limit, filters, order and count. Changes nothing.
 //!
-//! A read decides by the index which keys it answers with, and then fetches those records and no
-//! others: the count, the keys without values, filters and every order but that of the values
-//! need none, unless the read is of a revision at which a key was not yet as it is now.
+//! A read selects its keys in the index, and fetches only their records. Counts, `keys_only`,
+//! filters and sorts other than by value need no records, unless a key has changed since the read's
+//! revision.
 //!
-//! A range is read in steps, between which it holds keys and never places or locations: the store may
-//! change meanwhile. A read that is answered at once takes the same steps without a limit.
+//! Between its steps a read holds keys, never index positions or locations, because the store may
+//! change. An immediate read takes the same steps with an unlimited budget.
 
+pub(crate) mod estimate;
 mod sort;
 pub(crate) mod view;
 
 use quorate_vfs::Disk;
 
-use self::sort::Sort;
-use self::view::{Keys, Next, View};
-use crate::answer::{Answer, KEY_VALUE_BYTES};
 use crate::budget::Budget;
-use crate::error::{Error, Failure};
-use crate::index::Found;
-use crate::key_index::Summary;
+use crate::error::Failure;
+use crate::index::VisibleKey;
+use crate::index::key_index::KeyMetadata;
 use crate::key_range::KeyRange;
+use crate::keyspace::Keyspace;
 use crate::meter::RECORD_WORK;
+use crate::range::sort::Sort;
+use crate::range::view::{RemainingKeys, View, WalkControl};
 use crate::request::{DeleteRangeRequest, RangeRequest, SortOrder, SortTarget};
 use crate::response::{KeyValue, RangeResponse};
+use crate::response_limit::{KEY_VALUE_BYTES, ResponseLimit};
 use crate::revision::Revision;
-use crate::store::Store;
+use crate::validate::validate_range;
 
-impl Store {
-    /// Whether the response to a delete would have more than `bytes` bytes of previous key-values,
-    /// as the store is now. The index answers this without a read.
-    #[must_use]
-    pub fn answers_beyond(&self, request: &DeleteRangeRequest, bytes: u64) -> bool {
-        let range = KeyRange::new(&request.key, &request.range_end);
-        let found = self.index.find(range, self.current);
-        let mut answer = Answer::Within(bytes);
-        request.prev_kv && found.map(|found| with_value(&found)).any(|cost| !answer.take(cost))
-    }
-
-    /// Answers a range for a reader that sees the store up to `current`, which is ahead of the
-    /// store's own revision within a transaction that has changed something. The response's size is
-    /// taken from the room of `answer`, which has to be wanted.
-    pub(crate) fn read(
-        &self,
-        request: &RangeRequest,
-        current: Revision,
-        disk: &dyn Disk,
-        answer: &mut Answer,
-    ) -> Result<RangeResponse, Failure> {
-        let at = self.readable_revision(request.revision, current)?;
-        let view = View { store: self, disk, at, budget: Budget::UNLIMITED };
-        let mut read = RangeRead::new(request, answer.room().expect("the response is wanted"));
-        let mut kvs = Vec::new();
-        while !read.is_done() {
-            read.step(request, view, answer, &mut kvs)?;
-            // Further passes over the range would all fall into this one step.
-            if matches!(&read.phase, Phase::Sorting(sort) if sort.has_overflowed()) {
-                *answer = Answer::TooLarge;
-                return Err(Failure::TooLarge);
-            }
-        }
-        Ok(RangeResponse { kvs, ..read.outline(current) })
-    }
-
-    /// The revision to read at, for a reader that sees the store up to `current`. As in etcd,
-    /// what is not above zero reads the current one.
-    pub(crate) fn readable_revision(
-        &self,
-        requested: Option<Revision>,
-        current: Revision,
-    ) -> Result<Revision, Error> {
-        let revision = requested.filter(|revision| revision.0 > 0).unwrap_or(current);
-        if revision > current {
-            return Err(Error::FutureRevision);
-        }
-        if revision < self.compacted {
-            return Err(Error::Compacted);
-        }
-        Ok(revision)
-    }
+/// Validates and reads a range outside a transaction.
+pub(crate) fn serve_range(
+    keyspace: &Keyspace,
+    request: &RangeRequest,
+    disk: &dyn Disk,
+    mut response_limit: ResponseLimit,
+) -> Result<RangeResponse, Failure> {
+    validate_range(request)?;
+    read_range(keyspace, request, keyspace.current(), disk, &mut response_limit)
 }
 
-/// How far the reading of a range has come.
+/// Reads a range as of `current`, which is ahead of the keyspace's revision within a
+/// transaction that has written. Charges the response to `response_limit`, which must want one.
+pub(crate) fn read_range(
+    keyspace: &Keyspace,
+    request: &RangeRequest,
+    current: Revision,
+    disk: &dyn Disk,
+    response_limit: &mut ResponseLimit,
+) -> Result<RangeResponse, Failure> {
+    let at = keyspace.readable_revision(request.revision, current)?;
+    let view = View { keyspace, disk, at, budget: Budget::UNLIMITED };
+    let mut read =
+        RangeRead::new(request, response_limit.remaining().expect("the response is wanted"));
+    let mut kvs = Vec::new();
+    while !read.is_done() {
+        read.step(request, view, response_limit, &mut kvs)?;
+        // Further passes over the range would all fall into this one step.
+        if matches!(&read.phase, Phase::Sorting(sort) if sort.has_overflowed()) {
+            *response_limit = ResponseLimit::TooLarge;
+            return Err(Failure::TooLarge);
+        }
+    }
+    Ok(RangeResponse { kvs, ..read.outline(current) })
+}
+
+/// Whether the previous key-values of a delete exceed `bytes`.
+pub(crate) fn prev_kvs_exceed(
+    keyspace: &Keyspace,
+    request: &DeleteRangeRequest,
+    bytes: u64,
+) -> bool {
+    let range = KeyRange::new(&request.key, &request.range_end);
+    let found = keyspace.index().find(range, keyspace.current());
+    let mut response_limit = ResponseLimit::Within(bytes);
+    request.prev_kv && found.map(|found| with_value(&found)).any(|cost| !response_limit.take(cost))
+}
+
+/// The progress of reading one range.
 #[derive(Debug)]
 pub(crate) struct RangeRead {
     phase: Phase,
@@ -96,9 +92,9 @@ pub(crate) struct RangeRead {
 #[derive(Debug)]
 enum Phase {
     /// These keys are not counted yet.
-    Counting(Keys),
-    /// The answer is in the order of the keys, and these come next.
-    Listing(Keys),
+    Counting(RemainingKeys),
+    /// The response is in the order of the keys, and these come next.
+    Listing(RemainingKeys),
     Sorting(Box<Sort>),
     Done,
 }
@@ -106,7 +102,7 @@ enum Phase {
 impl RangeRead {
     /// A read whose sort, if it needs one, holds at most `sort_bytes` and one more key.
     pub(crate) fn new(request: &RangeRequest, sort_bytes: u64) -> RangeRead {
-        let phase = Phase::Counting(Keys::of(request));
+        let phase = Phase::Counting(RemainingKeys::of(request));
         RangeRead { phase, count: 0, left: limit(request), more: false, sort_bytes }
     }
 
@@ -119,17 +115,22 @@ impl RangeRead {
         RangeResponse { revision, kvs: Vec::new(), more: self.more, count: self.count }
     }
 
-    /// Goes on until the budget is spent or a phase ends, and adds the next keys of the answer to `kvs`.
-    /// A step that meets a damaged record adds none, and can be repeated.
+    /// Continues until the budget is spent or a phase ends, and adds the next keys of the response
+    /// to `kvs`. A step that meets a damaged record adds none, and can be repeated.
     pub(crate) fn step(
         &mut self,
         request: &RangeRequest,
         view: View<'_>,
-        answer: &mut Answer,
+        response_limit: &mut ResponseLimit,
         kvs: &mut Vec<KeyValue>,
     ) -> Result<(), Failure> {
-        let mut batch =
-            Batch { request, found: Vec::new(), left: self.left, more: false, answer: *answer };
+        let mut batch = Batch {
+            request,
+            found: Vec::new(),
+            left: self.left,
+            more: false,
+            response_limit: *response_limit,
+        };
         match &mut self.phase {
             Phase::Counting(keys) => {
                 let (count, rest) = view.count(keys);
@@ -139,15 +140,19 @@ impl RangeRead {
             Phase::Listing(keys) => {
                 let descends = request.sort_order == SortOrder::Descend;
                 let rest = view.visit(keys, descends, |found| {
-                    Ok(if passes(request, view, &found)? { batch.add(found) } else { Next::GO_ON })
+                    Ok(if passes(request, view, &found)? {
+                        batch.add(found)
+                    } else {
+                        WalkControl::CONTINUE
+                    })
                 })?;
-                batch.fetch(view, answer, kvs)?;
+                batch.fetch(view, response_limit, kvs)?;
                 self.phase = rest.map_or(Phase::Done, Phase::Listing);
             }
             Phase::Sorting(sort) if sort.is_ranking() => sort.rank(request, view, self.left)?,
             Phase::Sorting(sort) => {
                 view.visit_each(sort.keys(), |found| batch.add(found));
-                batch.fetch(view, answer, kvs)?;
+                batch.fetch(view, response_limit, kvs)?;
                 if batch.more || !sort.advance(request, batch.found.len()) {
                     self.phase = Phase::Done;
                 }
@@ -162,55 +167,55 @@ impl RangeRead {
         if request.count_only || self.count == 0 {
             Phase::Done
         } else if request.sort_target == SortTarget::Key {
-            Phase::Listing(Keys::of(request))
+            Phase::Listing(RemainingKeys::of(request))
         } else {
             Phase::Sorting(Box::new(Sort::new(request, self.sort_bytes)))
         }
     }
 }
 
-/// The keys that one step answers with. Their records are fetched together, once it is known that the
-/// answer has room for them.
+/// The keys that one step returns. Their records are fetched together, once they are known to fit
+/// into the response limit.
 struct Batch<'a> {
     request: &'a RangeRequest,
-    found: Vec<Found<'a>>,
+    found: Vec<VisibleKey<'a>>,
     left: u64,
     more: bool,
-    answer: Answer,
+    response_limit: ResponseLimit,
 }
 
 impl<'a> Batch<'a> {
-    fn add(&mut self, found: Found<'a>) -> Next {
+    fn add(&mut self, found: VisibleKey<'a>) -> WalkControl {
         if self.left == 0 {
             self.more = true;
-            return Next::Stop;
+            return WalkControl::Stop;
         }
-        if !self.answer.take(cost(self.request, &found)) {
-            return Next::Stop;
+        if !self.response_limit.take(cost(self.request, &found)) {
+            return WalkControl::Stop;
         }
         self.left -= 1;
         self.found.push(found);
-        Next::Continue { reserved: fetch_work(self.request, &found) }
+        WalkControl::Continue { reserved: fetch_work(self.request, &found) }
     }
 
     fn fetch(
         &self,
         view: View<'_>,
-        answer: &mut Answer,
+        response_limit: &mut ResponseLimit,
         kvs: &mut Vec<KeyValue>,
     ) -> Result<(), Failure> {
-        if self.answer.is_wanted() {
+        if self.response_limit.is_wanted() {
             let fetched = view.fetch(&self.found, self.request.keys_only)?;
             if kvs.is_empty() { *kvs = fetched } else { kvs.extend(fetched) }
         }
-        *answer = self.answer;
-        answer.complete(())
+        *response_limit = self.response_limit;
+        response_limit.complete(())
     }
 }
 
-/// The work of answering with a key.
-pub(crate) fn fetch_work(request: &RangeRequest, found: &Found<'_>) -> u64 {
-    match request.keys_only && found.summary().is_some() {
+/// The work of returning a key.
+fn fetch_work(request: &RangeRequest, found: &VisibleKey<'_>) -> u64 {
+    match request.keys_only && found.metadata().is_some() {
         true => RECORD_WORK + found.key_len() as u64,
         false => RECORD_WORK + found.location().size_bound(),
     }
@@ -220,19 +225,19 @@ pub(crate) fn limit(request: &RangeRequest) -> u64 {
     if request.limit == 0 { u64::MAX } else { request.limit }
 }
 
-fn passes(request: &RangeRequest, view: View<'_>, found: &Found<'_>) -> Result<bool, Failure> {
+fn passes(request: &RangeRequest, view: View<'_>, found: &VisibleKey<'_>) -> Result<bool, Failure> {
     if !is_filtered(request) {
         return Ok(true);
     }
-    let Summary { create_revision, mod_revision, .. } = view.summary(found)?;
+    let KeyMetadata { create_revision, mod_revision, .. } = view.metadata(found)?;
     Ok(request.min_mod_revision.is_none_or(|min| mod_revision >= min)
         && request.max_mod_revision.is_none_or(|max| mod_revision <= max)
         && request.min_create_revision.is_none_or(|min| create_revision >= min)
         && request.max_create_revision.is_none_or(|max| create_revision <= max))
 }
 
-/// Whether the first keys of the range, from one of its ends, are those of the answer.
-pub(crate) fn is_plain(request: &RangeRequest) -> bool {
+/// Whether the response is a prefix or a suffix of the range, in key order.
+fn is_plain(request: &RangeRequest) -> bool {
     request.sort_target == SortTarget::Key && !is_filtered(request)
 }
 
@@ -244,13 +249,13 @@ fn is_filtered(request: &RangeRequest) -> bool {
 }
 
 /// The size of a key in the response.
-fn cost(request: &RangeRequest, found: &Found<'_>) -> u64 {
+fn cost(request: &RangeRequest, found: &VisibleKey<'_>) -> u64 {
     match request.keys_only {
         true => KEY_VALUE_BYTES + found.key_len() as u64,
         false => with_value(found),
     }
 }
 
-fn with_value(found: &Found<'_>) -> u64 {
+fn with_value(found: &VisibleKey<'_>) -> u64 {
     KEY_VALUE_BYTES + found.location().size_bound()
 }

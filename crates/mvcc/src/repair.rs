@@ -1,21 +1,21 @@
-//! Damage: found before it is read, and repaired from peers.
+//! Repairs damaged records from copies, and damaged keys files from their data.
 //!
-//! Guarantees that a repaired record is the one that was written, byte for byte: a peer's copy is
-//! accepted only if it has the length and the checksum that the keys' file says. Records have the
-//! same bytes at every member, though they lie at different places. Never asks a peer itself.
+//! A repaired record equals the original byte for byte: a copy must have the length and the
+//! checksum in the keys file. A record has the same bytes on every member, though at different
+//! offsets. The member fetches the copies.
 
-use std::collections::VecDeque;
+mod salvage;
 
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskOp};
 
-use crate::revision::ChangeRevision;
+use crate::compaction::Compactor;
+use crate::keyspace::Keyspace;
 use crate::revision_log::damage::{ChangeId, Damage, DamagedPart, Defect};
-use crate::revision_log::keys::{KeysEntry, KeysReader, check_keys};
+use crate::revision_log::keys_file::{KeysEntry, check_keys};
 use crate::revision_log::record::{FrameHeader, HEADER_BYTES};
-use crate::revision_log::segment::{Extent, Segment, SegmentId};
-use crate::revision_log::{RevisionLog, Slot, rebuild_keys};
-use crate::store::{Reader, Store};
+use crate::revision_log::segment::{Segment, SegmentId};
+use crate::revision_log::{RevisionLog, rebuild_keys};
 
 /// Why a repair was not made.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,50 +24,38 @@ pub enum RepairError {
     /// The store has no such record any more: there is nothing to repair.
     #[error("the store has no such record any more: there is nothing to repair")]
     Gone,
-    /// The segment is still being written: it can be repaired once that is done, soon.
+    /// The segment has pending writes. It can be repaired once they complete.
     #[error("the segment is still being written; try again in a moment")]
     NotYet,
-    /// The record is not the one that was damaged.
-    #[error("the record is not the one that was damaged; ask another peer")]
+    /// The copy differs from the original record.
+    #[error("the copy differs from the original record; ask another peer")]
     Different,
-    /// The keys' file does not say what the record was.
-    #[error("the keys' file is damaged as well; it has to be repaired first")]
+    /// The record's entry in the keys file is unreadable.
+    #[error("the keys file is damaged as well; it has to be repaired first")]
     Unknown,
-    /// The data is damaged where the keys' file would be written anew from it.
+    /// The keys file cannot be rebuilt, because the data is damaged too.
     #[error("the data is damaged at byte {at} as well ({what}); restore the member from its peers")]
     Lost {
-        /// Where in the data.
+        /// The byte offset in the data file.
         at: u64,
-        /// What is wrong there.
+        /// The kind of damage.
         what: Defect,
     },
 }
 
-impl Reader<'_> {
-    /// The record of a change as bytes, for a peer whose copy is damaged: see [`Store::repair`].
-    /// `None` if the store does not have it (any more).
-    ///
-    /// # Errors
-    /// If it is damaged here as well.
-    pub fn record_at(&self, change: &ChangeId) -> Result<Option<Bytes>, Damage> {
-        let Some(location) = self.store.index.location_of(&change.key, change.revision) else {
-            return Ok(None);
-        };
-        let record = self.store.log.get(location, self.disk)?;
-        let mut body = Vec::new();
-        record.encode_body(&mut body);
-        Ok(Some(Bytes::from(body)))
-    }
+/// Repairs the files of a keyspace, and resumes the merges that the damage has blocked.
+pub(crate) struct Repairer<'a> {
+    keyspace: &'a mut Keyspace,
+    compactor: &'a mut Compactor,
 }
 
-impl Store {
-    /// Writes a damaged record anew, as a peer [has it](Reader::record_at), in its place.
-    /// [`take_ops`](Store::take_ops) returns the write; once that was carried out, the record can
-    /// be read again.
-    ///
-    /// # Errors
-    /// If it is not the record that was there. Nothing was changed then.
-    pub fn repair(
+impl<'a> Repairer<'a> {
+    pub(crate) fn new(keyspace: &'a mut Keyspace, compactor: &'a mut Compactor) -> Repairer<'a> {
+        Repairer { keyspace, compactor }
+    }
+
+    /// Overwrites a damaged record with a verified copy, or rebuilds a keys file.
+    pub(crate) fn repair(
         &mut self,
         damage: &Damage,
         record: &[u8],
@@ -76,9 +64,10 @@ impl Store {
         let DamagedPart::Record { offset, .. } = damage.part else {
             return self.repair_keys(damage.segment, disk);
         };
-        let slot = self.log.slot_of(damage.segment).ok_or(RepairError::Gone)?;
-        let segment = self.log.segment(slot);
-        let entry = self.log.keys_entry(segment, offset, disk).ok_or(RepairError::Unknown)?;
+        let slot = self.keyspace.log().slot_of(damage.segment).ok_or(RepairError::Gone)?;
+        let segment = self.keyspace.log().segment(slot);
+        let entry =
+            self.keyspace.log().keys_entry(segment, offset, disk).ok_or(RepairError::Unknown)?;
         let is_same =
             record.len() == entry.body_len() as usize && crc32c::crc32c(record) == entry.body_crc;
         if !is_same {
@@ -88,87 +77,89 @@ impl Store {
         let mut frame = Vec::with_capacity(HEADER_BYTES + record.len());
         frame.extend_from_slice(&header.encode(segment.info.seed(), offset));
         frame.extend_from_slice(record);
-        let dir = &self.log.place.as_ref().expect("a store with files has a directory").dir;
-        self.log.enqueue_durable(damage.segment.data_file(dir), offset, Bytes::from(frame));
-        self.resume_work();
+        let dir =
+            &self.keyspace.log().storage.as_ref().expect("a store with files has a directory").dir;
+        let file = damage.segment.data_file(dir);
+        self.keyspace.log_mut().enqueue_durable(file, offset, Bytes::from(frame));
+        self.resume_merges();
         Ok(())
     }
 
-    /// Reads a damaged record once more, and returns whether it is sound: the disk may have
-    /// misdirected the first read.
-    pub fn look_again(&mut self, segment: SegmentId, offset: u32, disk: &dyn Disk) -> bool {
-        let Some(slot) = self.log.slot_of(segment) else { return true };
-        let segment = self.log.segment(slot);
-        let is_sound = self.log.keys_entry(segment, offset, disk).is_some_and(|entry| {
-            let mut piece = (0, Bytes::new());
-            check_record(&self.log, segment, &entry, &mut piece, disk).is_ok()
-        });
-        if is_sound {
-            self.resume_work();
+    /// Reads a damaged record again, and returns whether it is intact or gone.
+    pub(crate) fn recheck_record(
+        &mut self,
+        segment: SegmentId,
+        offset: u32,
+        disk: &dyn Disk,
+    ) -> bool {
+        let Some(slot) = self.keyspace.log().slot_of(segment) else { return true };
+        let segment = self.keyspace.log().segment(slot);
+        let is_intact =
+            self.keyspace.log().keys_entry(segment, offset, disk).is_some_and(|entry| {
+                let mut piece = (0, Bytes::new());
+                check_record(self.keyspace.log(), segment, &entry, &mut piece, disk).is_ok()
+            });
+        if is_intact {
+            self.resume_merges();
         }
-        is_sound
+        is_intact
     }
 
-    /// Whether a damaged record can be neither read again nor repaired just now, since its entry
-    /// in the keys' file is still on its way to the disk.
-    pub fn waits_for_keys(&self, damage: &Damage, disk: &dyn Disk) -> bool {
-        let DamagedPart::Record { offset, .. } = damage.part else { return false };
-        self.log.slot_of(damage.segment).is_some_and(|slot| {
-            self.log.is_being_written(slot)
-                && self.log.keys_entry(self.log.segment(slot), offset, disk).is_none()
-        })
-    }
-
-    /// Drops a damaged record that no peer has any more, since no read can see it. Its segment is
-    /// written anew without it, wherever the record lies: a member that receives the segment
-    /// accepts sound records only. A tombstone may have to stay even so; it is written anew from
-    /// the keys' file, which has all of it. False if the record is visible to reads.
-    pub fn give_up(&mut self, damage: &Damage, disk: &dyn Disk) -> bool {
-        let Some(slot) = self.log.slot_of(damage.segment) else { return true };
+    /// Drops a damaged record, unless reads can still see it.
+    pub(crate) fn give_up(&mut self, damage: &Damage, disk: &dyn Disk) -> bool {
+        let Some(slot) = self.keyspace.log().slot_of(damage.segment) else { return true };
         let DamagedPart::Record { offset, change: Some(change) } = &damage.part else {
             return false;
         };
-        let location = self.index.location_of(&change.key, change.revision);
+        let location = self.keyspace.index().location_of(&change.key, change.revision);
         if location.is_some_and(|at| (at.slot(), at.offset()) == (slot, *offset)) {
             return false;
         }
-        let entry = self.log.keys_entry(self.log.segment(slot), *offset, disk);
+        let entry =
+            self.keyspace.log().keys_entry(self.keyspace.log().segment(slot), *offset, disk);
         if entry.is_some_and(|entry| entry.record.is_tombstone) {
             return self.salvage_with(damage, &Bytes::new(), disk);
         }
-        if slot == self.log.tail_slot() {
-            self.log.end_tail();
+        if slot == self.keyspace.log().tail_slot() {
+            self.keyspace.log_mut().end_tail();
         }
-        self.log.segment_mut(slot).must_rewrite = true;
-        self.resume_work();
+        self.keyspace.log_mut().segment_mut(slot).must_rewrite = true;
+        self.resume_merges();
         true
     }
 
-    /// Writes a segment's keys' file anew from its data, all of it at once. The one that is there
-    /// stays until the new one is durable.
+    /// Rebuilds a segment's keys file from its data in one step. The old file stays until the new
+    /// one is durable.
     fn repair_keys(&mut self, id: SegmentId, disk: &dyn Disk) -> Result<(), RepairError> {
-        let slot = self.log.slot_of(id).ok_or(RepairError::Gone)?;
-        if slot == self.log.tail_slot() {
-            self.log.end_tail();
+        let slot = self.keyspace.log().slot_of(id).ok_or(RepairError::Gone)?;
+        if slot == self.keyspace.log().tail_slot() {
+            self.keyspace.log_mut().end_tail();
             return Err(RepairError::NotYet);
         }
-        let segment = self.log.segment(slot);
+        let segment = self.keyspace.log().segment(slot);
         if segment.written != segment.end {
             return Err(RepairError::NotYet);
         }
-        let dir = self.log.place.as_ref().expect("a store with files has a directory").dir.clone();
+        let dir = self
+            .keyspace
+            .log()
+            .storage
+            .as_ref()
+            .expect("a store with files has a directory")
+            .dir
+            .clone();
         if check_keys(&dir, &segment.info, disk).is_ok() {
             // Only the read was wrong. The file stays as it is, since manifests have its checksum.
-            self.resume_work();
+            self.resume_merges();
             return Ok(());
         }
         let lost = |(at, what)| RepairError::Lost { at, what };
         let (info, keys) = rebuild_keys(&dir, &segment.info, disk).map_err(lost)?;
-        self.log.segment_mut(slot).info = info;
+        self.keyspace.log_mut().segment_mut(slot).info = info;
         let (new, file) = (id.new_keys_file(&dir), id.keys_file(&dir));
         let mut operations = Vec::new();
-        // What an earlier attempt left.
-        if !self.log.files.remove(&new) {
+        // An earlier attempt may have left the file.
+        if !self.keyspace.log_mut().files.remove(&new) {
             operations.push(DiskOp::Create { file: new.clone() });
         }
         operations.extend([
@@ -178,143 +169,38 @@ impl Store {
             DiskOp::Rename { from: new, to: file.clone() },
             DiskOp::SyncDir { dir },
         ]);
-        self.log.files.insert(file);
-        self.log.enqueue(operations);
-        self.resume_work();
+        self.keyspace.log_mut().files.insert(file);
+        self.keyspace.log_mut().enqueue(operations);
+        self.resume_merges();
         Ok(())
     }
+
+    fn resume_merges(&mut self) {
+        self.compactor.resume(self.keyspace.log());
+    }
 }
 
-/// Reads all that a store has on its disk, again and again, a little at a time.
-#[derive(Clone, Debug, Default)]
-pub struct Scrubber {
-    /// The newest change when the round began, and the last one that the round looks at: otherwise
-    /// it would never end where much is written.
-    until: Option<ChangeRevision>,
-    /// All changes up to this one were looked at in this round.
-    done: Option<ChangeRevision>,
-    at: Option<Place>,
-    rounds: u64,
+/// Whether a damaged record's keys entry is not on the disk yet.
+pub(crate) fn waits_for_keys(log: &RevisionLog, damage: &Damage, disk: &dyn Disk) -> bool {
+    let DamagedPart::Record { offset, .. } = damage.part else { return false };
+    log.slot_of(damage.segment).is_some_and(|slot| {
+        log.is_being_written(slot) && log.keys_entry(log.segment(slot), offset, disk).is_none()
+    })
 }
 
-#[derive(Clone, Debug)]
-struct Place {
+/// Verifies the record at an offset of a segment, if it still exists.
+pub(crate) fn damage_at(
+    log: &RevisionLog,
     segment: SegmentId,
-    /// The segment's keys' file as it was when the look at it began.
-    keys: Extent,
-    reader: KeysReader,
-    entries: VecDeque<KeysEntry>,
-    /// The entries that follow those of the file: of the tail, those that its keys' file does not
-    /// have yet.
-    in_memory: Vec<KeysEntry>,
-    piece: (u32, Bytes),
+    offset: u32,
+    disk: &dyn Disk,
+) -> Option<Damage> {
+    let segment = log.segment(log.slot_of(segment)?);
+    let entry = log.keys_entry(segment, offset, disk)?;
+    check_record(log, segment, &entry, &mut (0, Bytes::new()), disk).err()
 }
 
-impl Scrubber {
-    /// How often it has come to the end.
-    #[must_use]
-    pub fn rounds(&self) -> u64 {
-        self.rounds
-    }
-
-    /// Reads about `budget` bytes more, from where the last step ended; at the end it begins anew.
-    /// Returns the damage that it found.
-    pub fn step(&mut self, store: &Store, disk: &dyn Disk, budget: usize) -> Vec<Damage> {
-        let mut found = Vec::new();
-        let mut left = budget as u64;
-        while left > 0 {
-            let slot = match self.next(store) {
-                Next::Segment(slot) => slot,
-                // A segment that is being written is looked at later.
-                Next::Waits => break,
-                Next::End => {
-                    (self.until, self.done, self.at) = (None, None, None);
-                    self.rounds += 1;
-                    break;
-                }
-            };
-            let segment = store.log.segment(slot);
-            let at = self.at.as_mut().expect("it is at a segment");
-            let Some(entry) = at.entries.pop_front() else {
-                let block = at.reader.next_block(disk);
-                left = left.saturating_sub(1 << 14);
-                match block {
-                    Ok(block) if !block.is_empty() => at.entries = block.into(),
-                    Ok(_) if at.reader.extent() == at.keys && !at.in_memory.is_empty() => {
-                        at.entries = std::mem::take(&mut at.in_memory).into();
-                    }
-                    // What was appended meanwhile is looked at in the next round: otherwise the
-                    // rounds would never end where much is written.
-                    Ok(_) if at.reader.extent() == at.keys => self.pass(segment),
-                    // It was written anew: begin with it once more.
-                    _ if at.keys != segment.info.keys => self.at = None,
-                    // Its blocks are intact, but not all of the same time.
-                    Ok(_) => {
-                        found.push(Damage::of_keys(segment.info.id, Defect::Foreign));
-                        self.pass(segment);
-                    }
-                    Err(what) => {
-                        found.push(Damage::of_keys(segment.info.id, what));
-                        self.pass(segment);
-                    }
-                }
-                continue;
-            };
-            left = left.saturating_sub(u64::from(entry.frame_len));
-            found.extend(check_record(&store.log, segment, &entry, &mut at.piece, disk).err());
-            self.done = Some(entry.record.revision);
-        }
-        found
-    }
-
-    fn pass(&mut self, segment: &Segment) {
-        self.done = Some(segment.info.last);
-        self.at = None;
-    }
-
-    /// The segment to look at. Of the tail, it is what has been written: it may stay the tail for
-    /// ever, and a snapshot that is sent names it as well. Records in memory need no check.
-    fn next(&mut self, store: &Store) -> Next {
-        if let Some(at) = &self.at {
-            if let Some(slot) = store.log.slot_of(at.segment) {
-                return Next::Segment(slot);
-            }
-            // It was merged; what follows lies in another one.
-            self.at = None;
-        }
-        let Some(place) = &store.log.place else { return Next::End };
-        let until = *self.until.get_or_insert_with(|| store.log.last_change());
-        if self.done.is_some_and(|done| done >= until) {
-            return Next::End;
-        }
-        let is_next = |slot: &&Slot| {
-            let segment = store.log.segment(**slot);
-            segment.written > 0 && self.done.is_none_or(|done| segment.info.last > done)
-        };
-        let Some(slot) = store.log.order.iter().find(is_next).copied() else { return Next::End };
-        if store.log.is_being_written(slot) {
-            return Next::Waits;
-        }
-        let info = &store.log.segment(slot).info;
-        let is_tail = slot == store.log.tail_slot();
-        let in_memory = if is_tail { store.log.unwritten_keys() } else { Vec::new() };
-        let reader = KeysReader::new(&place.dir, info);
-        let (entries, piece) = (VecDeque::new(), (0, Bytes::new()));
-        let (segment, keys) = (info.id, info.keys);
-        self.at = Some(Place { segment, keys, reader, entries, in_memory, piece });
-        Next::Segment(slot)
-    }
-}
-
-/// The next step of a scrubber.
-enum Next {
-    Segment(Slot),
-    /// The next segment is being written: how much of it is on the disk is unknown.
-    Waits,
-    End,
-}
-
-/// Whether a record is on the disk as its segment's keys' file says.
+/// Verifies a record on the disk against its entry in the keys file.
 pub(crate) fn check_record(
     log: &RevisionLog,
     segment: &Segment,

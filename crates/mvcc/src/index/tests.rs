@@ -1,5 +1,4 @@
-//! The index against a naive twin: every key's changes in a plain list, and every answer a walk
-//! of all of them.
+//! Compares the index with a naive twin, which keeps each key's changes in a plain list.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +7,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::chunk::MAX_KEY_BYTES;
-use super::maintenance::Cursor;
+use super::sweep::Cursor;
 use super::*;
 use crate::response::KeyValue;
 use crate::revision::ChangeRevision;
@@ -16,13 +15,13 @@ use crate::revision::ChangeRevision;
 mod loading;
 mod memory;
 
-/// A change of the twin's, with all that a read could want of it.
+/// A change in the twin, with all its metadata.
 #[derive(Clone, Debug, PartialEq)]
 struct Change {
     revision: Revision,
     location: Location,
     /// `None` is a tombstone.
-    written: Option<Summary>,
+    written: Option<KeyMetadata>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -34,13 +33,13 @@ impl Twin {
     fn put(&mut self, key: &[u8], revision: Revision, location: Location, lease: Option<LeaseId>) {
         let changes = self.keys.entry(key.to_vec()).or_default();
         let before = changes.last().and_then(|change| change.written);
-        let summary = Summary {
+        let metadata = KeyMetadata {
             create_revision: before.map_or(revision, |before| before.create_revision),
             mod_revision: revision,
             version: before.map_or(1, |before| before.version + 1),
             lease,
         };
-        changes.push(Change { revision, location, written: Some(summary) });
+        changes.push(Change { revision, location, written: Some(metadata) });
     }
 
     fn matching(&self, range: KeyRange<'_>) -> Vec<(Vec<u8>, Vec<Change>)> {
@@ -82,7 +81,7 @@ impl Twin {
     }
 }
 
-/// What must hold of every index whatever was done to it.
+/// Checks the structural invariants of an index.
 fn check_structure(index: &Index) {
     assert_eq!(index.fences.len(), index.chunks.len());
     assert_eq!(index.changed.len(), index.chunks.len());
@@ -102,7 +101,7 @@ fn check_structure(index: &Index) {
             assert!(next.is_none_or(|fence| **fence > *name), "all are below the next one's");
             assert_eq!(chunk.find(&name), Ok(key));
             let history = chunk.history(key);
-            let turned = history.life().map_or(history.newest_revision(), |life| life.created());
+            let turned = history.state().map_or(history.newest_revision(), |state| state.created());
             assert!(turned <= index.changed[at], "a chunk's last creation or deletion is known");
             alive += usize::from(chunk.history(key).is_living());
             last = Some(name);
@@ -113,7 +112,7 @@ fn check_structure(index: &Index) {
     assert_eq!(index.living.before(index.chunks.len()), living);
 }
 
-/// Both at once, and the revision and the next location that they have reached.
+/// An index and its twin, with their revision and next location.
 #[derive(Clone, Debug)]
 struct Pair {
     index: Index,
@@ -158,8 +157,8 @@ impl Pair {
         let expected: Vec<_> =
             expected.into_iter().map(|(key, change)| (key, change.location)).collect();
         assert_eq!(buried, expected);
-        for (place, (key, _)) in buried.into_iter().enumerate() {
-            let location = Location::nth(first + 1 + place as u64);
+        for (position, (key, _)) in buried.into_iter().enumerate() {
+            let location = Location::nth(first + 1 + position as u64);
             let changes = self.twin.keys.get_mut(&key).expect("it was found there");
             changes.push(Change { revision, location, written: None });
         }
@@ -168,20 +167,20 @@ impl Pair {
         }
     }
 
-    fn check_read(&self, range: KeyRange<'_>, revision: Revision, most: usize) {
+    fn check_read(&self, range: KeyRange<'_>, revision: Revision, limit: usize) {
         let expected = self.twin.visible(range, revision);
         assert_eq!(self.index.count(range, revision), expected.len() as u64, "{range:?}");
-        let check = |found: &Found<'_>, expected: &(Vec<u8>, Change)| {
+        let check = |found: &VisibleKey<'_>, expected: &(Vec<u8>, Change)| {
             assert_eq!(found.key(), expected.0);
             assert_eq!(found.location(), expected.1.location);
             let is_newest = self.twin.keys[&expected.0].last() == Some(&expected.1);
-            assert_eq!(found.summary(), expected.1.written.filter(|_| is_newest));
+            assert_eq!(found.metadata(), expected.1.written.filter(|_| is_newest));
         };
-        let found: Vec<_> = self.index.find(range, revision).take(most).collect();
-        assert_eq!(found.len(), expected.len().min(most));
+        let found: Vec<_> = self.index.find(range, revision).take(limit).collect();
+        assert_eq!(found.len(), expected.len().min(limit));
         found.iter().zip(&expected).for_each(|(found, expected)| check(found, expected));
-        let found: Vec<_> = self.index.find(range, revision).rev().take(most).collect();
-        assert_eq!(found.len(), expected.len().min(most));
+        let found: Vec<_> = self.index.find(range, revision).rev().take(limit).collect();
+        assert_eq!(found.len(), expected.len().min(limit));
         found.iter().zip(expected.iter().rev()).for_each(|(found, one)| check(found, one));
         let locations: Vec<_> = self.index.visible(range, revision).collect();
         let expected: Vec<_> = expected.into_iter().map(|(_, change)| change.location).collect();
@@ -192,7 +191,7 @@ impl Pair {
         }
     }
 
-    /// Every change that is held, with where it lies.
+    /// All indexed changes, with their locations.
     fn held(&self) -> Vec<(Revision, Location)> {
         let chunks = self.index.chunks.iter();
         let histories = chunks.flat_map(|chunk| (0..chunk.len()).map(|at| chunk.history(at)));
@@ -229,7 +228,7 @@ enum Step {
         key: Vec<u8>,
         end: Vec<u8>,
         part: i64,
-        most: usize,
+        limit: usize,
     },
     /// A part of a sweep that is never finished, and then a whole one.
     Compact {
@@ -260,7 +259,7 @@ fn step() -> impl Strategy<Value = Step> {
         120 => key().prop_map(Step::Put),
         3 => (key(), Just(Vec::new())).prop_map(|(key, end)| Step::Delete(key, end)),
         1 => (key(), range_end()).prop_map(|(key, end)| Step::Delete(key, end)),
-        8 => read.prop_map(|(key, end, part, most)| Step::Read { key, end, part, most }),
+        8 => read.prop_map(|(key, end, part, limit)| Step::Read { key, end, part, limit }),
         1 => ([part(), part()], 0..9_usize, 1..200_usize).prop_map(|(parts, abandoned, budget)| {
             Step::Compact { parts, abandoned, budget }
         }),
@@ -270,28 +269,28 @@ fn step() -> impl Strategy<Value = Step> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Sweeps are abandoned half done, and later ones take over: what they drop together, and what
-    /// stays, is what one sweep at the later revision makes of it.
+    /// Abandoned sweeps followed by a complete one drop and keep the same changes as a single sweep
+    /// at the last revision.
     #[test]
     fn the_index_agrees_with_a_naive_model_through_writes_deletes_and_partial_sweeps(
         steps in vec(step(), 1..1500),
     ) {
         let (mut pair, mut compacted) = (Pair::new(), Revision(0));
         for step in steps {
-            // Something between the last compaction and now.
-            let place = |part: i64| {
+            // A revision between the last compaction and the current one.
+            let position = |part: i64| {
                 Revision(compacted.0 + (pair.revision.0 - compacted.0) * part / 256)
             };
             match step {
                 Step::Put(key) => pair.put(&key),
                 Step::Delete(key, end) => pair.delete(KeyRange::new(&key, &end)),
-                Step::Read { key, end, part, most } => {
+                Step::Read { key, end, part, limit } => {
                     let range = KeyRange::new(&key, &end);
-                    pair.check_read(range, place(part), most);
-                    pair.check_read(range, pair.revision, most);
+                    pair.check_read(range, position(part), limit);
+                    pair.check_read(range, pair.revision, limit);
                 }
                 Step::Compact { parts, abandoned, budget } => {
-                    let (first, second) = (place(parts[0]), place(parts[0].max(parts[1])));
+                    let (first, second) = (position(parts[0]), position(parts[0].max(parts[1])));
                     let (mut dropped, mut cursor) = (Vec::new(), Cursor::default());
                     for _ in 0..abandoned {
                         let drop = |location| dropped.push(location);
@@ -380,13 +379,13 @@ fn chunks_that_lose_a_few_keys_stay_apart() {
 
 #[test]
 fn a_chunk_at_its_limit_splits_with_the_next_key_wherever_that_lies() {
-    for place in [0, 1, MAX_KEYS / 2, MAX_KEYS / 2 + 1, MAX_KEYS] {
+    for position in [0, 1, MAX_KEYS / 2, MAX_KEYS / 2 + 1, MAX_KEYS] {
         let mut pair = Pair::new();
         for number in 0..MAX_KEYS as u32 {
             pair.put(&numbered(2 * number + 1));
         }
         assert_eq!(pair.index.chunks.len(), 1);
-        pair.put(&numbered(2 * place as u32));
+        pair.put(&numbered(2 * position as u32));
         assert_eq!(pair.index.chunks.len(), 2);
         pair.check_held();
         pair.check_read(KeyRange::From(b""), pair.revision, usize::MAX);
@@ -397,7 +396,7 @@ fn a_chunk_at_its_limit_splits_with_the_next_key_wherever_that_lies() {
 fn long_keys_split_a_chunk_by_their_bytes() {
     let mut pair = Pair::new();
     let long = |first: u8, number: u8| [&[first; 40_000][..], &[number]].concat();
-    // Those of one beginning share it, until another one comes between.
+    // Keys share their prefix until a key without it joins the chunk.
     for number in [5, 3, 9, 4] {
         pair.put(&long(b'm', number));
     }
@@ -481,5 +480,5 @@ fn a_restored_change_beyond_all_revisions_is_refused() {
     let revision = ChangeRevision { main: Revision(i64::MAX), sub: 0 };
     let record = Record { revision, is_tombstone: false, kv };
     let refused = index.restore(&record, Location::nth(1), Revision::NEVER_COMPACTED);
-    assert_eq!(refused, Err("a revision is beyond all that a store reaches"));
+    assert_eq!(refused, Err("a revision is out of range"));
 }

@@ -1,21 +1,21 @@
 //! Orders a range by something other than its keys, in bounded memory.
 //!
-//! A pass over the range keeps the first keys in that order, as many as the limit asks for and the
-//! memory holds. If that was not enough, the next pass keeps those that follow. Equals stay in the
-//! order of their keys, which etcd leaves open.
+//! Each pass over the range keeps the first keys in sort order, up to the request's limit and the
+//! memory limit. If more are needed, the next pass keeps the following ones. Ties stay in key
+//! order, which etcd leaves open.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::view::{Keys, Next, View};
+use super::view::{RemainingKeys, View, WalkControl};
 use super::{is_filtered, limit, passes};
-use crate::answer::KEY_VALUE_BYTES;
 use crate::error::Failure;
-use crate::index::Found;
+use crate::index::VisibleKey;
 use crate::meter::RECORD_WORK;
 use crate::request::{RangeRequest, SortOrder, SortTarget};
+use crate::response_limit::KEY_VALUE_BYTES;
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
@@ -24,18 +24,22 @@ enum Rank {
     DescendingValue(Reverse<Bytes>),
 }
 
-/// A key's place in the order.
+/// A key with its sort value.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Ranked(Rank, Bytes);
 
 impl Ranked {
-    fn of(request: &RangeRequest, view: View<'_>, found: &Found<'_>) -> Result<Ranked, Failure> {
+    fn of(
+        request: &RangeRequest,
+        view: View<'_>,
+        found: &VisibleKey<'_>,
+    ) -> Result<Ranked, Failure> {
         let descends = request.sort_order == SortOrder::Descend;
         let number = |number: i64| Rank::Number(if descends { -number } else { number });
         let rank = match request.sort_target {
-            SortTarget::Version => number(view.summary(found)?.version),
-            SortTarget::CreateRevision => number(view.summary(found)?.create_revision.0),
-            SortTarget::ModRevision => number(view.summary(found)?.mod_revision.0),
+            SortTarget::Version => number(view.metadata(found)?.version),
+            SortTarget::CreateRevision => number(view.metadata(found)?.create_revision.0),
+            SortTarget::ModRevision => number(view.metadata(found)?.mod_revision.0),
             SortTarget::Value if descends => Rank::DescendingValue(Reverse(view.kv(found)?.value)),
             SortTarget::Value => Rank::Value(view.kv(found)?.value),
             SortTarget::Key => unreachable!("the keys lie in their order"),
@@ -54,25 +58,25 @@ impl Ranked {
 
 #[derive(Debug)]
 pub(super) struct Sort {
-    /// The keys that this pass has yet to rank, and how many of them take part.
-    unranked: Option<(Keys, u64)>,
-    first: First,
+    /// The range that this pass has yet to rank, and how many more candidates it takes.
+    unranked: Option<(RemainingKeys, u64)>,
+    first: TopKeys,
 }
 
-/// The first keys in the order, of those that are not answered yet.
+/// The first keys in sort order that were not returned yet.
 #[derive(Debug, Default)]
-struct First {
+struct TopKeys {
     kept: BTreeSet<Ranked>,
     bytes: u64,
     max_bytes: u64,
-    /// The last key that was answered.
+    /// The last key that was returned.
     answered: Option<Ranked>,
     /// The first key that this pass has dropped.
     dropped: Option<Ranked>,
     has_overflowed: bool,
 }
 
-impl First {
+impl TopKeys {
     /// Keeps at most `max_keys`. Offering a key twice changes nothing.
     fn offer(&mut self, key: Ranked, max_keys: u64) {
         let is_answered = self.answered.as_ref().is_some_and(|answered| key <= *answered);
@@ -99,7 +103,10 @@ impl First {
 
 impl Sort {
     pub(super) fn new(request: &RangeRequest, max_bytes: u64) -> Sort {
-        Sort { unranked: Some(candidates(request)), first: First { max_bytes, ..First::default() } }
+        Sort {
+            unranked: Some(candidates(request)),
+            first: TopKeys { max_bytes, ..TopKeys::default() },
+        }
     }
 
     pub(super) fn is_ranking(&self) -> bool {
@@ -111,8 +118,8 @@ impl Sort {
         self.first.has_overflowed
     }
 
-    /// A step of a pass, for an answer that takes `left` more keys. The pass keeps one beyond these,
-    /// which shows that there are more.
+    /// A step of a pass, for a response that takes `left` more keys. The pass keeps one beyond
+    /// these, which shows that there are more.
     pub(super) fn rank(
         &mut self,
         request: &RangeRequest,
@@ -123,22 +130,22 @@ impl Sort {
         let mut candidates = *candidates;
         let rest = view.visit(keys, false, |found| {
             if passes(request, view, &found)? {
-                view.store.count_work(RECORD_WORK);
+                view.keyspace.count_work(RECORD_WORK);
                 self.first.offer(Ranked::of(request, view, &found)?, left.saturating_add(1));
                 candidates -= 1;
             }
-            Ok(if candidates == 0 { Next::Stop } else { Next::GO_ON })
+            Ok(if candidates == 0 { WalkControl::Stop } else { WalkControl::CONTINUE })
         })?;
         self.unranked = rest.map(|rest| (rest, candidates));
         Ok(())
     }
 
-    /// The next keys of the answer, once a pass has ended.
+    /// The next keys of the response, once a pass has ended.
     pub(super) fn keys(&self) -> impl Iterator<Item = &[u8]> {
         self.first.kept.iter().map(|Ranked(_, key)| &key[..])
     }
 
-    /// Forgets keys that were answered, and returns whether others follow.
+    /// Removes the keys that were returned, and reports whether more follow.
     pub(super) fn advance(&mut self, request: &RangeRequest, answered: usize) -> bool {
         let first = &mut self.first;
         for _ in 0..answered {
@@ -152,10 +159,10 @@ impl Sort {
     }
 }
 
-/// The keys of a pass. A target without an order does not count: as in etcd, the lowest keys are then
-/// cut first and sorted afterwards, unless there are filters.
-fn candidates(request: &RangeRequest) -> (Keys, u64) {
+/// The range of a pass, and its number of candidates. As in etcd, with `SortOrder::None` and no
+/// filters the limit applies before the sort.
+fn candidates(request: &RangeRequest) -> (RemainingKeys, u64) {
     let cut_first = request.sort_order == SortOrder::None && !is_filtered(request);
     let candidates = if cut_first { limit(request).saturating_add(1) } else { u64::MAX };
-    (Keys::of(request), candidates)
+    (RemainingKeys::of(request), candidates)
 }

@@ -1,19 +1,19 @@
-//! Writes merged segments, and puts them in the place of their sources.
+//! Writes merged segments, and replaces their sources by them.
 
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskOp};
 
 use super::damage::Defect;
-use super::keys::KeysEntry;
+use super::keys_file::KeysEntry;
 use super::segment::Segment;
 use super::{RevisionLog, Slot};
 
-/// How much is read at once, in bytes.
+/// The size of one disk read.
 const READ_BYTES: usize = 64 << 10;
 
 impl RevisionLog {
-    /// The frame of a record on the disk, unchecked. `piece` is what was read so far, and from
-    /// where on; records follow each other.
+    /// Reads a record's frame without verifying it. `piece` is a read-ahead buffer and its offset,
+    /// for sequential reads.
     pub(crate) fn frame_bytes(
         &self,
         segment: &Segment,
@@ -28,17 +28,17 @@ impl RevisionLog {
         {
             return Ok(piece.1.slice(within..within + len));
         }
-        let place = self.place.as_ref().expect("a store with files has a directory");
+        let storage = self.storage.as_ref().expect("a store with files has a directory");
         let left = u64::from(segment.written).saturating_sub(u64::from(entry.offset));
         let wanted = len.max(READ_BYTES).min(usize::try_from(left).unwrap_or(usize::MAX));
-        let file = segment.info.id.data_file(&place.dir);
+        let file = segment.info.id.data_file(&storage.dir);
         *piece = (entry.offset, disk.read(&file, u64::from(entry.offset), wanted)?);
         if piece.1.len() < len { Err(Defect::Missing) } else { Ok(piece.1.slice(..len)) }
     }
 
-    /// Queues what a step added to a merged segment, and after the last step what makes it durable.
+    /// Queues the writes of a merge step, and after the last step the syncs.
     pub(crate) fn write_merged(&mut self, slot: Slot, data: Vec<u8>, keys: Vec<u8>, is_last: bool) {
-        let dir = &self.place.as_ref().expect("only a log with a directory is merged").dir;
+        let dir = &self.storage.as_ref().expect("only a log with a directory is merged").dir;
         let segment = self.slots[slot.0 as usize].as_mut().expect("a target is in use");
         let info = &mut segment.info;
         let (data_file, keys_file) = (info.id.data_file(dir), info.id.keys_file(dir));
@@ -64,11 +64,11 @@ impl RevisionLog {
         }
     }
 
-    /// Puts a merged segment in the place of its sources, or nothing if nothing of them lived.
-    /// Their files stay until no manifest names them.
+    /// Replaces the sources by the merged segment, or removes them if no record survived. Their
+    /// files stay until no manifest names them.
     ///
     /// # Panics
-    /// If they are not neighbours.
+    /// If the sources are not adjacent.
     pub(crate) fn replace(&mut self, sources: &[Slot], target: Option<Slot>) {
         let first = self.order.iter().position(|slot| *slot == sources[0]);
         let first = first.expect("sources are segments of the log");
@@ -80,11 +80,11 @@ impl RevisionLog {
         }
     }
 
-    /// Gives up a segment into which others were being merged.
+    /// Discards the target of an abandoned merge.
     pub(crate) fn discard(&mut self, slot: Slot) {
-        let place = self.place.as_ref().expect("only a log with a directory is merged");
+        let storage = self.storage.as_ref().expect("only a log with a directory is merged");
         let id = self.segment(slot).info.id;
-        for file in [id.data_file(&place.dir), id.keys_file(&place.dir)] {
+        for file in [id.data_file(&storage.dir), id.keys_file(&storage.dir)] {
             if self.files.remove(&file) {
                 self.queue.push(DiskOp::Remove { file });
             }

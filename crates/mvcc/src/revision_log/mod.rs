@@ -1,4 +1,4 @@
-//! The log of changes, in the order of their revisions: what the index points into.
+//! The log of changes in revision order. The index points into it.
 //!
 //! Owns the records: in memory until they are on the disk, on the disk from then on, and read from
 //! there by location through a bounded cache. Never writes by itself: it returns operations. Never
@@ -7,14 +7,14 @@
 //! Segments are in the order of revisions, and so are the records in each. New records go to the
 //! last segment, the tail. A log that was never given a directory keeps everything in memory.
 
+mod batched_reads;
 pub(crate) mod cache;
 pub(crate) mod damage;
-pub(crate) mod keys;
+mod data_scan;
+pub(crate) mod keys_file;
 pub(crate) mod location;
 mod merging;
-mod neighbours;
 pub(crate) mod record;
-mod scan;
 pub(crate) mod segment;
 mod walk;
 mod writing;
@@ -27,36 +27,36 @@ use quorate_vfs::{Disk, DiskOp, DiskPath};
 
 use self::cache::Cache;
 use self::damage::{ChangeId, Damage, DamagedPart, Defect};
-use self::keys::{KeysEntry, KeysReader, KeysWriter};
+pub(crate) use self::data_scan::{DataScan, ScannedRecord, rebuild_keys};
+use self::keys_file::{KeysEntry, KeysReader, KeysWriter};
 pub(crate) use self::location::{Location, Slot};
 pub(crate) use self::record::Record;
 use self::record::{FrameHeader, HEADER_BYTES};
-pub(crate) use self::scan::{DataScan, Scanned, rebuild_keys};
 use self::segment::{Extent, Segment, SegmentId, SegmentInfo, SegmentUse};
-pub(crate) use self::walk::WalkPlace;
+pub(crate) use self::walk::WalkPosition;
 use crate::meter::{CHANGE_WORK, Meter, RECORD_WORK};
 use crate::options::StoreOptions;
 use crate::revision::{ChangeRevision, Revision};
 
-/// Where a log's files are.
+/// The directory and the options of a log on a disk.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct Storage {
     pub(crate) dir: DiskPath,
     pub(crate) options: StoreOptions,
 }
 
 /// A record that is not on the disk yet.
 #[derive(Clone, Debug)]
-struct Recent {
+struct UnwrittenRecord {
     segment: SegmentId,
     slot: Slot,
     offset: u32,
     record: Record,
 }
 
-/// Where a log stood between two transactions.
+/// The end of the log between two transactions, for a rollback.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Mark {
+pub(crate) struct Savepoint {
     recent: usize,
     end: u32,
     first: ChangeRevision,
@@ -68,33 +68,32 @@ pub(crate) struct Mark {
 #[derive(Clone, Debug)]
 pub(crate) struct RevisionLog {
     /// `None`: everything stays in memory.
-    pub(crate) place: Option<Place>,
+    pub(crate) storage: Option<Storage>,
     slots: Vec<Option<Segment>>,
-    /// In the order of their revisions. The last one is the tail.
+    /// The segments in revision order. The last one is the tail.
     pub(crate) order: Vec<Slot>,
     next_id: SegmentId,
-    /// The files in the directory, or about to be there, whether the log needs them or not.
+    /// All files in the directory, including unneeded ones and those queued for creation.
     pub(crate) files: BTreeSet<DiskPath>,
-    /// Records that are not on the disk yet, oldest first: those in the batch under way, then those
+    /// Records that are not on the disk yet, oldest first: those in the batch in flight, then those
     /// encoded in the queue, then those not encoded yet.
-    recent: VecDeque<Recent>,
+    recent: VecDeque<UnwrittenRecord>,
     encoded: usize,
     submitted: usize,
-    /// Of the tail.
+    /// Encodes the tail's keys file.
     keys: KeysWriter,
-    /// Set during a long write, with whether the tail is to end behind it.
+    /// `Some` during a long write; true if the tail has to end afterwards.
     held_tail: Option<bool>,
     /// Operations for the next batch.
     queue: Vec<DiskOp>,
-    is_under_way: bool,
-    /// The segments into whose files the batch under way writes.
-    written_under_way: BTreeSet<SegmentId>,
-    /// How many batches were handed out.
+    is_in_flight: bool,
+    /// The segments into whose files the batch in flight writes.
+    segments_in_flight: BTreeSet<SegmentId>,
+    /// How many batches were returned.
     batches: u64,
     /// In a cell, since reads fill it and have only `&self`.
     cache: RefCell<Cache>,
-    /// The block of a keys' file in which something was looked up last: where much is damaged, the
-    /// next one is mostly in it as well.
+    /// The last keys block that was searched. Widespread damage usually needs the same block again.
     keys_block: RefCell<Option<KeysBlock>>,
     pub(crate) meter: Meter,
 }
@@ -106,11 +105,11 @@ impl Default for RevisionLog {
 }
 
 impl RevisionLog {
-    /// An empty log, whose first segment has a given name.
-    pub(crate) fn new(place: Option<Place>, first: SegmentId) -> RevisionLog {
-        let cache_bytes = place.as_ref().map_or(0, |place| place.options.cache_bytes);
+    /// An empty log whose first segment has the id `first`.
+    pub(crate) fn new(storage: Option<Storage>, first: SegmentId) -> RevisionLog {
+        let cache_bytes = storage.as_ref().map_or(0, |storage| storage.options.cache_bytes);
         let mut log = RevisionLog {
-            place,
+            storage,
             slots: Vec::new(),
             order: Vec::new(),
             next_id: first,
@@ -121,8 +120,8 @@ impl RevisionLog {
             keys: KeysWriter::default(),
             held_tail: None,
             queue: Vec::new(),
-            is_under_way: false,
-            written_under_way: BTreeSet::new(),
+            is_in_flight: false,
+            segments_in_flight: BTreeSet::new(),
             batches: 0,
             cache: RefCell::new(Cache::new(cache_bytes)),
             keys_block: RefCell::new(None),
@@ -132,7 +131,7 @@ impl RevisionLog {
         log
     }
 
-    /// Where the next record, if it is this one, will lie.
+    /// The location that `record` will have if it is pushed next.
     pub(crate) fn next_location(&self, record: &Record) -> Location {
         let slot = self.tail_slot();
         Location::new(slot, self.segment(slot).end, record.frame_len())
@@ -158,30 +157,29 @@ impl RevisionLog {
         let (id, offset) = (segment.info.id, segment.end);
         let end = offset.checked_add(record.frame_len());
         segment.end = end.expect("a segment is far below 4 GiB");
-        self.recent.push_back(Recent { segment: id, slot, offset, record });
+        self.recent.push_back(UnwrittenRecord { segment: id, slot, offset, record });
         location
     }
 
-    /// Where the log stands between two transactions.
-    pub(crate) fn mark(&self) -> Mark {
+    pub(crate) fn savepoint(&self) -> Savepoint {
         let tail = self.segment(self.tail_slot());
         let SegmentInfo { first, last, records, .. } = tail.info;
-        Mark { recent: self.recent.len(), end: tail.end, first, last, records }
+        Savepoint { recent: self.recent.len(), end: tail.end, first, last, records }
     }
 
-    /// Removes the records that were pushed since a mark.
+    /// Removes the records that were pushed since a savepoint.
     ///
     /// # Panics
     /// If the log has [ended a transaction](Self::end_transaction) since then.
-    pub(crate) fn roll_back(&mut self, mark: Mark) {
-        assert!(mark.recent >= self.encoded, "encoded records cannot be rolled back");
-        self.recent.truncate(mark.recent);
+    pub(crate) fn roll_back(&mut self, savepoint: Savepoint) {
+        assert!(savepoint.recent >= self.encoded, "encoded records cannot be rolled back");
+        self.recent.truncate(savepoint.recent);
         let slot = self.tail_slot();
         let tail = self.segment_mut(slot);
-        assert!(mark.end <= tail.end, "a transaction adds to the tail");
-        tail.end = mark.end;
+        assert!(savepoint.end <= tail.end, "a transaction adds to the tail");
+        tail.end = savepoint.end;
         (tail.info.first, tail.info.last, tail.info.records) =
-            (mark.first, mark.last, mark.records);
+            (savepoint.first, savepoint.last, savepoint.records);
     }
 
     /// The record at a location.
@@ -190,12 +188,13 @@ impl RevisionLog {
     /// If it cannot be read from the disk.
     ///
     /// # Panics
-    /// If nothing was ever written there: the holder of locations has to follow the merges.
+    /// If the location is stale: its holder has to follow merges.
     pub(crate) fn get(&self, location: Location, disk: &dyn Disk) -> Result<Record, Damage> {
         self.in_memory(location).map_or_else(|| self.read(location, disk), Ok)
     }
 
-    /// The record at a location, if no disk is needed for it. Every fetch begins here, and is counted.
+    /// The record at a location, if no disk is needed for it. Every fetch begins here, and is
+    /// counted.
     fn in_memory(&self, location: Location) -> Option<Record> {
         self.meter.add(RECORD_WORK + location.size_bound());
         let (segment, offset) = (self.segment(location.slot()), location.offset());
@@ -214,24 +213,29 @@ impl RevisionLog {
     /// The record at a location on the disk.
     fn read(&self, location: Location, disk: &dyn Disk) -> Result<Record, Damage> {
         let (segment, offset) = (self.segment(location.slot()), location.offset());
-        let dir = &self.place.as_ref().expect("a log with written records has a directory").dir;
+        let dir = &self.storage.as_ref().expect("a log with written records has a directory").dir;
         read_frame(dir, segment, offset, location.size_bound() as usize, disk)
-            .and_then(|(_, body)| self.take(segment, offset, &body))
+            .and_then(|(_, body)| self.decode_and_cache(segment, offset, &body))
             .map_err(|what| self.damage(segment, offset, what, disk))
     }
 
     /// Decodes a record, and puts its body into the cache.
-    fn take(&self, segment: &Segment, offset: u32, body: &Bytes) -> Result<Record, Defect> {
+    fn decode_and_cache(
+        &self,
+        segment: &Segment,
+        offset: u32,
+        body: &Bytes,
+    ) -> Result<Record, Defect> {
         let record = Record::decode_body(body).ok_or(Defect::Undecodable)?;
         self.cache.borrow_mut().insert((segment.info.id, offset), body);
         Ok(record)
     }
 
-    /// The record at a location. A caller that does not need the value may get a record without it:
-    /// the keys' file has all else of a damaged record.
+    /// Like [`get`](Self::get), but unless `needs_value` is set, falls back to the keys file for a
+    /// damaged record. The result then has no value.
     ///
     /// # Errors
-    /// If what is needed cannot be read.
+    /// If the needed fields are unreadable.
     ///
     /// # Panics
     /// As [`get`](Self::get).
@@ -251,8 +255,7 @@ impl RevisionLog {
         })
     }
 
-    /// Describes the damage to a record, with its key and revision if the keys' file still has
-    /// them.
+    /// Describes the damage to a record, with its key and revision if the keys file still has them.
     pub(crate) fn damage(
         &self,
         segment: &Segment,
@@ -269,7 +272,7 @@ impl RevisionLog {
         Damage { segment: segment.info.id, part, what }
     }
 
-    /// The keys' file's entry for the record at an offset; `None` if the file cannot be read up to
+    /// The keys entry of the record at an offset; `None` if the keys file is unreadable up to
     /// there.
     pub(crate) fn keys_entry(
         &self,
@@ -277,14 +280,14 @@ impl RevisionLog {
         offset: u32,
         disk: &dyn Disk,
     ) -> Option<KeysEntry> {
-        let place = self.place.as_ref()?;
+        let storage = self.storage.as_ref()?;
         let (id, keys) = (segment.info.id, segment.info.keys);
         let mut known = self.keys_block.borrow_mut();
         let found = known.as_ref().filter(|known| (known.segment, known.keys) == (id, keys));
         if let Some(entry) = found.and_then(|known| entry_at(&known.entries, offset)) {
             return Some(entry);
         }
-        let mut reader = KeysReader::new(&place.dir, &segment.info);
+        let mut reader = KeysReader::new(&storage.dir, &segment.info);
         while let Ok(entries) = reader.next_block(disk) {
             match entries.last() {
                 None => break,
@@ -301,7 +304,7 @@ impl RevisionLog {
         unwritten.into_iter().find(|entry| entry.offset == offset)
     }
 
-    /// The entries of the tail's encoded records that its keys' file does not have yet.
+    /// The entries of the tail's encoded records that its keys file does not have yet.
     pub(crate) fn unwritten_keys(&self) -> Vec<KeysEntry> {
         self.keys.unwritten()
     }
@@ -314,18 +317,18 @@ impl RevisionLog {
         self.slots[slot.0 as usize].as_mut().expect("a slot in use has a segment")
     }
 
-    /// The segments in use: those of the log, and what they are being merged into.
+    /// The segments in use: those of the log, and the target of a merge.
     pub(crate) fn ids(&self) -> impl Iterator<Item = SegmentId> {
         self.slots.iter().flatten().map(|segment| segment.info.id)
     }
 
-    /// How many bytes the files of the segments in use have, or will have.
+    /// The size of each segment's files, including pending writes.
     pub(crate) fn sizes(&self) -> impl Iterator<Item = (SegmentId, u64)> {
         let segments = self.slots.iter().flatten();
         segments.map(|segment| (segment.info.id, u64::from(segment.end) + segment.info.keys.len))
     }
 
-    /// The segment of a name, if it is in use.
+    /// The slot of a segment, if it is in use.
     pub(crate) fn slot_of(&self, id: SegmentId) -> Option<Slot> {
         let is_it = |segment: &Option<Segment>| {
             segment.as_ref().is_some_and(|segment| segment.info.id == id)
@@ -349,10 +352,9 @@ impl RevisionLog {
         self.segment_mut(location.slot()).dead_bytes += location.size_bound();
     }
 
-    /// Frees memory of records that no location leads to any more. Those of a log with a place go
-    /// to the disk first.
+    /// Frees the dead records of an in-memory log.
     pub(crate) fn forget(&mut self, dead: &BTreeSet<Location>) {
-        assert!(self.place.is_none(), "a log with a directory drops records by merging segments");
+        assert!(self.storage.is_none(), "a log with a directory drops records by merging segments");
         self.recent.retain(|recent| {
             !dead.contains(&Location::new(recent.slot, recent.offset, recent.record.frame_len()))
         });
@@ -366,6 +368,12 @@ impl RevisionLog {
         let unwritten = |slot: &Slot| self.segment(*slot).end - self.segment(*slot).written;
         let of_segments = self.order.iter().rev().map(unwritten);
         of_segments.take_while(|bytes| *bytes > 0).map(u64::from).sum()
+    }
+
+    /// How many changes one step of a sweep visits.
+    pub(crate) fn changes_per_step(&self) -> usize {
+        let storage = self.storage.as_ref();
+        storage.map_or(StoreOptions::default(), |storage| storage.options).changes_a_step
     }
 
     /// The size of the cache, in bytes.
@@ -390,42 +398,42 @@ impl RevisionLog {
         assert!(self.slots[slot.0 as usize].take().is_some(), "a slot is vacated once");
     }
 
-    /// Puts a segment of a manifest behind those that were restored before.
+    /// Appends a segment of a manifest to the restored ones.
     pub(crate) fn restore(&mut self, segment: Segment) -> Slot {
         let slot = self.occupy(segment);
         self.order.insert(self.order.len() - 1, slot);
         slot
     }
 
-    /// Makes the last segment that was restored the tail again, if there is room in it.
+    /// Makes the last restored segment the tail again, unless it is full.
     pub(crate) fn resume_tail(&mut self) {
         let [.., last, empty] = self.order[..] else { return };
         assert_eq!(self.segment(empty).end, 0, "nothing was logged yet");
-        let options = self.place.as_ref().expect("a restored log has a directory").options;
+        let options = self.storage.as_ref().expect("a restored log has a directory").options;
         if self.segment(last).end < options.segment_bytes {
             self.order.pop();
             self.vacate(empty);
         }
     }
 
-    /// A name for a new segment.
+    /// Allocates a segment id.
     pub(crate) fn take_id(&mut self) -> SegmentId {
         let id = self.next_id;
         self.next_id = id.next();
         id
     }
 
-    /// The name that comes next.
+    /// The next id to be allocated.
     pub(crate) fn unused_id(&self) -> SegmentId {
         self.next_id
     }
 
-    /// Gives out no name below this one.
+    /// Ensures that no id below `unused` is allocated.
     pub(crate) fn skip_ids(&mut self, unused: SegmentId) {
         self.next_id = self.next_id.max(unused);
     }
 
-    /// So many names for segments that come from elsewhere: the first of them.
+    /// Allocates `count` consecutive ids for received segments, and returns the first.
     pub(crate) fn take_ids(&mut self, count: u64) -> SegmentId {
         let first = self.next_id;
         self.next_id = SegmentId(first.0 + count);
@@ -464,7 +472,7 @@ impl RevisionLog {
     }
 }
 
-/// A block of a segment's keys' file as it was then.
+/// A cached block of a keys file. It is valid while the file has the extent `keys`.
 #[derive(Clone, Debug)]
 struct KeysBlock {
     segment: SegmentId,
@@ -477,8 +485,8 @@ fn entry_at(entries: &[KeysEntry], offset: u32) -> Option<KeysEntry> {
     Some(entries[at].clone())
 }
 
-/// Header and body of the frame at an offset of a segment. `bound` is how long it may be; of what
-/// is longer, the rest is read in a second go.
+/// Reads and verifies the frame at an offset. `bound` is its expected maximum length; a longer
+/// frame takes a second read.
 pub(crate) fn read_frame(
     dir: &DiskPath,
     segment: &Segment,
@@ -500,7 +508,7 @@ pub(crate) fn read_frame(
     Ok((header, body_of(header, &bytes)?))
 }
 
-/// The body behind a header, checked, in bytes that begin with the header.
+/// Extracts and verifies the body of a frame.
 fn body_of(header: FrameHeader, frame: &Bytes) -> Result<Bytes, Defect> {
     let frame_len = usize::try_from(header.frame_len()).map_err(|_| Defect::Header)?;
     if frame.len() < frame_len {

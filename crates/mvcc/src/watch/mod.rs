@@ -1,24 +1,24 @@
-//! Watches: each client is sent every event that it asked for, in order, once.
+//! Watches: each client receives every event that it requested, in order, exactly once.
 //!
-//! Owns the watchers, the position of each, and how much each client can still take. Reads the
-//! store and never changes it; knows no time and no network.
+//! Owns the watchers, their positions, and each stream's flow-control credit. Reads the store and
+//! never changes it; knows no time and no network.
 //!
-//! **The store is a log of changes, so a watcher is a position in it.** Watchers that were sent
-//! everything are at its end, *in step*: they are sent the events of each transaction as it is
-//! applied, from memory. A watcher that is behind belongs to a *cohort*, with all others at the
-//! same position. Cohorts take turns, in each of which one reads a bounded part of the log; it
-//! absorbs the cohorts whose positions it passes, and at the end of the log its watchers are in
-//! step. A client that does not read its responses has no room left: its watchers *wait* at their
-//! positions. So a slow client costs a position for each watch, not a queue of events, and delays
-//! no other client. Watchers also wait while the room is reserved for another one (`room`).
+//! **The store is a log of changes, so a watcher is a position in it.** *Synced* watchers, as etcd
+//! calls them, are at its end and receive each transaction's events from memory. A watcher that is
+//! behind shares a *cohort* with all others at its position. Cohorts take turns at reading a
+//! bounded part of the log. A cohort absorbs those that it passes, and at the end of the log its
+//! watchers become synced. A client that does not read runs out of credit, and its watchers *wait*
+//! at their positions. So a slow client costs a position for each watch, not a queue of events, and
+//! delays no other client. Watchers also wait while the credit is reserved for another one
+//! (`flow_control`).
 //!
 //! ```text
-//!   created ──▶ in step ◀───────── the end of the log ─────────┐
-//!      │           │ no room left, or the store was replaced   │
+//!   created ──▶ synced ◀────────── the end of the log ─────────┐
+//!      │           │ the store was replaced                    │
 //!      └──────▶ behind, in a cohort ── reads on, in turns ─────┘
-//!                  ▲   │ no room left
+//!                  ▲   │ no credit left (also when synced)
 //!                  │   ▼
-//!               waiting for room
+//!              waiting for credit
 //! ```
 //!
 //! An event is built once for all its watchers. The events of one revision are sent together, also
@@ -27,36 +27,35 @@
 
 mod catching_up;
 mod delivery;
-mod interest;
-mod parts;
-mod room;
-mod types;
+mod flow_control;
+mod long_write_events;
+mod messages;
+mod watcher_index;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use self::catching_up::{CohortId, Cohorts};
-use self::interest::{Interest, WatchedKeys};
-use self::parts::Parts;
-use self::room::{Rank, Room};
-pub use self::types::{
+use self::flow_control::{Credit, Rank};
+use self::long_write_events::LongWriteEvents;
+pub use self::messages::{
     CancelReason, Event, EventKind, StreamId, WatchId, WatchNews, WatchRequest, WatchResponse,
 };
+use self::watcher_index::{WatchedKeys, WatcherIndex};
 use crate::revision::Revision;
 use crate::store::Store;
 
-/// How watchers are served.
+/// The limits for serving watchers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WatchOptions {
-    /// How much of the log one turn reads, and how large the events are that it gathers, in bytes.
-    /// It exceeds that by one revision at most, whose events are sent together.
+    /// The maximum bytes that one turn reads from the log, or gathers as events. A turn may exceed
+    /// it by one revision, whose events are sent together.
     pub read_bytes: u64,
-    /// A turn ends before the next revision once it has gathered this many events: they are in memory until
-    /// they are delivered.
+    /// A turn ends before the next revision once it has gathered this many events: they are in
+    /// memory until they are delivered.
     pub gathered_events: usize,
     /// The size above which a response is split into fragments, if the watch allows that, in bytes.
     pub response_bytes: usize,
-    /// How many watchers of a stream resume at once when it has room again: the first one may use
-    /// all of it.
+    /// How many waiting watchers of a stream resume at once. The first may use up all new credit.
     pub let_in_at_once: usize,
 }
 
@@ -82,31 +81,31 @@ struct WatcherId {
 struct Watcher {
     keys: WatchedKeys,
     request: WatchRequest,
-    /// The first revision whose events it is still to be sent.
+    /// The watcher needs no events below this revision.
     from: Revision,
-    place: Place,
+    state: WatcherState,
     rank: Rank,
-    /// Whether it was sent nothing since the last round of progress notifications.
+    /// Whether the watcher has received no events since the last round of progress notifications.
     is_quiet: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
-    /// At the end of the log, or to begin behind it.
-    InStep,
-    /// On the way there.
+enum WatcherState {
+    /// The watcher is at the end of the log, or starts at a future revision.
+    Synced,
+    /// The watcher catches up with this cohort.
     Behind(CohortId),
-    /// Until its stream has room.
+    /// The watcher waits for credit.
     Waiting,
 }
 
 /// A client's connection.
 #[derive(Clone, Debug, Default)]
 struct Stream {
-    room: Room,
-    /// How many of its watchers are not in step.
+    credit: Credit,
+    /// How many of its watchers are not synced.
     behind: usize,
-    /// The latest revision with which one of its watches is to begin.
+    /// The highest start revision of the stream's watches.
     latest_start: Revision,
     next_id: WatchId,
 }
@@ -117,21 +116,21 @@ pub struct Watches {
     options: WatchOptions,
     watchers: BTreeMap<WatcherId, Watcher>,
     streams: BTreeMap<StreamId, Stream>,
-    /// Watchers in step were sent everything up to this revision, the store's current one.
+    /// The store's current revision, up to which synced watchers have received all events.
     head: Revision,
-    in_step: Interest,
-    /// The events of a long write that is under way.
-    parts: Option<Parts>,
+    synced: WatcherIndex,
+    /// The events of a long write that is in progress.
+    parts: Option<LongWriteEvents>,
     cohorts: Cohorts,
-    /// Streams that have room again, and watchers that wait for it.
-    with_room: BTreeSet<StreamId>,
+    /// Streams that have both credit and waiting watchers.
+    with_credit: BTreeSet<StreamId>,
     /// Streams that asked for their progress and were not answered yet.
     progress_requests: BTreeSet<StreamId>,
     responses: VecDeque<(StreamId, WatchResponse)>,
 }
 
 impl Watches {
-    /// No watches yet, of this store.
+    /// Creates an empty set of watches for a store.
     #[must_use]
     pub fn new(options: WatchOptions, store: &Store) -> Watches {
         Watches {
@@ -139,17 +138,17 @@ impl Watches {
             watchers: BTreeMap::new(),
             streams: BTreeMap::new(),
             head: store.revision(),
-            in_step: Interest::default(),
+            synced: WatcherIndex::default(),
             parts: None,
             cohorts: Cohorts::default(),
-            with_room: BTreeSet::new(),
+            with_credit: BTreeSet::new(),
             progress_requests: BTreeSet::new(),
             responses: VecDeque::new(),
         }
     }
 
     /// The next response to send. Small responses (a watch was created or canceled, progress) are
-    /// sent whether there is room or not; the driver bounds them by bounding the requests.
+    /// sent whether there is credit or not; the driver bounds them by bounding the requests.
     pub fn poll(&mut self) -> Option<(StreamId, WatchResponse)> {
         if self.responses.is_empty() && !self.progress_requests.is_empty() {
             self.answer_progress_requests();
@@ -175,25 +174,24 @@ impl Watches {
         self.watchers.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no watches.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.watchers.is_empty()
     }
 
-    /// The first revision whose events a watch was not sent yet, whether that revision has any or
-    /// not. `None` if there is no such watch.
+    /// The first revision that a watch has not passed yet; `None` if there is no such watch.
     #[must_use]
     pub fn position(&self, stream: StreamId, watch: WatchId) -> Option<Revision> {
         let watcher = self.watchers.get(&WatcherId { stream, watch })?;
-        Some(match watcher.place {
-            Place::InStep => watcher.from.max(self.head.next()),
-            Place::Behind(cohort) => watcher.from.max(self.cohorts.position(cohort)),
-            Place::Waiting => watcher.from,
+        Some(match watcher.state {
+            WatcherState::Synced => watcher.from.max(self.head.next()),
+            WatcherState::Behind(cohort) => watcher.from.max(self.cohorts.position(cohort)),
+            WatcherState::Waiting => watcher.from,
         })
     }
 
-    /// Begins a watch. The client is sent at once that it was created, or why it was not.
+    /// Creates a watch, and queues its confirmation or refusal.
     ///
     /// # Panics
     /// If [`follow`](Self::follow) was not called since the store changed.
@@ -214,21 +212,21 @@ impl Watches {
                 while is_taken(of_stream.next_id) {
                     of_stream.next_id.0 += 1;
                 }
-                // Never given twice: responses on their way to the client may still name it.
+                // Ids are never reused: responses in flight may still name the old watch.
                 let id = of_stream.next_id;
                 of_stream.next_id.0 += 1;
                 id
             }
         };
         of_stream.latest_start = of_stream.latest_start.max(request.start.unwrap_or_default());
-        let rank = of_stream.room.next_rank();
+        let rank = of_stream.credit.next_rank();
         let from = request.start.map_or(self.head.next(), |start| start.max(Revision::INITIAL));
         let id = WatcherId { stream, watch };
-        // Until it has found its place.
-        let place = Place::InStep;
-        self.watchers.insert(id, Watcher { keys, request, from, place, rank, is_quiet: true });
+        // `attach` sets the real state.
+        let state = WatcherState::Synced;
+        self.watchers.insert(id, Watcher { keys, request, from, state, rank, is_quiet: true });
         self.respond(stream, watch, WatchNews::Created);
-        self.assign_place(id, from, store.compact_revision());
+        self.attach(id, from, store.compact_revision());
     }
 
     /// Ends a watch, and sends its client the reason. If there is no such watch (any more), nothing
@@ -241,7 +239,7 @@ impl Watches {
         }
     }
 
-    /// All watches that there are.
+    /// All watches, with their requests.
     pub fn requests(&self) -> impl Iterator<Item = (StreamId, WatchId, &WatchRequest)> {
         self.watchers.iter().map(|(id, watcher)| (id.stream, id.watch, &watcher.request))
     }
@@ -255,7 +253,7 @@ impl Watches {
             self.watchers.remove(&id);
         }
         self.streams.remove(&stream);
-        self.with_room.remove(&stream);
+        self.with_credit.remove(&stream);
         self.progress_requests.remove(&stream);
         self.responses.retain(|(to, _)| *to != stream);
     }
@@ -263,19 +261,22 @@ impl Watches {
     /// Requests a progress notification for a stream. It names no watch, and is sent once all
     /// watches of the stream were sent everything up to the store's current revision, and none
     /// begins later.
-    pub fn ask_progress(&mut self, stream: StreamId) {
+    pub fn request_progress(&mut self, stream: StreamId) {
         self.progress_requests.insert(stream);
     }
 
     /// Sends progress notifications to the watches that asked for them and were sent nothing since
     /// the last call. To be called every few minutes.
-    pub fn tell_progress(&mut self) {
+    pub fn notify_progress(&mut self) {
         let mut due = Vec::new();
         for (id, watcher) in &mut self.watchers {
             let is_quiet = std::mem::replace(&mut watcher.is_quiet, true);
             let has_begun = watcher.request.start.is_none_or(|start| start <= self.head);
             let is_due = watcher.request.progress && is_quiet && has_begun;
-            if is_due && watcher.place == Place::InStep && self.streams[&id.stream].room.is_left() {
+            if is_due
+                && watcher.state == WatcherState::Synced
+                && self.streams[&id.stream].credit.is_left()
+            {
                 due.push(*id);
             }
         }
@@ -286,12 +287,12 @@ impl Watches {
 
     fn answer_progress_requests(&mut self) {
         let (streams, head) = (&self.streams, self.head);
-        let is_in_step = |stream: &StreamId| {
+        let is_synced = |stream: &StreamId| {
             let of_stream = streams.get(stream);
             of_stream.is_none_or(|stream| stream.behind == 0 && stream.latest_start <= head)
         };
         let ready: Vec<_> =
-            self.progress_requests.iter().filter(|id| is_in_step(id)).copied().collect();
+            self.progress_requests.iter().filter(|id| is_synced(id)).copied().collect();
         for stream in ready {
             self.progress_requests.remove(&stream);
             // An unknown stream gets no answer.
@@ -301,62 +302,63 @@ impl Watches {
         }
     }
 
-    /// Gives a detached watcher its place: in step, or in a cohort. Below the compaction it ends.
-    fn assign_place(&mut self, id: WatcherId, from: Revision, compacted: Revision) {
+    /// Adds a detached watcher to the synced ones or to a cohort. Cancels it if `from` is
+    /// compacted.
+    fn attach(&mut self, id: WatcherId, from: Revision, compacted: Revision) {
         let keys = &self.watchers[&id].keys;
         if from > self.head {
-            self.in_step.insert(keys, id);
-            self.set_place(id, Place::InStep, from);
+            self.synced.insert(keys, id);
+            self.set_state(id, WatcherState::Synced, from);
         } else if from < compacted {
             self.end(id, CancelReason::Compacted(compacted));
         } else {
             let cohort = self.cohorts.join(from, keys, id);
-            self.set_place(id, Place::Behind(cohort), from);
+            self.set_state(id, WatcherState::Behind(cohort), from);
         }
     }
 
-    /// Stores the place of a watcher.
-    fn set_place(&mut self, id: WatcherId, place: Place, from: Revision) {
-        let watcher = self.watchers.get_mut(&id).expect("it exists");
-        let was_in_step = watcher.place == Place::InStep;
-        (watcher.place, watcher.from) = (place, watcher.from.max(from));
+    /// Updates a watcher's state and position, and its stream's count of watchers that are behind.
+    fn set_state(&mut self, id: WatcherId, state: WatcherState, from: Revision) {
+        let watcher = self.watchers.get_mut(&id).expect("the watcher exists");
+        let was_synced = watcher.state == WatcherState::Synced;
+        (watcher.state, watcher.from) = (state, watcher.from.max(from));
         let stream = self.streams.get_mut(&id.stream).expect("a watcher has a stream");
-        stream.behind += usize::from(was_in_step);
-        stream.behind -= usize::from(place == Place::InStep);
-        if place == Place::InStep {
-            self.release_room(id);
+        stream.behind += usize::from(was_synced);
+        stream.behind -= usize::from(state == WatcherState::Synced);
+        if state == WatcherState::Synced {
+            self.release_credit(id);
         }
     }
 
-    /// Removes a watcher from its place.
+    /// Removes a watcher from the synced ones, from its cohort, or from the waiting queue.
     fn detach(&mut self, id: WatcherId) {
         if let Some(parts) = &mut self.parts {
             parts.watchers.remove(&id);
         }
-        let Watcher { keys, place, rank, .. } = &self.watchers[&id];
-        match place {
-            Place::InStep => self.in_step.remove(keys, id),
-            Place::Behind(cohort) => self.cohorts.leave(*cohort, keys, id),
-            Place::Waiting => {
+        let Watcher { keys, state, rank, .. } = &self.watchers[&id];
+        match state {
+            WatcherState::Synced => self.synced.remove(keys, id),
+            WatcherState::Behind(cohort) => self.cohorts.leave(*cohort, keys, id),
+            WatcherState::Waiting => {
                 let stream = self.streams.get_mut(&id.stream).expect("a watcher has a stream");
-                stream.room.stop_waiting(*rank, id.watch);
+                stream.credit.stop_waiting(*rank, id.watch);
             }
         }
     }
 
     /// Removes a detached watcher, and sends its client the reason.
     fn end(&mut self, id: WatcherId, reason: CancelReason) {
-        let watcher = self.watchers.remove(&id).expect("it exists");
+        let watcher = self.watchers.remove(&id).expect("the watcher exists");
         let WatcherId { stream, watch } = id;
         let of_stream = self.streams.get_mut(&stream).expect("a watcher has a stream");
-        of_stream.behind -= usize::from(watcher.place != Place::InStep);
+        of_stream.behind -= usize::from(watcher.state != WatcherState::Synced);
         if watcher.request.start == Some(of_stream.latest_start) {
             let ids = WatcherId { stream, watch: WatchId(i64::MIN) }..;
             let left = self.watchers.range(ids).take_while(|(id, _)| id.stream == stream);
             let starts = left.filter_map(|(_, watcher)| watcher.request.start);
             of_stream.latest_start = starts.max().unwrap_or_default();
         }
-        self.release_room(id);
+        self.release_credit(id);
         self.respond(stream, watch, WatchNews::Canceled(reason));
     }
 
@@ -368,7 +370,7 @@ impl Watches {
 
     fn respond(&mut self, stream: StreamId, watch: WatchId, news: WatchNews) {
         let response = WatchResponse { watch, revision: self.head, news };
-        self.room_mut(stream).take(&response);
+        self.credit_mut(stream).take(&response);
         self.responses.push_back((stream, response));
     }
 }

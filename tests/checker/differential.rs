@@ -7,8 +7,8 @@
 use std::convert::Infallible;
 
 use crate::common::generate::{Made, Outcome, Shape};
-use crate::common::reference::{COMPACTED, FUTURE};
-use crate::common::{Random, brute, first_seed, generate};
+use crate::common::reference_store::{COMPACTED, FUTURE};
+use crate::common::{Random, brute_force, first_seed, generate};
 use crate::reasons;
 use quorate_checker::{
     Onset, Options, Verdict, Violation, certify, check, check_while_reading, onset,
@@ -194,7 +194,7 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histori
         for _ in 0..random.below(3) {
             change(&mut made, &mut random);
         }
-        let expected = brute::is_valid(&made);
+        let expected = brute_force::is_valid(&made);
         // With transactions all keys are judged together, when everything is there.
         let is_txn = |one: &Made| matches!(one.op, Op::Kv(KvOp::Txn { .. }));
         let is_joint = made.iter().any(is_txn);

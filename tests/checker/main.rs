@@ -5,20 +5,20 @@
     reason = "histories are read from the corpus, and the first seed is fresh"
 )]
 
-mod altered;
+mod altered_answers;
 mod blame;
 mod certificates;
 mod common;
 mod differential;
 mod etcd_validator;
-mod foreign;
-mod generated;
+mod foreign_formats;
+mod garbage_reads;
 mod guarantees;
+mod history_generator;
 mod isolation;
 mod jepsen_workloads;
+mod large_histories;
 mod limits;
 mod minimize;
 mod reasons;
-mod told;
-mod unwritten;
-mod workload;
+mod streaming;

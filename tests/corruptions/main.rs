@@ -5,11 +5,11 @@
 //!
 //! The first seed is another one each time, and printed; `QUORATE_SEED` sets it.
 
+mod editable_history;
 #[path = "../seed/mod.rs"]
 mod seed;
-mod stream;
-mod subject;
-mod ways;
+mod wrong_answers;
+mod wrong_watch_events;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,8 +21,8 @@ use quorate_sim::scenario::Scenario;
 use quorate_sim::{Seed, generate};
 use quorate_verifier::Verifier;
 
+use editable_history::{Random, Subject};
 use seed::first_seed;
-use subject::{Random, Subject};
 
 /// Puts a mistake into a history at the operation with this index, if it can be made there.
 type Way = fn(&mut Subject, usize) -> Option<()>;
@@ -82,7 +82,7 @@ fn whatever_is_corrupted_in_a_valid_history_is_seen() {
     let mut random = Random(first.0);
     for (run, history) in &histories {
         let subject = Subject::of(history);
-        for &(name, way) in ways::ALL.iter().chain(stream::ALL) {
+        for &(name, way) in wrong_answers::ALL.iter().chain(wrong_watch_events::ALL) {
             let Some((place, corrupted)) = subject.corrupted(way, &mut random) else { continue };
             let count = counts.entry(name).or_default();
             count.made += 1;

@@ -6,11 +6,12 @@ use std::convert::Infallible;
 use quorate_history::{Event, History, Model, OperationId, Time};
 
 use crate::budget::{Budget, Options};
-use crate::held::NeedsWholeHistory;
-use crate::judge::judge;
+use crate::dispatch::judge;
+use crate::etcd;
+use crate::linearizability::streaming;
 use crate::operations::Operations;
 use crate::verdict::{Guarantee, Report, Verdict};
-use crate::{etcd, windows};
+use crate::window_buffer::NeedsWholeHistory;
 
 /// Says of each guarantee by itself whether a history keeps it, given what [`check`] said of the whole. So
 /// a report can say that reads were serializable but not monotonic, or that watches missed nothing while
@@ -93,7 +94,7 @@ pub fn check_while_reading<E>(
         let found = feed(events, |event| windows.add(event))?.and_then(|()| windows.finish());
         return Ok(found.ok().map(Found::of_store));
     }
-    let mut windows = windows::Windows::new(model, options);
+    let mut windows = streaming::Windows::new(model, options);
     let found = feed(events, |event| windows.add(event))?.and_then(|()| windows.finish());
     Ok(found.ok().map(|(operations, steps)| Found {
         report: Report::of_valid(operations, steps),

@@ -11,41 +11,31 @@
 //! [`Workload`] makes histories that are valid by construction, of any size.
 
 mod budget;
-mod certify;
 mod checks;
-mod counter;
-mod eras;
+mod delta_debugging;
+mod dispatch;
 mod etcd;
+mod evidence;
 mod generate;
-mod held;
+mod hash_table;
 pub mod isolation;
-mod joint;
-mod judge;
-mod kv;
-mod minimize;
+mod linearizability;
 pub mod object;
-mod onset;
 mod operations;
-mod pieces;
 mod reasons;
-mod register;
 mod search;
-mod shrink;
-mod table;
 mod transactions;
-mod vectors;
 mod verdict;
-mod windows;
+mod window_buffer;
 mod workloads;
-mod zones;
 
 pub use budget::Options;
-pub use certify::certify;
 pub use checks::{Found, check, check_each, check_while_reading};
+pub use evidence::certify::certify;
+pub use evidence::minimize::minimize;
+pub use evidence::valid_prefix::{Onset, onset};
 #[doc(hidden)]
 pub use generate::Random;
 pub use generate::{Generated, TransactionKind, Workload};
-pub use minimize::minimize;
-pub use onset::{Onset, onset};
 pub use reasons::{Cause, Late, Reasons, reasons};
 pub use verdict::{Counterexample, Guarantee, Report, Verdict, Violation};

@@ -48,10 +48,10 @@ use std::fmt::Debug;
 use quorate_history::OperationId;
 
 use crate::budget::{Budget, Options};
+use crate::delta_debugging::shrink_while;
+use crate::hash_table::entry_bytes;
 use crate::operations::NEVER;
 use crate::search::{self, Entry, Finding, State, search};
-use crate::shrink::shrink_while;
-use crate::table::entry_bytes;
 use crate::verdict::{Guarantee, Report, Verdict, Violation};
 
 /// A sequential object: what its operations do, and which answers are right.

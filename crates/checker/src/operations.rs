@@ -5,7 +5,7 @@ use quorate_history::{
     WatchResponse,
 };
 
-use crate::table::Table;
+use crate::hash_table::Table;
 
 /// A completion time later than all others: that of an operation whose outcome is unknown.
 pub(crate) const NEVER: u64 = u64::MAX;

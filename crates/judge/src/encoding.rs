@@ -6,7 +6,7 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 use flate2::bufread::MultiGzDecoder;
 use ruzstd::decoding::StreamingDecoder;
 
-use crate::memory::Room;
+use crate::memory_budget::Room;
 
 /// Decoded text is passed on in pieces of this many bytes.
 const PIECE_BYTES: usize = 1 << 18;

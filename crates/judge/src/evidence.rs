@@ -6,7 +6,7 @@ use quorate_checker::{Options, Verdict, certify};
 use quorate_history::{Certificate, Consistency, EventKind, History, KvOp, Op, OperationId, Step};
 use quorate_verifier::{Budget, Verifier, verify_at_within};
 
-use crate::memory;
+use crate::memory_budget;
 
 /// The verifier holds an operation, or a part of a transaction, in about this much memory.
 const VERIFIER_BYTES_PER_OPERATION: u64 = 2048;
@@ -99,7 +99,7 @@ pub(crate) fn verify(
     certificate: &Certificate,
 ) -> Result<(), String> {
     require_memory(history)?;
-    let budget = &mut Budget::new(u64::MAX, memory::for_search(), &|| false);
+    let budget = &mut Budget::new(u64::MAX, memory_budget::for_search(), &|| false);
     match level {
         Some(level) => verify_at_within(history, level, certificate, budget),
         None => Verifier::of(history).verify_within(certificate, budget),
@@ -118,7 +118,7 @@ fn require_memory(history: &History) -> Result<(), String> {
         _ => 0,
     });
     let needed = parts.sum::<usize>() as u64 * VERIFIER_BYTES_PER_OPERATION;
-    match memory::bytes_left().filter(|left| *left < needed) {
+    match memory_budget::bytes_left().filter(|left| *left < needed) {
         Some(left) => Err(format!(
             "the verifier needs about {} MiB of memory, and {} MiB are left",
             needed >> 20,

@@ -14,7 +14,7 @@ use quorate_history::{
 
 use crate::encoding::decode;
 use crate::error::Error;
-use crate::memory::Room;
+use crate::memory_budget::Room;
 
 /// Files are read in pieces of this many bytes.
 const READ_BUFFER_BYTES: usize = 1 << 18;

@@ -9,15 +9,15 @@ use std::time::Duration;
 use quorate_checker::Verdict;
 use quorate_history::{Consistency, FileFormat, History, Model, Remarks, Value, WorkloadKind};
 
-use crate::at_level;
+use crate::by_consistency_level;
+use crate::by_model::{self, Wanted};
 use crate::coverage::Coverage;
 use crate::error::Error;
 use crate::input::{self, name_of};
 use crate::judgement::Judgement;
 use crate::limits::Limits;
-use crate::memory::Room;
+use crate::memory_budget::Room;
 use crate::streaming;
-use crate::whole::{self, Wanted};
 
 /// Judges histories. Its options are those of `quorate check`; `None` stands for an option's default.
 #[derive(Clone, Default)]
@@ -212,7 +212,7 @@ impl<'a> Judge<'a> {
             history = Cow::Owned(history.into_owned().starting_with(value));
             (remarks.initial, remarks.doubtful_initial) = (None, None);
         }
-        let level = at_level::choose(&name, &history, self.consistency)?;
+        let level = by_consistency_level::choose(&name, &history, self.consistency)?;
         let operations = history.operations() - history.operations_before();
         let mut judged = Judgement::new(name, Some(model), operations, remarks);
         judged.coverage = Coverage::of(history.header());
@@ -222,8 +222,10 @@ impl<'a> Judge<'a> {
             wanted.certificate = judged.no_proof.is_none();
         }
         match level {
-            Some(level) => at_level::judge(&mut judged, &history, level, &self.limits, wanted),
-            None => whole::judge(&mut judged, &history, &self.limits, wanted),
+            Some(level) => {
+                by_consistency_level::judge(&mut judged, &history, level, &self.limits, wanted)
+            }
+            None => by_model::judge(&mut judged, &history, &self.limits, wanted),
         }
         if let Cow::Owned(history) = history {
             judged.history = Some(history);

@@ -22,7 +22,8 @@
 //! and prints nothing.
 
 mod anomalies;
-mod at_level;
+mod by_consistency_level;
+mod by_model;
 mod counterexample;
 mod coverage;
 mod encoding;
@@ -35,13 +36,12 @@ mod json;
 mod judge;
 mod judgement;
 mod limits;
-mod memory;
+mod memory_budget;
 mod notes;
 mod proof;
 mod streaming;
 pub mod text;
 mod timeline;
-mod whole;
 
 pub use error::Error;
 pub use judge::Judge;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_checker::{Options, Verdict};
 
-use crate::memory;
+use crate::memory_budget;
 
 /// The limits that the caller has set.
 #[derive(Clone, Copy, Default)]
@@ -30,7 +30,7 @@ impl Limits<'_> {
             memory_bytes: self
                 .memory_bytes
                 .unwrap_or(defaults.memory_bytes)
-                .min(memory::for_search()),
+                .min(memory_budget::for_search()),
             out_of_time: Some(&out_of_time),
             ..defaults
         })

@@ -6,8 +6,8 @@
 //! answers as the JSON that stands in a history, and is short, so that it can be believed after one reading.
 
 mod budget;
-mod few;
 mod isolation;
+mod refutation;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,8 +103,8 @@ impl Verifier {
         // A pass over all operations, and a comparison of each pair of the few.
         let steps = others.len() / 16 + few.len() * (4 + few.len() / 64);
         let is_refuted = budget.spend(steps, 0).and_then(|()| match self.model {
-            Model::Etcd => Some(few::no_store(&few, &others)),
-            _ => few::no_order(&few, &others, self.start(), budget),
+            Model::Etcd => Some(refutation::no_store(&few, &others)),
+            _ => refutation::no_order(&few, &others, self.start(), budget),
         });
         match is_refuted {
             Some(true) => Ok(()),

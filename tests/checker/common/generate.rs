@@ -5,7 +5,7 @@ use quorate_history::*;
 use serde_json::Map;
 
 use super::Random;
-use super::reference::Reference;
+use super::reference_store::Reference;
 
 /// One operation of a history under construction. Tests may change anything of it.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,9 +1,9 @@
 //! What the checker is tested with: a reference store, a generator of histories, and a checker
 //! that tries all orders.
 
-pub(crate) mod brute;
+pub(crate) mod brute_force;
 pub(crate) mod generate;
-pub(crate) mod reference;
+pub(crate) mod reference_store;
 
 /// The seed in `QUORATE_SEED`, in decimal or as 0x…, else one that nobody knew before.
 pub(crate) fn first_seed() -> u64 {

@@ -5,7 +5,7 @@ use quorate_history::{Certificate, Consistency, Effect, Isolation, OperationId};
 use quorate_verifier::verify_at;
 
 use super::oracle;
-use super::random::{Case, Shape};
+use super::random_histories::{Case, Shape};
 use crate::common::{Random, first_seed};
 
 /// Of each shape, unless `QUORATE_HISTORIES` says how many.

@@ -3,4 +3,4 @@
 mod anomalies;
 mod differential;
 mod oracle;
-mod random;
+mod random_histories;

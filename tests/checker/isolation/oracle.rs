@@ -3,7 +3,7 @@
 
 use quorate_history::{Consistency, Isolation, Precedence};
 
-use super::random::{Case, Fate, KEYS, Micro, Shape, State, Txn};
+use super::random_histories::{Case, Fate, KEYS, Micro, Shape, State, Txn};
 
 /// Positions in the order so far, as bits.
 type Visible = u32;

@@ -19,41 +19,17 @@
 //! clients hold a lock at once is judged by time as well ([`locks`]). [`permissions`] judges by itself what
 //! each user may do, and [`sessions`] the order in which each client sees its own operations.
 
-mod blame;
-mod by_revision;
-mod calls;
-mod clues;
-mod compaction;
-mod contradictions;
-mod explain;
-mod faults;
-mod fill;
-mod findings;
-mod following;
-mod guess;
-mod hint;
-mod judge;
-mod key_clues;
-mod lease;
-mod lease_end;
-mod leases;
-mod locks;
-mod parts;
-mod permissions;
-mod plan;
-mod sessions;
-mod store;
-mod supply;
-mod tenures;
-mod timeline;
-mod trial;
-mod twice;
-mod unwritten;
-mod watches;
-mod windows;
-mod writes;
+mod constraints;
+mod diagnosis;
+mod inference;
+mod model;
+mod pipeline;
+mod prepare;
+mod replay;
+mod report;
+mod streaming;
 
-pub(crate) use blame::blame;
-pub(crate) use judge::{check, order};
-pub(crate) use parts::judge_each;
-pub(crate) use windows::{Found, Windows};
+pub(crate) use diagnosis::blame::blame;
+pub(crate) use diagnosis::per_guarantee::judge_each;
+pub(crate) use pipeline::{check, order};
+pub(crate) use streaming::windows::{Found, Windows};

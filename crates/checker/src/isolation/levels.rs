@@ -4,8 +4,8 @@
 use quorate_history::{Consistency, Effect, History};
 
 use crate::budget::{Budget, Exhausted, Options};
-use crate::certify::order_by_key;
 use crate::checks::check;
+use crate::linearizability::witness::order_by_key;
 use crate::transactions::{Anomaly, Decision, Hierarchy, Transactions, no_valid_order};
 use crate::verdict::Verdict;
 

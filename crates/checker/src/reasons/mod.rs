@@ -8,20 +8,20 @@
 //! This module chooses the reasons to show, and judges nothing: its caller knows that the answer is wrong,
 //! and gets `None` if there is no simple reason.
 
-mod cycle;
+mod conflicting_answers;
+mod dependency_cycle;
 mod register;
+mod register_values;
 mod text;
-mod together;
-mod values;
 
 use quorate_history::{Event, EventKind, History, Model, OperationId, Step, Value};
 
 use crate::budget::{Budget, Options};
-use crate::joint::are_joint;
-use crate::judge::judge;
+use crate::delta_debugging::shrink_while;
+use crate::dispatch::judge;
+use crate::hash_table::Set;
+use crate::linearizability::multi_key::are_joint;
 use crate::operations::{NEVER, Operation, Operations, Outcome, key_of};
-use crate::shrink::shrink_while;
-use crate::table::Set;
 use crate::verdict::Verdict;
 
 /// So many steps are searched at most, in all, for answers that would be valid.
@@ -162,7 +162,7 @@ pub fn reasons(history: &History, wrong: OperationId, options: &Options<'_>) -> 
     for operation in &mut operations {
         // A later answer counts only if it says that the operation had no effect.
         if later.contains(&operation.id) {
-            let is_idle = values::is_without_effect(operation);
+            let is_idle = register_values::is_without_effect(operation);
             operation.outcome = if is_idle { Outcome::Failed("") } else { Outcome::Unknown };
             operation.completed = NEVER;
         }
@@ -172,7 +172,7 @@ pub fn reasons(history: &History, wrong: OperationId, options: &Options<'_>) -> 
     let options = Options { steps: options.steps.min(STEPS), ..*options };
     let mut trial = Trial { model, operations: &operations, wrong, options };
     if is_joint {
-        let others = cycle::around(&operations, wrong);
+        let others = dependency_cycle::around(&operations, wrong);
         let others = others.map(|all| all.into_iter().map(|at| operations[at].id).collect());
         let cause = others.map(Cause::Together).or_else(|| trial.few())?;
         return Some(Reasons { cause, possible: vec![], possible_late: vec![], is_all: false });

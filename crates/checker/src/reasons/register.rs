@@ -3,8 +3,8 @@
 
 use quorate_history::{Op, OpResult, OperationId, RegisterOp, RegisterResult, Value};
 
-use super::values::{Needs, is_without_effect, left, needs, written};
-use super::{Cause, Late, MOST_ANSWERS, MOST_OPERATIONS, Reasons, Trial, together};
+use super::register_values::{Needs, is_without_effect, left, needs, written};
+use super::{Cause, Late, MOST_ANSWERS, MOST_OPERATIONS, Reasons, Trial, conflicting_answers};
 use crate::operations::{NEVER, Operation, Outcome};
 
 /// So many operations that might have been late are told by themselves.
@@ -85,7 +85,7 @@ fn replaced(
 fn several(trial: &Trial<'_, '_>, needs: Needs<'_>) -> Option<Cause> {
     let (operations, wrong) = (trial.operations, trial.wrong);
     let asked = &operations[wrong];
-    let told = together::reasons(operations, wrong, &trial.options)?;
+    let told = conflicting_answers::reasons(operations, wrong, &trial.options)?;
     let (failed, writers) = writers(operations, wrong, needs);
     let before = told.iter().map(|at| &operations[*at]).filter(|it| it.completed < asked.invoked);
     let by = before.filter(|it| needs.is_refuted_by(it)).max_by_key(|it| it.invoked);

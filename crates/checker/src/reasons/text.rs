@@ -5,9 +5,9 @@ use quorate_history::{Data, KvOp, KvResult, Model, Op, OpResult, OperationId, Va
 
 use super::{Cause, MOST_OPERATIONS, Reasons, Trial};
 use crate::budget::{Budget, Options};
-use crate::certify::order_of;
+use crate::hash_table::{Set, Table};
+use crate::linearizability::witness::order_of;
 use crate::operations::{Operation, Outcome};
-use crate::table::{Set, Table};
 
 /// Longer texts, times the operations on them, are not looked through.
 const MOST_BYTES: usize = 10_000_000;

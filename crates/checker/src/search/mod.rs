@@ -16,16 +16,16 @@
 //! There is one place in the search at a time, and the way there: a step changes it, and going back
 //! takes the steps back. So an operation costs no more if there are many.
 
-mod memory;
-mod plan;
+mod dead_ends;
+mod real_time_order;
 
 use quorate_history::{Data, OperationId};
 
 use crate::budget::{Budget, Exhausted};
 use crate::operations::Operation;
 use crate::verdict::Verdict;
-use memory::Memory;
-use plan::{Index, Open, Plan};
+use dead_ends::Memory;
+use real_time_order::{Index, Open, Plan};
 
 /// A state of the object, as its model numbers them. Equal numbers are equal states.
 pub(crate) type State = u32;
@@ -496,7 +496,7 @@ impl<'a, O: Object> Search<'a, O> {
     fn name(&mut self) {
         let Place { stop, state, unneeded, .. } = self.place;
         let ahead = self.open.iter().filter(|entry| self.done[*entry as usize]);
-        memory::place(&mut self.names.0, stop, state, unneeded, ahead);
+        dead_ends::place(&mut self.names.0, stop, state, unneeded, ahead);
         self.names.1.clear();
         self.names.1.extend(self.order.iter().filter_map(|(_, class)| *class));
         self.names.1.sort_unstable();

@@ -5,8 +5,8 @@ use std::fmt;
 
 use quorate_history::{Data, KvOp, KvResult, Op, OpResult, RegisterOp, RegisterResult, Value};
 
+use crate::hash_table::Table;
 use crate::operations::{Operation, Outcome};
-use crate::table::Table;
 
 /// The position of a transaction among all of them, which are in order of invocation.
 pub(super) type Txn = u32;

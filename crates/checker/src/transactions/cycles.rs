@@ -9,7 +9,7 @@ use super::anomaly::AnomalyKind::{self, G0, G1c, G2Item, GNonadjacent, GSingle};
 use super::anomaly::DependencyKind::{self, Process, ReadWrite, RealTime, WriteRead, WriteWrite};
 use super::dependencies::{Dependencies, Edge};
 use super::graph::{Adjacency, Node};
-use crate::table::Set;
+use crate::hash_table::Set;
 
 /// The kinds of cycles, each with the weakest level whose graph has them.
 pub(super) const KINDS: [(AnomalyKind, Isolation); 5] = [

@@ -9,7 +9,7 @@ use super::accesses::Txn;
 use super::anomaly::DependencyKind::{self, Process, ReadWrite, RealTime, WriteRead, WriteWrite};
 use super::graph::{Adjacency, Node};
 use super::observation::{Key, Observation, Read, Status};
-use crate::table::Table;
+use crate::hash_table::Table;
 
 /// Up to so many readers, or writers, get edges of their own to all of the others.
 const MAX_DIRECT: usize = 4;

@@ -7,10 +7,10 @@ use super::anomaly::{Anomaly, AnomalyKind, Dependency, DependencyKind};
 use super::cycles;
 use super::dependencies::{Dependencies, Edge};
 use super::observation::{Key, Observation, Status};
-use super::order::Order;
 use super::search::{Solution, solve};
+use super::topological_order::Order;
 use crate::budget::Budget;
-use crate::shrink::shrink_while;
+use crate::delta_debugging::shrink_while;
 
 /// Explains why the transactions of `core` have no order at `level`. The anomaly has as few of them as the
 /// budget allows, and the weakest level that these rule out.

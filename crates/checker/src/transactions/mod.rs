@@ -18,10 +18,10 @@ mod graph;
 mod inference;
 mod lists;
 mod observation;
-mod order;
 mod registers;
 mod search;
 mod solver;
+mod topological_order;
 
 use std::cell::OnceCell;
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 use quorate_history::{ClientId, Data, OperationId};
 
 use super::accesses::{Item, Txn};
-use crate::table::Table;
+use crate::hash_table::Table;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Status {

@@ -8,11 +8,11 @@ use super::anomaly::DependencyKind;
 use super::dependencies::{Dependencies, Events};
 use super::graph::{Adjacency, Node};
 use super::observation::{Key, Observation, Read, Status};
-use super::order::Order;
 use super::solver::Atom::{Before, ReadsFrom};
 use super::solver::{Constraint, Solver, UnsatisfiableCore};
+use super::topological_order::Order;
 use crate::budget::{Budget, Exhausted};
-use crate::table::Table;
+use crate::hash_table::Table;
 
 /// So many edges are followed, or events executed, in about the time of one step of the other searches.
 const WORK_PER_STEP: u64 = 64;

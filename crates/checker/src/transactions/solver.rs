@@ -8,8 +8,8 @@
 use std::collections::BTreeMap;
 
 use super::graph::Node;
-use super::order::{Move, Order, Path};
-use crate::table::{Set, Table};
+use super::topological_order::{Move, Order, Path};
+use crate::hash_table::{Set, Table};
 
 /// A statement that is true or false of an execution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -5,7 +5,7 @@
 
 use super::{Call, Checked, invalid, misfit, pass, unknown};
 use crate::budget::Budget;
-use crate::table::{Set, Table};
+use crate::hash_table::{Set, Table};
 use crate::verdict::Guarantee;
 
 pub(super) fn check(calls: &[Call<'_>], allows_negative: bool, budget: &mut Budget<'_>) -> Checked {

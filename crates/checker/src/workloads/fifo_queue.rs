@@ -11,8 +11,8 @@
 
 use super::{Call, Checked, invalid, pass, unknown};
 use crate::budget::Budget;
+use crate::hash_table::Table;
 use crate::operations::NEVER;
-use crate::table::Table;
 use crate::verdict::{Guarantee, Verdict};
 
 /// A message lists at most so many elements.

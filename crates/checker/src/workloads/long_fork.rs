@@ -5,8 +5,8 @@ use quorate_history::{Data, KvOp, KvResult, Op, OpResult, OperationId};
 
 use super::{Checked, misfit, pass, unknown};
 use crate::budget::Budget;
+use crate::hash_table::{Set, Table};
 use crate::operations::{Operation, Outcome};
-use crate::table::{Set, Table};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// The order of the fields sorts reads by group, and then by how much they see.

@@ -3,7 +3,7 @@
 
 use super::{Call, Checked, invalid, pass, unknown};
 use crate::budget::Budget;
-use crate::table::Table;
+use crate::hash_table::Table;
 use crate::verdict::Guarantee;
 
 const NEVER_READ: &str = "nothing was observed: the set was never read";

@@ -2,7 +2,7 @@
 
 use super::{Call, Checked, invalid, pass, unknown};
 use crate::budget::Budget;
-use crate::table::Table;
+use crate::hash_table::Table;
 use crate::verdict::Guarantee;
 
 pub(super) fn check(calls: &[Call<'_>], budget: &mut Budget<'_>) -> Checked {

@@ -1,0 +1,8 @@
+//! Checks of order and time that do not compare answers with the model store.
+
+pub(super) mod compaction;
+pub(super) mod garbage_reads;
+pub(super) mod locks;
+pub(super) mod permissions;
+pub(super) mod real_time;
+pub(super) mod sessions;

@@ -1,0 +1,92 @@
+//! All faults in the responses of watches, one after the other.
+//!
+//! A check ends with the first contradiction. So that it hides no other, the watch's responses until then
+//! are left out, and the rest is judged as if the watch had begun after them.
+
+use quorate_history::{EtcdOp, Op, OperationId, Watch, WatchResponse};
+
+use crate::etcd::prepare::watch_events::Reading;
+use crate::etcd::report::findings::{Finding, WatchFault};
+use crate::operations::{Operation, Operations};
+use crate::verdict::{Verdict, Violation};
+
+/// So many faults are reported at most.
+const MOST: usize = 16;
+
+/// The faults that are left after a first one. `judge` finds the next contradiction of the watches.
+pub(crate) fn others(
+    operations: &Operations<'_>,
+    first: &Violation,
+    judge: impl Fn(&Operations<'_>) -> Verdict,
+) -> Vec<Violation> {
+    let unbegun: Vec<Option<Op>> =
+        operations.0.iter().map(|operation| without_start(operation.op)).collect();
+    let mut left = Operations(operations.0.clone());
+    let mut faults = vec![first.clone()];
+    while faults.len() < MOST {
+        let last = faults.last().expect("there is a first one");
+        let Some(at) = left.0.iter().position(|operation| {
+            last.operations.contains(&operation.id)
+                && matches!(operation.op, Op::Etcd(EtcdOp::Watch(_)))
+        }) else {
+            break;
+        };
+        let until = responses_until(&left, at, last);
+        let watch = &mut left.0[at];
+        watch.told.drain(..until);
+        watch.op = unbegun[at].as_ref().expect("it is a watch");
+        match judge(&left) {
+            Verdict::Invalid(violation) => faults.push(violation),
+            _ => break,
+        }
+    }
+    faults.remove(0);
+    faults
+}
+
+fn without_start(op: &Op) -> Option<Op> {
+    let Op::Etcd(EtcdOp::Watch(watch)) = op else { return None };
+    Some(EtcdOp::Watch(Watch { start: None, ..watch.clone() }).into())
+}
+
+/// How many responses of a watch lead to a fault: those until it contradicts itself, or until it is told of
+/// the revision that another operation of the fault made.
+fn responses_until(operations: &Operations<'_>, at: usize, fault: &Violation) -> usize {
+    let watch = &operations.0[at];
+    let Op::Etcd(EtcdOp::Watch(asked)) = watch.op else { unreachable!("it is a watch") };
+    let by_itself = contradiction(watch, asked).map(|(at, _)| at);
+    let made = |id: &OperationId| {
+        let writer = operations.0.iter().find(|operation| operation.id == *id && *id != watch.id);
+        writer.and_then(Operation::revision)
+    };
+    let reaches = |revision: u64| {
+        watch.told.iter().position(|(_, response)| highest_revision(response) >= revision)
+    };
+    let other = fault.operations.iter().find_map(made).and_then(reaches);
+    by_itself.or(other).map_or(watch.told.len(), |last| last + 1)
+}
+
+/// The first response by which a watch contradicts itself, whatever the store did.
+fn contradiction(watch: &Operation<'_>, asked: &Watch) -> Option<(usize, WatchFault)> {
+    let mut reading = Reading::of(asked);
+    watch.told.iter().enumerate().find_map(|(at, (time, response))| {
+        let read = reading.read(asked, response, *time, |event| event);
+        read.err().map(|fault| (at, fault))
+    })
+}
+
+/// The first watch that contradicts itself. It does so even if the writes make no sense.
+pub(crate) fn by_itself<'a>(operations: &Operations<'a>) -> Option<Finding<'a>> {
+    operations.0.iter().find_map(|operation| {
+        let Op::Etcd(EtcdOp::Watch(watch)) = operation.op else { return None };
+        let (_, fault) = contradiction(operation, watch)?;
+        Some(Finding::Watch { id: operation.id, watch, fault })
+    })
+}
+
+/// The highest revision that a response tells of.
+fn highest_revision(response: &WatchResponse) -> u64 {
+    let events = response.events.iter().filter_map(|event| event.kv.modified);
+    let progress = response.revision.filter(|_| response.progress);
+    events.chain(progress).max().map_or(0, |revision| revision.0)
+}

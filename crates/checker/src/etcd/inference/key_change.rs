@@ -1,0 +1,44 @@
+//! The change of a single key that an operation may make, for the guesses of [`guess`](super::guess).
+
+use quorate_history::{CompareTarget, Relation};
+
+use crate::etcd::model::calls::{Call, Span};
+
+/// A probable change of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Hint {
+    pub(crate) rank: u32,
+    /// It was deleted, not put.
+    pub(crate) deletes: bool,
+}
+
+impl Hint {
+    /// Calls `each` with every change of a single key that a call may make, and the revision that the call
+    /// wants the key to have for that.
+    pub(crate) fn of(call: &Call<'_>, each: &mut dyn FnMut(Hint, Option<u64>)) {
+        match call {
+            Call::Put(rank, _) => each(Hint { rank: *rank, deletes: false }, None),
+            Call::Delete(span, _) if span.to == span.from + 1 => {
+                each(Hint { rank: span.from, deletes: true }, None);
+            }
+            Call::Txn(txn) => {
+                let wanted = txn.compares.iter().find_map(|(span, compare)| match compare.target {
+                    CompareTarget::Mod(modified) if compare.op == Relation::Equal => {
+                        Some((*span, modified.0))
+                    }
+                    _ => None,
+                });
+                for call in &txn.then {
+                    Self::of(call, &mut |hint, _| {
+                        let wanted = wanted.filter(|(span, _)| *span == Span::one(hint.rank));
+                        each(hint, wanted.map(|(_, modified)| modified));
+                    });
+                }
+            }
+            Call::EndLease(_, keys) => {
+                keys.iter().for_each(|&rank| each(Hint { rank, deletes: true }, None));
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,299 @@
+//! Facts about one key that follow from single answers: when it was certainly written, deleted, or left
+//! alone, and how often it must have been written in between.
+
+use crate::etcd::model::store::Version;
+
+/// Facts about a key. Revisions stand for the state after them.
+#[derive(Debug, Default)]
+pub(crate) struct KeyClues {
+    /// From which revision up to which it was seen not to be written.
+    pub(crate) untouched: Intervals,
+    /// From which revision up to which it was seen not to be deleted.
+    pub(crate) intact: Intervals,
+    /// The unknown operations that may put it, in order of invocation.
+    pub(crate) putters: Vec<usize>,
+    /// The unknown operations that may put or delete it, in order of invocation.
+    pub(crate) writers: Vec<usize>,
+    /// Whether some unknown operation may delete it.
+    pub(crate) may_go: bool,
+    /// The states that an answer shows in full, and the revision of that answer.
+    pub(crate) pinned: Vec<(u64, u64)>,
+    /// The revisions that certainly put it.
+    pub(crate) written: Vec<u64>,
+    /// The revisions that certainly deleted it.
+    pub(crate) deleted: Vec<u64>,
+    /// The revisions at which acknowledged operations may have changed it, and do not tell.
+    pub(crate) untold: Vec<u64>,
+    /// Revisions after which it was certainly not there.
+    pub(crate) absent: Vec<u64>,
+    /// The versions that were seen.
+    pub(crate) seen: Vec<Seen>,
+    /// The version that it had at first.
+    first: Seen,
+    /// How it was seen last.
+    last: Seen,
+}
+
+/// A version of a key that was seen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Seen {
+    pub(crate) create: u64,
+    pub(crate) modified: u64,
+    pub(crate) version: u64,
+}
+
+/// Between two revisions, without them, operations of unknown outcome must have changed a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Need {
+    pub(crate) after: u64,
+    pub(crate) before: u64,
+    pub(crate) times: u64,
+    /// It was deleted, not put.
+    pub(crate) deletes: bool,
+}
+
+impl KeyClues {
+    /// Makes room for the answers of so many operations.
+    pub(crate) fn reserve(&mut self, operations: usize) {
+        self.untouched.0.reserve(operations);
+        self.intact.0.reserve(operations);
+        self.pinned.reserve(operations);
+        self.written.reserve(operations);
+        self.absent.reserve(operations);
+        self.seen.reserve(operations);
+    }
+
+    /// The key at the first revision, before all operations in question.
+    pub(crate) fn begin(&mut self, first: u64, version: Option<Version<'_>>) {
+        self.pinned.push((first, 0));
+        let Some(Version { create, modified, version, .. }) = version else {
+            return self.absent.push(first);
+        };
+        self.written.extend([create, modified]);
+        self.first = Seen { create, modified, version };
+    }
+
+    /// A revision certainly put it.
+    pub(crate) fn write(&mut self, revision: u64) {
+        if self.written.last() != Some(&revision) {
+            self.written.push(revision);
+        }
+    }
+
+    /// It was seen so: version 0 if that was not told. Mostly the same is seen again and again.
+    pub(crate) fn see(&mut self, seen: Seen) {
+        if self.last == seen {
+            return;
+        }
+        if self.last.create != seen.create {
+            self.written.push(seen.create);
+        }
+        if seen.version > 0 {
+            self.seen.push(seen);
+        }
+        self.last = seen;
+    }
+
+    /// An answer of a revision shows in full what the key was at `state`.
+    pub(crate) fn pin(&mut self, state: u64, revision: u64) {
+        if self.pinned.last() != Some(&(state, revision)) {
+            self.pinned.push((state, revision));
+        }
+    }
+
+    /// Sorts all lists for look-ups, once all answers were read.
+    pub(crate) fn sort(&mut self) {
+        let all = [&mut self.written, &mut self.deleted, &mut self.untold, &mut self.absent];
+        for revisions in all {
+            revisions.sort_unstable();
+            revisions.dedup();
+        }
+        self.seen.sort_unstable();
+        self.seen.dedup();
+        self.pinned.sort_unstable();
+        self.pinned.dedup();
+        self.untouched.sort();
+        self.intact.sort();
+    }
+
+    /// How many writes are certain after one revision and up to another.
+    fn writes_between(&self, after: u64, until: u64) -> &[u64] {
+        let up_to = |revision: u64| self.written.partition_point(|&other| other <= revision);
+        &self.written[up_to(after)..up_to(until.max(after))]
+    }
+
+    /// Whether all is known that acknowledged operations did to it after one revision and up to another.
+    fn is_fully_known(&self, after: u64, until: u64) -> bool {
+        let next = self.untold.partition_point(|&revision| revision <= after);
+        self.untold.get(next).is_none_or(|&revision| revision > until)
+    }
+
+    /// Compares the versions that were seen with the writes that are certain: where these account for all
+    /// that a version grew by, the key was not written in between; else the rest was written by operations
+    /// of unknown outcome.
+    pub(crate) fn count_versions(&mut self) -> Vec<Need> {
+        let mut needs = Vec::new();
+        let mut untouched = Vec::new();
+        let mut last = self.first;
+        for &seen in &self.seen {
+            if seen.create != last.create {
+                last = Seen { modified: seen.create, version: 1, ..seen };
+            }
+            let between = self.writes_between(last.modified, seen.modified);
+            let grown = seen.version.saturating_sub(last.version);
+            let certain = between.len() as u64;
+            if grown == certain {
+                let mut after = last.modified;
+                for &write in between {
+                    untouched.push((after, write - 1));
+                    after = write;
+                }
+            } else if grown > certain {
+                let before = seen.modified;
+                let after = self.untouched.last_end_before(last.modified + 1).max(last.modified);
+                needs.push(Need { after, before, times: grown - certain, deletes: false });
+            }
+            last = seen;
+        }
+        for (after, until) in untouched {
+            self.untouched.add(after, until);
+        }
+        self.untouched.sort();
+        needs
+    }
+
+    /// Where operations of unknown outcome must have deleted the key, or put it before it was deleted
+    /// again.
+    pub(crate) fn missing_changes(&self) -> Vec<Need> {
+        let mut needs: Vec<Need> = Vec::new();
+        let last_up_to = |revisions: &[u64], revision: u64| {
+            let after = revisions.partition_point(|&other| other <= revision);
+            after.checked_sub(1).map_or(0, |last| revisions[last])
+        };
+        for &absent in &self.absent {
+            let written = last_up_to(&self.written, absent);
+            let is_known = needs.last().is_some_and(|need| need.before > written);
+            if written > last_up_to(&self.deleted, absent) && !is_known {
+                let before = absent + 1;
+                let after = self.intact.last_end_before(before).max(written);
+                needs.push(Need { after, before, times: 1, deletes: true });
+            }
+        }
+        for &deleted in &self.deleted {
+            let was_gone = last_up_to(&self.absent, deleted - 1);
+            let was_gone = was_gone.max(last_up_to(&self.deleted, deleted - 1));
+            if last_up_to(&self.written, deleted - 1) <= was_gone {
+                let after = was_gone.max(1);
+                needs.push(Need { after, before: deleted, times: 1, deletes: false });
+            }
+        }
+        needs
+    }
+
+    /// The last revision before another that certainly put the key; 0 for none.
+    pub(crate) fn last_write_before(&self, revision: u64) -> u64 {
+        let before = self.written.partition_point(|&write| write < revision);
+        before.checked_sub(1).map_or(0, |last| self.written[last])
+    }
+
+    /// Where no answer would have shown a put: after the key was last seen or put, until it is gone or
+    /// `top` is passed.
+    pub(crate) fn unwatched(&self, top: u64) -> Vec<(u64, u64)> {
+        let mut ends: Vec<(u64, bool)> = self.deleted.iter().map(|&end| (end, true)).collect();
+        ends.extend(self.absent.iter().map(|&end| (end + 1, false)));
+        ends.push((top + 1, true));
+        ends.sort_unstable();
+        let (mut spans, mut begin) = (Vec::new(), 0);
+        for (end, is_exact) in ends {
+            let written = self.writes_between(begin, end.saturating_sub(1).max(begin));
+            if let (Some(&first), Some(&last)) = (written.first(), written.last()) {
+                let seen = self.seen.partition_point(|seen| seen.modified < end);
+                let seen = seen.checked_sub(1).map_or(0, |last| self.seen[last].modified);
+                let after = self.untouched.last_end_before(end).max(first).max(seen);
+                // It was deleted after its last certain write.
+                let before = if is_exact { end } else { last };
+                if after + 1 < before {
+                    spans.push((after, before));
+                }
+            }
+            begin = end;
+        }
+        spans
+    }
+
+    /// Whether a key that was created at `create` and has this version at `revision` cannot come to the
+    /// next one that is seen of it: with all writes that are certain, and as many more as there are
+    /// revisions without an acknowledged write.
+    pub(crate) fn cannot_grow(
+        &self,
+        revision: u64,
+        create: u64,
+        version: u64,
+        gaps_until: impl Fn(u64) -> u64,
+    ) -> bool {
+        let order = |seen: &Seen| (seen.create, seen.modified) < (create, revision);
+        let next = self.seen.partition_point(order);
+        self.seen.get(next).filter(|seen| seen.create == create).is_some_and(|seen| {
+            let certain = self.writes_between(revision, seen.modified).len() as u64;
+            let least = version + certain;
+            let most = least + gaps_until(seen.modified);
+            let is_fully_known = self.is_fully_known(revision, seen.modified);
+            least > seen.version || (most < seen.version && is_fully_known)
+        })
+    }
+
+    /// The next revision after which the key is certainly not there, if no operation is known to have
+    /// deleted it, or put it, until then.
+    pub(crate) fn must_go(&self, revision: u64) -> Option<u64> {
+        let next = self.absent.partition_point(|&absent| absent < revision);
+        let gone = *self.absent.get(next)?;
+        let until = self.deleted.partition_point(|&deleted| deleted <= revision);
+        let is_deleted = self.deleted.get(until).is_some_and(|&deleted| deleted <= gone);
+        let is_unknown = !is_deleted && self.is_fully_known(revision, gone);
+        (is_unknown && self.writes_between(revision, gone).is_empty()).then_some(gone)
+    }
+
+    /// The latest state of a key before `revision` that an answer shows in full, of those answers
+    /// that belong to revisions before `verified`. Where these fit, any other makers of earlier
+    /// revisions must have led to the very same state.
+    pub(crate) fn pinned_before(&self, revision: u64, verified: u64) -> u64 {
+        let before = self.pinned.partition_point(|pin| pin.0 < revision);
+        let certain = self.pinned[..before].iter().rev().find(|pin| pin.1 < verified);
+        certain.map_or(0, |pin| pin.0)
+    }
+}
+
+/// Intervals of revisions, without their first and with their last.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Intervals(Vec<(u64, u64)>);
+
+impl Intervals {
+    pub(crate) fn add(&mut self, after: u64, until: u64) {
+        match self.0.last_mut() {
+            _ if after >= until => {}
+            Some((last, end)) if *last == after => *end = until.max(*end),
+            _ => self.0.push((after, until)),
+        }
+    }
+
+    /// Sorts the intervals for look-ups: each then also has the furthest end of those before it.
+    pub(crate) fn sort(&mut self) {
+        self.0.sort_unstable();
+        self.0.dedup();
+        let mut furthest = 0;
+        for (_, until) in &mut self.0 {
+            furthest = furthest.max(*until);
+            *until = furthest;
+        }
+    }
+
+    pub(crate) fn contains(&self, revision: u64) -> bool {
+        self.last_end_before(revision) >= revision
+    }
+
+    /// The furthest end of those that begin before a revision; 0 for none.
+    pub(crate) fn last_end_before(&self, revision: u64) -> u64 {
+        let before = self.0.partition_point(|interval| interval.0 < revision);
+        before.checked_sub(1).map_or(0, |last| self.0[last].1)
+    }
+}

@@ -1,0 +1,570 @@
+//! Facts about the revisions that no acknowledged write owns, found before anything is replayed: which keys
+//! they wrote or cannot have written, and so which operations of unknown outcome may have made them. All of
+//! it follows from single answers; if an answer is wrong, so may be its consequences, but then the history
+//! is invalid anyway.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_history::{
+    CompareTarget, Data, EtcdOp, EtcdResponse, KeyValue, Put, Range, RangeResponse, Relation, Txn,
+    TxnResponse,
+};
+
+use super::key_change::Hint;
+use super::key_facts::{KeyClues, Need, Seen};
+use crate::budget::{Budget, Exhausted};
+use crate::etcd::model::by_revision::ByRevision;
+use crate::etcd::model::calls::{Call, Span, TxnCall};
+use crate::etcd::model::store::Version;
+use crate::etcd::prepare::indexed_history::Plan;
+
+/// Facts about the revisions without an acknowledged write.
+pub(crate) struct Clues<'a> {
+    /// For each revision how many up to it have no acknowledged write.
+    gaps: ByRevision<u32>,
+    /// For each revision how many up to it may have changed keys without being seen.
+    unseen: ByRevision<u32>,
+    /// Keys that answers show as written by such a revision.
+    pub(crate) shown: BTreeMap<u64, Vec<(usize, &'a KeyValue)>>,
+    /// Keys that answers show as created by such a revision.
+    pub(crate) created: BTreeMap<u64, Vec<u32>>,
+    /// Keys that compares show as written by such a revision.
+    pub(crate) compared: BTreeMap<u64, Vec<u32>>,
+    /// By rank.
+    pub(crate) keys: Vec<KeyClues>,
+    /// The changes that operations of unknown outcome must have made, each with the rank of its key.
+    pub(crate) needs: Vec<(u32, Need)>,
+    /// Operations that only one revision can be the work of, and vice versa.
+    pub(crate) reserved: BTreeMap<usize, u64>,
+    /// For each unknown operation the number that equal ones share; [`NO_CLASS`] for all others.
+    classes: Vec<u32>,
+    /// The operations of each class, in order of invocation.
+    pub(crate) members: Vec<Vec<usize>>,
+    /// The classes that do something to a key, and the revision that they want it to have.
+    pub(crate) effects: BTreeMap<(Hint, Option<u64>), Vec<usize>>,
+    /// Values by which their writers may be known.
+    told: BTreeSet<&'a Data>,
+    /// The operations that may put such a value to a key, in order of invocation; unless some put keeps a
+    /// value that it does not name.
+    authors: BTreeMap<(u32, &'a Data), Vec<usize>>,
+}
+
+const NO_CLASS: u32 = u32::MAX;
+
+impl<'a> Clues<'a> {
+    pub(crate) fn of(plan: &Plan<'a>, budget: &mut Budget<'_>) -> Result<Self, Exhausted> {
+        let first = plan.base.revision;
+        let gaps = (first..=plan.top).scan(0, |gaps, revision| {
+            *gaps += u32::from(plan.is_gap(revision));
+            Some(*gaps)
+        });
+        let gaps: Vec<u32> = gaps.collect();
+        let is_complete = gaps.last() == Some(&0);
+        let mut clues = Self {
+            gaps: ByRevision::new(first, gaps),
+            unseen: ByRevision::new(first, Vec::new()),
+            shown: BTreeMap::new(),
+            created: BTreeMap::new(),
+            compared: BTreeMap::new(),
+            keys: Vec::new(),
+            needs: Vec::new(),
+            reserved: BTreeMap::new(),
+            classes: Vec::new(),
+            members: Vec::new(),
+            effects: BTreeMap::new(),
+            told: BTreeSet::new(),
+            authors: BTreeMap::new(),
+        };
+        clues.keys.resize_with(plan.keys.len(), KeyClues::default);
+        if is_complete {
+            return Ok(clues);
+        }
+        let of_each = plan.items.len() / plan.keys.len().max(1);
+        for (rank, key) in clues.keys.iter_mut().enumerate() {
+            key.reserve(of_each);
+            key.begin(first, plan.base.at(plan.keys[rank]));
+        }
+        // In order of revisions, in which the clues are needed.
+        for revision in first..=plan.top {
+            let owner = plan.owner[revision];
+            let observers = plan.observers_at(revision).iter().map(|observer| observer.1);
+            for index in owner.into_iter().chain(observers) {
+                budget.pass()?;
+                let item = &plan.items[index];
+                let Some(response) = item.response else { continue };
+                clues.read(plan, index, &item.call, response, revision, true);
+                clues.read_deletions(&item.call, Some(response), revision);
+                if owner == Some(index) {
+                    clues.read_writes(&item.call, response, revision);
+                }
+            }
+        }
+        for watched in &plan.watches {
+            clues.told.extend(watched.values());
+            for (revision, kv) in watched.puts().filter(|(revision, _)| plan.is_gap(*revision)) {
+                clues.shown.entry(revision).or_default().push((watched.item, kv));
+                if let Some(rank) = plan.rank(&kv.key) {
+                    clues.keys[rank as usize].written.push(revision);
+                }
+            }
+        }
+        clues.sort_unknown(plan);
+        clues.reserve(plan);
+        clues.read_reserved(plan);
+        clues.count_hidden(plan);
+        for (rank, key) in clues.keys.iter_mut().enumerate() {
+            key.sort();
+            let missing = key.count_versions().into_iter().chain(key.missing_changes());
+            clues.needs.extend(missing.map(|need| (rank as u32, need)));
+        }
+        Ok(clues)
+    }
+
+    /// Whether the change of a key by a revision, after which it has `version` or is gone, cannot lead to
+    /// the states that later answers show.
+    pub(crate) fn contradict(
+        &self,
+        rank: u32,
+        revision: u64,
+        version: Option<&Version<'_>>,
+    ) -> bool {
+        let key = &self.keys[rank as usize];
+        if key.untouched.contains(revision) {
+            return true;
+        }
+        let Some(version) = version else {
+            return key.intact.contains(revision);
+        };
+        let gaps_until = |until: u64| {
+            let last = self.unseen.next() - 1;
+            u64::from(self.unseen[until.min(last)] - self.unseen[revision])
+        };
+        key.cannot_grow(revision, version.create, version.version, gaps_until)
+            || key.must_go(revision).is_some_and(|gone| !key.may_go || gaps_until(gone) == 0)
+    }
+
+    /// The revisions of which no answer shows even a key that they wrote, in order.
+    pub(crate) fn hidden(&self) -> impl Iterator<Item = u64> + '_ {
+        let mut before = 0;
+        let gaps = self
+            .gaps
+            .iter()
+            .filter(move |(_, gaps)| std::mem::replace(&mut before, **gaps) < **gaps);
+        gaps.map(|(revision, _)| revision).filter(|revision| {
+            let known = [&self.created, &self.compared];
+            !self.shown.contains_key(revision)
+                && !known.iter().any(|known| known.contains_key(revision))
+        })
+    }
+
+    /// Sorts the operations of unknown outcome by key, and by what they ask for.
+    fn sort_unknown(&mut self, plan: &Plan<'a>) {
+        self.classes = vec![NO_CLASS; plan.items.len()];
+        let mut classes = BTreeMap::new();
+        for &index in &plan.unknown {
+            let item = &plan.items[index];
+            item.call.puts(&mut |rank, put| {
+                let putters = &mut self.keys[rank as usize].putters;
+                if putters.last() != Some(&index) {
+                    putters.push(index);
+                }
+                if let Some(value) = self.told.get(&put.value) {
+                    self.authors.entry((rank, value)).or_default().push(index);
+                }
+            });
+            item.call.footprint(&mut |span, writes| {
+                for rank in span.ranks().filter(|_| writes) {
+                    let writers = &mut self.keys[rank as usize].writers;
+                    if writers.last() != Some(&index) {
+                        writers.push(index);
+                    }
+                }
+            });
+            item.call.deletions(&mut |span| {
+                span.ranks().for_each(|rank| self.keys[rank as usize].may_go = true);
+            });
+            let anonymous = if plan.values_matter { None } else { self.anonymous(item.op) };
+            let is_anonymous = anonymous.is_some();
+            let op = anonymous.map_or(Cow::Borrowed(item.op), Cow::Owned);
+            // The end of a lease by time is another effect than that of its first operation.
+            let ends = matches!(item.call, Call::EndLease(..));
+            let next = self.members.len();
+            let class = *classes.entry((ends, is_anonymous, item.completed, op)).or_insert(next);
+            if class == next {
+                self.members.push(Vec::new());
+                Hint::of(&item.call, &mut |hint, modified| {
+                    self.effects.entry((hint, modified)).or_default().push(class);
+                });
+            }
+            self.members[class].push(index);
+            self.classes[index] = class as u32;
+        }
+    }
+
+    /// The operation without its value, if no answer shows that: it may as well be any other.
+    fn anonymous(&self, op: &EtcdOp) -> Option<EtcdOp> {
+        let hide = |put: &Put| {
+            let is_told = self.told.contains(&put.value);
+            (!is_told).then(|| Put { value: Data::default(), prev_kv: false, ..put.clone() })
+        };
+        match op {
+            EtcdOp::Put(put) => hide(put).map(EtcdOp::Put),
+            EtcdOp::Txn(txn) => match (&txn.then[..], &txn.or_else[..]) {
+                ([EtcdOp::Put(put)], [] | [EtcdOp::Range(_)]) => {
+                    let then = vec![EtcdOp::Put(hide(put)?)];
+                    Some(EtcdOp::Txn(Txn { then, ..txn.clone() }))
+                }
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    /// If a single transaction can have made a revision, its comparisons held.
+    fn read_reserved(&mut self, plan: &Plan<'a>) {
+        for (index, revision) in self.reserved.clone() {
+            let item = &plan.items[index];
+            if let Call::Txn(txn) = &item.call
+                && txn.or_else.iter().all(|call| matches!(call, Call::Range(..)))
+            {
+                self.read_compares(plan, index, txn, revision - 1);
+            }
+        }
+    }
+
+    /// A revision of which one key is known may have written others too, if it was made by an
+    /// operation that writes several.
+    fn count_hidden(&mut self, plan: &Plan<'a>) {
+        let writes_one = |&index: &usize| {
+            let mut keys = 0;
+            plan.items[index].call.footprint(&mut |span, writes| {
+                keys += if writes { span.ranks().len() } else { 0 };
+            });
+            keys <= 1
+        };
+        self.unseen = if plan.unknown.iter().all(writes_one) {
+            let mut hidden = self.hidden().peekable();
+            let first = plan.base.revision;
+            let count = (first..self.gaps.next()).scan(0, |count, revision| {
+                *count += u32::from(hidden.next_if_eq(&revision).is_some());
+                Some(*count)
+            });
+            ByRevision::new(first, count.collect())
+        } else {
+            self.gaps.clone()
+        };
+    }
+
+    /// The number that an unknown operation shares with equal ones; `None` for an acknowledged one.
+    pub(crate) fn class(&self, index: usize) -> Option<usize> {
+        self.classes.get(index).filter(|&&class| class != NO_CLASS).map(|&class| class as usize)
+    }
+
+    /// Collects the facts that an answer shows. `state` is the revision that it speaks of; where that is
+    /// not exact, it speaks of this one or of a later one.
+    fn read(
+        &mut self,
+        plan: &Plan<'a>,
+        index: usize,
+        call: &Call<'a>,
+        response: &'a EtcdResponse,
+        state: u64,
+        is_exact: bool,
+    ) {
+        let before = state.saturating_sub(1);
+        match (call, response) {
+            (Call::Put(rank, put), EtcdResponse::Put(answer)) => match &answer.prev_kv {
+                Some(Some(kv)) => self.read_kvs(plan, index, [kv].into_iter(), *rank, before),
+                Some(None) if put.prev_kv && is_exact => {
+                    self.read_absence(plan, index, Span::one(*rank), before);
+                }
+                _ => {}
+            },
+            (Call::Range(span, range), EtcdResponse::Range(answer)) => {
+                let at = range.at.filter(|at| at.0 != 0).map_or(state, |at| at.0.min(state));
+                let is_one_key = range.range_end.as_ref().is_none_or(|end| end.is_empty());
+                if is_one_key && is_exact && answer.count == Some(0) {
+                    self.read_absence(plan, index, *span, at);
+                }
+                self.read_kvs(plan, index, answer.kvs.iter().flatten(), span.from, at);
+                if is_exact && !is_one_key {
+                    self.read_gaps(plan, index, range, answer, at);
+                }
+            }
+            (Call::Delete(span, delete), EtcdResponse::DeleteRange(answer)) => {
+                let is_one_key = delete.range_end.as_ref().is_none_or(|end| end.is_empty());
+                if is_one_key && is_exact && answer.deleted == Some(0) {
+                    self.read_absence(plan, index, *span, state);
+                }
+                self.read_kvs(plan, index, answer.prev_kvs.iter().flatten(), span.from, before);
+            }
+            (Call::Txn(txn), EtcdResponse::Txn(answer)) => {
+                let branch = match answer.succeeded {
+                    Some(true) => &txn.then,
+                    Some(false) => &txn.or_else,
+                    None => return,
+                };
+                if is_exact && answer.succeeded == Some(true) {
+                    self.read_compares(plan, index, txn, before);
+                }
+                // A range of a transaction may show it as it was before its own writes.
+                for (call, response) in branch.iter().zip(answer.responses.iter().flatten()) {
+                    self.read(plan, index, call, response, before, false);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes that some keys were not there.
+    fn read_absence(&mut self, plan: &Plan<'a>, index: usize, absent: Span, state: u64) {
+        for rank in absent.ranks() {
+            let key = &mut self.keys[rank as usize];
+            key.pin(state, plan.items[index].revision);
+            key.absent.push(state);
+        }
+    }
+
+    /// Keys that a range asked for and that stand between others in its answer, or behind the last
+    /// where that is all, were not there.
+    fn read_gaps(
+        &mut self,
+        plan: &Plan<'a>,
+        index: usize,
+        range: &'a Range,
+        answer: &'a RangeResponse,
+        state: u64,
+    ) {
+        let filters = [range.min_mod, range.max_mod, range.min_create, range.max_create];
+        if range.count_only || range.sort.is_some() || filters.iter().any(Option::is_some) {
+            return;
+        }
+        let (Call::Range(span, _), Some(kvs)) = (&plan.items[index].call, &answer.kvs) else {
+            return;
+        };
+        let mut next = span.from;
+        for kv in kvs {
+            let from = next;
+            while next < span.to && *plan.keys[next as usize] < kv.key {
+                next += 1;
+            }
+            self.read_absence(plan, index, Span { from, to: next }, state);
+            next += 1;
+        }
+        if answer.more == Some(false) {
+            self.read_absence(plan, index, Span { from: next, to: span.to }, state);
+        }
+    }
+
+    /// Collects the facts that the comparisons of a transaction show if they held: `before` is the revision
+    /// before it.
+    fn read_compares(&mut self, plan: &Plan<'a>, index: usize, txn: &TxnCall<'a>, before: u64) {
+        let made = before + 1;
+        let is_owner = plan.owner[made] == Some(index) || self.reserved.get(&index) == Some(&made);
+        let of_one = txn.compares.iter().filter(|(_, compare)| compare.range_end.is_none());
+        for (span, compare) in of_one {
+            let (Relation::Equal, CompareTarget::Mod(modified)) = (compare.op, &compare.target)
+            else {
+                continue;
+            };
+            let modified = modified.0;
+            for rank in span.ranks() {
+                let key = &mut self.keys[rank as usize];
+                if modified == 0 && is_owner {
+                    key.absent.push(before);
+                } else if modified > 1 && modified <= before {
+                    key.written.push(modified);
+                    key.untouched.add(modified, before);
+                    if plan.is_gap(modified) {
+                        add(self.compared.entry(modified).or_default(), rank);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Collects the facts about keys that an answer shows, of which the first probably has the rank `next`.
+    fn read_kvs(
+        &mut self,
+        plan: &Plan<'a>,
+        index: usize,
+        kvs: impl Iterator<Item = &'a KeyValue>,
+        mut next: u32,
+        state: u64,
+    ) {
+        // Answers mostly come by key, so that the next key has the next rank.
+        for kv in kvs {
+            let is_next = plan.keys.get(next as usize) == Some(&&kv.key);
+            let rank = if is_next { Some(next) } else { plan.rank(&kv.key) };
+            if let Some(rank) = rank {
+                next = rank + 1;
+                self.read_kv(plan, index, kv, rank, state);
+            }
+        }
+    }
+
+    fn read_kv(&mut self, plan: &Plan<'a>, index: usize, kv: &'a KeyValue, rank: u32, state: u64) {
+        let Some(modified) = kv.modified else {
+            self.told.extend(&kv.value);
+            return;
+        };
+        let modified = modified.0;
+        // A transaction within others may show the state at some moment before the end of the whole; but a
+        // key that it shows is as that key's revision made it.
+        let state = state.max(modified);
+        if plan.is_gap(modified) {
+            self.told.extend(&kv.value);
+            self.shown.entry(modified).or_default().push((index, kv));
+        }
+        let in_full = kv.value.is_some()
+            && kv.create.is_some()
+            && kv.version.is_some()
+            && (kv.lease.is_some() || plan.leases.is_empty());
+        let is_keys_only = kv.value.as_ref().is_some_and(|value| value.is_empty());
+        let key = &mut self.keys[rank as usize];
+        if modified <= state && in_full && !is_keys_only {
+            key.pin(state, plan.items[index].revision);
+        }
+        // Where every revision has an owner, there is nothing to find out.
+        let first = kv.create.map_or(modified, |create| create.0.min(modified)).max(1);
+        let gaps_up_to = |revision: u64| {
+            self.gaps.get(revision.min(self.gaps.next() - 1)).copied().unwrap_or_default()
+        };
+        let is_between_gaps = gaps_up_to(first.saturating_sub(1)) == gaps_up_to(state);
+        if kv.create.is_some() && key.absent.last() != Some(&(first - 1)) {
+            key.absent.push(first - 1);
+        }
+        if is_between_gaps {
+            return;
+        }
+        key.untouched.add(modified, state);
+        key.write(modified);
+        let Some(create) = kv.create.map(|create| create.0).filter(|&c| c <= modified) else {
+            return;
+        };
+        key.intact.add(create, state.max(modified));
+        key.see(Seen { create, modified, version: kv.version.map_or(0, |version| version.0) });
+        if plan.is_gap(create) {
+            add(self.created.entry(create).or_default(), rank);
+        }
+    }
+
+    /// Notes which keys an acknowledged operation deleted, and which it may have changed without showing
+    /// it.
+    fn read_deletions(&mut self, call: &Call<'a>, response: Option<&EtcdResponse>, revision: u64) {
+        match (call, response) {
+            (Call::Put(..), Some(_)) | (Call::Range(..) | Call::Lock(_) | Call::Other, _) => {}
+            (Call::Delete(span, _), Some(EtcdResponse::DeleteRange(answer)))
+                if span.to <= span.from + 1 && answer.deleted.is_some() =>
+            {
+                for rank in span.ranks().filter(|_| answer.deleted > Some(0)) {
+                    let key = &mut self.keys[rank as usize];
+                    key.deleted.push(revision);
+                    key.absent.push(revision);
+                }
+            }
+            (
+                Call::Txn(txn),
+                Some(EtcdResponse::Txn(TxnResponse {
+                    succeeded: Some(succeeded),
+                    responses: Some(responses),
+                })),
+            ) => {
+                let branch = if *succeeded { &txn.then } else { &txn.or_else };
+                for (at, call) in branch.iter().enumerate() {
+                    self.read_deletions(call, responses.get(at), revision);
+                }
+            }
+            _ => call.footprint(&mut |span, writes| {
+                for rank in span.ranks().filter(|_| writes) {
+                    self.keys[rank as usize].untold.push(revision);
+                }
+            }),
+        }
+    }
+
+    /// Notes which keys an acknowledged operation certainly wrote.
+    fn read_writes(&mut self, call: &Call<'a>, response: &EtcdResponse, revision: u64) {
+        match (call, response) {
+            (Call::Put(rank, _), _) => self.keys[*rank as usize].written.push(revision),
+            (Call::Txn(txn), EtcdResponse::Txn(answer)) => {
+                let branch = match answer.succeeded {
+                    Some(true) => &txn.then,
+                    Some(false) => &txn.or_else,
+                    None => return,
+                };
+                for (call, response) in branch.iter().zip(answer.responses.iter().flatten()) {
+                    self.read_writes(call, response, revision);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn reserve(&mut self, plan: &Plan<'a>) {
+        let shown = self.shown.keys().chain(self.created.keys()).chain(self.compared.keys());
+        let revisions: BTreeSet<u64> = shown.copied().collect();
+        for revision in revisions {
+            let candidates = self.candidates(plan, revision).iter().copied();
+            let mut matching = candidates.filter(|&i| self.may_have_shown(plan, i, revision));
+            let (first, second) = (matching.next(), matching.next());
+            let owner_possible = plan.observers_at(revision).iter().any(|observer| observer.2);
+            if let (Some(only), None, false) = (first, second, owner_possible) {
+                self.reserved.entry(only).or_insert(revision);
+            }
+        }
+    }
+
+    /// The unknown operations that may have made a revision, in order of invocation.
+    pub(crate) fn candidates<'c>(&'c self, plan: &'c Plan<'a>, revision: u64) -> &'c [usize] {
+        let shown = self.shown.get(&revision).map(|shown| {
+            let kv = shown[0].1;
+            (plan.rank(&kv.key), kv.value.as_ref().filter(|value| !value.is_empty()))
+        });
+        if let (Some((Some(rank), Some(value))), false) = (shown, plan.values_matter) {
+            return self.authors.get(&(rank, value)).map_or(&[], |authors| authors);
+        }
+        let shown = shown.map(|(rank, _)| rank);
+        let written = self.created.get(&revision).or_else(|| self.compared.get(&revision));
+        match shown.or(written.map(|written| Some(written[0]))) {
+            Some(Some(rank)) => &self.keys[rank as usize].putters,
+            // No operation ever put the key that is shown.
+            Some(None) => &[],
+            None => &plan.unknown,
+        }
+    }
+
+    /// Keys that a revision certainly put, with values that are not known.
+    fn written_at(&self, revision: u64) -> impl Iterator<Item = u32> + '_ {
+        let known = [self.created.get(&revision), self.compared.get(&revision)];
+        known.into_iter().flatten().flatten().copied()
+    }
+
+    /// Whether an operation puts all that answers show as written at a revision.
+    pub(crate) fn may_have_shown(&self, plan: &Plan<'a>, index: usize, revision: u64) -> bool {
+        let shown = self.shown.get(&revision).map_or(&[][..], |shown| shown);
+        shown.iter().all(|(_, kv)| {
+            let mut fits = false;
+            plan.items[index].call.puts(&mut |rank, put| {
+                fits |= *plan.keys[rank as usize] == kv.key
+                    && (put.ignore_value
+                        || kv.value.as_ref().is_none_or(|v| {
+                            // Where only keys were asked for, the value shows as empty.
+                            v.is_empty() || *v == put.value
+                        }));
+            });
+            fits
+        }) && self.written_at(revision).all(|written| {
+            let mut puts = false;
+            plan.items[index].call.puts(&mut |rank, _| puts |= rank == written);
+            puts
+        })
+    }
+}
+
+fn add(ranks: &mut Vec<u32>, rank: u32) {
+    if !ranks.contains(&rank) {
+        ranks.push(rank);
+    }
+}

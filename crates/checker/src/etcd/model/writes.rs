@@ -1,0 +1,71 @@
+//! What a request and its answer say of the store's revisions: whether the operation made one, and whether
+//! the answer may be from an earlier one.
+
+use quorate_history::{EtcdOp, EtcdResponse, Txn, TxnResponse};
+
+/// Whether an answered operation made a revision of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Writes {
+    Yes,
+    No,
+    /// Its answer does not say.
+    Maybe,
+}
+
+/// Whether a member answers this by itself, from a state that may be an earlier one: a serializable read,
+/// and as etcd does it also a transaction no part of which asks for more, whatever it compares.
+pub(crate) fn reads_alone(op: &EtcdOp) -> bool {
+    let is_serializable = |op: &EtcdOp| matches!(op, EtcdOp::Range(range) if range.serializable);
+    match op {
+        EtcdOp::Txn(txn) => txn.then.iter().chain(&txn.or_else).all(is_serializable),
+        op => is_serializable(op),
+    }
+}
+
+/// Whether the answer says that the operation made a revision.
+pub(crate) fn writes(op: &EtcdOp, response: &EtcdResponse) -> Writes {
+    match (op, response) {
+        (EtcdOp::Put(_), _) => Writes::Yes,
+        (EtcdOp::DeleteRange(_), EtcdResponse::DeleteRange(answer)) => {
+            match (answer.deleted, &answer.prev_kvs) {
+                (Some(0), _) => Writes::No,
+                (Some(_), _) => Writes::Yes,
+                (None, Some(kvs)) if !kvs.is_empty() => Writes::Yes,
+                (None, _) => Writes::Maybe,
+            }
+        }
+        (EtcdOp::Txn(txn), EtcdResponse::Txn(answer)) => writes_of_txn(txn, answer),
+        // If any key was attached.
+        (EtcdOp::LeaseRevoke { .. }, _) => Writes::Maybe,
+        _ => Writes::No,
+    }
+}
+
+fn writes_of_txn(txn: &Txn, answer: &TxnResponse) -> Writes {
+    let branch = |ops: &[EtcdOp]| {
+        let mut all = Writes::No;
+        for (index, op) in ops.iter().enumerate() {
+            let answered = answer.responses.as_ref().and_then(|all| all.get(index));
+            let one = match (op, answered) {
+                (_, Some(answered)) => writes(op, answered),
+                (EtcdOp::Put(_), None) => Writes::Yes,
+                (EtcdOp::Range(_), None) => Writes::No,
+                (_, None) => Writes::Maybe,
+            };
+            match one {
+                Writes::Yes => return Writes::Yes,
+                Writes::Maybe => all = Writes::Maybe,
+                Writes::No => {}
+            }
+        }
+        all
+    };
+    match answer.succeeded {
+        Some(true) => branch(&txn.then),
+        Some(false) => branch(&txn.or_else),
+        None => match (branch(&txn.then), branch(&txn.or_else)) {
+            (a, b) if a == b => a,
+            _ => Writes::Maybe,
+        },
+    }
+}

@@ -1,0 +1,555 @@
+//! The history as it is before anything is replayed: the keys by rank, each operation in terms of them, and
+//! the revision that each answer belongs to. This module sorts the operations by their outcome; it never
+//! compares an answer with the store.
+
+use std::rc::Rc;
+
+use quorate_history::{
+    Compare, CompareTarget, Data, EtcdOp, EtcdResponse, EtcdResult, Op, OpResult, OperationId, Txn,
+    Watch,
+};
+
+use super::lease_lifetimes::Leases;
+use super::lease_tracker::Tenures;
+use super::watch_events::{Told, Watched};
+use super::watch_tracker::Following;
+use crate::budget::Budget;
+use crate::etcd::model::by_revision::ByRevision;
+use crate::etcd::model::calls::{Call, Span, TxnCall};
+use crate::etcd::model::duplicate_keys;
+use crate::etcd::model::store::{Base, EMPTY};
+use crate::etcd::model::writes::{Writes, reads_alone, writes};
+use crate::etcd::report::findings::{Finding, Named, Obstacle, RevisionFault, Stop};
+use crate::hash_table::Table;
+use crate::operations::{NEVER, Operation, Operations, Outcome};
+
+/// The state before the operations that are judged.
+#[derive(Clone, Copy)]
+pub(crate) struct Before<'a> {
+    pub(crate) base: &'a Base,
+    /// The leases, and the watches that are told something meanwhile, unless the operations say it all.
+    pub(crate) known: Option<(&'a Tenures, &'a [Following<'a>])>,
+}
+
+impl Before<'_> {
+    /// A history begins with an empty store.
+    pub(crate) const NOTHING: Self = Self { base: &EMPTY, known: None };
+}
+
+/// An operation as the model sees it.
+#[derive(Debug)]
+pub(crate) struct Item<'a> {
+    pub(crate) id: OperationId,
+    pub(crate) invoked: u64,
+    pub(crate) completed: u64,
+    pub(crate) op: &'a EtcdOp,
+    pub(crate) call: Call<'a>,
+    /// The header's revision; 0 without an answer.
+    pub(crate) revision: u64,
+    pub(crate) response: Option<&'a EtcdResponse>,
+    /// Whether it may answer some earlier prefix.
+    pub(crate) serializable: bool,
+}
+
+impl<'a> Item<'a> {
+    pub(crate) const fn named(&self) -> Named<'a> {
+        let expired = match (&self.call, self.op) {
+            (_, EtcdOp::LeaseRevoke { .. }) => None,
+            (Call::EndLease(lease, _), _) => Some(*lease),
+            _ => None,
+        };
+        Named { id: self.id, op: self.op, revision: self.revision, expired }
+    }
+}
+
+/// A compaction that was acknowledged, or may have taken effect.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Compaction {
+    pub(crate) item: usize,
+    pub(crate) at: u64,
+}
+
+/// An operation that was refused for the revision it asked for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Refusal {
+    pub(crate) item: usize,
+    /// Refused as future: the store was certainly below this revision. Refused as compacted: the
+    /// store was certainly compacted at this revision or above.
+    pub(crate) bound: u64,
+}
+
+/// A history, with its operations sorted by their outcome.
+#[derive(Debug)]
+pub(crate) struct Plan<'a> {
+    /// All keys that are there or ever put, in order: a key's rank is its place here.
+    pub(crate) keys: Vec<&'a Data>,
+    ranks: Table<&'a Data, u32>,
+    /// The store before all of it.
+    pub(crate) base: &'a Base,
+    pub(crate) leases: Leases<'a>,
+    pub(crate) items: Vec<Item<'a>>,
+    /// The highest revision that any answer tells of.
+    pub(crate) top: u64,
+    /// For each revision the acknowledged write that made it.
+    pub(crate) owner: ByRevision<Option<usize>>,
+    /// Answers by the revision of their header, with those that may have made it themselves
+    /// marked.
+    pub(crate) observers: Vec<(u64, usize, bool)>,
+    /// Where those of each revision begin.
+    observed: ByRevision<u32>,
+    /// Writes of unknown outcome, in order of invocation.
+    pub(crate) unknown: Vec<usize>,
+    pub(crate) compactions: Vec<Compaction>,
+    /// Compactions of unknown outcome.
+    pub(crate) unknown_compactions: Vec<Compaction>,
+    pub(crate) refused_as_compacted: Vec<Refusal>,
+    pub(crate) refused_as_future: Vec<Refusal>,
+    pub(crate) watches: Vec<Watched<'a>>,
+    /// Whether some operation acts otherwise, or keeps something, because of a value that is there.
+    pub(crate) values_matter: bool,
+}
+
+impl<'a> Plan<'a> {
+    pub(crate) fn of(
+        operations: &Operations<'a>,
+        before: Before<'a>,
+        budget: &mut Budget<'_>,
+    ) -> Result<Self, Stop<'a>> {
+        let Before { base, known } = before;
+        let (keys, ranks) = ranked_keys(operations, base);
+        let mut plan = Self {
+            leases: match known {
+                Some((tenures, _)) => Leases::known(operations, &ranks, base, tenures),
+                None => Leases::of(operations, &ranks)?,
+            },
+            keys,
+            ranks,
+            items: Vec::with_capacity(operations.0.len()),
+            base,
+            top: base.revision,
+            owner: ByRevision::new(base.revision, Vec::new()),
+            observers: Vec::new(),
+            observed: ByRevision::new(base.revision, Vec::new()),
+            unknown: Vec::new(),
+            compactions: Vec::new(),
+            unknown_compactions: Vec::new(),
+            refused_as_compacted: Vec::new(),
+            refused_as_future: Vec::new(),
+            watches: Vec::new(),
+            values_matter: false,
+        };
+        let mut owners = Vec::with_capacity(operations.0.len());
+        plan.observers.reserve(operations.0.len());
+        for operation in &operations.0 {
+            budget.pass()?;
+            plan.add(operation, &mut owners)?;
+        }
+        let watches = known.into_iter().flat_map(|(_, watches)| watches);
+        watches.filter(|watch| !watch.is_excused).for_each(|watch| plan.follow(watch));
+        plan.add_expiries();
+        plan.check_top(owners.len())?;
+        // They come in order of invocation, which is nearly that of revisions.
+        plan.observers.sort();
+        plan.assign_owners(owners)?;
+        Ok(plan)
+    }
+
+    pub(crate) fn rank(&self, key: &Data) -> Option<u32> {
+        self.ranks.get(key).copied()
+    }
+
+    /// The revisions that the store may have reached: the highest that an answer tells of, and those above
+    /// it that a compaction of unknown outcome asked for, where refusals may be due to one. Writes of
+    /// unknown outcome would have made the revisions in between.
+    pub(crate) fn possible_tops(&self) -> Vec<u64> {
+        let mut tops = vec![self.top];
+        if !self.refused_as_compacted.is_empty() {
+            let reachable = self.top + self.unknown.len() as u64;
+            let asked = self.unknown_compactions.iter().map(|compaction| compaction.at);
+            tops.extend(asked.filter(|&at| at > self.top && at <= reachable));
+            tops.sort_unstable();
+            tops.dedup();
+        }
+        tops
+    }
+
+    /// Takes a higher revision for the highest that the store reached.
+    pub(crate) fn raise_top(&mut self, top: u64) {
+        assert!(top >= self.top, "answers tell of revision {}, not only {top}", self.top);
+        self.top = top;
+        while self.owner.next() <= top {
+            self.owner.push(None);
+        }
+        self.find_observers();
+    }
+
+    fn find_observers(&mut self) {
+        self.observed.truncate(self.base.revision);
+        let mut observers = self.observers.iter().peekable();
+        let mut before = 0;
+        for revision in self.base.revision..=self.top + 1 {
+            while observers.next_if(|observer| observer.0 < revision).is_some() {
+                before += 1;
+            }
+            self.observed.push(before);
+        }
+    }
+
+    /// Whether it is a revision that no acknowledged write made.
+    pub(crate) fn is_gap(&self, revision: u64) -> bool {
+        revision > self.base.revision && self.owner.get(revision) == Some(&None)
+    }
+
+    /// The answers whose header says this revision.
+    pub(crate) fn observers_at(&self, revision: u64) -> &[(u64, usize, bool)] {
+        let [from, to] = [revision, revision + 1].map(|at| self.observed[at] as usize);
+        &self.observers[from..to]
+    }
+
+    fn add(&mut self, operation: &Operation<'a>, owners: &mut Vec<usize>) -> Result<(), Stop<'a>> {
+        let Op::Etcd(op) = operation.op else {
+            unreachable!("a history holds operations of its model only");
+        };
+        if matches!(op, EtcdOp::Authenticate { .. } | EtcdOp::Auth(_)) {
+            // They change no keys; see `permissions`.
+            return Ok(());
+        }
+        if let EtcdOp::Watch(watch) = op {
+            return self.add_watch(operation, op, watch);
+        }
+        let item = Item {
+            id: operation.id,
+            invoked: operation.invoked,
+            completed: operation.completed,
+            op,
+            call: self.resolve(operation.id, op)?,
+            revision: 0,
+            response: None,
+            // Of a lease the revision is that of the member that was asked, which may lag.
+            serializable: reads_alone(op)
+                || matches!(op, EtcdOp::LeaseKeepAlive { .. } | EtcdOp::LeaseTimeToLive { .. }),
+        };
+        match operation.outcome {
+            Outcome::Failed(error) => self.add_refusal(item, error),
+            Outcome::Unknown => self.add_unknown(item),
+            Outcome::Ok(OpResult::Etcd(result)) => self.add_answer(item, result, owners)?,
+            Outcome::Ok(_) => unreachable!("a history holds results of its model only"),
+        }
+        Ok(())
+    }
+
+    fn add_watch(
+        &mut self,
+        operation: &Operation<'a>,
+        op: &'a EtcdOp,
+        watch: &'a Watch,
+    ) -> Result<(), Stop<'a>> {
+        let span = self.span(&watch.key, &watch.range_end);
+        let (watched, told) =
+            Watched::read(operation.id, self.items.len(), watch, span, &operation.told)?;
+        self.take_watch((operation.id, operation.invoked, op), watched, &told);
+        Ok(())
+    }
+
+    /// The same of a watch that was read already.
+    fn follow(&mut self, watch: &'a Following<'a>) {
+        let (op, asked) = watch.asked();
+        let span = self.span(&asked.key, &asked.range_end);
+        let (item, reading) = (self.items.len(), &watch.reading);
+        let watched = Watched::after(self.base.revision, item, asked, span, reading);
+        self.take_watch((watch.id, watch.invoked, op), watched, &reading.told);
+    }
+
+    /// The responses of a watch show revisions, and a compaction, as answers at the same moments would.
+    fn take_watch(
+        &mut self,
+        (id, invoked, op): (OperationId, u64, &'a EtcdOp),
+        watched: Watched<'a>,
+        told: &Told,
+    ) {
+        let told_at = |revision: u64, completed: u64| Item {
+            id,
+            invoked,
+            completed,
+            op,
+            call: Call::Other,
+            revision,
+            response: None,
+            // A watch may be told of a revision long after it was made.
+            serializable: true,
+        };
+        self.push(told_at(0, NEVER));
+        self.watches.push(watched);
+        for &(revision, time) in told.revisions.iter().filter(|told| told.0 >= self.base.revision) {
+            self.top = self.top.max(revision);
+            let item = self.push(told_at(revision, time));
+            self.observers.push((revision, item, false));
+        }
+        if let Some((bound, time)) = told.compacted {
+            let item = self.push(told_at(0, time));
+            self.refused_as_compacted.push(Refusal { item, bound });
+        }
+    }
+
+    /// Whether a compaction may have given up all that was before a revision.
+    pub(crate) fn may_be_compacted(&self, revision: u64) -> bool {
+        let all = self.compactions.iter().chain(&self.unknown_compactions);
+        all.into_iter().any(|compaction| compaction.at >= revision)
+    }
+
+    fn push(&mut self, item: Item<'a>) -> usize {
+        self.items.push(item);
+        self.items.len() - 1
+    }
+
+    fn add_answer(
+        &mut self,
+        mut item: Item<'a>,
+        result: &'a EtcdResult,
+        owners: &mut Vec<usize>,
+    ) -> Result<(), Stop<'a>> {
+        let Some(revision) = result.revision else {
+            if let EtcdOp::Compact { at } = item.op {
+                self.add_unplaced_compaction(item, at.0);
+                return Ok(());
+            }
+            return Err(Stop::Unknown(Obstacle::NoRevision(item.named())));
+        };
+        item.revision = revision.0;
+        item.response = Some(&result.response);
+        self.top = self.top.max(revision.0);
+        let writes = writes(item.op, &result.response);
+        let lowest = self.base.revision + u64::from(writes == Writes::Yes);
+        if revision.0 < lowest {
+            return Err(Finding::Revisions(RevisionFault::Impossible(item.named())).into());
+        }
+        if let (EtcdOp::Txn(txn), EtcdResponse::Txn(answer)) = (item.op, &result.response)
+            && let Some(key) = duplicate_keys::written(txn, answer)
+        {
+            let fault = RevisionFault::WrittenTwice { txn: item.named(), key };
+            return Err(Finding::Revisions(fault).into());
+        }
+        let compaction = match item.op {
+            EtcdOp::Compact { at } => Some(at.0),
+            _ => None,
+        };
+        let index = self.push(item);
+        match (compaction, writes) {
+            (Some(at), _) => {
+                self.compactions.push(Compaction { item: index, at });
+                self.observers.push((revision.0, index, false));
+            }
+            (None, Writes::Yes) => owners.push(index),
+            (None, Writes::No) => self.observers.push((revision.0, index, false)),
+            (None, Writes::Maybe) => self.observers.push((revision.0, index, true)),
+        }
+        Ok(())
+    }
+
+    /// A compaction whose answer did not say at which revision the store was. By then there was the
+    /// one that it asked for, which is all that a client needs to know.
+    fn add_unplaced_compaction(&mut self, item: Item<'a>, at: u64) {
+        if at == 0 {
+            return;
+        }
+        self.top = self.top.max(at);
+        let there = self.push(Item {
+            revision: at,
+            serializable: true,
+            call: Call::Other,
+            response: None,
+            ..item
+        });
+        self.observers.push((at, there, false));
+        let item = self.push(Item { call: Call::Other, response: None, ..item });
+        self.compactions.push(Compaction { item, at });
+    }
+
+    fn add_unknown(&mut self, item: Item<'a>) {
+        if let EtcdOp::Compact { at } = item.op {
+            let at = at.0;
+            let item = self.push(item);
+            self.unknown_compactions.push(Compaction { item, at });
+        } else if item.call.may_write() {
+            let item = self.push(item);
+            self.unknown.push(item);
+        }
+    }
+
+    /// Leases whose time was over may have ended without a request.
+    fn add_expiries(&mut self) {
+        for (id, lease) in self.leases.expiries() {
+            let (first, op) = lease.first;
+            self.unknown.push(self.items.len());
+            self.items.push(Item {
+                id: first,
+                invoked: lease.lives_until,
+                completed: NEVER,
+                op,
+                call: Call::EndLease(id, lease.keys.clone()),
+                revision: 0,
+                response: None,
+                serializable: false,
+            });
+        }
+        let items = &self.items;
+        self.unknown.sort_by_key(|&item| items[item].invoked);
+    }
+
+    fn add_refusal(&mut self, item: Item<'a>, error: &str) {
+        let compacted = error.contains("required revision has been compacted");
+        let future = error.contains("required revision is a future revision");
+        if !compacted && !future {
+            return;
+        }
+        let (mut least, mut most) = (u64::MAX, 0);
+        item.call.asked_revisions(&mut |at| {
+            least = least.min(at);
+            most = most.max(at);
+        });
+        // A read at x is refused below the compaction, a compaction at x also right at it.
+        let mut compacted_at = least.saturating_add(1);
+        if let EtcdOp::Compact { at } = item.op {
+            (compacted_at, most) = (at.0, at.0);
+        }
+        let item = self.push(item);
+        if compacted {
+            let bound = compacted_at;
+            self.refused_as_compacted.push(Refusal { item, bound });
+        } else {
+            let bound = most;
+            self.refused_as_future.push(Refusal { item, bound });
+        }
+    }
+
+    /// Some operation must have made each revision up to the top. A top beyond the reach of all writes
+    /// together is a wrong answer, and no reason to count up to it.
+    fn check_top(&mut self, owners: usize) -> Result<(), Stop<'a>> {
+        let maybe = self.observers.iter().filter(|observer| observer.2).count();
+        let reachable = self.base.revision + (owners + maybe + self.unknown.len()) as u64;
+        if self.top <= reachable {
+            return Ok(());
+        }
+        let beyond = self.items.iter().filter(|item| item.revision > reachable);
+        let item = beyond.min_by_key(|item| (item.completed, item.id));
+        let item = item.expect("the top is the revision of some answer");
+        let fault = RevisionFault::BeyondAllWrites { answered: item.named(), reachable };
+        Err(Finding::Revisions(fault).into())
+    }
+
+    fn assign_owners(&mut self, owners: Vec<usize>) -> Result<(), Stop<'a>> {
+        self.raise_top(self.top);
+        for index in owners {
+            let slot = &mut self.owner[self.items[index].revision];
+            if let Some(first) = slot.replace(index) {
+                let (first, second) = (self.items[first].named(), self.items[index].named());
+                return Err(Finding::Revisions(RevisionFault::TwoOwners { first, second }).into());
+            }
+        }
+        Ok(())
+    }
+
+    fn resolve(&mut self, id: OperationId, op: &'a EtcdOp) -> Result<Call<'a>, Stop<'a>> {
+        Ok(match op {
+            EtcdOp::Put(put) => {
+                self.values_matter |= put.ignore_value;
+                // A put that failed is not among the ranked keys, and nothing is asked of it.
+                self.rank(&put.key).map_or(Call::Other, |rank| Call::Put(rank, put))
+            }
+            EtcdOp::Range(range) => Call::Range(self.span(&range.key, &range.range_end), range),
+            EtcdOp::DeleteRange(delete) => {
+                Call::Delete(self.span(&delete.key, &delete.range_end), delete)
+            }
+            EtcdOp::Txn(txn) => Call::Txn(Box::new(self.resolve_txn(id, txn)?)),
+            EtcdOp::LeaseRevoke { id } => {
+                let lease = self.leases.0.get(id);
+                Call::EndLease(*id, lease.map_or_else(Rc::default, |lease| lease.keys.clone()))
+            }
+            EtcdOp::Lock { name, .. } => {
+                let under = |next: u8| Data::from([&name[..], &[next]].concat());
+                Call::Lock(self.span(&under(b'/'), &Some(under(b'/' + 1))))
+            }
+            _ => Call::Other,
+        })
+    }
+
+    fn resolve_txn(&mut self, id: OperationId, txn: &'a Txn) -> Result<TxnCall<'a>, Stop<'a>> {
+        let is_value = |compare: &Compare| matches!(compare.target, CompareTarget::Value(_));
+        self.values_matter |= txn.compare.iter().any(is_value);
+        let compares = txn.compare.iter();
+        Ok(TxnCall {
+            compares: compares
+                .map(|compare| (self.span(&compare.key, &compare.range_end), compare))
+                .collect(),
+            then: self.resolve_all(id, &txn.then)?,
+            or_else: self.resolve_all(id, &txn.or_else)?,
+        })
+    }
+
+    fn resolve_all(
+        &mut self,
+        id: OperationId,
+        ops: &'a [EtcdOp],
+    ) -> Result<Vec<Call<'a>>, Stop<'a>> {
+        let resolve = |op: &'a EtcdOp| match op {
+            EtcdOp::Put(_) | EtcdOp::Range(_) | EtcdOp::DeleteRange(_) | EtcdOp::Txn(_) => {
+                self.resolve(id, op)
+            }
+            _ => Err(Stop::Unknown(Obstacle::NotForTransactions { id, op })),
+        };
+        ops.iter().map(resolve).collect()
+    }
+
+    fn span(&self, key: &Data, range_end: &Option<Data>) -> Span {
+        let is_one = range_end.as_ref().is_none_or(|end| end.is_empty());
+        if let Some(rank) = self.rank(key).filter(|_| is_one) {
+            return Span::one(rank);
+        }
+        let from = self.keys.partition_point(|other| *other < key) as u32;
+        let to = match range_end.as_deref() {
+            None | Some([]) => from,
+            Some([0]) => self.keys.len() as u32,
+            Some(end) => {
+                let end = self.keys.partition_point(|other| &other[..] < end) as u32;
+                end.max(from)
+            }
+        };
+        Span { from, to }
+    }
+}
+
+/// All keys that are there or ever put, in order, and the place of each.
+fn ranked_keys<'a>(
+    operations: &Operations<'a>,
+    base: &'a Base,
+) -> (Vec<&'a Data>, Table<&'a Data, u32>) {
+    fn collect<'a>(op: &'a EtcdOp, each: &mut impl FnMut(&'a Data)) {
+        match op {
+            EtcdOp::Put(put) => each(&put.key),
+            EtcdOp::Txn(txn) => {
+                for op in txn.then.iter().chain(&txn.or_else) {
+                    collect(op, each);
+                }
+            }
+            _ => {}
+        }
+    }
+    let mut keys: Vec<&Data> = base.keys.iter().map(|(key, _)| key).collect();
+    let mut ranks: Table<&Data, u32> = keys.iter().map(|key| (*key, 0)).collect();
+    for operation in &operations.0 {
+        if let (Op::Etcd(op), false) =
+            (operation.op, matches!(operation.outcome, Outcome::Failed(_)))
+        {
+            collect(op, &mut |key| {
+                if ranks.insert(key, 0).is_none() {
+                    keys.push(key);
+                }
+            });
+        }
+    }
+    keys.sort_unstable();
+    for (rank, key) in keys.iter().enumerate() {
+        ranks.insert(key, rank as u32);
+    }
+    (keys, ranks)
+}

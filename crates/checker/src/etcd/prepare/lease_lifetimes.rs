@@ -1,0 +1,203 @@
+//! Leases: from when on each may have expired, and whether answers agree that it was there.
+//!
+//! No event of a history says that a lease expired. So the end of each lease that had keys is one more
+//! operation of unknown outcome, by the system: it deletes all keys that are attached then, at one
+//! revision, and cannot happen before the lease's time is over. That time counts from the moment at which
+//! the last successful renewal was *called*: a client cannot know more.
+//!
+//! Everything that succeeded with a lease shows that it had not ended before. An id that was granted more
+//! than once is judged leniently: an answer does not say which of its leases it is about.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use quorate_history::{Data, EtcdOp, LeaseId};
+
+use super::lease_operations::{
+    Lease, Shown, answered_ttl, attachments, concerned, end_of, granted, is_concerned, op_of,
+    revision_in_use, shown,
+};
+use super::lease_tracker::Tenures;
+use crate::etcd::model::store::Base;
+use crate::etcd::report::findings::{Finding, LeaseFault};
+use crate::hash_table::Table;
+use crate::operations::{NEVER, Operation, Operations, Outcome};
+
+/// The leases of a history.
+#[derive(Debug, Default)]
+pub(crate) struct Leases<'a>(pub(crate) BTreeMap<LeaseId, Lease<'a>>);
+
+impl<'a> Leases<'a> {
+    /// `ranks` are the places of all keys in their order.
+    ///
+    /// # Errors
+    /// If two answers cannot both be right.
+    pub(crate) fn of(
+        operations: &Operations<'a>,
+        ranks: &Table<&'a Data, u32>,
+    ) -> Result<Self, Box<Finding<'a>>> {
+        let mut leases = Self::default();
+        if !operations.0.iter().any(|operation| is_concerned(op_of(operation))) {
+            return Ok(leases);
+        }
+        for operation in &operations.0 {
+            leases.grant(operation);
+        }
+        for operation in &operations.0 {
+            leases.use_one(operation, ranks);
+        }
+        for lease in leases.0.values_mut() {
+            let keys = Rc::make_mut(&mut lease.keys);
+            keys.sort_unstable();
+            keys.dedup();
+        }
+        leases.judge(operations)?;
+        Ok(leases)
+    }
+
+    /// Those that have to do with a part of a history, of which everything else is known.
+    pub(crate) fn known(
+        operations: &Operations<'a>,
+        ranks: &Table<&'a Data, u32>,
+        base: &'a Base,
+        known: &'a Tenures,
+    ) -> Self {
+        let mut keys: BTreeMap<LeaseId, Vec<u32>> = BTreeMap::new();
+        let mut attach = |lease, key| keys.entry(lease).or_default().extend(ranks.get(key));
+        base.attached().for_each(|(lease, key)| attach(lease, key));
+        for operation in &operations.0 {
+            attachments(op_of(operation), &mut attach);
+        }
+        let leases = keys.into_iter().filter_map(|(id, mut keys)| {
+            keys.sort_unstable();
+            keys.dedup();
+            Some((id, known.lease(id, Rc::new(keys))?))
+        });
+        Self(leases.collect())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The ends that may have come by time alone: of each lease that had keys, as often as it was
+    /// granted.
+    pub(crate) fn expiries(&self) -> impl Iterator<Item = (LeaseId, &Lease<'a>)> {
+        let may_end = |lease: &Lease<'_>| !lease.keys.is_empty() && !lease.has_ended;
+        let with_keys = self.0.iter().filter(move |(_, lease)| may_end(lease));
+        with_keys.flat_map(|(id, lease)| std::iter::repeat_n((*id, lease), lease.grants.max(1)))
+    }
+
+    fn entry(&mut self, id: LeaseId, operation: &Operation<'a>) -> &mut Lease<'a> {
+        self.0.entry(id).or_insert_with(|| Lease {
+            grants: 0,
+            asked: NEVER,
+            granted: NEVER,
+            time: None,
+            lives_until: 0,
+            used_at: 0,
+            keys: Rc::default(),
+            revoked: (NEVER, NEVER),
+            first: (operation.id, op_of(operation)),
+            has_ended: false,
+        })
+    }
+
+    fn grant(&mut self, operation: &Operation<'a>) {
+        let Some((id, ttl)) = granted(operation) else { return };
+        let end = end_of(operation.invoked, ttl);
+        let lease = self.entry(id, operation);
+        // Of several leases the first may end first.
+        lease.lives_until = if lease.grants == 0 { end } else { lease.lives_until.min(end) };
+        lease.grants += 1;
+        lease.asked = lease.asked.min(operation.invoked);
+        lease.granted = lease.granted.min(operation.completed);
+        lease.time = answered_ttl(operation);
+    }
+
+    fn use_one(&mut self, operation: &Operation<'a>, ranks: &Table<&'a Data, u32>) {
+        if matches!(operation.outcome, Outcome::Failed(_)) {
+            return;
+        }
+        let op = op_of(operation);
+        let revision = revision_in_use(operation);
+        let is_answered = matches!(operation.outcome, Outcome::Ok(_));
+        if let EtcdOp::LeaseRevoke { id } = op {
+            let revoked = &mut self.entry(*id, operation).revoked;
+            revoked.0 = revoked.0.min(operation.invoked);
+            revoked.1 = revoked.1.min(operation.completed);
+            return;
+        }
+        let mut attached = Vec::new();
+        attachments(op, &mut |id, key| attached.push((id, key)));
+        for (id, key) in attached {
+            let lease = self.entry(id, operation);
+            Rc::make_mut(&mut lease.keys).extend(ranks.get(key));
+            // Which branch of a transaction ran is not looked into here.
+            if is_answered && matches!(op, EtcdOp::Put(_)) {
+                lease.is_there(operation.invoked, revision);
+            }
+        }
+        if let EtcdOp::LeaseKeepAlive { id } | EtcdOp::LeaseTimeToLive { id } = op
+            && shown(operation) == Shown::Alive
+        {
+            let lease = self.entry(*id, operation);
+            lease.is_there(operation.invoked, revision);
+            if let (EtcdOp::LeaseKeepAlive { .. }, Some(ttl)) = (op, answered_ttl(operation))
+                && lease.grants <= 1
+            {
+                lease.lives_until = lease.lives_until.max(end_of(operation.invoked, ttl));
+            }
+        }
+    }
+
+    /// Whether answers about a lease that was granted once can all be right.
+    fn judge(&self, operations: &Operations<'a>) -> Result<(), Box<Finding<'a>>> {
+        for operation in &operations.0 {
+            let shown = shown(operation);
+            if shown == Shown::Nothing {
+                continue;
+            }
+            let wrong = |lease: LeaseId, fault| {
+                Err(Box::new(Finding::Lease { id: operation.id, lease, fault }))
+            };
+            let ids = concerned(op_of(operation));
+            let leases = ids.iter().filter_map(|id| Some((id, self.0.get(id)?)));
+            let mut leases = leases.filter(|(_, lease)| lease.grants == 1);
+            match shown {
+                Shown::Alive => {
+                    let all = ids.iter().filter_map(|id| Some((id, self.0.get(id)?)));
+                    let mut unasked = all.filter(|(_, lease)| lease.asked > operation.completed);
+                    if let Some((id, _)) = unasked.next() {
+                        return wrong(*id, LeaseFault::OfNobody);
+                    }
+                    let ended = leases.find(|(_, lease)| lease.revoked.1 < operation.invoked);
+                    if let Some((id, _)) = ended {
+                        return wrong(*id, LeaseFault::AfterItsEnd);
+                    }
+                    if let EtcdOp::LeaseKeepAlive { id } = op_of(operation)
+                        && let Some(lease) = self.0.get(id).filter(|lease| lease.grants == 1)
+                        && let Some((granted, answered)) = lease.time.zip(answered_ttl(operation))
+                        && granted != answered
+                    {
+                        return wrong(*id, LeaseFault::OfAnotherTime { granted, answered });
+                    }
+                }
+                // One that is gone is enough to refuse it.
+                Shown::Gone => {
+                    let alive: Vec<_> =
+                        leases.filter(|(_, lease)| lease.lived_through(operation)).collect();
+                    if alive.len() == ids.len()
+                        && let Some((id, lease)) = alive.first()
+                    {
+                        let (told_at, lives_until) = (operation.completed, lease.lives_until);
+                        let first = lease.first.0;
+                        return wrong(**id, LeaseFault::EndedEarly { told_at, lives_until, first });
+                    }
+                }
+                Shown::Nothing => {}
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,176 @@
+//! One lease: when it was there, and how the outcomes of operations show that.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use quorate_history::{Data, EtcdOp, EtcdResponse, LeaseId, Op, OpResult, OperationId};
+
+use crate::operations::{Operation, Outcome};
+
+const SECOND: u64 = 1_000_000_000;
+
+/// The facts about one lease that the operations of a history show.
+#[derive(Debug)]
+pub(crate) struct Lease<'a> {
+    /// How often it was granted, or may have been.
+    pub(crate) grants: usize,
+    /// When it was asked for first.
+    pub(crate) asked: u64,
+    /// When it was granted for certain: the completion of its grant.
+    pub(crate) granted: u64,
+    /// How many seconds it was granted for, if that was answered.
+    pub(crate) time: Option<i64>,
+    /// It cannot have expired before.
+    pub(crate) lives_until: u64,
+    /// It cannot have ended at this revision or below.
+    pub(crate) used_at: u64,
+    /// The keys that are attached to it by some write, by rank.
+    pub(crate) keys: Rc<Vec<u32>>,
+    /// The earliest call of a revocation, and the earliest completion of one.
+    pub(crate) revoked: (u64, u64),
+    /// The first operation that is about it.
+    pub(crate) first: (OperationId, &'a EtcdOp),
+    /// It had ended before the judged operations.
+    pub(crate) has_ended: bool,
+}
+
+/// Whether an operation shows that a lease was there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Shown {
+    /// It was there.
+    Alive,
+    /// It was not.
+    Gone,
+    Nothing,
+}
+
+impl Lease<'_> {
+    /// Something succeeded that needs the lease: it was there after `time`, and at `revision`.
+    pub(crate) fn is_there(&mut self, time: u64, revision: u64) {
+        if self.grants <= 1 {
+            self.lives_until = self.lives_until.max(time);
+            self.used_at = self.used_at.max(revision);
+        }
+    }
+
+    /// Whether it was certainly there from an operation's invocation to its completion.
+    pub(crate) fn lived_through(&self, operation: &Operation<'_>) -> bool {
+        self.granted < operation.invoked
+            && operation.completed < self.lives_until
+            && operation.completed < self.revoked.0
+    }
+}
+
+/// The lease that an operation grants, or may have granted, and for how many seconds.
+pub(crate) fn granted(operation: &Operation<'_>) -> Option<(LeaseId, i64)> {
+    let EtcdOp::LeaseGrant { id, ttl } = op_of(operation) else { return None };
+    let (id, ttl) = match operation.outcome {
+        Outcome::Failed(_) => return None,
+        Outcome::Unknown => (*id, *ttl),
+        Outcome::Ok(result) => match response_of(result) {
+            EtcdResponse::Lease(answer) => (answer.id.unwrap_or(*id), answer.ttl.unwrap_or(*ttl)),
+            _ => (*id, *ttl),
+        },
+    };
+    // With id 0 the server chose one, and an unanswered client never learned it.
+    (id != LeaseId(0)).then_some((id, ttl))
+}
+
+pub(crate) fn end_of(from: u64, ttl: i64) -> u64 {
+    from.saturating_add(u64::try_from(ttl).unwrap_or(0).saturating_mul(SECOND))
+}
+
+pub(crate) fn op_of<'a>(operation: &Operation<'a>) -> &'a EtcdOp {
+    match operation.op {
+        Op::Etcd(op) => op,
+        _ => unreachable!("a history holds operations of its model only"),
+    }
+}
+
+pub(crate) fn response_of(result: &OpResult) -> &EtcdResponse {
+    match result {
+        OpResult::Etcd(result) => &result.response,
+        _ => unreachable!("a history holds results of its model only"),
+    }
+}
+
+pub(crate) fn answered_ttl(operation: &Operation<'_>) -> Option<i64> {
+    match operation.outcome {
+        Outcome::Ok(result) => match response_of(result) {
+            EtcdResponse::Lease(answer) => answer.ttl,
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// The revision at which an answer shows that its lease was there; 0 if it shows none. etcd reads the
+/// revision for a time to live after it has asked the leader, when the lease may have ended.
+pub(crate) fn revision_in_use(operation: &Operation<'_>) -> u64 {
+    let is_late = matches!(op_of(operation), EtcdOp::LeaseTimeToLive { .. });
+    operation.revision().filter(|_| !is_late).unwrap_or(0)
+}
+
+/// Calls `each` with every lease that a write may attach a key to.
+pub(crate) fn attachments<'a>(op: &'a EtcdOp, each: &mut impl FnMut(LeaseId, &'a Data)) {
+    match op {
+        EtcdOp::Put(put) => {
+            if let Some(lease) = put.lease.filter(|lease| *lease != LeaseId(0)) {
+                each(lease, &put.key);
+            }
+        }
+        EtcdOp::Txn(txn) => {
+            for op in txn.then.iter().chain(&txn.or_else) {
+                attachments(op, each);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Whether an operation has to do with leases at all.
+pub(crate) fn is_concerned(op: &EtcdOp) -> bool {
+    match op {
+        EtcdOp::Put(put) => put.lease.is_some_and(|lease| lease != LeaseId(0)),
+        EtcdOp::Txn(txn) => txn.then.iter().chain(&txn.or_else).any(is_concerned),
+        EtcdOp::LeaseGrant { .. }
+        | EtcdOp::LeaseRevoke { .. }
+        | EtcdOp::LeaseKeepAlive { .. }
+        | EtcdOp::LeaseTimeToLive { .. } => true,
+        _ => false,
+    }
+}
+
+/// The leases that an operation needs, or asks about.
+pub(crate) fn concerned(op: &EtcdOp) -> BTreeSet<LeaseId> {
+    let mut ids = BTreeSet::new();
+    attachments(op, &mut |id, _| {
+        ids.insert(id);
+    });
+    if let EtcdOp::LeaseRevoke { id }
+    | EtcdOp::LeaseKeepAlive { id }
+    | EtcdOp::LeaseTimeToLive { id } = op
+    {
+        ids.insert(*id);
+    }
+    ids
+}
+
+/// Whether the outcome of an operation shows that its leases were there.
+pub(crate) fn shown(operation: &Operation<'_>) -> Shown {
+    match (operation.outcome, op_of(operation)) {
+        (Outcome::Failed(error), _) if error.contains("requested lease not found") => Shown::Gone,
+        (Outcome::Ok(_), EtcdOp::Put(_) | EtcdOp::LeaseRevoke { .. }) => Shown::Alive,
+        (Outcome::Ok(_), EtcdOp::LeaseKeepAlive { .. }) => match answered_ttl(operation) {
+            Some(ttl) if ttl <= 0 => Shown::Gone,
+            _ => Shown::Alive,
+        },
+        (Outcome::Ok(_), EtcdOp::LeaseTimeToLive { .. }) => match answered_ttl(operation) {
+            Some(ttl) if ttl < 0 => Shown::Gone,
+            // Its time was over, and it may have ended while the answer was given.
+            Some(0) => Shown::Nothing,
+            _ => Shown::Alive,
+        },
+        _ => Shown::Nothing,
+    }
+}

@@ -1,0 +1,295 @@
+//! Watches while their history is read.
+//!
+//! A watch is told of a revision soon after it was made, or much later. The replay compares events of
+//! revisions that are not settled by then. Settled revisions leave their changes behind: these are due to
+//! each watch that was not told of them yet, and are compared with its events when they come.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+
+use quorate_history::{
+    ClientId, Data, EtcdOp, Op, OperationId, Watch, WatchEvent, WatchEventKind, WatchResponse,
+};
+
+use super::watch_events::{Reading, is_filtered};
+use crate::etcd::model::key_range::in_range;
+use crate::etcd::model::store::Change;
+use crate::etcd::report::findings::WatchFault;
+use crate::window_buffer::Kept;
+
+/// So many changes are remembered, for watches that begin in the past or are told late.
+const REMEMBERED: usize = 1 << 16;
+
+/// The changes that settled revisions made last, in order.
+#[derive(Debug)]
+struct Changes {
+    all: VecDeque<Rc<Change>>,
+    /// All that came after this revision are there.
+    after: u64,
+}
+
+impl Changes {
+    /// None is known up to a revision.
+    const fn after(revision: u64) -> Self {
+        Self { all: VecDeque::new(), after: revision }
+    }
+
+    fn push(&mut self, change: &Rc<Change>) {
+        if self.all.len() == REMEMBERED
+            && let Some(oldest) = self.all.pop_front()
+        {
+            self.after = oldest.revision;
+        }
+        self.all.push_back(change.clone());
+    }
+
+    /// Forgets the changes after a revision.
+    fn roll_back(&mut self, revision: u64) {
+        while self.all.back().is_some_and(|change| change.revision > revision) {
+            self.all.pop_back();
+        }
+        self.after = self.after.min(revision);
+    }
+
+    /// The changes up to a revision.
+    fn until(&self, revision: u64) -> impl Iterator<Item = &Change> {
+        self.all.iter().map(|change| &**change).take_while(move |it| it.revision <= revision)
+    }
+}
+
+/// One watch.
+#[derive(Debug)]
+pub(crate) struct Following<'h> {
+    pub(crate) id: OperationId,
+    client: ClientId,
+    pub(crate) invoked: u64,
+    op: Kept<'h, Op>,
+    pub(crate) reading: Reading<Rc<WatchEvent>>,
+    /// The settled changes that it was not told of yet.
+    due: Changes,
+    /// Up to this revision it was told the truth.
+    checked: u64,
+    is_closed: bool,
+    /// It was told something wrong, so that nothing more is concluded from it.
+    pub(crate) is_excused: bool,
+}
+
+/// Why a response of a watch proves nothing about the store.
+#[derive(Debug)]
+pub(crate) enum Told<'w> {
+    /// It contradicts itself.
+    Wrong(OperationId, &'w Watch, WatchFault),
+    /// Something was compacted, which is a matter of the whole history.
+    Compacted,
+}
+
+/// All watches of a history.
+#[derive(Debug, Default)]
+pub(crate) struct Followed<'h> {
+    pub(crate) watches: Vec<Following<'h>>,
+    /// `None` before the first watch.
+    changes: Option<Changes>,
+    /// The events of all watches, by revision: mostly all watches get the same ones.
+    events: BTreeMap<u64, Vec<Rc<WatchEvent>>>,
+}
+
+impl<'h> Followed<'h> {
+    /// Whether there ever was a watch.
+    pub(crate) const fn is_any(&self) -> bool {
+        self.changes.is_some()
+    }
+
+    /// A watch begins, when all up to a revision is settled.
+    pub(crate) fn open(
+        &mut self,
+        id: OperationId,
+        client: ClientId,
+        invoked: u64,
+        op: Kept<'h, Op>,
+        settled: u64,
+    ) {
+        let changes = self.changes.get_or_insert(Changes::after(settled));
+        let mut following = Following {
+            id,
+            client,
+            invoked,
+            reading: Reading::of(asked(&op)),
+            op,
+            due: Changes::after(changes.after),
+            checked: 0,
+            is_closed: false,
+            is_excused: false,
+        };
+        changes.all.iter().for_each(|change| following.expect_event(change));
+        self.watches.push(following);
+    }
+
+    pub(crate) fn close(&mut self, client: ClientId) -> bool {
+        let open = self.open_at(client);
+        if let Some(at) = open {
+            self.watches[at].is_closed = true;
+        }
+        open.is_some()
+    }
+
+    fn open_at(&self, client: ClientId) -> Option<usize> {
+        self.watches.iter().position(|watch| watch.client == client && !watch.is_closed)
+    }
+
+    /// A watch gets a response.
+    pub(crate) fn receive(
+        &mut self,
+        client: ClientId,
+        response: &WatchResponse,
+        time: u64,
+    ) -> Result<(), Told<'_>> {
+        let at = self.open_at(client).expect("what is told has an invocation");
+        let events = &mut self.events;
+        let share = |event: &WatchEvent| {
+            let revision = event.kv.modified.map_or(0, |revision| revision.0);
+            let known = events.entry(revision).or_default();
+            if let Some(known) = known.iter().find(|known| ***known == *event) {
+                return known.clone();
+            }
+            let event = Rc::new(event.clone());
+            known.push(event.clone());
+            event
+        };
+        let Following { id, op, reading, is_excused, .. } = &mut self.watches[at];
+        if response.compact_revision.is_some_and(|revision| revision.0 != 0) {
+            return Err(Told::Compacted);
+        }
+        if !*is_excused && let Err(fault) = reading.read(asked(op), response, time, share) {
+            *is_excused = true;
+            return Err(Told::Wrong(*id, asked(op), fault));
+        }
+        Ok(())
+    }
+
+    /// Compares the events of a client's watch with the changes of the settled revisions. `None` if these
+    /// are not known any more.
+    pub(crate) fn has_right_events(&mut self, client: ClientId, settled: u64) -> Option<bool> {
+        let at = self.open_at(client).filter(|at| !self.watches[*at].is_excused);
+        at.map_or(Some(true), |at| self.watches[at].has_right_events(settled))
+    }
+
+    pub(crate) fn is_watch(&self, id: OperationId) -> bool {
+        self.watches.iter().any(|watch| watch.id == id)
+    }
+
+    /// Stops judging what a watch is told. Returns whether there is a watch of this number.
+    pub(crate) fn stop_judging(&mut self, id: OperationId) -> bool {
+        let watch = self.watches.iter_mut().find(|watch| watch.id == id);
+        watch.map(|watch| watch.is_excused = true).is_some()
+    }
+
+    /// Revisions up to one are settled: the watches were told of their changes, or these are due to them.
+    /// Nothing before `oldest` is ever judged again.
+    pub(crate) fn set_aside(&mut self, until: u64, oldest: u64, changes: Vec<Change>) {
+        let changes: Vec<Rc<Change>> = changes.into_iter().map(Rc::new).collect();
+        for watch in &mut self.watches {
+            let (_, told) = watch.reading.covers();
+            watch.checked = watch.checked.max(told.min(until));
+            for change in changes.iter().filter(|change| change.revision > told) {
+                watch.expect_event(change);
+            }
+            watch.reading.forget(oldest);
+        }
+        if let Some(known) = &mut self.changes {
+            changes.iter().for_each(|change| known.push(change));
+        }
+        self.events = self.events.split_off(&(oldest + 1));
+        self.watches.retain(|watch| !watch.is_closed || !watch.reading.is_empty());
+    }
+
+    /// Nothing after a revision is settled any more.
+    pub(crate) fn roll_back(&mut self, revision: u64) {
+        if let Some(changes) = &mut self.changes {
+            changes.roll_back(revision);
+        }
+        for watch in &mut self.watches {
+            watch.due.roll_back(revision);
+            watch.checked = watch.checked.min(revision);
+        }
+    }
+}
+
+impl Following<'_> {
+    pub(crate) fn asked(&self) -> (&EtcdOp, &Watch) {
+        match &*self.op {
+            Op::Etcd(op @ EtcdOp::Watch(watch)) => (op, watch),
+            _ => unreachable!("only watches are followed"),
+        }
+    }
+
+    /// Expects the event of a change, if the watch asked for it.
+    fn expect_event(&mut self, change: &Rc<Change>) {
+        let asked = asked(&self.op);
+        if !self.is_closed && holds(asked, &change.key) && !is_filtered(asked, change.now.is_some())
+        {
+            self.due.push(change);
+        }
+    }
+
+    /// Compares its events with the changes of the settled revisions. `None` if these are not known any
+    /// more.
+    fn has_right_events(&mut self, settled: u64) -> Option<bool> {
+        let (first, last) = self.reading.covers();
+        let (from, to) = (first.max(self.checked + 1), last.min(settled));
+        if from > to {
+            return Some(true);
+        }
+        if from <= self.due.after {
+            return None;
+        }
+        let events = &self.reading.events;
+        let place = |revision: u64| events.partition_point(|(at, _)| *at <= revision);
+        let told = &events[place(from - 1)..place(to)];
+        let due = self.due.until(to).filter(|change| change.revision >= from);
+        let mut count = 0;
+        for change in due {
+            count += 1;
+            let at = told.partition_point(|(at, _)| *at < change.revision);
+            let mut told = told[at..].iter().take_while(|(at, _)| *at == change.revision);
+            let event = told.find(|(_, event)| event.kv.key == change.key);
+            if !event.is_some_and(|(_, event)| is_right(event, change, asked(&self.op).prev_kv)) {
+                return Some(false);
+            }
+        }
+        if count != told.len() {
+            return Some(false);
+        }
+        self.checked = to;
+        while self.due.all.front().is_some_and(|change| change.revision <= to) {
+            self.due.all.pop_front();
+        }
+        Some(true)
+    }
+}
+
+fn is_right(event: &WatchEvent, change: &Change, asks_prev_kv: bool) -> bool {
+    let is_now = match (&change.now, event.kind) {
+        (Some(now), WatchEventKind::Put) => now.is_shown_by(&event.kv),
+        (None, WatchEventKind::Delete) => true,
+        _ => false,
+    };
+    let before = change.before.as_ref().filter(|_| asks_prev_kv || event.only_says_key_existed());
+    is_now
+        && match (&event.prev_kv, before) {
+            (None, _) | (Some(None), None) => true,
+            (Some(Some(kv)), Some(before)) => before.is_shown_by(kv),
+            _ => false,
+        }
+}
+
+fn asked<'w>(op: &'w Kept<'_, Op>) -> &'w Watch {
+    match &**op {
+        Op::Etcd(EtcdOp::Watch(watch)) => watch,
+        _ => unreachable!("only watches are followed"),
+    }
+}
+
+/// Whether a key is among those that a watch asked for.
+pub(crate) fn holds(asked: &Watch, key: &Data) -> bool {
+    in_range(&asked.key, asked.range_end.as_ref(), key)
+}

@@ -1,0 +1,187 @@
+//! The causes of a contradiction: choices, and keys.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Choice, Failure, Filling};
+use crate::etcd::model::calls::{Call, Span};
+
+/// The earlier choices that may have caused a contradiction.
+#[derive(Default)]
+pub(super) struct Conflict {
+    /// The choices, and whether any other maker than the chosen one may help. Else only one that writes
+    /// one of the keys may.
+    pub(super) culprits: BTreeMap<usize, bool>,
+    pub(super) keys: BTreeSet<u32>,
+}
+
+impl Conflict {
+    pub(super) fn extend(&mut self, other: Self) {
+        for (choice, any_helps) in other.culprits {
+            *self.culprits.entry(choice).or_default() |= any_helps;
+        }
+        self.keys.extend(other.keys);
+    }
+}
+
+impl<'a> Filling<'_, 'a> {
+    /// The earlier choices that may have caused a failure. A failed choice is taken off.
+    pub(super) fn conflict_of(&mut self, failure: &Failure<'a>) -> Conflict {
+        let plan = self.plan;
+        match failure {
+            Failure::Mismatch { item, revision, mismatch } => {
+                let call = &plan.items[*item].call;
+                match mismatch.span {
+                    Some(span) => self.conflict_about(*revision, &[span], earliest_seen(call)),
+                    None => self.conflict_with(*revision, [call].into_iter()),
+                }
+            }
+            Failure::NoOwner { revision } => {
+                let mut failed = self.choices.pop().expect("a choice failed");
+                let mut conflict = std::mem::take(&mut failed.conflict);
+                let rejected = failed.rejected.iter().map(|&i| &plan.items[i].call);
+                conflict.extend(self.conflict_with(*revision, rejected));
+                // An operation that is in use elsewhere might have made this revision.
+                for (index, earlier) in self.choices.iter().enumerate() {
+                    if let Some(chosen) = earlier.chosen
+                        && self.clues.class(chosen).is_some()
+                        && self.may_help(&failed, chosen)
+                        && self.is_eligible(chosen, *revision)
+                    {
+                        conflict.culprits.insert(index, true);
+                    }
+                }
+                conflict
+            }
+            // Which compactions fit depends on when each revision was made.
+            Failure::Compaction(_) => {
+                let all = (0..self.choices.len()).map(|choice| (choice, true));
+                Conflict { culprits: all.collect(), keys: BTreeSet::new() }
+            }
+        }
+    }
+
+    /// The choices that may have changed what any of the calls sees at a revision.
+    fn conflict_with<'c>(
+        &self,
+        revision: u64,
+        calls: impl Iterator<Item = &'c Call<'a>>,
+    ) -> Conflict
+    where
+        'a: 'c,
+    {
+        let (mut spans, mut seen) = (Vec::new(), u64::MAX);
+        for call in calls {
+            call.footprint(&mut |span, _| spans.push(span));
+            seen = seen.min(earliest_seen(call));
+        }
+        self.conflict_about(revision, &spans, seen)
+    }
+
+    /// The choices that may have changed any of these keys from revision `seen`, the earliest that
+    /// matters, up to `revision`, where something failed.
+    fn conflict_about(&self, revision: u64, spans: &[Span], seen: u64) -> Conflict {
+        let mut conflict = Conflict::default();
+        if self.choices.is_empty() {
+            return conflict;
+        }
+        let mut concern = Concern::new(self.plan.keys.len());
+        let (failed, seen) = (revision, seen.min(revision));
+        for span in spans {
+            concern.add(*span, |rank| self.clues.keys[rank as usize].pinned_before(seen, failed));
+        }
+        let mut choice = self.choices.len();
+        let last = revision.min(self.chain.next() - 1);
+        for revision in (self.plan.base.revision + 1..=last).rev() {
+            if revision <= concern.lowest {
+                break;
+            }
+            while choice > 0 && self.choices[choice - 1].revision > revision {
+                choice -= 1;
+            }
+            let is_choice = choice > 0 && self.choices[choice - 1].revision == revision;
+            if is_choice && self.may_concern(choice - 1, &concern) {
+                conflict.culprits.insert(choice - 1, false);
+            }
+            let Some(maker) = self.chain[revision] else {
+                continue;
+            };
+            // A transaction that wrote a key of concern did so because of other keys.
+            let call = &self.plan.items[maker].call;
+            if matches!(call, Call::Txn(_)) && concern.is_written(call, revision) {
+                call.footprint(&mut |span, _| {
+                    concern.add(span, |rank| {
+                        self.clues.keys[rank as usize].pinned_before(revision, failed)
+                    });
+                });
+            }
+        }
+        conflict.keys.extend(concern.ranks);
+        conflict
+    }
+
+    /// Whether any possible maker of a choice's revision writes a key of concern.
+    fn may_concern(&self, choice: usize, concern: &Concern) -> bool {
+        let Choice { revision, chosen, .. } = self.choices[choice];
+        let writes = |index: usize| concern.is_written(&self.plan.items[index].call, revision);
+        if chosen.is_some_and(writes) {
+            return true;
+        }
+        let maybe = self.plan.observers_at(revision).iter();
+        if maybe.filter(|observer| observer.2).any(|observer| writes(observer.1)) {
+            return true;
+        }
+        let deadline = self.timeline.deadline(revision).time;
+        let in_time = |index: &usize| self.plan.items[*index].invoked <= deadline;
+        concern.ranks_at(revision).any(|rank| {
+            let writers = self.clues.keys[rank as usize].writers.iter().copied();
+            writers.take_while(in_time).any(|index| self.is_eligible(index, revision))
+        })
+    }
+}
+
+/// The earliest revision that a call asks for; the highest number for none.
+fn earliest_seen(call: &Call<'_>) -> u64 {
+    let mut earliest = u64::MAX;
+    call.asked_revisions(&mut |at| earliest = earliest.min(at));
+    earliest
+}
+
+/// The keys that a contradiction has to do with, each down to the revision where an answer shows it in
+/// full: the makers of earlier revisions do not matter to it.
+struct Concern {
+    /// By rank; the highest number for keys of no concern.
+    down_to: Vec<u64>,
+    ranks: Vec<u32>,
+    lowest: u64,
+}
+
+impl Concern {
+    fn new(keys: usize) -> Self {
+        Self { down_to: vec![u64::MAX; keys], ranks: Vec::new(), lowest: u64::MAX }
+    }
+
+    fn add(&mut self, span: Span, down_to: impl Fn(u32) -> u64) {
+        for rank in span.ranks() {
+            let known = &mut self.down_to[rank as usize];
+            if *known == u64::MAX {
+                *known = down_to(rank);
+                self.lowest = self.lowest.min(*known);
+                self.ranks.push(rank);
+            }
+        }
+    }
+
+    /// The keys whose state after a revision is of concern.
+    fn ranks_at(&self, revision: u64) -> impl Iterator<Item = u32> + '_ {
+        let ranks = self.ranks.iter().copied();
+        ranks.filter(move |&rank| self.down_to[rank as usize] < revision)
+    }
+
+    fn is_written(&self, call: &Call<'_>, revision: u64) -> bool {
+        let mut any = false;
+        call.footprint(&mut |span, writes| {
+            any |= writes && span.ranks().any(|rank| self.down_to[rank as usize] < revision);
+        });
+        any
+    }
+}

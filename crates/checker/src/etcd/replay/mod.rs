@@ -1,0 +1,547 @@
+//! Replays a history revision by revision, and finds out which operations of unknown outcome made
+//! the revisions that no acknowledged write owns.
+//!
+//! Mostly an answer shows what such a revision wrote, and there is nothing to choose. Where there is, the
+//! search tries the candidates, those first that [`guess`] names. On a contradiction it goes back to the
+//! latest choice that has to do with its keys, not just to the latest (conflict-directed backjumping,
+//! Prosser 1993), and tries only operations that write one of them: with any other the same contradiction
+//! would come again. Operations of unknown outcome that no revision needs cost nothing. Of equal ones the
+//! first that was invoked stands for all: it can do what the others can.
+
+mod backjumping;
+mod missing_writer;
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::constraints::compaction;
+use super::constraints::garbage_reads;
+use super::constraints::real_time::Timeline;
+use super::inference::key_change::Hint;
+use super::inference::revision_gaps::Clues;
+use super::inference::search_heuristic::guess;
+use super::model::by_revision::ByRevision;
+use super::model::calls::Call;
+use super::model::store::{Left, Mismatch, Store};
+use super::prepare::indexed_history::{Item, Plan};
+use super::report::findings::{Difference, Finding, Obstacle, RevisionFault, Stop, WrongAnswer};
+use crate::budget::{Budget, Exhausted};
+
+use backjumping::Conflict;
+
+/// Why the replay cannot go on.
+enum Failure<'a> {
+    Mismatch { item: usize, revision: u64, mismatch: Mismatch<'a> },
+    NoOwner { revision: u64 },
+    Compaction(Box<Finding<'a>>),
+}
+
+/// A revision that no acknowledged write made, and the operations that are tried as its maker.
+struct Choice {
+    revision: u64,
+    /// Acknowledged operations at this revision that may have made it, still to be tried.
+    maybe: Vec<usize>,
+    /// The likeliest candidates still to be tried, from the last.
+    likely: Vec<usize>,
+    /// So many of all candidates are still to be tried, from the last.
+    left: usize,
+    chosen: Option<usize>,
+    /// Candidates that cannot have made the revision, as the store was.
+    rejected: Vec<usize>,
+    /// All that were tried.
+    tried: BTreeSet<usize>,
+    /// Of each of these sets of keys the revision must have written one: else an earlier contradiction
+    /// comes again.
+    must_write: Vec<BTreeSet<u32>>,
+    /// The contradictions after this choice, as far as earlier choices had to do with them.
+    conflict: Conflict,
+}
+
+/// Which candidates are tried first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Likely {
+    /// Those that make a needed change, by the hints.
+    Needed,
+    /// Those that were invoked next after the maker of the revision before: that is right when all wait for
+    /// a disk, or for a leader.
+    Next,
+}
+
+/// So many steps are taken at first with each guess, and one for each operation.
+const FIRST_STEPS: u64 = 500_000;
+/// So many are tried that were invoked next.
+const NEXT: usize = 8;
+
+/// The replay.
+pub(super) struct Filling<'p, 'a> {
+    plan: &'p Plan<'a>,
+    timeline: &'p Timeline,
+    clues: &'p Clues<'a>,
+    likely: Likely,
+    hints: BTreeMap<u64, Vec<Hint>>,
+    store: Store<'p, 'a>,
+    /// The maker of each revision so far; none of these operations made the first.
+    chain: ByRevision<Option<usize>>,
+    choices: Vec<Choice>,
+    /// How many operations of each class are in use.
+    used: Vec<usize>,
+    /// Candidates looked at since the budget was last asked.
+    looks: Cell<u64>,
+    /// The contradiction at the highest revision so far, and that revision.
+    furthest: Option<(u64, Box<Finding<'a>>)>,
+}
+
+impl<'p, 'a> Filling<'p, 'a> {
+    /// Searches a maker for each revision, so that all answers fit. Also returns the store at the revision
+    /// `keep`.
+    pub(super) fn search(
+        plan: &'p Plan<'a>,
+        timeline: &'p Timeline,
+        keep: Option<u64>,
+        budget: &mut Budget<'_>,
+    ) -> Result<(ByRevision<Option<usize>>, Option<Left>), Stop<'a>> {
+        let clues = Clues::of(plan, budget)?;
+        let begin = |likely| Filling::begin(plan, timeline, &clues, likely);
+        // A search that begins with the wrong guess may take longer than one with another guess: so the
+        // guesses take turns, with more steps each time.
+        let mut steps = FIRST_STEPS + plan.items.len() as u64;
+        let mut is_first = true;
+        loop {
+            for likely in [Likely::Needed, Likely::Next] {
+                let (found, may_go_on) = budget.attempt(steps, |budget| {
+                    let (makers, store) = begin(likely).run(budget)?;
+                    let changes = |revision| match &plan.watches[..] {
+                        [] => Vec::new(),
+                        _ => store.changes(revision),
+                    };
+                    let left =
+                        |revision| Left { base: store.keep(revision), changes: changes(revision) };
+                    Ok((makers, keep.map(left)))
+                });
+                if matches!(found, Err(Stop::Unknown(_))) && std::mem::take(&mut is_first) {
+                    // Whatever else is undecided, nobody can have read what nobody wrote.
+                    garbage_reads::check(plan)?;
+                }
+                if !may_go_on {
+                    return found;
+                }
+            }
+            steps = steps.saturating_mul(2);
+        }
+    }
+
+    fn begin(
+        plan: &'p Plan<'a>,
+        timeline: &'p Timeline,
+        clues: &'p Clues<'a>,
+        likely: Likely,
+    ) -> Self {
+        let hints = guess(plan, timeline, clues);
+        let used = vec![0; clues.members.len()];
+        Self {
+            plan,
+            timeline,
+            clues,
+            likely,
+            hints,
+            store: Store::new(&plan.keys, plan.base),
+            chain: ByRevision::new(plan.base.revision, vec![None]),
+            choices: Vec::new(),
+            used,
+            looks: Cell::new(0),
+            furthest: None,
+        }
+    }
+
+    fn run(
+        mut self,
+        budget: &mut Budget<'_>,
+    ) -> Result<(ByRevision<Option<usize>>, Store<'p, 'a>), Stop<'a>> {
+        let mut outcome = self.observe(self.plan.base.revision);
+        loop {
+            if outcome.is_ok() {
+                outcome = self.forward(budget)?;
+            }
+            match outcome {
+                Ok(()) => return Ok((self.chain, self.store)),
+                Err(failure) => {
+                    let conflict = self.conflict_of(&failure);
+                    self.note(failure);
+                    outcome = self.go_back(conflict, budget)?;
+                }
+            }
+        }
+    }
+
+    /// Replays up to the top, or to the first answer that does not fit.
+    fn forward(&mut self, budget: &mut Budget<'_>) -> Result<Result<(), Failure<'a>>, Stop<'a>> {
+        while self.chain.next() <= self.plan.top {
+            let revision = self.chain.next();
+            budget.pass().map_err(|limit| self.exhausted(limit))?;
+            let step = match self.plan.owner[revision] {
+                Some(owner) => self.make(revision, owner),
+                None => {
+                    self.open_choice(revision);
+                    self.try_next(budget)?
+                }
+            };
+            if let Err(failure) = step {
+                return Ok(Err(failure));
+            }
+        }
+        match compaction::check(self.plan, self.timeline, &self.chain, &self.store, budget) {
+            Ok(()) => Ok(Ok(())),
+            Err(Stop::Invalid(finding)) => Ok(Err(Failure::Compaction(finding))),
+            Err(stop) => Err(stop),
+        }
+    }
+
+    /// Lets `maker` make the next revision, and compares all that was answered at it.
+    fn make(&mut self, revision: u64, maker: usize) -> Result<(), Failure<'a>> {
+        let item = &self.plan.items[maker];
+        let fail = |mismatch| Failure::Mismatch { item: maker, revision, mismatch };
+        let run = self.store.run(&item.call, revision - 1, item.response);
+        run.map_err(fail)?;
+        if self.store.written(revision).next().is_none() {
+            let why = "it changed nothing, so that it made no revision";
+            return Err(fail(Mismatch::of_call(Difference::Impossible(why))));
+        }
+        self.chain.push(Some(maker));
+        self.observe(revision)
+    }
+
+    /// Compares all answers at the current revision but that of its maker.
+    fn observe(&mut self, revision: u64) -> Result<(), Failure<'a>> {
+        let plan = self.plan;
+        for &(_, item, _) in plan.observers_at(revision) {
+            if self.chain.get(revision) == Some(&Some(item)) {
+                continue;
+            }
+            let fail = |mismatch| Failure::Mismatch { item, revision, mismatch };
+            let operation = &plan.items[item];
+            let run = self.store.run(&operation.call, revision, operation.response);
+            run.map_err(fail)?;
+            if self.store.written(revision + 1).next().is_some() {
+                let why = "it changed something, but another operation made its revision";
+                return Err(fail(Mismatch::of_call(Difference::Impossible(why))));
+            }
+        }
+        if revision > plan.base.revision && !plan.watches.is_empty() {
+            let may_be_compacted = plan.may_be_compacted(revision);
+            for watched in &plan.watches {
+                let told = watched.compare(revision, &self.store, &plan.keys, may_be_compacted);
+                told.map_err(|mismatch| Failure::Mismatch {
+                    item: watched.item,
+                    revision,
+                    mismatch,
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    fn open_choice(&mut self, revision: u64) {
+        // An operation comes too late that was invoked after one of a later revision had completed.
+        let deadline = self.timeline.deadline(revision).time;
+        let candidates = self.clues.candidates(self.plan, revision);
+        let left = candidates.partition_point(|&i| self.plan.items[i].invoked <= deadline);
+        let items = &self.plan.items;
+        let observers = self.plan.observers_at(revision).iter();
+        let maybe = observers.filter(|observer| observer.2).map(|observer| observer.1);
+        let maybe = maybe.filter(|&item| items[item].invoked <= deadline).collect();
+        self.choices.push(Choice {
+            revision,
+            maybe,
+            likely: self.likely_candidates(revision, deadline),
+            left,
+            chosen: None,
+            rejected: Vec::new(),
+            tried: BTreeSet::new(),
+            must_write: Vec::new(),
+            conflict: Conflict::default(),
+        });
+    }
+
+    /// A few operations that make the change that the revision probably made, the likeliest last.
+    fn likely_candidates(&self, revision: u64, deadline: u64) -> Vec<usize> {
+        let mut likely = Vec::new();
+        if self.likely == Likely::Next
+            && let Some(before) = self.chain[revision - 1]
+        {
+            let invoked = |item: usize| self.plan.items[item].invoked;
+            let unknown = &self.plan.unknown;
+            let next = unknown.partition_point(|&item| invoked(item) <= invoked(before));
+            let next =
+                unknown[next..].iter().copied().take_while(|&item| invoked(item) <= deadline);
+            likely.extend(next.filter(|&item| self.is_free(item)).take(NEXT));
+        }
+        for &hint in self.hints.get(&revision).into_iter().flatten() {
+            let before = self.store.at(hint.rank, revision - 1);
+            let modified = before.map_or(0, |version| version.modified);
+            let classes = [Some(modified), None].into_iter();
+            let classes = classes.filter_map(|wanted| self.clues.effects.get(&(hint, wanted)));
+            likely.extend(classes.flatten().find_map(|&class| {
+                let next = self.clues.members[class].get(self.used[class]).copied();
+                next.filter(|&index| {
+                    let Item { invoked, call, .. } = &self.plan.items[index];
+                    // A transaction makes the change of its hint only if its comparisons hold.
+                    *invoked <= deadline
+                        && !matches!(call, Call::Txn(txn) if !self.store.succeeds(txn, revision - 1))
+                        && self.is_eligible(index, revision)
+                })
+            }));
+        }
+        likely.reverse();
+        likely
+    }
+
+    /// Tries the next candidate of the last choice, until one makes its revision.
+    fn try_next(&mut self, budget: &mut Budget<'_>) -> Result<Result<(), Failure<'a>>, Stop<'a>> {
+        loop {
+            let last = self.choices.len() - 1;
+            let revision = self.choices[last].revision;
+            let Some(candidate) = self.next_candidate() else {
+                return Ok(Err(Failure::NoOwner { revision }));
+            };
+            let steps = 1 + self.looks.take();
+            budget.spend(steps).map_err(|limit| self.exhausted(limit))?;
+            if self.try_candidate(revision, candidate) {
+                self.choose(candidate);
+                return Ok(self.observe(revision));
+            }
+            self.store.roll_back(revision - 1);
+            self.choices[last].rejected.push(candidate);
+        }
+    }
+
+    fn next_candidate(&mut self) -> Option<usize> {
+        let choice = self.choices.last_mut().expect("a choice is open");
+        if let Some(maybe) = choice.maybe.pop() {
+            return Some(maybe);
+        }
+        let revision = choice.revision;
+        let (mut likely, mut left) = (std::mem::take(&mut choice.likely), choice.left);
+        let candidates = self.clues.candidates(self.plan, revision);
+        let choice = self.choices.last().expect("it is still open");
+        let mut found = None;
+        while found.is_none() {
+            let index = if let Some(index) = likely.pop() {
+                index
+            } else if left > 0 {
+                left -= 1;
+                candidates[left]
+            } else {
+                break;
+            };
+            let fits = !choice.tried.contains(&index)
+                && self.may_help(choice, index)
+                && self.is_free(index)
+                && self.is_eligible(index, revision);
+            found = fits.then_some(index);
+        }
+        let choice = self.choices.last_mut().expect("it is still open");
+        (choice.likely, choice.left) = (likely, left);
+        choice.tried.extend(found);
+        found
+    }
+
+    /// Whether an operation may make the choice's revision without an earlier contradiction.
+    fn may_help(&self, choice: &Choice, index: usize) -> bool {
+        choice.must_write.iter().all(|keys| self.writes_any(index, keys))
+    }
+
+    fn writes_any(&self, index: usize, keys: &BTreeSet<u32>) -> bool {
+        let mut any = false;
+        self.plan.items[index].call.footprint(&mut |span, writes| {
+            any |= writes && keys.range(span.ranks()).next().is_some();
+        });
+        any
+    }
+
+    /// Whether an unknown operation may have made a revision, by all that does not depend on
+    /// choices.
+    fn is_eligible(&self, index: usize, revision: u64) -> bool {
+        self.looks.set(self.looks.get() + 1);
+        if self.clues.reserved.get(&index).is_some_and(|for_revision| *for_revision != revision) {
+            return false;
+        }
+        let item = &self.plan.items[index];
+        // Of an operation that was answered only the answer may be in doubt, and not that it was over by then.
+        if item.completed < self.timeline.latest_call(revision).time {
+            return false;
+        }
+        let touched = match &item.call {
+            Call::Put(rank, _) => !self.clues.keys[*rank as usize].untouched.contains(revision),
+            // Something succeeded at a later revision that needs the lease.
+            Call::EndLease(lease, _) => {
+                self.plan.leases.0.get(lease).is_none_or(|lease| lease.used_at < revision)
+            }
+            _ => true,
+        };
+        touched && self.clues.may_have_shown(self.plan, index, revision)
+    }
+
+    /// Whether an unknown operation is the first of its class that is not in use.
+    fn is_free(&self, index: usize) -> bool {
+        let class = self.clues.class(index);
+        class.is_some_and(|class| self.clues.members[class].get(self.used[class]) == Some(&index))
+    }
+
+    /// Carries a candidate out, and says whether it can have made the revision.
+    fn try_candidate(&mut self, revision: u64, candidate: usize) -> bool {
+        let item = &self.plan.items[candidate];
+        let base = revision - 1;
+        if self.store.run(&item.call, base, item.response).is_err() {
+            return false;
+        }
+        let mut written = self.store.written(revision).peekable();
+        if written.peek().is_none() || written.any(|rank| self.contradicts(rank, revision)) {
+            return false;
+        }
+        let created = self.clues.created.get(&revision).into_iter().flatten();
+        let mut created = created.map(|&rank| self.store.at(rank, revision));
+        if !created.all(|version| version.is_some_and(|version| version.create == revision)) {
+            return false;
+        }
+        let compared = self.clues.compared.get(&revision).into_iter().flatten();
+        let mut compared = compared.map(|&rank| self.store.at(rank, revision));
+        if !compared.all(|version| version.is_some_and(|version| version.modified == revision)) {
+            return false;
+        }
+        let shown = self.clues.shown.get(&revision).into_iter().flatten();
+        shown.into_iter().all(|(_, kv)| {
+            let Some(rank) = self.plan.rank(&kv.key) else {
+                return false;
+            };
+            let Some(version) = self.store.at(rank, revision) else {
+                return false;
+            };
+            let keys_only = kv.value.as_ref().is_some_and(|value| value.is_empty());
+            version.modified == revision
+                && self.store.compare_kv(kv, rank, version, keys_only).is_ok()
+        })
+    }
+
+    /// Whether what a revision did to a key contradicts what answers show of it.
+    fn contradicts(&self, rank: u32, revision: u64) -> bool {
+        self.clues.contradict(rank, revision, self.store.at(rank, revision))
+    }
+
+    fn choose(&mut self, candidate: usize) {
+        if let Some(class) = self.clues.class(candidate) {
+            self.used[class] += 1;
+        }
+        self.choices.last_mut().expect("a choice is open").chosen = Some(candidate);
+        self.chain.push(Some(candidate));
+    }
+
+    fn unchoose(&mut self) {
+        let choice = self.choices.last_mut().expect("a choice is open");
+        if let Some(candidate) = choice.chosen.take()
+            && let Some(class) = self.clues.class(candidate)
+        {
+            self.used[class] -= 1;
+        }
+        self.chain.truncate(choice.revision);
+        self.store.roll_back(choice.revision - 1);
+    }
+
+    /// Goes back to the latest choice among the culprits and tries its next candidate; when none
+    /// is left, further.
+    fn go_back(
+        &mut self,
+        mut conflict: Conflict,
+        budget: &mut Budget<'_>,
+    ) -> Result<Result<(), Failure<'a>>, Stop<'a>> {
+        let Some((latest, any_helps)) = conflict.culprits.pop_last() else {
+            return Err(self.take_furthest().expect("a failure was noted").into());
+        };
+        while self.choices.len() > latest + 1 {
+            self.unchoose();
+            self.choices.pop();
+        }
+        let chosen = self.choices[latest].chosen;
+        self.unchoose();
+        if !any_helps && !chosen.is_some_and(|chosen| self.writes_any(chosen, &conflict.keys)) {
+            self.narrow(latest, &conflict.keys);
+        }
+        self.choices[latest].conflict.extend(conflict);
+        self.try_next(budget)
+    }
+
+    /// From now on only operations are tried that write one of these keys.
+    fn narrow(&mut self, choice: usize, keys: &BTreeSet<u32>) {
+        let deadline = self.timeline.deadline(self.choices[choice].revision).time;
+        let in_time = |index: &usize| self.plan.items[*index].invoked <= deadline;
+        let Choice { must_write, likely, left, .. } = &mut self.choices[choice];
+        if must_write.is_empty() {
+            let writers = keys.iter().map(|&rank| &self.clues.keys[rank as usize].writers);
+            let writers = writers.flat_map(|writers| writers.iter().copied().take_while(in_time));
+            *likely = writers.collect();
+            *left = 0;
+        }
+        must_write.push(keys.clone());
+    }
+
+    /// Keeps the failure at the highest revision.
+    fn note(&mut self, failure: Failure<'a>) {
+        let revision = match &failure {
+            Failure::Mismatch { revision, .. } | Failure::NoOwner { revision } => *revision,
+            Failure::Compaction(_) => self.plan.top + 1,
+        };
+        if self.furthest.as_ref().is_some_and(|(furthest, _)| *furthest >= revision) {
+            return;
+        }
+        let finding = match failure {
+            Failure::Mismatch { item, revision, mismatch } => {
+                Finding::Mismatch(self.wrong_answer(item, revision, mismatch.difference)).into()
+            }
+            Failure::NoOwner { revision } => {
+                let after = self.plan.items.get(self.timeline.deadline(revision).item);
+                Finding::Revisions(RevisionFault::NoOwner {
+                    revision,
+                    has_leases: !self.plan.leases.is_empty(),
+                    shown: None,
+                    after: after.map(Item::named),
+                })
+                .into()
+            }
+            Failure::Compaction(finding) => finding,
+        };
+        self.furthest = Some((revision, finding));
+    }
+
+    /// The contradiction at the highest revision. The answers that show a revision without a maker are looked
+    /// up only here: a search notes many contradictions that its next choice resolves.
+    fn take_furthest(&mut self) -> Option<Box<Finding<'a>>> {
+        let (_, mut finding) = self.furthest.take()?;
+        if let Finding::Revisions(fault) = &mut *finding {
+            self.show_unowned(fault);
+        }
+        Some(finding)
+    }
+
+    fn wrong_answer(
+        &self,
+        item: usize,
+        revision: u64,
+        difference: Difference<'a>,
+    ) -> WrongAnswer<'a> {
+        let items = &self.plan.items;
+        let maker = |revision: u64| self.chain.get(revision).copied().flatten();
+        WrongAnswer {
+            answered: items[item].named(),
+            serializable: items[item].serializable,
+            revision,
+            difference,
+            writer: difference.written().and_then(maker).map(|maker| items[maker].named()),
+            is_ambiguous: !self.choices.is_empty(),
+        }
+    }
+
+    /// The search ended with a limit.
+    fn exhausted(&mut self, limit: Exhausted) -> Stop<'a> {
+        let furthest = self.take_furthest();
+        Stop::Unknown(Obstacle::Makers { limit, explained: self.chain.next() - 1, furthest })
+    }
+}

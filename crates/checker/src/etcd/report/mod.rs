@@ -1,0 +1,4 @@
+//! The findings of all stages, and the messages that describe them.
+
+pub(super) mod findings;
+pub(super) mod messages;

@@ -1,0 +1,135 @@
+//! The evidence for a verdict: of a valid history an order in which everything may have taken effect, of
+//! an invalid one a few operations whose answers contradict each other.
+//!
+//! It is found in a pass of its own, so that a verdict need not pay for it.
+
+use quorate_history::{
+    Certificate, Effect, History, KvOp, KvResult, Model, Op, OpResult, OperationId, RegisterOp,
+    RegisterResult, Value,
+};
+
+use super::minimize::minimize;
+use crate::budget::{Budget, Options};
+use crate::delta_debugging::shrink_while;
+use crate::etcd;
+use crate::hash_table::Set;
+use crate::linearizability::multi_key;
+use crate::linearizability::witness::order_by_key;
+use crate::operations::{Operation, Operations, Outcome};
+use crate::verdict::Verdict;
+
+/// Among so many operations contradictions are sought where those that a violation names are not enough.
+const MOST_RELATED: usize = 2_000;
+
+/// The evidence for a verdict of [`check`](crate::check), for others to check. `None` where the history
+/// was not decided, or is not decided again with these limits.
+///
+/// The evidence against an invalid history is a set of operations that `accepts` takes for a contradiction,
+/// shrunk until each of them is needed or the time is up; `None` if it takes none of the tried sets.
+#[must_use]
+pub fn certify(
+    history: &History,
+    verdict: &Verdict,
+    options: &Options<'_>,
+    accepts: impl Fn(&Certificate) -> bool,
+) -> Option<Certificate> {
+    if history.header().own_rules().is_some() {
+        return None;
+    }
+    let violation = match verdict {
+        Verdict::Valid => return order(history, options).map(|order| Certificate::Valid { order }),
+        Verdict::Invalid(violation) => violation,
+        Verdict::Unknown { .. } => return None,
+    };
+    let refutes = |few: &[OperationId]| {
+        !options.is_out_of_time() && accepts(&Certificate::Invalid { operations: few.to_vec() })
+    };
+    let mut few = violation.operations.clone();
+    if !refutes(&few) && history.model() != Model::Etcd {
+        few = with_writers(history, minimize(history, violation, options).operations);
+    }
+    if !refutes(&few) {
+        few = around(history, &few);
+        if !refutes(&few) {
+            return None;
+        }
+    }
+    shrink_while(&mut few, |rest| (!options.is_out_of_time()).then(|| refutes(rest)));
+    let few: Set<_> = few.into_iter().collect();
+    let in_order = Operations::of(history).0.into_iter().map(|operation| operation.id);
+    Some(Certificate::Invalid { operations: in_order.filter(|id| few.contains(id)).collect() })
+}
+
+/// The operations around some of them: of registers and texts, those on the same key.
+fn around(history: &History, named: &[OperationId]) -> Vec<OperationId> {
+    let operations = Operations::of(history);
+    let named: Set<_> = named.iter().copied().collect();
+    let is_named = |operation: &&Operation<'_>| named.contains(&operation.id);
+    let all: Vec<&Operation<'_>> = if history.model() == Model::Etcd {
+        operations.0.iter().collect()
+    } else {
+        let mut keys = operations.by_key().into_iter().map(|(_, operations)| operations);
+        keys.find(|operations| operations.iter().any(is_named)).unwrap_or_default()
+    };
+    let first = all.iter().position(is_named).unwrap_or(0);
+    let from = first.saturating_sub(MOST_RELATED / 2).min(all.len().saturating_sub(MOST_RELATED));
+    all.iter().skip(from).take(MOST_RELATED).map(|operation| operation.id).collect()
+}
+
+/// A few operations on a register or a text, and all that may have written the values that these read. A
+/// verifier may let an operation that is not named take effect several times, so the writers are named.
+fn with_writers(history: &History, few: Vec<OperationId>) -> Vec<OperationId> {
+    if few.len() > MOST_RELATED {
+        return few;
+    }
+    let operations = Operations::of(history);
+    let mut keys = operations.by_key().into_iter().map(|(_, operations)| operations);
+    let on_key = keys.find(|all| all.iter().any(|operation| few.contains(&operation.id)));
+    let on_key = on_key.unwrap_or_default();
+    let shown = on_key.iter().filter(|operation| few.contains(&operation.id));
+    let (mut values, mut texts): (Vec<&Value>, Vec<_>) = Default::default();
+    for operation in shown {
+        match operation.outcome {
+            Outcome::Ok(OpResult::Register(RegisterResult::Read { value })) => values.extend(value),
+            Outcome::Ok(OpResult::Kv(_)) => {
+                texts.extend(multi_key::parts(operation).into_iter().filter_map(
+                    |part| match part {
+                        (op, Some(KvResult::Get { value: Some(text) })) => Some((op.key(), text)),
+                        _ => None,
+                    },
+                ));
+            }
+            _ => {}
+        }
+    }
+    let is_shown = |op: &KvOp| {
+        texts.iter().filter(|(key, _)| *key == op.key()).any(|(_, text)| match op {
+            KvOp::Put { value, .. } => text.starts_with(value),
+            KvOp::Append { value, .. } => {
+                !value.is_empty() && text.windows(value.len()).any(|part| part == &value[..])
+            }
+            _ => false,
+        })
+    };
+    let has_written = |operation: &&&Operation<'_>| match operation.op {
+        Op::Register(RegisterOp::Write { value, .. } | RegisterOp::Cas { new: value, .. }) => {
+            values.contains(&value)
+        }
+        Op::Kv(_) => multi_key::parts(operation).iter().any(|(op, _)| is_shown(op)),
+        _ => false,
+    };
+    let writers = on_key.iter().filter(has_written).map(|operation| operation.id);
+    let writers: Vec<_> = writers.filter(|id| !few.contains(id)).collect();
+    [few, writers].concat()
+}
+
+/// An order of the operations of a valid history that explains all answers.
+fn order(history: &History, options: &Options<'_>) -> Option<Vec<Effect>> {
+    if history.model() == Model::Etcd {
+        return etcd::order(
+            &Operations::of(history),
+            &mut Budget::new(options, history.operations()),
+        );
+    }
+    Some(order_by_key(history, options)?.into_iter().map(Effect::Operation).collect())
+}

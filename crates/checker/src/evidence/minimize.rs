@@ -1,0 +1,185 @@
+//! Which answers of an invalid history are enough to refute it.
+//!
+//! Leaving whole operations out would be wrong: without the write that they saw, good reads look
+//! bad. So an operation is never left out but *excused*: whatever it answered, its outcome counts
+//! as unknown. An excused operation may still take effect at any moment at which it really did,
+//! and an answer that is not looked at forbids nothing, so that every order that explains a
+//! history also explains it with any operations excused. A history that is still invalid then was
+//! invalid before, by the remaining answers alone. For the model `etcd` this also keeps the
+//! revisions: an excused write leaves no gap, but may be what fills it.
+//!
+//! A search for other makers of all the revisions before a wrong answer can take long. Where it does,
+//! excused writes keep the revisions that they say they made, and nothing else of their answers.
+//!
+//! This module owns the choice of operations to excuse; it judges nothing itself.
+
+use std::collections::BTreeSet;
+
+use quorate_history::{
+    DeleteRangeResponse, EtcdOp, EtcdResponse, EtcdResult, History, Op, OpResult, OperationId,
+    PutResponse, TxnResponse,
+};
+
+use crate::budget::{Budget, Options};
+use crate::delta_debugging::shrink_while;
+use crate::dispatch::judge;
+use crate::operations::{Operation, Operations, Outcome, may_be_excused};
+use crate::verdict::{Counterexample, Guarantee, Verdict, Violation};
+
+/// Finds few operations of an invalid history whose answers break the same guarantee as
+/// `violation`, whatever became of all other operations; or the answer that the violation names first, if
+/// no store gives it, whichever guarantee that breaks.
+///
+/// All tries together take at most as many steps as `options` allows for one check (and stop when
+/// it is out of time); what was found by then is a counterexample still, only not a minimal one.
+/// A single try may take no more than some times the steps that the whole history took, and
+/// counts as not refuted beyond that: excusing operations can make a search hard that was easy.
+///
+/// # Panics
+/// If [`crate::check`] with these limits finds this history valid, or another guarantee broken.
+#[must_use]
+pub fn minimize(history: &History, violation: &Violation, options: &Options<'_>) -> Counterexample {
+    if history.header().own_rules().is_some() {
+        return crate::workloads::counterexample(history, violation);
+    }
+    let operations = Operations::of(history);
+    let mut trial = Trial {
+        history,
+        operations,
+        violation,
+        guarantee: None,
+        options,
+        left: 0,
+        each: 0,
+        cut: false,
+        revisions: None,
+    };
+    let all: Vec<usize> = (0..trial.operations.0.len())
+        .filter(|&index| may_be_excused(&trial.operations.0[index]))
+        .collect();
+    (trial.left, trial.each) = (u64::MAX, options.steps);
+    let Some(steps) = trial.refutes(&all) else {
+        assert!(trial.cut, "the history does not break the guarantee of {violation:?}");
+        let operations = trial.ids(&all);
+        return Counterexample { operations, minimal: false, given_revisions: false };
+    };
+    trial.left = options.steps.saturating_add(2 * all.len() as u64);
+    trial.each = steps.saturating_mul(8).saturating_add(10_000).min(options.steps);
+    let few = trial.named();
+    let mut refutes_few = trial.refutes(&few).is_some();
+    if !refutes_few && trial.cut {
+        trial.revisions = Some(trial.operations.0.iter().map(revision_alone).collect());
+        trial.cut = false;
+        refutes_few = trial.refutes(&few).is_some();
+    }
+    let mut kept = if refutes_few { few } else { all };
+    shrink_while(&mut kept, |rest| {
+        trial.may_go_on().then(|| !rest.is_empty() && trial.refutes(rest).is_some())
+    });
+    Counterexample {
+        operations: trial.ids(&kept),
+        minimal: !trial.cut,
+        given_revisions: trial.revisions.is_some(),
+    }
+}
+
+/// The answer to a write of an etcd store without all but its revision.
+fn revision_alone(operation: &Operation<'_>) -> Option<OpResult> {
+    let Outcome::Ok(OpResult::Etcd(EtcdResult { revision, .. })) = operation.outcome else {
+        return None;
+    };
+    let response = match operation.op {
+        Op::Etcd(EtcdOp::Put(_)) => EtcdResponse::Put(PutResponse::default()),
+        Op::Etcd(EtcdOp::DeleteRange(_)) => {
+            EtcdResponse::DeleteRange(DeleteRangeResponse::default())
+        }
+        Op::Etcd(EtcdOp::Txn(_)) => EtcdResponse::Txn(TxnResponse::default()),
+        Op::Etcd(EtcdOp::LeaseRevoke { .. }) => EtcdResponse::Done {},
+        _ => return None,
+    };
+    Some(OpResult::Etcd(EtcdResult { revision: *revision, member: None, term: None, response }))
+}
+
+/// The tries, and what they may still cost.
+struct Trial<'h, 'o> {
+    history: &'h History,
+    operations: Operations<'h>,
+    violation: &'o Violation,
+    /// The guarantee that the judge finds broken, once it has judged the whole history. That a lease ended
+    /// otherwise than leases do is found out only after that, of a revision that nobody can have made.
+    guarantee: Option<Guarantee>,
+    options: &'o Options<'o>,
+    /// Steps that all tries together may still take.
+    left: u64,
+    /// Steps that one try may take, beyond those that every history has.
+    each: u64,
+    /// Whether some try was not decided.
+    cut: bool,
+    /// The answers that excused operations keep, if they keep any.
+    revisions: Option<Vec<Option<OpResult>>>,
+}
+
+impl Trial<'_, '_> {
+    fn ids(&self, kept: &[usize]) -> Vec<OperationId> {
+        kept.iter().map(|&index| self.operations.0[index].id).collect()
+    }
+
+    /// The operations that the violation names: mostly they are enough.
+    fn named(&self) -> Vec<usize> {
+        let named: BTreeSet<_> = self.violation.operations.iter().collect();
+        let operations = self.operations.0.iter().enumerate();
+        let named = operations.filter(|(_, operation)| named.contains(&operation.id));
+        named.filter(|(_, operation)| may_be_excused(operation)).map(|(index, _)| index).collect()
+    }
+
+    /// Whether a trial found the violation again: the same guarantee is broken, or the wrong answer is refuted by
+    /// itself, as one with a value that nobody wrote.
+    fn is_same(&self, found: &Violation) -> bool {
+        let Violation { guarantee: asked, operations: named, .. } = self.violation;
+        let is_broken = match self.guarantee {
+            Some(guarantee) => found.guarantee == guarantee,
+            None => found.guarantee == *asked || *asked == Guarantee::Leases,
+        };
+        is_broken || found.operations.len() == 1 && found.operations.first() == named.first()
+    }
+
+    fn may_go_on(&mut self) -> bool {
+        let is_spent = self.left == 0 || self.options.is_out_of_time();
+        self.cut |= is_spent;
+        !is_spent
+    }
+
+    /// The steps that it took to refute the history by the answers of `kept`, which are in
+    /// ascending order, all others excused; nothing if that does not refute it.
+    fn refutes(&mut self, kept: &[usize]) -> Option<u64> {
+        if !self.may_go_on() {
+            return None;
+        }
+        let mut operations: Vec<Operation<'_>> = self.operations.0.clone();
+        for (index, operation) in operations.iter_mut().enumerate() {
+            if may_be_excused(operation) && kept.binary_search(&index).is_err() {
+                let revision = self.revisions.as_ref().and_then(|all| all[index].as_ref());
+                operation.excuse();
+                operation.outcome = revision.map_or(Outcome::Unknown, Outcome::Ok);
+            }
+        }
+        let count = operations.len();
+        let options = Options { steps: self.each.min(self.left), ..*self.options };
+        let mut budget = Budget::new(&options, count);
+        let verdict = judge(self.history.model(), &Operations(operations), &mut budget);
+        // A try that searches nothing still reads every operation.
+        let spent = budget.spent();
+        self.left = self.left.saturating_sub(spent.max(count as u64));
+        match verdict {
+            Verdict::Invalid(found) if self.is_same(&found) => {
+                self.guarantee.get_or_insert(found.guarantee);
+                Some(spent)
+            }
+            Verdict::Valid | Verdict::Invalid(_) => None,
+            Verdict::Unknown { .. } => {
+                self.cut = true;
+                None
+            }
+        }
+    }
+}

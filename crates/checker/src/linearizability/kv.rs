@@ -1,0 +1,253 @@
+//! The model `kv`: keys that each hold text, which starts empty and can be replaced or added to.
+//! Keys are independent, so each is judged by itself: by [`eras`](crate::eras) if that is enough, else by
+//! search.
+
+use foldhash::fast::FixedState;
+use quorate_history::{Data, KvOp, KvResult, Op, OpResult};
+
+use super::append_order::{Doubt, Eras};
+use super::garbage_reads;
+use crate::budget::Budget;
+use crate::hash_table::{Table, entry_bytes};
+use crate::operations::{Operation, Operations, Outcome};
+use crate::search::{Finding, Object, State, entries, search, undecided};
+use crate::verdict::{Guarantee, Verdict, Violation};
+
+/// A call on one key, with texts by number. `None` was not observed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Call {
+    Get(State),
+    Put(State),
+    Append(State),
+}
+
+/// One key. Its state is the number of its text.
+#[derive(Debug, Default)]
+pub(crate) struct Text {
+    texts: Vec<Data>,
+    numbers: Table<Data, State>,
+    /// The text after each append that was tried, since a search repeats them.
+    joined: Table<(State, State), State>,
+    /// The length of all texts.
+    text_bytes: u64,
+}
+
+impl Text {
+    /// With room for the texts that so many operations make.
+    fn with_capacity(operations: usize) -> Self {
+        Self {
+            texts: Vec::with_capacity(2 * operations),
+            numbers: Table::with_capacity_and_hasher(2 * operations, FixedState::default()),
+            joined: Table::with_capacity_and_hasher(operations, FixedState::default()),
+            text_bytes: 0,
+        }
+    }
+
+    pub(crate) fn text(&self, state: State) -> &Data {
+        &self.texts[state as usize]
+    }
+
+    pub(crate) fn number(&mut self, text: &Data) -> State {
+        if let Some(&number) = self.numbers.get(text) {
+            return number;
+        }
+        let number = self.texts.len() as State;
+        self.text_bytes += text.len() as u64;
+        self.texts.push(text.clone());
+        self.numbers.insert(text.clone(), number);
+        number
+    }
+
+    /// The call, or `None` for one that says nothing about the key.
+    pub(crate) fn call(&mut self, operation: &Operation<'_>) -> Option<Call> {
+        let Op::Kv(op) = operation.op else {
+            unreachable!("a history holds operations of its model only");
+        };
+        if matches!(operation.outcome, Outcome::Failed(_)) {
+            return None;
+        }
+        match op {
+            KvOp::Get { .. } => match operation.outcome {
+                Outcome::Ok(OpResult::Kv(KvResult::Get { value: Some(value) })) => {
+                    Some(Call::Get(self.number(value)))
+                }
+                _ => None,
+            },
+            KvOp::Put { value, .. } => Some(Call::Put(self.number(value))),
+            KvOp::Append { value, .. } => Some(Call::Append(self.number(value))),
+            KvOp::Txn { .. } => unreachable!("those are judged together"),
+        }
+    }
+}
+
+impl Object for Text {
+    type Call = Call;
+
+    fn initial(&mut self) -> State {
+        self.number(&Data::default())
+    }
+
+    fn apply(&mut self, state: State, call: &Call) -> Option<State> {
+        match *call {
+            Call::Get(text) => (text == state).then_some(state),
+            Call::Put(text) => Some(text),
+            Call::Append(more) => Some(match self.joined.get(&(state, more)) {
+                Some(&joined) => joined,
+                None => {
+                    let parts = [&self.texts[state as usize][..], &self.texts[more as usize]];
+                    let joined = self.number(&parts.concat().into());
+                    self.joined.insert((state, more), joined);
+                    joined
+                }
+            }),
+        }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.text_bytes
+            + entry_bytes::<(Data, Data, State)>(self.texts.len())
+            + entry_bytes::<[State; 3]>(self.joined.len())
+    }
+
+    fn only_observes(call: &Call) -> bool {
+        matches!(call, Call::Get(_))
+    }
+
+    /// An append answers nothing, but the text after it depends on the text before it.
+    fn observes(call: &Call) -> bool {
+        !matches!(call, Call::Put(_))
+    }
+
+    fn expects(call: &Call) -> bool {
+        matches!(call, Call::Get(_))
+    }
+
+    /// Texts grow at their ends, so the next answer has to begin with the text before it.
+    fn leads(&self, state: State, call: &Call, next: &Call) -> bool {
+        let Call::Get(next) = *next else { return true };
+        let next = &self.texts[next as usize][..];
+        match *call {
+            Call::Get(text) | Call::Put(text) => next.starts_with(&self.texts[text as usize]),
+            Call::Append(more) => {
+                let (held, more) = (&self.texts[state as usize], &self.texts[more as usize]);
+                let rest = next.get(held.len()..);
+                rest.is_some_and(|rest| rest.starts_with(more)) && next.starts_with(held)
+            }
+        }
+    }
+
+    fn may_restore(call: &Call) -> bool {
+        matches!(call, Call::Put(_))
+    }
+
+    fn restores(&self, call: &Call, next: &Call) -> bool {
+        Self::may_restore(call) && self.leads(0, call, next)
+    }
+}
+
+/// Judges each key of a history without transactions.
+pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Verdict {
+    let mut eras = Eras::default();
+    let mut unclear = Vec::new();
+    for (key, operations) in operations.by_key() {
+        match eras.explain(&operations) {
+            Ok(()) => {}
+            Err(Doubt::Unclear) => unclear.push((key, operations)),
+            Err(doubt) => {
+                return Verdict::Invalid(contradictory(key, &operations, &eras, doubt));
+            }
+        }
+    }
+    budget.in_turn(unclear, |(key, operations), budget| check_key(key, operations, budget))
+}
+
+fn check_key(key: &Data, operations: &[&Operation<'_>], budget: &mut Budget<'_>) -> Verdict {
+    let mut text = Text::with_capacity(operations.len());
+    let entries = entries(operations, |operation| text.call(operation));
+    match search(&mut text, &entries, budget) {
+        Finding::Linearizable(_) => Verdict::Valid,
+        Finding::Stuck { entry, states } => {
+            let stuck = operations.iter().find(|operation| operation.id == entries[entry].id);
+            let stuck = stuck.expect("the entries are of these operations");
+            Verdict::Invalid(explain(&text, key, stuck, &states))
+        }
+        Finding::Exhausted { limit, furthest } => match garbage_reads::unwritten(operations) {
+            Some(read) => {
+                let doubt = Doubt::Unwritten(read);
+                Verdict::Invalid(contradictory(key, operations, &Eras::default(), doubt))
+            }
+            None => undecided(key, &entries, limit, furthest),
+        },
+    }
+}
+
+/// An operation on a key, in words.
+fn describe(key: &Data, operation: &Operation<'_>) -> String {
+    let Operation { id, op: Op::Kv(op), outcome, .. } = operation else {
+        unreachable!("a history holds operations of its model only");
+    };
+    match (op, outcome) {
+        (KvOp::Get { .. }, Outcome::Ok(OpResult::Kv(KvResult::Get { value: Some(value) }))) => {
+            format!("operation {id} (get {key}) answered {value}")
+        }
+        (KvOp::Get { .. }, _) => format!("operation {id} (get {key})"),
+        (KvOp::Put { value, .. }, _) => format!("operation {id} (put {key} = {value}) completed"),
+        (KvOp::Append { value, .. }, _) => {
+            format!("operation {id} (append {value} to {key}) completed")
+        }
+        (KvOp::Txn { .. }, _) => unreachable!("those are judged together"),
+    }
+}
+
+pub(crate) fn contradictory(
+    key: &Data,
+    operations: &[&Operation<'_>],
+    eras: &Eras<'_>,
+    doubt: Doubt,
+) -> Violation {
+    let words = |index: usize| describe(key, operations[index]);
+    let (mut message, mut named) = match doubt {
+        Doubt::Unclear => unreachable!("that takes a search"),
+        Doubt::Unwritten(read) => {
+            (format!("{}, which no order of the writes leaves there", words(read)), vec![read])
+        }
+        Doubt::Apart(one, other) => {
+            let (one_said, other_said) = (words(one), words(other));
+            let why = "they begin with the same write, and neither can have become the other";
+            (format!("{one_said}, and {other_said}: {why}"), vec![one, other])
+        }
+        Doubt::Back(late, early) => {
+            (format!("{} after {}", words(late), words(early)), vec![late, early])
+        }
+        Doubt::Both(contradiction) => contradiction.explain(words),
+    };
+    if let Doubt::Back(..) | Doubt::Both(_) = doubt {
+        let shown = eras.shown_by(&named);
+        shown.iter().for_each(|&read| message += &format!(", while {}", words(read)));
+        named.extend(shown);
+    }
+    Violation {
+        guarantee: Guarantee::Linearizability,
+        message,
+        operations: named.into_iter().map(|index| operations[index].id).collect(),
+    }
+}
+
+fn explain(text: &Text, key: &Data, operation: &Operation<'_>, states: &[State]) -> Violation {
+    let what = describe(key, operation);
+    let message = if matches!(operation.op, Op::Kv(KvOp::Get { .. })) {
+        let held = states.iter().map(|&state| text.texts[state as usize].to_string());
+        format!(
+            "{what}, but every order of the operations on {key} that explains all earlier completions \
+             leaves it at {}",
+            held.collect::<Vec<_>>().join(" or "),
+        )
+    } else {
+        // It has answered nothing that could be wrong.
+        format!(
+            "no order of the operations on {key} explains all answers: none gets further than to when \
+             {what}"
+        )
+    };
+    Violation { guarantee: Guarantee::Linearizability, message, operations: vec![operation.id] }
+}

@@ -1,0 +1,21 @@
+//! Linearizability of the models `register` and `kv`. Each tries a polynomial method first, and
+//! falls back on [`crate::search`].
+//!
+//! | model | entry | polynomial methods |
+//! | --- | --- | --- |
+//! | registers and counters | `register` | `zones`, `counter_bounds` |
+//! | texts | `kv` | `append_order`, `garbage_reads` |
+//! | transactions on texts | `multi_key`, with `state_vectors` | [`crate::transactions`] |
+//!
+//! `witness` returns the order itself, and `streaming` checks a history while it is read.
+
+mod append_order;
+mod counter_bounds;
+pub(crate) mod garbage_reads;
+pub(crate) mod kv;
+pub(crate) mod multi_key;
+pub(crate) mod register;
+mod state_vectors;
+pub(crate) mod streaming;
+pub(crate) mod witness;
+mod zones;

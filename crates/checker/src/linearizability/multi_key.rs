@@ -1,0 +1,329 @@
+//! Texts of the model `kv` that change together, by transactions: all of them are one object, and this is
+//! strict serializability. This search takes the histories that `transactions` leaves open: those whose values
+//! are not unique, or whose keys are both replaced and appended to.
+//!
+//! Lists, which change by appends alone, keep the search small: the longest text that was read of a list
+//! tells the order of all appends before it. So each state of the list is a beginning of that text, or
+//! begins with it.
+
+use quorate_history::{Data, KvOp, KvResult, Op, OpResult, OperationId};
+
+use super::append_order::{Doubt, Eras};
+use super::garbage_reads;
+use super::kv::{Call as Part, Text, contradictory};
+use super::state_vectors::Vectors;
+use crate::budget::Budget;
+use crate::hash_table::{Set, Table};
+use crate::operations::{Operation, Operations, Outcome};
+use crate::search::{Finding, Object, State, entries, search};
+use crate::transactions::{Decision, decide_strict};
+use crate::verdict::{Guarantee, Verdict, Violation};
+
+/// The simple operations of a transaction, each with its key, in order. Unobserved reads are left out.
+type Call = Vec<(usize, Part)>;
+
+/// All texts. A state is the number of one that each key has.
+#[derive(Debug, Default)]
+pub(crate) struct Texts<'a> {
+    texts: Text,
+    keys: Table<&'a Data, usize>,
+    uses: Vec<Uses<'a>>,
+    /// Of each key the longest text that was read, if it is one to which is only appended.
+    longest: Vec<Option<State>>,
+    states: Vectors,
+}
+
+/// All uses of one key.
+#[derive(Debug, Default)]
+struct Uses<'a> {
+    is_put: bool,
+    is_appended: bool,
+    read: Set<&'a Data>,
+    longest: Option<&'a Data>,
+}
+
+impl Uses<'_> {
+    /// Whether a read may show a piece of text.
+    fn may_show(&self, piece: &Data) -> bool {
+        match (self.is_put, self.is_appended) {
+            (true, true) => true,
+            (true, false) => self.read.contains(piece),
+            // Each other list is how the longest begins, or there is no order at all.
+            _ => self.longest.is_some_and(|longest| {
+                piece.is_empty() || longest.windows(piece.len()).any(|part| part == &piece[..])
+            }),
+        }
+    }
+}
+
+pub(crate) const fn is_txn(operation: &Operation<'_>) -> bool {
+    matches!(operation.op, Op::Kv(KvOp::Txn { .. }))
+}
+
+/// Whether keys cannot be judged one by one.
+pub(crate) fn are_joint(operations: &[Operation<'_>]) -> bool {
+    operations.iter().any(is_txn)
+}
+
+/// The simple operations of one, each with its answer.
+pub(crate) fn parts<'a>(operation: &Operation<'a>) -> Vec<(&'a KvOp, Option<&'a KvResult>)> {
+    let Op::Kv(op) = operation.op else {
+        unreachable!("a history holds operations of its model only");
+    };
+    let answer = match operation.outcome {
+        Outcome::Ok(OpResult::Kv(answer)) => Some(answer),
+        _ => None,
+    };
+    match (op, answer) {
+        (KvOp::Txn { ops }, Some(KvResult::Txn { responses: Some(responses) })) => {
+            ops.iter().zip(responses.iter().map(Some)).collect()
+        }
+        (KvOp::Txn { ops }, _) => ops.iter().map(|op| (op, None)).collect(),
+        _ => vec![(op, answer)],
+    }
+}
+
+impl<'a> Texts<'a> {
+    /// All texts that these operations are about.
+    pub(crate) fn of(operations: &[&Operation<'a>]) -> Self {
+        let mut this = Self::default();
+        for operation in operations {
+            for (op, answer) in parts(operation) {
+                let next = this.keys.len();
+                let key = *this.keys.entry(op.key()).or_insert(next);
+                if key == next {
+                    this.uses.push(Uses::default());
+                }
+                let uses = &mut this.uses[key];
+                uses.is_put |= matches!(op, KvOp::Put { .. });
+                uses.is_appended |= matches!(op, KvOp::Append { .. });
+                if let Some(KvResult::Get { value: Some(read) }) = answer {
+                    uses.read.insert(read);
+                    if uses.longest.is_none_or(|longest| longest.len() < read.len()) {
+                        uses.longest = Some(read);
+                    }
+                }
+            }
+        }
+        for uses in &this.uses {
+            let longest = uses.longest.filter(|_| !uses.is_put);
+            this.longest.push(longest.map(|text| this.texts.number(text)));
+        }
+        this
+    }
+
+    /// Whether an operation of unknown outcome need not have happened, since no read shows any of it.
+    fn is_idle(&self, operation: &Operation<'a>) -> bool {
+        let is_unseen = |(op, _): &(&KvOp, _)| match op {
+            KvOp::Put { value, .. } | KvOp::Append { value, .. } => {
+                !self.uses[self.keys[op.key()]].may_show(value)
+            }
+            _ => true,
+        };
+        matches!(operation.outcome, Outcome::Unknown) && parts(operation).iter().all(is_unseen)
+    }
+
+    pub(crate) fn call(&mut self, operation: &Operation<'a>) -> Option<Call> {
+        if matches!(operation.outcome, Outcome::Failed(_)) || self.is_idle(operation) {
+            return None;
+        }
+        let parts = parts(operation).into_iter().filter_map(|(op, answer)| {
+            let part = match (op, answer) {
+                (KvOp::Get { .. }, Some(KvResult::Get { value: Some(read) })) => {
+                    Part::Get(self.texts.number(read))
+                }
+                (KvOp::Put { value, .. }, _) => Part::Put(self.texts.number(value)),
+                (KvOp::Append { value, .. }, _) => Part::Append(self.texts.number(value)),
+                _ => return None,
+            };
+            Some((self.keys[op.key()], part))
+        });
+        Some(parts.collect())
+    }
+
+    /// The state of a key after one part of a call; `None` if the part cannot have been answered so.
+    fn step(&mut self, key: usize, held: State, part: &Part) -> Option<State> {
+        let after = self.texts.apply(held, part)?;
+        if matches!(part, Part::Append(_))
+            && let Some(longest) = self.longest[key]
+        {
+            let (after, longest) = (self.texts.text(after), self.texts.text(longest));
+            if !longest.starts_with(after) && !after.starts_with(longest) {
+                return None;
+            }
+        }
+        Some(after)
+    }
+}
+
+/// The reads of a call that show what other calls wrote.
+fn reads(call: &Call) -> impl Iterator<Item = (usize, &Part)> {
+    let is_first = |at: usize, key: usize| {
+        call[..at].iter().all(|(other, part)| *other != key || matches!(part, Part::Get(_)))
+    };
+    let parts = call.iter().enumerate();
+    parts.filter_map(move |(at, (key, part))| {
+        (matches!(part, Part::Get(_)) && is_first(at, *key)).then_some((*key, part))
+    })
+}
+
+impl Object for Texts<'_> {
+    type Call = Call;
+
+    fn initial(&mut self) -> State {
+        let empty = self.texts.initial();
+        self.states.filled(empty, self.keys.len())
+    }
+
+    fn apply(&mut self, state: State, call: &Call) -> Option<State> {
+        // Most calls that are tried do not fit, and should leave no state behind.
+        let mut changed: Vec<(usize, State)> = Vec::new();
+        for (key, part) in call {
+            let own = changed.iter().rfind(|(other, _)| other == key);
+            let held = own.map_or_else(|| self.states.get(state, *key), |(_, text)| *text);
+            let after = self.step(*key, held, part)?;
+            if after != held {
+                changed.push((*key, after));
+            }
+        }
+        Some(
+            changed
+                .into_iter()
+                .fold(state, |state, (key, text)| self.states.with(state, key, text)),
+        )
+    }
+
+    fn bytes(&self) -> u64 {
+        self.texts.bytes() + self.states.bytes()
+    }
+
+    fn only_observes(call: &Call) -> bool {
+        call.iter().all(|(_, part)| matches!(part, Part::Get(_)))
+    }
+
+    fn observes(call: &Call) -> bool {
+        !call.iter().all(|(_, part)| matches!(part, Part::Put(_)))
+    }
+
+    /// An append fits only where the order of its list has it.
+    fn expects(call: &Call) -> bool {
+        Self::observes(call)
+    }
+
+    fn leads(&self, state: State, call: &Call, next: &Call) -> bool {
+        reads(next).all(|(key, read)| {
+            let mut changes =
+                call.iter().filter(|(other, part)| *other == key && !matches!(part, Part::Get(_)));
+            match (changes.next(), changes.next()) {
+                (Some((_, change)), None) => {
+                    self.texts.leads(self.states.get(state, key), change, read)
+                }
+                // Nothing of it is changed, or it takes more to tell.
+                _ => true,
+            }
+        })
+    }
+
+    /// Other calls may replace the rest of its changes.
+    fn helps(&self, _state: State, call: &Call, next: &Call) -> bool {
+        let mut changes = call.iter().filter(|(_, part)| !matches!(part, Part::Get(_)));
+        changes.any(|(key, _)| next.iter().any(|(other, _)| other == key))
+    }
+
+    fn outlasts(call: &Call, other: &Call) -> bool {
+        let is_replaced = |(key, _): &(usize, Part)| {
+            other.iter().any(|(put, part)| put == key && matches!(part, Part::Put(_)))
+        };
+        call.iter().any(is_replaced) && !call.iter().all(is_replaced)
+    }
+
+    fn may_restore(call: &Call) -> bool {
+        call.iter().any(|(_, part)| matches!(part, Part::Put(_)))
+    }
+
+    fn restores(&self, call: &Call, next: &Call) -> bool {
+        let mut puts = call.iter().filter(|(_, part)| matches!(part, Part::Put(_)));
+        puts.any(|(key, _)| reads(next).any(|(other, _)| other == *key))
+    }
+}
+
+/// Judges all texts of a history together.
+pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Verdict {
+    let all: Vec<&Operation<'_>> = operations.0.iter().collect();
+    match decide_strict(&all, budget) {
+        Decision::Holds(_) => return Verdict::Valid,
+        Decision::Refuted(anomaly) => {
+            return Verdict::Invalid(anomaly.violation(Guarantee::StrictSerializability));
+        }
+        Decision::Open(_) => {}
+    }
+    // An order of all transactions would also order their operations on each key.
+    let found = by_keys(&operations.0, |keys| {
+        let mut eras = Eras::default();
+        keys.iter().find_map(|(key, operations)| match eras.explain(operations) {
+            Ok(()) | Err(Doubt::Unclear) => None,
+            Err(doubt) => Some(contradictory(key, operations, &eras, doubt)),
+        })
+    });
+    if let Some(violation) = found {
+        return Verdict::Invalid(violation);
+    }
+    let mut texts = Texts::of(&all);
+    let entries = entries(&all, |operation| texts.call(operation));
+    match search(&mut texts, &entries, budget) {
+        Finding::Linearizable(_) => Verdict::Valid,
+        Finding::Stuck { entry, .. } => Verdict::Invalid(explain(entries[entry].id)),
+        Finding::Exhausted { limit, furthest } => {
+            let found = by_keys(&operations.0, |keys| {
+                keys.iter().find_map(|(key, operations)| {
+                    let doubt = Doubt::Unwritten(garbage_reads::unwritten(operations)?);
+                    Some(contradictory(key, operations, &Eras::default(), doubt))
+                })
+            });
+            if let Some(violation) = found {
+                return Verdict::Invalid(violation);
+            }
+            let place = furthest.map_or_else(String::new, |entry| {
+                format!("; all is explained up to operation {}'s completion", entries[entry].id)
+            });
+            Verdict::Unknown { reason: format!("{limit}{place}") }
+        }
+    }
+}
+
+/// Looks for a contradiction on a single key, which takes no search to find.
+fn by_keys(
+    operations: &[Operation<'_>],
+    find: impl FnOnce(&[(&Data, Vec<&Operation<'_>>)]) -> Option<Violation>,
+) -> Option<Violation> {
+    let mut all: Vec<(&Operation<'_>, Op, Option<OpResult>)> = Vec::new();
+    for operation in operations {
+        all.extend(parts(operation).into_iter().map(|(op, answer)| {
+            (operation, op.clone().into(), answer.map(|answer| answer.clone().into()))
+        }));
+    }
+    let alone = all.iter().map(|(operation, op, answer)| Operation {
+        op,
+        outcome: match (operation.outcome, answer) {
+            (Outcome::Ok(_), Some(answer)) => Outcome::Ok(answer),
+            // It took effect by then, and what it answered was not observed.
+            (outcome, _) => outcome,
+        },
+        ..(*operation).clone()
+    });
+    let alone = Operations(alone.collect());
+    let mut violation = find(&alone.by_key())?;
+    let mut seen = Set::default();
+    violation.operations.retain(|id| seen.insert(*id));
+    violation.guarantee = Guarantee::StrictSerializability;
+    Some(violation)
+}
+
+/// The message names no states of the keys, since each order leaves them at others.
+fn explain(id: OperationId) -> Violation {
+    let message = format!(
+        "no order of all transactions explains all answers: none gets further than to when operation {id} \
+         completed"
+    );
+    Violation { guarantee: Guarantee::StrictSerializability, message, operations: vec![id] }
+}

@@ -1,0 +1,225 @@
+//! A few answers of a register that together exclude another one.
+//!
+//! Everything that is not among them may have taken effect between its call and its answer, or not at all.
+//! So fewer are left than [`minimize`](crate::minimize) leaves, which must not take that for granted. And
+//! old operations do not matter: the register may have held anything before the last operations.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use quorate_history::{Op, RegisterOp, Value};
+
+use super::register_values::{Needs, is_without_effect, needs, written};
+use crate::budget::Options;
+use crate::delta_debugging::shrink;
+use crate::hash_table::entry_bytes;
+use crate::operations::{NEVER, Operation};
+
+/// So many of the last operations are looked at, until they are enough.
+const WINDOWS: [usize; 4] = [8, 24, 96, 384];
+/// A step here is one comparison, and this many of them count as one step of a search.
+const COMPARISONS_PER_STEP: u64 = 10;
+
+/// Something that the register may hold, and which of the open operations have led there.
+type Possible<'a> = (Option<&'a Value>, u64);
+
+/// Few operations whose answers leave the one of `wrong` no possibility, in order of invocation.
+pub(super) fn reasons(
+    operations: &[Operation<'_>],
+    wrong: usize,
+    options: &Options<'_>,
+) -> Option<Vec<usize>> {
+    // Each comparison may add one possibility.
+    let room = options.memory_bytes / entry_bytes::<Possible<'_>>(1);
+    let mut steps = options.steps.saturating_mul(COMPARISONS_PER_STEP).min(room) as usize;
+    for size in WINDOWS {
+        let from = operations.len().saturating_sub(size);
+        let window = Window::new(operations, from);
+        let mut told: Vec<usize> = (from..operations.len())
+            .filter(|&at| at != wrong && needs_or_writes(&operations[at]))
+            .collect();
+        let mut forbid = |told: &[usize]| window.forbid(told, wrong, &mut steps) == Some(true);
+        if forbid(&told) {
+            // Refused operations say least.
+            let seen = told.iter().copied().filter(|&at| !is_without_effect(&operations[at]));
+            let seen: Vec<usize> = seen.collect();
+            if forbid(&seen) {
+                told = seen;
+            }
+            shrink(&mut told, forbid);
+            return Some(told);
+        }
+        if from == 0 {
+            break;
+        }
+    }
+    None
+}
+
+fn needs_or_writes(operation: &Operation<'_>) -> bool {
+    operation.completed != NEVER && (needs(operation).is_some() || written(operation).is_some())
+}
+
+/// The last operations on a register.
+struct Window<'o, 'a> {
+    operations: &'o [Operation<'a>],
+    /// The values that the register may hold at first; `None` stands for all values that make no difference
+    /// to any operation.
+    start: Vec<Option<&'a Value>>,
+    /// Beginnings and ends, in order of time: of the same time, beginnings come first.
+    steps: Vec<(u64, bool, usize)>,
+    /// Which of them began before.
+    from: usize,
+    /// Whether an operation of unknown outcome may have written such a value at any time.
+    is_restless: bool,
+}
+
+impl<'o, 'a> Window<'o, 'a> {
+    fn new(operations: &'o [Operation<'a>], from: usize) -> Self {
+        let begins = operations[from].invoked;
+        let mut asked: Vec<&Value> = Vec::new();
+        let reaches = |it: &&Operation<'_>| it.completed >= begins;
+        for value in operations.iter().filter(reaches).filter_map(asked_for) {
+            if !asked.contains(&value) {
+                asked.push(value);
+            }
+        }
+        let mut start = vec![None];
+        if from == 0 {
+            start = vec![Some(&Value::Null)];
+        } else {
+            start.extend(asked.iter().map(|value| Some(*value)));
+        }
+        let (mut steps, mut is_restless) = (Vec::new(), false);
+        for (at, operation) in operations.iter().enumerate() {
+            if operation.completed < begins || at < from && is_without_effect(operation) {
+                continue;
+            }
+            if operation.completed == NEVER {
+                match written(operation) {
+                    None => continue,
+                    Some(value) if !asked.contains(&value) => {
+                        is_restless = true;
+                        continue;
+                    }
+                    Some(_) => {}
+                }
+            } else {
+                steps.push((operation.completed, true, at));
+            }
+            steps.push((operation.invoked, false, at));
+        }
+        steps.sort_unstable();
+        Self { operations, start, steps, from, is_restless }
+    }
+
+    /// Whether these answers and the `wrong` one leave no possibility. `None` if that takes too long.
+    fn forbid(&self, told: &[usize], wrong: usize, steps: &mut usize) -> Option<bool> {
+        let is_told = |at: usize| at == wrong || told.binary_search(&at).is_ok();
+        // By place, of which there are few.
+        let mut open: Vec<Option<usize>> = Vec::new();
+        let mut possible: BTreeSet<Possible<'a>> =
+            self.start.iter().map(|value| (*value, 0)).collect();
+        for &(_, is_end, at) in &self.steps {
+            let operation = &self.operations[at];
+            if !is_told(at) && (written(operation).is_none() || is_without_effect(operation)) {
+                continue;
+            }
+            if !is_end {
+                let free = open.iter().position(Option::is_none);
+                let free = free.unwrap_or_else(|| {
+                    open.push(None);
+                    open.len() - 1
+                });
+                if free >= u64::BITS as usize {
+                    return None;
+                }
+                open[free] = Some(at);
+                continue;
+            }
+            let place = open.iter().position(|open| *open == Some(at));
+            let place = place.expect("it began before it ends");
+            let told_now = (0..open.len()).filter(|place| open[*place].is_some_and(is_told));
+            let told_now = told_now.fold(0, |places, place| places | 1 << place);
+            self.expand(&mut possible, &open, told_now, steps)?;
+            let bit = 1 << place;
+            // An operation that began before the window may have taken effect before it.
+            let is_due = is_told(at) && at >= self.from;
+            possible = possible
+                .into_iter()
+                .filter(|(_, done)| !is_due || done & bit != 0)
+                .map(|(value, done)| (value, done & !bit))
+                .collect();
+            open[place] = None;
+            if possible.is_empty() {
+                return Some(true);
+            }
+        }
+        Some(false)
+    }
+
+    /// Adds everything that the open operations can make of it. Of two ways to a value the one is enough that
+    /// takes fewer, unless more of those that are `told` have taken effect on the other.
+    fn expand(
+        &self,
+        possible: &mut BTreeSet<Possible<'a>>,
+        open: &[Option<usize>],
+        told: u64,
+        steps: &mut usize,
+    ) -> Option<()> {
+        let mut fresh: VecDeque<Possible<'a>> = possible.iter().copied().collect();
+        while let Some((value, done)) = fresh.pop_front() {
+            let mut add = |next: Possible<'a>| {
+                for (_, done) in possible.range((next.0, 0)..=(next.0, next.1)) {
+                    *steps = steps.checked_sub(1)?;
+                    if done & told == next.1 & told && done & next.1 == *done {
+                        return Some(());
+                    }
+                }
+                possible.insert(next);
+                fresh.push_back(next);
+                Some(())
+            };
+            if self.is_restless {
+                add((None, done))?;
+            }
+            for (place, at) in open.iter().enumerate() {
+                let Some(at) = at.filter(|_| done & (1 << place) == 0) else { continue };
+                let operation = &self.operations[at];
+                // An operation of unknown outcome that changes nothing need not have happened.
+                let is_idle = |after| after == value && operation.completed == NEVER;
+                if let Some(after) = after(value, operation).filter(|after| !is_idle(*after)) {
+                    add((after, done | 1 << place))?;
+                }
+            }
+        }
+        Some(())
+    }
+}
+
+/// Which value makes a difference to an operation.
+fn asked_for<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
+    match (operation.op, needs(operation)) {
+        (Op::Register(RegisterOp::Cas { old, .. }), _) => Some(old),
+        (_, Some(Needs::This(value) | Needs::AnyBut(value))) => Some(value),
+        _ => None,
+    }
+}
+
+/// The value after an operation that took effect; `None` if it cannot have been answered so.
+fn after<'a>(value: Option<&'a Value>, operation: &Operation<'a>) -> Option<Option<&'a Value>> {
+    let answer = needs(operation);
+    let fits = match answer {
+        Some(Needs::This(needed)) => value == Some(needed),
+        Some(Needs::AnyBut(other)) => value != Some(other),
+        None => true,
+    };
+    if !fits {
+        return None;
+    }
+    Some(match (operation.op, answer) {
+        (Op::Register(RegisterOp::Write { value, .. }), _) => Some(value),
+        (Op::Register(RegisterOp::Cas { new, .. }), Some(Needs::This(_))) => Some(new),
+        (Op::Register(RegisterOp::Cas { old, new, .. }), None) if value == Some(old) => Some(new),
+        _ => value,
+    })
+}

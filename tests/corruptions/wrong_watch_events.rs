@@ -1,0 +1,135 @@
+//! Mistakes in what watches are told.
+
+use quorate_history::{EtcdOp, Revision, WatchEventKind, WatchFilter};
+
+use crate::Way;
+use crate::editable_history::Subject;
+
+pub(crate) const ALL: &[(&str, Way)] = &[
+    ("a watch that is not told of a revision", |it, at| {
+        // A later one is told, so that nothing before it may be missing.
+        let (first, _) = two_with_events(it, at)?;
+        it.told(first).events.clear();
+        Some(())
+    }),
+    ("a watch that is told half of a transaction", |it, at| {
+        with_events(it, at).into_iter().find_map(|event| {
+            let events = &mut it.told(event).events;
+            let twin =
+                events.windows(2).position(|pair| pair[0].kv.modified == pair[1].kv.modified);
+            events.remove(twin?);
+            Some(())
+        })
+    }),
+    ("a watch that is told in the wrong order", |it, at| {
+        let (first, second) = two_with_events(it, at)?;
+        let told = it.told(first).clone();
+        let told = std::mem::replace(it.told(second), told);
+        *it.told(first) = told;
+        Some(())
+    }),
+    ("a watch that is told twice", |it, at| {
+        let (first, second) = two_with_events(it, at)?;
+        let again = it.told(first).events.clone();
+        it.told(second).events.splice(0..0, again);
+        Some(())
+    }),
+    ("a watch that is told of another value", |it, at| {
+        let put = put_told(it, at)?;
+        let event = &mut it.told(put.0).events[put.1];
+        event.kv.value = Some("never".into());
+        Some(())
+    }),
+    ("a watch that is told of a deletion that was a put", |it, at| {
+        let EtcdOp::Watch(watch) = &it.calls[at].op else { return None };
+        (!watch.filters.contains(&WatchFilter::NoDelete)).then_some(())?;
+        let put = put_told(it, at)?;
+        it.told(put.0).events[put.1].kind = WatchEventKind::Delete;
+        Some(())
+    }),
+    ("a watch that is told of another key", |it, at| {
+        let put = put_told(it, at)?;
+        it.told(put.0).events[put.1].kv.key = "~another".into();
+        Some(())
+    }),
+    ("a watch that is told another previous value", |it, at| {
+        with_events(it, at).into_iter().find_map(|event| {
+            let mut events = it.told(event).events.iter_mut();
+            let before = events.find_map(|event| event.prev_kv.as_mut()?.as_mut())?;
+            before.value = Some("never".into());
+            Some(())
+        })
+    }),
+    ("a watch that is told of what its store has not reached", |it, at| {
+        let event = *with_events(it, at).first()?;
+        let told = it.told(event);
+        let newest = told.events.last()?.kv.modified?;
+        told.revision = Some(Revision(newest.0 - 1));
+        Some(())
+    }),
+    ("a watch that is said to be further than it is", |it, at| {
+        // Progress up to what it is told of only afterwards.
+        let all = it.calls[at].told.clone();
+        let progress = all.iter().position(|&event| it.told(event).progress)?;
+        let later = all[progress..].iter().find(|&&event| !it.told(event).events.is_empty())?;
+        let revision = it.told(*later).events.first()?.kv.modified;
+        it.told(all[progress]).revision = revision;
+        Some(())
+    }),
+    ("a watch that is told before the write was asked for", |it, at| {
+        // What comes last is told when the watch had just begun.
+        let last = *with_events(it, at).last()?;
+        let revision = it.told(last).events.first()?.kv.modified?;
+        let start = it.calls[at].invoked;
+        let mut makers = (0..it.calls.len()).filter(|&place| {
+            matches!(it.calls[place].op, EtcdOp::Put(_)) && it.revision(place) == Some(revision.0)
+        });
+        let maker = makers.next()?;
+        (it.calls[maker].invoked > start).then_some(())?;
+        // Every other word of it is gone, so that the order is right.
+        let mut event = it.events[last].clone();
+        event.time.0 = start;
+        for told in it.calls[at].told.clone().into_iter().rev() {
+            it.events.remove(told);
+        }
+        let id = it.calls[at].id;
+        let begun = it.events.iter().position(|event| event.is_of(id))?;
+        it.events.insert(begun + 1, event);
+        Some(())
+    }),
+];
+
+/// The events at which a watch was told of changes, all of each.
+fn with_events(it: &mut Subject, at: usize) -> Vec<usize> {
+    let told = it.calls[at].told.clone();
+    if told.iter().any(|&event| it.told(event).fragment) {
+        return Vec::new();
+    }
+    told.into_iter().filter(|&event| !it.told(event).events.is_empty()).collect()
+}
+
+fn two_with_events(it: &mut Subject, at: usize) -> Option<(usize, usize)> {
+    match with_events(it, at)[..] {
+        [first, second, ..] => Some((first, second)),
+        _ => None,
+    }
+}
+
+/// A put that a watch was told of, and acknowledged: which event, and which change in it.
+fn put_told(it: &mut Subject, at: usize) -> Option<(usize, usize)> {
+    with_events(it, at).into_iter().find_map(|event| {
+        let puts = &it.told(event).events;
+        let put = puts.iter().position(|event| event.kind == WatchEventKind::Put)?;
+        Some((event, put))
+    })
+}
+
+trait Of {
+    fn is_of(&self, id: quorate_history::OperationId) -> bool;
+}
+
+impl Of for quorate_history::Event {
+    fn is_of(&self, asked: quorate_history::OperationId) -> bool {
+        matches!(self.kind, quorate_history::EventKind::Operation { id, .. } if id == asked)
+    }
+}

@@ -3,7 +3,7 @@
 
 use std::num::NonZeroU64;
 
-use quorate_checker::{Options, Random, Verdict, Workload, check, onset};
+use quorate_checker::{Options, Random, Verdict, Workload, check, longest_valid_prefix};
 use quorate_history::{History, Model, OperationId, write_event, write_header};
 use serde_json::{Value as Json, json};
 
@@ -94,7 +94,7 @@ fn the_report_names_the_altered_answer() {
         let (history, altered, what) = altered(&workload, &mut Random::new(seed));
         let Verdict::Invalid(violation) = check(&history, &options).verdict else { continue };
         invalid += 1;
-        let found = onset(&history, &violation, &options).expect("it is small");
+        let found = longest_valid_prefix(&history, &violation, &options).expect("it is small");
         if !found.violation.operations.contains(&altered) {
             unnamed.push(format!("seed {seed}, operation {altered}, {what}: {}", found.violation));
         }

@@ -3,15 +3,15 @@
 use std::fs;
 use std::path::Path;
 
-use quorate_checker::{Guarantee, Onset, Options, Verdict, check, onset};
+use quorate_checker::{Guarantee, Options, ValidPrefix, Verdict, check, longest_valid_prefix};
 use quorate_history::{History, OperationId};
 use serde_json::{Value as Json, json};
 
-fn onset_of(history: &History) -> Onset {
+fn onset_of(history: &History) -> ValidPrefix {
     let options = Options::default();
     let verdict = check(history, &options).verdict;
     let Verdict::Invalid(violation) = verdict else { panic!("{verdict:?}") };
-    onset(history, &violation, &options).expect("it is small")
+    longest_valid_prefix(history, &violation, &options).expect("it is small")
 }
 
 /// Clients ask to put some values to a key, without an answer. Then others read values there, all at revision
@@ -58,7 +58,7 @@ fn answers_that_contradict_each_other_are_all_blamed() {
 }
 
 #[test]
-fn a_lease_that_does_not_end_as_leases_do_is_blamed_with_its_grant_and_its_last_renewal() {
+fn a_wrong_expiry_is_blamed_with_the_grant_and_the_last_renewal() {
     for (file, operations) in [
         ("etcd-lease-expired-early", &[6, 5, 1][..]),
         ("etcd-lease-ends-in-two-revisions", &[6, 5, 1]),
@@ -66,7 +66,8 @@ fn a_lease_that_does_not_end_as_leases_do_is_blamed_with_its_grant_and_its_last_
     ] {
         let path = format!("histories/invalid/{file}.jsonl");
         let bytes = fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).expect("a file");
-        let Onset { violation, .. } = onset_of(&History::read(&bytes[..]).expect("a history"));
+        let ValidPrefix { violation, .. } =
+            onset_of(&History::read(&bytes[..]).expect("a history"));
         assert_eq!(violation.guarantee, Guarantee::Leases, "{file}: {violation}");
         let mut named = violation.operations.clone();
         named.sort_by_key(|id| std::cmp::Reverse(*id));

@@ -6,12 +6,13 @@
 
 use std::convert::Infallible;
 
-use crate::common::generate::{Made, Outcome, Shape};
+use crate::common::generate::{GeneratedOp, Outcome, Shape};
 use crate::common::reference_store::{COMPACTED, FUTURE};
 use crate::common::{Random, brute_force, first_seed, generate};
 use crate::reasons;
 use quorate_checker::{
-    Onset, Options, Verdict, Violation, certify, check, check_while_reading, onset,
+    Options, ValidPrefix, Verdict, Violation, certify, check, check_while_reading,
+    longest_valid_prefix,
 };
 use quorate_history::*;
 use quorate_verifier::Verifier;
@@ -92,7 +93,7 @@ fn change_response(response: &mut EtcdResponse, random: &mut Random) {
 }
 
 /// Changes one thing about a history: a time, an outcome, or a field of an answer.
-fn change(made: &mut [Made], random: &mut Random) {
+fn change(made: &mut [GeneratedOp], random: &mut Random) {
     let index = random.below(made.len() as u64) as usize;
     let one = &mut made[index];
     match random.below(10) {
@@ -165,12 +166,13 @@ fn small(model: Model, random: &mut Random) -> Shape {
 }
 
 /// Looks at each beginning of an invalid history.
-fn turns_where_it_is_said_to(history: &History, violation: &Violation) -> Result<(), String> {
+fn check_valid_prefix(history: &History, violation: &Violation) -> Result<(), String> {
     let options = Options::default();
     let is_valid =
         |events: &usize| check(&history.beginning(*events), &options).verdict == Verdict::Valid;
     let valid = (0..history.events().len()).take_while(is_valid).count() - 1;
-    let Some(Onset { valid_events, .. }) = onset(history, violation, &options) else {
+    let Some(ValidPrefix { valid_events, .. }) = longest_valid_prefix(history, violation, &options)
+    else {
         return Err("its longest valid beginning is not found".to_owned());
     };
     if valid_events != valid {
@@ -180,7 +182,7 @@ fn turns_where_it_is_said_to(history: &History, violation: &Violation) -> Result
 }
 
 /// Runs both checkers on many histories.
-fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histories: u64) {
+fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<GeneratedOp>, histories: u64) {
     let first = first_seed();
     let (mut valid, mut apart, mut read_at_once) = (0, 0, 0);
     let (mut looked_at, mut explained) = (0, 0);
@@ -196,8 +198,8 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histori
         }
         let expected = brute_force::is_valid(&made);
         // With transactions all keys are judged together, when everything is there.
-        let is_txn = |one: &Made| matches!(one.op, Op::Kv(KvOp::Txn { .. }));
-        let is_joint = made.iter().any(is_txn);
+        let is_txn = |one: &GeneratedOp| matches!(one.op, Op::Kv(KvOp::Txn { .. }));
+        let is_multi_key = made.iter().any(is_txn);
         let history = generate::history(model, &made);
         let verdict = check(&history, &Options::default()).verdict;
         assert!(
@@ -232,10 +234,10 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histori
         if let Verdict::Invalid(violation) = &verdict
             && seed.is_multiple_of(8)
         {
-            turns_where_it_is_said_to(&history, violation).unwrap_or_else(|what| {
+            check_valid_prefix(&history, violation).unwrap_or_else(|what| {
                 panic!("QUORATE_SEED={seed}: {what}, of\n{}", text(&history));
             });
-            if model != Model::Etcd && !is_joint {
+            if model != Model::Etcd && !is_multi_key {
                 let is_explained = reasons::are_true(&history, violation).unwrap_or_else(|what| {
                     panic!("QUORATE_SEED={seed}: {what}, of\n{}", text(&history));
                 });
@@ -244,7 +246,7 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histori
             }
         }
         valid += u64::from(expected);
-        apart += u64::from(expected && !is_joint);
+        apart += u64::from(expected && !is_multi_key);
     }
     assert!(explained * 10 >= looked_at * 9, "{explained} of {looked_at} have simple reasons");
     let invalid = histories - valid;

@@ -106,7 +106,7 @@ fn a_watch_in_a_report_flags_creations_and_nothing_else() {
 
 /// An operation on a set of small numbers, which are its bits.
 #[derive(Debug)]
-struct OnSet {
+struct SetOp {
     invoked: usize,
     /// `None`: nobody knows what became of it.
     completed: Option<usize>,
@@ -116,7 +116,7 @@ struct OnSet {
 }
 
 /// Whether some order explains all reads, found by trying all.
-fn has_order(operations: &[OnSet], placed: u8, set: u8) -> bool {
+fn has_order(operations: &[SetOp], placed: u8, set: u8) -> bool {
     let waits = |i: usize| placed & (1 << i) == 0;
     let all = 0..operations.len();
     if all.clone().all(|i| !waits(i) || operations[i].completed.is_none()) {
@@ -133,7 +133,7 @@ fn has_order(operations: &[OnSet], placed: u8, set: u8) -> bool {
 }
 
 /// As Jepsen writes it, each operation by a process of its own.
-fn edn(operations: &[OnSet]) -> String {
+fn edn(operations: &[SetOp]) -> String {
     let mut text = String::new();
     for time in 0..2 * operations.len() {
         for (process, operation) in operations.iter().enumerate() {
@@ -170,7 +170,7 @@ fn a_set_as_text_is_valid_just_when_some_order_explains_its_reads() {
             let mut take = || times.remove(random.below(times.len().min(5) as u64) as usize);
             let (one, other) = (take(), take());
             let (invoked, completed) = (one.min(other), Some(one.max(other)));
-            let mut operation = OnSet { invoked, completed, adds: 0, saw: None };
+            let mut operation = SetOp { invoked, completed, adds: 0, saw: None };
             if random.percent(50) {
                 operation.saw = Some(random.below(8) as u8 & (all | random.below(8) as u8));
             } else {

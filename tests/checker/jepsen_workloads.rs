@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_checker::{Options, Verdict, certify, check, minimize, onset};
+use quorate_checker::{Options, Verdict, certify, check, longest_valid_prefix, minimize};
 use quorate_history::{Certificate, Consistency, History, Remarks, WorkloadKind};
 use quorate_verifier::{Verifier, verify_at};
 
@@ -360,7 +360,7 @@ fn nothing_is_proved_of_a_workload_by_the_rules_of_texts() {
     let verdict = check(&ids, &options).verdict;
     assert_eq!(certify(&ids, &verdict, &options, |_| true), None);
     let Verdict::Invalid(violation) = verdict else { panic!("{verdict:?}") };
-    assert_eq!(onset(&ids, &violation, &options), None);
+    assert_eq!(longest_valid_prefix(&ids, &violation, &options), None);
     assert_eq!(
         minimize(&ids, &violation, &options).operations.iter().map(|id| id.0).collect::<Vec<_>>(),
         [1, 3]

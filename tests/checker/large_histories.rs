@@ -4,7 +4,7 @@
 use std::convert::Infallible;
 use std::num::NonZeroU64;
 
-use crate::common::generate::{Made, Outcome, Shape};
+use crate::common::generate::{GeneratedOp, Outcome, Shape};
 use crate::common::reference_store::{COMPACTED, FUTURE};
 use crate::common::{Random, first_seed, generate};
 use quorate_checker::{Options, Report, Verdict, Workload, check, check_while_reading, minimize};
@@ -20,7 +20,7 @@ const SHAPE: Shape = Shape {
     unique_values: true,
 };
 
-fn judge(model: Model, made: &[Made]) -> Report {
+fn judge(model: Model, made: &[GeneratedOp]) -> Report {
     let history = generate::history(model, made);
     let report = check(&history, &Options::default());
     let in_windows = check(&history, &Options { window: 16, ..Options::default() });
@@ -54,7 +54,7 @@ fn valid_histories_are_valid_whatever_was_unknown() {
 /// after its time, and the histories that can be compared with all orders are too short for that.
 #[test]
 fn the_search_leaves_out_no_order_that_a_valid_history_needs() {
-    type Generate = fn(&Shape, &mut Random) -> Vec<Made>;
+    type Generate = fn(&Shape, &mut Random) -> Vec<GeneratedOp>;
     let kinds: [(Model, Generate); 4] = [
         (Model::Kv, generate::transactions),
         (Model::Kv, generate::kv),
@@ -87,7 +87,7 @@ fn the_search_leaves_out_no_order_that_a_valid_history_needs() {
 }
 
 #[test]
-fn the_maker_of_a_hidden_revision_is_found_among_many_keys() {
+fn the_writer_of_a_hidden_revision_is_found_among_many_keys() {
     let count = |count| NonZeroU64::new(count).expect("there are some");
     for (seed, keys) in [30, 100, 300, 1_000, 3_000].into_iter().cycle().take(15).enumerate() {
         let workload = Workload {
@@ -271,9 +271,9 @@ fn forget(response: &mut EtcdResponse, random: &mut Random) {
 }
 
 /// Breaks one operation of a history, if it can be broken in this way.
-type Break = fn(&[Made], usize) -> Option<Outcome>;
+type Corruption = fn(&[GeneratedOp], usize) -> Option<Outcome>;
 
-fn result(made: &[Made], index: usize) -> Option<EtcdResult> {
+fn result(made: &[GeneratedOp], index: usize) -> Option<EtcdResult> {
     match &made[index].outcome {
         Outcome::Ok(OpResult::Etcd(result)) => Some(result.clone()),
         _ => None,
@@ -285,7 +285,7 @@ fn answered(result: EtcdResult) -> Option<Outcome> {
 }
 
 fn range(
-    made: &[Made],
+    made: &[GeneratedOp],
     index: usize,
     change: impl FnOnce(&mut RangeResponse) -> Option<()>,
 ) -> Option<Outcome> {
@@ -297,7 +297,11 @@ fn range(
     answered(result)
 }
 
-fn first_kv(made: &[Made], index: usize, change: impl FnOnce(&mut KeyValue)) -> Option<Outcome> {
+fn first_kv(
+    made: &[GeneratedOp],
+    index: usize,
+    change: impl FnOnce(&mut KeyValue),
+) -> Option<Outcome> {
     range(made, index, |answer| {
         change(answer.kvs.as_mut()?.first_mut()?);
         Some(())
@@ -305,16 +309,16 @@ fn first_kv(made: &[Made], index: usize, change: impl FnOnce(&mut KeyValue)) -> 
 }
 
 /// The revision of the last write that completed before `index` was invoked.
-fn acknowledged_before(made: &[Made], index: usize) -> Option<u64> {
+fn acknowledged_before(made: &[GeneratedOp], index: usize) -> Option<u64> {
     let before = (0..made.len()).filter(|&i| made[i].completed < made[index].invoked);
     before.filter_map(|i| result(made, i)?.revision).map(|r| r.0).max()
 }
 
-fn is_put(made: &[Made], index: usize) -> bool {
+fn is_put(made: &[GeneratedOp], index: usize) -> bool {
     matches!(made[index].op, Op::Etcd(EtcdOp::Put(_)))
 }
 
-const BREAKS: &[(&str, Break)] = &[
+const CORRUPTIONS: &[(&str, Corruption)] = &[
     ("a value that nobody wrote", |made, i| {
         first_kv(made, i, |kv| kv.value = Some("never".into()))
     }),
@@ -447,7 +451,7 @@ const BREAKS: &[(&str, Break)] = &[
 
 #[test]
 fn every_way_of_breaking_a_promise_is_seen_wherever_it_happens() {
-    for (name, break_it) in BREAKS {
+    for (name, break_it) in CORRUPTIONS {
         let (mut broken, mut seed) = (0, 0);
         while broken < 60 {
             seed += 1;
@@ -480,7 +484,7 @@ fn a_register_that_answers_an_unwritten_value_is_seen() {
         let shape = Shape { unknown_percent: 10, ..SHAPE };
         let mut random = Random(seed);
         let mut made = generate::register(&shape, &mut random);
-        let read = |one: &&mut Made| {
+        let read = |one: &&mut GeneratedOp| {
             matches!(&one.outcome, Outcome::Ok(OpResult::Register(RegisterResult::Read { .. })))
         };
         let one = made.iter_mut().filter(read).last().expect("some read");
@@ -500,7 +504,7 @@ fn the_limits_hold_and_the_verdict_says_so() {
     for client in 0..20_u64 {
         let key = Data::from("x");
         let (old, new) = (Value::Integer(client as i64), Value::Integer(client as i64 + 1));
-        made.push(Made {
+        made.push(GeneratedOp {
             client,
             invoked: 0,
             completed: 0,
@@ -517,7 +521,7 @@ fn the_limits_hold_and_the_verdict_says_so() {
         });
     }
     let (key, old, new) = (Data::from("x"), Value::Integer(98), Value::Integer(99));
-    made.push(Made {
+    made.push(GeneratedOp {
         client: 21,
         invoked: 0,
         completed: 0,
@@ -525,7 +529,7 @@ fn the_limits_hold_and_the_verdict_says_so() {
         outcome: Outcome::Ok(RegisterResult::Cas { succeeded: None }.into()),
     });
     let value = Some(Value::Integer(99));
-    made.push(Made {
+    made.push(GeneratedOp {
         client: 20,
         invoked: 1,
         completed: 1,

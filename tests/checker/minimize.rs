@@ -80,7 +80,7 @@ fn a_failed_write_that_was_seen_belongs_to_the_counterexample() {
 }
 
 #[test]
-fn without_time_it_is_no_smaller_and_says_so() {
+fn a_counterexample_is_not_minimal_after_a_timeout() {
     let history = register(&[(1, [1, 2], WRITE_1, OK), (2, [3, 4], READ, IS_2)]);
     let Verdict::Invalid(violation) = check(&history, &Options::default()).verdict else {
         panic!("2 was never written");

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use quorate_checker::{Cause, Onset, Options, Reasons, Verdict, Violation, check, onset, reasons};
+use quorate_checker::{
+    Cause, Options, Reasons, ValidPrefix, Verdict, Violation, check, longest_valid_prefix, reasons,
+};
 use quorate_history::{
     ClientId, Data, Event, EventKind, History, KvOp, KvResult, Model, Op, OpResult, OperationId,
     Recorder, RegisterOp, RegisterResult, Step, Time, Value,
@@ -21,8 +23,8 @@ pub(crate) fn are_true(history: &History, violation: &Violation) -> Result<bool,
         return Ok(true);
     }
     let options = Options::default();
-    let found = onset(history, violation, &options);
-    let Onset { valid_events, .. } = found.ok_or("it is not known where it turns invalid")?;
+    let found = longest_valid_prefix(history, violation, &options);
+    let ValidPrefix { valid_events, .. } = found.ok_or("it is not known where it turns invalid")?;
     let EventKind::Operation { id: wrong, step: Step::Ok(answer), .. } =
         &history.events()[valid_events].kind
     else {
@@ -185,7 +187,7 @@ fn the_named_transactions_contradict_each_other_by_themselves() {
     for round in 0..4000 {
         let history = transactions(&mut random, round % 2 == 0);
         let Verdict::Invalid(violation) = check(&history, &options).verdict else { continue };
-        let found = onset(&history, &violation, &options).expect("it is small");
+        let found = longest_valid_prefix(&history, &violation, &options).expect("it is small");
         let beginning = history.beginning(found.valid_events + 1);
         let wrong = operation(&beginning.events()[found.valid_events]).expect("an answer");
         let Some(Reasons { cause: Cause::Together(others), .. }) =

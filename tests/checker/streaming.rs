@@ -26,23 +26,23 @@ fn change_kv(kv: &mut KeyValue, random: &mut Random) {
     }
 }
 
-fn change_told(told: &mut WatchResponse, random: &mut Random) {
-    if told.events.is_empty() {
-        let revision = &mut told.revision.get_or_insert_default().0;
+fn change_told(received: &mut WatchResponse, random: &mut Random) {
+    if received.events.is_empty() {
+        let revision = &mut received.revision.get_or_insert_default().0;
         *revision = (*revision + 2).saturating_sub(random.next() % 5);
         return;
     }
-    let at = below(random, told.events.len());
+    let at = below(random, received.events.len());
     match below(random, 6) {
-        0 => drop(told.events.remove(at)),
-        1 => told.events.insert(at, told.events[at].clone()),
-        2 => told.events.swap(0, at),
-        3 => told.revision = None,
-        4 => match &mut told.events[at].prev_kv {
+        0 => drop(received.events.remove(at)),
+        1 => received.events.insert(at, received.events[at].clone()),
+        2 => received.events.swap(0, at),
+        3 => received.revision = None,
+        4 => match &mut received.events[at].prev_kv {
             Some(Some(kv)) => change_kv(kv, random),
             prev_kv => *prev_kv = None,
         },
-        _ => change_kv(&mut told.events[at].kv, random),
+        _ => change_kv(&mut received.events[at].kv, random),
     }
 }
 
@@ -50,7 +50,7 @@ fn change_told(told: &mut WatchResponse, random: &mut Random) {
 fn change(event: &mut Event, random: &mut Random) -> bool {
     let EventKind::Operation { step, .. } = &mut event.kind else { return false };
     match step {
-        Step::Watch(told) => change_told(told, random),
+        Step::Watch(received) => change_told(received, random),
         Step::Fail(_) => *step = Step::Info("timed out".into()),
         Step::Ok(OpResult::Etcd(EtcdResult { revision, response, .. })) => match response {
             EtcdResponse::Lease(lease) => match below(random, 4) {

@@ -7,7 +7,7 @@ use quorate_history::{
     OperationId, RangeResponse, Step, WatchResponse,
 };
 
-use crate::Way;
+use crate::Corruption;
 
 /// SplitMix64: a small stream of numbers that one seed decides.
 pub(crate) struct Random(pub(crate) u64);
@@ -34,18 +34,18 @@ pub(crate) struct Call {
     /// The event that completed it.
     pub(crate) end: Option<usize>,
     /// The events of what a watch was told.
-    pub(crate) told: Vec<usize>,
+    pub(crate) received: Vec<usize>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Subject {
+pub(crate) struct EditableHistory {
     header: Header,
     pub(crate) events: Vec<Event>,
     pub(crate) calls: Vec<Call>,
 }
 
-impl Subject {
-    pub(crate) fn of(history: &History) -> Subject {
+impl EditableHistory {
+    pub(crate) fn of(history: &History) -> EditableHistory {
         let (header, events) = history.clone().into_parts();
         let mut calls: Vec<Call> = Vec::new();
         let mut places = BTreeMap::new();
@@ -55,11 +55,11 @@ impl Subject {
                 Step::Invoke(Op::Etcd(op)) => {
                     places.insert(*id, calls.len());
                     let (op, invoked) = (op.clone(), event.time.0);
-                    let (completed, end, told) = (u64::MAX, None, Vec::new());
-                    calls.push(Call { id: *id, op, invoked, completed, end, told });
+                    let (completed, end, received) = (u64::MAX, None, Vec::new());
+                    calls.push(Call { id: *id, op, invoked, completed, end, received });
                 }
                 Step::Invoke(_) => panic!("the simulated clients speak to an etcd store"),
-                Step::Watch(_) => calls[places[id]].told.push(index),
+                Step::Watch(_) => calls[places[id]].received.push(index),
                 Step::Ok(_) | Step::Fail(_) => {
                     let call = &mut calls[places[id]];
                     (call.completed, call.end) = (event.time.0, Some(index));
@@ -67,22 +67,22 @@ impl Subject {
                 Step::Info(_) => {}
             }
         }
-        Subject { header, events, calls }
+        EditableHistory { header, events, calls }
     }
 
     /// The history with one mistake, at the first possible place from a random one on.
     pub(crate) fn corrupted(
         &self,
-        way: Way,
+        corruption: Corruption,
         random: &mut Random,
     ) -> Option<(OperationId, History)> {
         let start = random.below(self.calls.len());
         let mut changed = self.clone();
-        for place in (start..self.calls.len()).chain(0..start) {
-            if way(&mut changed, place).is_some() {
-                let Subject { header, events, .. } = changed;
+        for index in (start..self.calls.len()).chain(0..start) {
+            if corruption(&mut changed, index).is_some() {
+                let EditableHistory { header, events, .. } = changed;
                 let history = History::new(header, events).expect("only answers were changed");
-                return Some((self.calls[place].id, history));
+                return Some((self.calls[index].id, history));
             }
         }
         None
@@ -96,47 +96,47 @@ impl Subject {
     }
 
     /// What an operation was answered.
-    pub(crate) fn answer(&self, place: usize) -> Option<&EtcdResult> {
-        match &self.events[self.calls[place].end?].kind {
+    pub(crate) fn answer(&self, index: usize) -> Option<&EtcdResult> {
+        match &self.events[self.calls[index].end?].kind {
             EventKind::Operation { step: Step::Ok(OpResult::Etcd(result)), .. } => Some(result),
             _ => None,
         }
     }
 
-    pub(crate) fn answer_mut(&mut self, place: usize) -> Option<&mut EtcdResult> {
-        let end = self.calls[place].end?;
+    pub(crate) fn answer_mut(&mut self, index: usize) -> Option<&mut EtcdResult> {
+        let end = self.calls[index].end?;
         match self.step(end) {
             Step::Ok(OpResult::Etcd(result)) => Some(result),
             _ => None,
         }
     }
 
-    pub(crate) fn revision(&self, place: usize) -> Option<u64> {
-        Some(self.answer(place)?.revision?.0)
+    pub(crate) fn revision(&self, index: usize) -> Option<u64> {
+        Some(self.answer(index)?.revision?.0)
     }
 
     /// Says that an operation was refused.
-    pub(crate) fn refuse(&mut self, place: usize, error: &'static str) -> Option<()> {
-        let end = self.calls[place].end?;
+    pub(crate) fn refuse(&mut self, index: usize, error: &'static str) -> Option<()> {
+        let end = self.calls[index].end?;
         *self.step(end) = Step::Fail(error.into());
         Some(())
     }
 
     /// The answer to a range.
-    pub(crate) fn range(&mut self, place: usize) -> Option<&mut RangeResponse> {
-        match &mut self.answer_mut(place)?.response {
+    pub(crate) fn range(&mut self, index: usize) -> Option<&mut RangeResponse> {
+        match &mut self.answer_mut(index)?.response {
             EtcdResponse::Range(answer) => Some(answer),
             _ => None,
         }
     }
 
     /// A key that a range showed.
-    pub(crate) fn kv(&mut self, place: usize) -> Option<&mut KeyValue> {
-        self.range(place)?.kvs.as_mut()?.first_mut()
+    pub(crate) fn kv(&mut self, index: usize) -> Option<&mut KeyValue> {
+        self.range(index)?.kvs.as_mut()?.first_mut()
     }
 
     /// What a watch was told at an event.
-    pub(crate) fn told(&mut self, event: usize) -> &mut WatchResponse {
+    pub(crate) fn received(&mut self, event: usize) -> &mut WatchResponse {
         match self.step(event) {
             Step::Watch(response) => response,
             _ => panic!("an event of a watch"),
@@ -144,15 +144,15 @@ impl Subject {
     }
 
     /// The highest revision that was answered before an operation was invoked.
-    pub(crate) fn known_before(&self, place: usize) -> Option<u64> {
-        let before = self.calls[place].invoked;
+    pub(crate) fn known_before(&self, index: usize) -> Option<u64> {
+        let before = self.calls[index].invoked;
         let earlier = (0..self.calls.len()).filter(|&other| self.calls[other].completed < before);
         earlier.filter_map(|other| self.revision(other)).max()
     }
 
     /// The highest revision that was answered.
-    pub(crate) fn top(&self) -> u64 {
-        let all = (0..self.calls.len()).filter_map(|place| self.revision(place));
+    pub(crate) fn max_revision(&self) -> u64 {
+        let all = (0..self.calls.len()).filter_map(|index| self.revision(index));
         all.max().unwrap_or(1)
     }
 }

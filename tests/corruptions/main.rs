@@ -21,20 +21,20 @@ use quorate_sim::scenario::Scenario;
 use quorate_sim::{Seed, generate};
 use quorate_verifier::Verifier;
 
-use editable_history::{Random, Subject};
+use editable_history::{EditableHistory, Random};
 use seed::first_seed;
 
 /// Puts a mistake into a history at the operation with this index, if it can be made there.
-type Way = fn(&mut Subject, usize) -> Option<()>;
+type Corruption = fn(&mut EditableHistory, usize) -> Option<()>;
 
 /// Runs of each scenario whose histories are changed.
-const RUNS_EACH: u64 = 3;
+const RUNS_PER_SCENARIO: u64 = 3;
 
 /// Histories of the shipped scenarios, all of them found valid.
 fn valid_histories(first: Seed) -> Vec<(String, History)> {
     let mut histories = Vec::new();
     for scenario in Scenario::shipped() {
-        for number in 0..RUNS_EACH {
+        for number in 0..RUNS_PER_SCENARIO {
             let seed = Seed(first.0.wrapping_add(number));
             let schedule = Arc::new(generate(&scenario, seed));
             let outcome = cluster::run(&schedule, RunOptions::default());
@@ -44,7 +44,7 @@ fn valid_histories(first: Seed) -> Vec<(String, History)> {
                 Verdict::Valid => {
                     assert!(is_proved_valid(&history), "{name}: its validity was not proved");
                     let operations =
-                        Subject::of(&history).calls.iter().map(|call| call.id).collect();
+                        EditableHistory::of(&history).calls.iter().map(|call| call.id).collect();
                     let refuted =
                         Verifier::of(&history).verify(&Certificate::Invalid { operations });
                     assert!(refuted.is_err(), "{name}: the verifier sees a contradiction");
@@ -81,9 +81,11 @@ fn whatever_is_corrupted_in_a_valid_history_is_seen() {
     let mut still_valid = Vec::new();
     let mut random = Random(first.0);
     for (run, history) in &histories {
-        let subject = Subject::of(history);
-        for &(name, way) in wrong_answers::ALL.iter().chain(wrong_watch_events::ALL) {
-            let Some((place, corrupted)) = subject.corrupted(way, &mut random) else { continue };
+        let subject = EditableHistory::of(history);
+        for &(name, corruption) in wrong_answers::ALL.iter().chain(wrong_watch_events::ALL) {
+            let Some((index, corrupted)) = subject.corrupted(corruption, &mut random) else {
+                continue;
+            };
             let count = counts.entry(name).or_default();
             count.made += 1;
             let verdict = check(&corrupted, &Options::default()).verdict;
@@ -91,7 +93,7 @@ fn whatever_is_corrupted_in_a_valid_history_is_seen() {
                 count.seen += 1;
                 continue;
             }
-            let case = format!("{name}, at operation {place} of {run}");
+            let case = format!("{name}, at operation {index} of {run}");
             assert!(verdict == Verdict::Valid, "{case}: {verdict:?}");
             assert!(is_proved_valid(&corrupted), "{case}: it was not seen, nor proved to be valid");
             still_valid.push(case);

@@ -6,14 +6,14 @@ use quorate_history::{
     Txn, Version,
 };
 
-use crate::Way;
-use crate::editable_history::Subject;
+use crate::Corruption;
+use crate::editable_history::EditableHistory;
 
 const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
 const FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
 const NO_LEASE: &str = "etcdserver: requested lease not found";
 
-pub(crate) const ALL: &[(&str, Way)] = &[
+pub(crate) const ALL: &[(&str, Corruption)] = &[
     ("a stale read: the answer of an earlier one", |it, at| {
         let earlier = earlier_answer(it, at)?;
         let answer = it.answer(earlier)?.clone();
@@ -32,13 +32,13 @@ pub(crate) const ALL: &[(&str, Way)] = &[
     }),
     ("a read from the future", |it, at| {
         // What a later one was answered, which began when this one was over.
-        let is_read = |place: &usize| it.calls[*place].op == it.calls[at].op;
+        let is_read = |index: &usize| it.calls[*index].op == it.calls[at].op;
         linear_range(it, at)?;
         let completed = it.calls[at].completed;
         let mut later = (at + 1..it.calls.len()).filter(is_read);
-        let later = later.find(|&place| {
-            it.revision(place).is_some_and(|revision| {
-                it.maker(revision).is_some_and(|maker| it.calls[maker].invoked > completed)
+        let later = later.find(|&index| {
+            it.revision(index).is_some_and(|revision| {
+                it.writer(revision).is_some_and(|writer| it.calls[writer].invoked > completed)
             })
         })?;
         let answer = it.answer(later)?.clone();
@@ -54,7 +54,7 @@ pub(crate) const ALL: &[(&str, Way)] = &[
     ("a revision that nobody made", |it, at| {
         // Who may do what is no business of the store's revisions.
         linear_range(it, at)?;
-        let beyond = it.top() + 1 + it.calls.len() as u64;
+        let beyond = it.max_revision() + 1 + it.calls.len() as u64;
         it.answer_mut(at)?.revision = Some(Revision(beyond));
         Some(())
     }),
@@ -67,7 +67,7 @@ pub(crate) const ALL: &[(&str, Way)] = &[
     }),
     ("a write with the revision before its own", |it, at| {
         let revision = it.revision(at).filter(|_| is_put(it, at))?;
-        it.maker(revision - 1)?;
+        it.writer(revision - 1)?;
         it.answer_mut(at)?.revision = Some(Revision(revision - 1));
         Some(())
     }),
@@ -107,17 +107,17 @@ pub(crate) const ALL: &[(&str, Way)] = &[
     }),
     ("a mod revision of another write", |it, at| {
         let modified = it.kv(at)?.modified?.0;
-        let maker = it.maker(modified - 1)?;
+        let writer = it.writer(modified - 1)?;
         let key = it.kv(at)?.key.clone();
-        (!writes(&it.calls[maker].op, &key)).then_some(())?;
+        (!writes(&it.calls[writer].op, &key)).then_some(())?;
         it.kv(at)?.modified = Some(Revision(modified - 1));
         Some(())
     }),
     ("a create revision of another write", |it, at| {
         let create = it.kv(at)?.create?.0;
-        let maker = it.maker(create - 1)?;
+        let writer = it.writer(create - 1)?;
         let key = it.kv(at)?.key.clone();
-        (!writes(&it.calls[maker].op, &key)).then_some(())?;
+        (!writes(&it.calls[writer].op, &key)).then_some(())?;
         it.kv(at)?.create = Some(Revision(create - 1));
         Some(())
     }),
@@ -214,7 +214,7 @@ pub(crate) const ALL: &[(&str, Way)] = &[
         _ => None,
     }),
     ("a refusal for a compaction that nobody asked for", |it, at| {
-        let asked = |it: &Subject, at: usize| match &it.calls[at].op {
+        let asked = |it: &EditableHistory, at: usize| match &it.calls[at].op {
             EtcdOp::Range(Range { at: Some(at), .. }) if at.0 > 0 => Some(at.0),
             _ => None,
         };
@@ -265,7 +265,7 @@ pub(crate) const ALL: &[(&str, Way)] = &[
                 && it.calls[later].end.is_some()
                 && it.calls[later].op == EtcdOp::LeaseKeepAlive { id }
         })?;
-        let example = (0..it.calls.len()).find(|&place| renewal(it, place).is_some())?;
+        let example = (0..it.calls.len()).find(|&index| renewal(it, index).is_some())?;
         let answer = it.answer(example)?.clone();
         let end = it.calls[later].end?;
         *it.step(end) = Step::Ok(OpResult::Etcd(answer));
@@ -280,12 +280,13 @@ pub(crate) const ALL: &[(&str, Way)] = &[
     }),
     ("a lock held by who has given it up", |it, at| {
         // The holder before is told to hold it still, at the same revision.
-        let lock = |it: &Subject, at: usize| match (&it.calls[at].op, &it.answer(at)?.response) {
-            (EtcdOp::Lock { name, .. }, EtcdResponse::Lock(answer)) => {
-                Some((name.clone(), answer.key.clone()?))
-            }
-            _ => None,
-        };
+        let lock =
+            |it: &EditableHistory, at: usize| match (&it.calls[at].op, &it.answer(at)?.response) {
+                (EtcdOp::Lock { name, .. }, EtcdResponse::Lock(answer)) => {
+                    Some((name.clone(), answer.key.clone()?))
+                }
+                _ => None,
+            };
         let (name, key) = lock(it, at)?;
         let other = (0..at).rev().find_map(|before| {
             lock(it, before).filter(|(other, before)| *other == name && *before != key)
@@ -299,12 +300,12 @@ pub(crate) const ALL: &[(&str, Way)] = &[
     }),
 ];
 
-fn is_put(it: &Subject, at: usize) -> bool {
+fn is_put(it: &EditableHistory, at: usize) -> bool {
     matches!(it.calls[at].op, EtcdOp::Put(_))
 }
 
 /// An answered range that has to see all that was acknowledged before.
-fn linear_range(it: &Subject, at: usize) -> Option<()> {
+fn linear_range(it: &EditableHistory, at: usize) -> Option<()> {
     let EtcdOp::Range(Range { serializable: false, at: None, .. }) = it.calls[at].op else {
         return None;
     };
@@ -312,7 +313,7 @@ fn linear_range(it: &Subject, at: usize) -> Option<()> {
 }
 
 /// What the same range was answered before.
-fn earlier_answer(it: &Subject, at: usize) -> Option<usize> {
+fn earlier_answer(it: &EditableHistory, at: usize) -> Option<usize> {
     linear_range(it, at)?;
     let before = (0..at).rev();
     before.into_iter().find(|&other| {
@@ -324,7 +325,7 @@ fn earlier_answer(it: &Subject, at: usize) -> Option<usize> {
 }
 
 /// The lease that was renewed.
-fn renewal(it: &Subject, at: usize) -> Option<LeaseId> {
+fn renewal(it: &EditableHistory, at: usize) -> Option<LeaseId> {
     match (&it.calls[at].op, &it.answer(at)?.response) {
         (EtcdOp::LeaseKeepAlive { id }, EtcdResponse::Lease(answer)) if answer.ttl? > 0 => {
             Some(*id)
@@ -342,21 +343,21 @@ fn writes(op: &EtcdOp, key: &Data) -> bool {
     }
 }
 
-impl Subject {
+impl EditableHistory {
     /// The put that was acknowledged with a revision.
-    fn maker(&self, revision: u64) -> Option<usize> {
+    fn writer(&self, revision: u64) -> Option<usize> {
         (0..self.calls.len())
-            .find(|&place| is_put(self, place) && self.revision(place) == Some(revision))
+            .find(|&index| is_put(self, index) && self.revision(index) == Some(revision))
     }
 
     fn is_acknowledged(&self, revision: u64) -> bool {
-        self.maker(revision).is_some()
+        self.writer(revision).is_some()
     }
 
     /// A range after an operation that showed such a key.
     fn reader(&mut self, at: usize, shows: impl Fn(&KeyValue) -> bool) -> Option<usize> {
-        (at + 1..self.calls.len()).find(|&place| {
-            self.range(place).is_some_and(|answer| answer.kvs.iter().flatten().any(&shows))
+        (at + 1..self.calls.len()).find(|&index| {
+            self.range(index).is_some_and(|answer| answer.kvs.iter().flatten().any(&shows))
         })
     }
 
@@ -374,7 +375,7 @@ impl Subject {
 
     /// The only grant of a lease.
     fn grant_of(&self, lease: LeaseId) -> Option<usize> {
-        let is_grant = |place: &usize| match self.calls[*place].op {
+        let is_grant = |index: &usize| match self.calls[*index].op {
             EtcdOp::LeaseGrant { id, .. } => id == lease,
             _ => false,
         };

@@ -2,19 +2,19 @@
 
 use quorate_history::{EtcdOp, Revision, WatchEventKind, WatchFilter};
 
-use crate::Way;
-use crate::editable_history::Subject;
+use crate::Corruption;
+use crate::editable_history::EditableHistory;
 
-pub(crate) const ALL: &[(&str, Way)] = &[
+pub(crate) const ALL: &[(&str, Corruption)] = &[
     ("a watch that is not told of a revision", |it, at| {
         // A later one is told, so that nothing before it may be missing.
         let (first, _) = two_with_events(it, at)?;
-        it.told(first).events.clear();
+        it.received(first).events.clear();
         Some(())
     }),
     ("a watch that is told half of a transaction", |it, at| {
         with_events(it, at).into_iter().find_map(|event| {
-            let events = &mut it.told(event).events;
+            let events = &mut it.received(event).events;
             let twin =
                 events.windows(2).position(|pair| pair[0].kv.modified == pair[1].kv.modified);
             events.remove(twin?);
@@ -23,38 +23,38 @@ pub(crate) const ALL: &[(&str, Way)] = &[
     }),
     ("a watch that is told in the wrong order", |it, at| {
         let (first, second) = two_with_events(it, at)?;
-        let told = it.told(first).clone();
-        let told = std::mem::replace(it.told(second), told);
-        *it.told(first) = told;
+        let received = it.received(first).clone();
+        let received = std::mem::replace(it.received(second), received);
+        *it.received(first) = received;
         Some(())
     }),
     ("a watch that is told twice", |it, at| {
         let (first, second) = two_with_events(it, at)?;
-        let again = it.told(first).events.clone();
-        it.told(second).events.splice(0..0, again);
+        let again = it.received(first).events.clone();
+        it.received(second).events.splice(0..0, again);
         Some(())
     }),
     ("a watch that is told of another value", |it, at| {
-        let put = put_told(it, at)?;
-        let event = &mut it.told(put.0).events[put.1];
+        let put = received_put(it, at)?;
+        let event = &mut it.received(put.0).events[put.1];
         event.kv.value = Some("never".into());
         Some(())
     }),
     ("a watch that is told of a deletion that was a put", |it, at| {
         let EtcdOp::Watch(watch) = &it.calls[at].op else { return None };
         (!watch.filters.contains(&WatchFilter::NoDelete)).then_some(())?;
-        let put = put_told(it, at)?;
-        it.told(put.0).events[put.1].kind = WatchEventKind::Delete;
+        let put = received_put(it, at)?;
+        it.received(put.0).events[put.1].kind = WatchEventKind::Delete;
         Some(())
     }),
     ("a watch that is told of another key", |it, at| {
-        let put = put_told(it, at)?;
-        it.told(put.0).events[put.1].kv.key = "~another".into();
+        let put = received_put(it, at)?;
+        it.received(put.0).events[put.1].kv.key = "~another".into();
         Some(())
     }),
     ("a watch that is told another previous value", |it, at| {
         with_events(it, at).into_iter().find_map(|event| {
-            let mut events = it.told(event).events.iter_mut();
+            let mut events = it.received(event).events.iter_mut();
             let before = events.find_map(|event| event.prev_kv.as_mut()?.as_mut())?;
             before.value = Some("never".into());
             Some(())
@@ -62,35 +62,35 @@ pub(crate) const ALL: &[(&str, Way)] = &[
     }),
     ("a watch that is told of what its store has not reached", |it, at| {
         let event = *with_events(it, at).first()?;
-        let told = it.told(event);
-        let newest = told.events.last()?.kv.modified?;
-        told.revision = Some(Revision(newest.0 - 1));
+        let received = it.received(event);
+        let newest = received.events.last()?.kv.modified?;
+        received.revision = Some(Revision(newest.0 - 1));
         Some(())
     }),
     ("a watch that is said to be further than it is", |it, at| {
         // Progress up to what it is told of only afterwards.
-        let all = it.calls[at].told.clone();
-        let progress = all.iter().position(|&event| it.told(event).progress)?;
-        let later = all[progress..].iter().find(|&&event| !it.told(event).events.is_empty())?;
-        let revision = it.told(*later).events.first()?.kv.modified;
-        it.told(all[progress]).revision = revision;
+        let all = it.calls[at].received.clone();
+        let progress = all.iter().position(|&event| it.received(event).progress)?;
+        let later = all[progress..].iter().find(|&&event| !it.received(event).events.is_empty())?;
+        let revision = it.received(*later).events.first()?.kv.modified;
+        it.received(all[progress]).revision = revision;
         Some(())
     }),
     ("a watch that is told before the write was asked for", |it, at| {
         // What comes last is told when the watch had just begun.
         let last = *with_events(it, at).last()?;
-        let revision = it.told(last).events.first()?.kv.modified?;
+        let revision = it.received(last).events.first()?.kv.modified?;
         let start = it.calls[at].invoked;
-        let mut makers = (0..it.calls.len()).filter(|&place| {
-            matches!(it.calls[place].op, EtcdOp::Put(_)) && it.revision(place) == Some(revision.0)
+        let mut writers = (0..it.calls.len()).filter(|&index| {
+            matches!(it.calls[index].op, EtcdOp::Put(_)) && it.revision(index) == Some(revision.0)
         });
-        let maker = makers.next()?;
-        (it.calls[maker].invoked > start).then_some(())?;
+        let writer = writers.next()?;
+        (it.calls[writer].invoked > start).then_some(())?;
         // Every other word of it is gone, so that the order is right.
         let mut event = it.events[last].clone();
         event.time.0 = start;
-        for told in it.calls[at].told.clone().into_iter().rev() {
-            it.events.remove(told);
+        for received in it.calls[at].received.clone().into_iter().rev() {
+            it.events.remove(received);
         }
         let id = it.calls[at].id;
         let begun = it.events.iter().position(|event| event.is_of(id))?;
@@ -100,15 +100,15 @@ pub(crate) const ALL: &[(&str, Way)] = &[
 ];
 
 /// The events at which a watch was told of changes, all of each.
-fn with_events(it: &mut Subject, at: usize) -> Vec<usize> {
-    let told = it.calls[at].told.clone();
-    if told.iter().any(|&event| it.told(event).fragment) {
+fn with_events(it: &mut EditableHistory, at: usize) -> Vec<usize> {
+    let received = it.calls[at].received.clone();
+    if received.iter().any(|&event| it.received(event).fragment) {
         return Vec::new();
     }
-    told.into_iter().filter(|&event| !it.told(event).events.is_empty()).collect()
+    received.into_iter().filter(|&event| !it.received(event).events.is_empty()).collect()
 }
 
-fn two_with_events(it: &mut Subject, at: usize) -> Option<(usize, usize)> {
+fn two_with_events(it: &mut EditableHistory, at: usize) -> Option<(usize, usize)> {
     match with_events(it, at)[..] {
         [first, second, ..] => Some((first, second)),
         _ => None,
@@ -116,9 +116,9 @@ fn two_with_events(it: &mut Subject, at: usize) -> Option<(usize, usize)> {
 }
 
 /// A put that a watch was told of, and acknowledged: which event, and which change in it.
-fn put_told(it: &mut Subject, at: usize) -> Option<(usize, usize)> {
+fn received_put(it: &mut EditableHistory, at: usize) -> Option<(usize, usize)> {
     with_events(it, at).into_iter().find_map(|event| {
-        let puts = &it.told(event).events;
+        let puts = &it.received(event).events;
         let put = puts.iter().position(|event| event.kind == WatchEventKind::Put)?;
         Some((event, put))
     })

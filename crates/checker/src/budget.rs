@@ -25,7 +25,7 @@ impl Options<'_> {
     /// Asks the caller's clock, if there is one.
     #[must_use]
     pub fn is_out_of_time(&self) -> bool {
-        self.out_of_time.is_some_and(|asked| asked())
+        self.out_of_time.is_some_and(|is_over| is_over())
     }
 }
 
@@ -66,13 +66,13 @@ impl fmt::Display for Exhausted {
 
 /// Between two questions to the caller's clock, which costs more than a quick step. With many open
 /// operations a step may take a tenth of a millisecond.
-const STEPS_PER_QUESTION: u64 = 64;
+const STEPS_PER_DEADLINE_CHECK: u64 = 64;
 /// The same for operations that are only passed.
-const PASSED_PER_QUESTION: u64 = 1024;
+const OPERATIONS_PER_DEADLINE_CHECK: u64 = 1024;
 
 /// All parts together get this fraction of the steps at first, and then this one.
-const SMALL_PART: u64 = 16;
-const LARGE_PART: u64 = 4;
+const FIRST_ROUND_DIVISOR: u64 = 16;
+const SECOND_ROUND_DIVISOR: u64 = 4;
 
 /// What is left of the limits.
 pub(crate) struct Budget<'a> {
@@ -114,14 +114,14 @@ impl<'a> Budget<'a> {
         if self.steps > self.share {
             return Err(Exhausted::Steps(self.limit));
         }
-        let is_due = before / STEPS_PER_QUESTION != self.steps / STEPS_PER_QUESTION;
+        let is_due = before / STEPS_PER_DEADLINE_CHECK != self.steps / STEPS_PER_DEADLINE_CHECK;
         if is_due { self.check_deadline() } else { Ok(()) }
     }
 
     /// Passes one of many operations, which is no step of a search, but takes its time.
     pub(crate) fn pass(&mut self) -> Result<(), Exhausted> {
         self.passed += 1;
-        let is_due = self.passed.is_multiple_of(PASSED_PER_QUESTION);
+        let is_due = self.passed.is_multiple_of(OPERATIONS_PER_DEADLINE_CHECK);
         if is_due { self.check_deadline() } else { Ok(()) }
     }
 
@@ -152,7 +152,7 @@ impl<'a> Budget<'a> {
         mut parts: Vec<T>,
         mut judge: impl FnMut(&mut T, &mut Self) -> Verdict,
     ) -> Verdict {
-        for part in [SMALL_PART, LARGE_PART, 0] {
+        for part in [FIRST_ROUND_DIVISOR, SECOND_ROUND_DIVISOR, 0] {
             let share = self.limit.checked_div(part * parts.len() as u64);
             // A single part has nothing to share with.
             let share = share.filter(|_| parts.len() > 1).unwrap_or(u64::MAX);

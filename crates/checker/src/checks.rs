@@ -64,7 +64,7 @@ pub(crate) fn check_events(model: Model, events: &[Event], options: &Options<'_>
 
 /// What is found out about a history while it is read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct StreamingReport {
     /// The verdict: never unknown.
     pub report: Report,
     /// What [`check_each`] would say of it.
@@ -87,32 +87,34 @@ pub fn check_while_reading<E>(
     model: Model,
     events: impl IntoIterator<Item = Result<Event, E>>,
     options: &Options<'_>,
-) -> Result<Option<Found>, E> {
+) -> Result<Option<StreamingReport>, E> {
     let events = events.into_iter().map(|event| event.map(Cow::Owned));
     if model == Model::Etcd {
         let mut windows = etcd::Windows::new(options);
         let found = feed(events, |event| windows.add(event))?.and_then(|()| windows.finish());
-        return Ok(found.ok().map(Found::of_store));
+        return Ok(found.ok().map(StreamingReport::of_store));
     }
     let mut windows = streaming::Windows::new(model, options);
     let found = feed(events, |event| windows.add(event))?.and_then(|()| windows.finish());
-    Ok(found.ok().map(|(operations, steps)| Found {
+    Ok(found.ok().map(|(operations, steps)| StreamingReport {
         report: Report::of_valid(operations, steps),
         each: Vec::new(),
         valid_until: None,
     }))
 }
 
-impl Found {
-    fn of_store(found: etcd::Found) -> Self {
+impl StreamingReport {
+    fn of_store(found: etcd::StreamingSummary) -> Self {
         let each = found.guarantees();
         let mut report = Report::of_valid(found.operations, found.steps);
-        let first = found.wrong.into_iter().min_by_key(|(turn, _)| *turn);
-        let turn = first.and_then(|(turn, violation)| {
+        let first = found.wrong.into_iter().min_by_key(|(first_invalid, _)| *first_invalid);
+        let first_invalid = first.and_then(|(first_invalid, violation)| {
             report.verdict = Verdict::Invalid(violation);
-            turn
+            first_invalid
         });
-        let valid_until = turn.map(|turn| (turn.events, turn.id, Time(turn.time)));
+        let valid_until = first_invalid.map(|first_invalid| {
+            (first_invalid.events, first_invalid.id, Time(first_invalid.time))
+        });
         Self { report, each, valid_until }
     }
 }

@@ -11,12 +11,12 @@ pub(crate) fn shrink_while<T: Clone>(
     kept: &mut Vec<T>,
     mut refutes: impl FnMut(&[T]) -> Option<bool>,
 ) {
-    let mut piece = kept.len().div_ceil(2).max(1);
+    let mut chunk = kept.len().div_ceil(2).max(1);
     loop {
         let before = kept.len();
         let mut from = 0;
         while from < kept.len() {
-            let to = kept.len().min(from + piece);
+            let to = kept.len().min(from + chunk);
             let rest = [&kept[..from], &kept[to..]].concat();
             match refutes(&rest) {
                 Some(true) => *kept = rest,
@@ -24,8 +24,8 @@ pub(crate) fn shrink_while<T: Clone>(
                 None => return,
             }
         }
-        if piece > 1 {
-            piece = piece.div_ceil(2).min(kept.len().max(1));
+        if chunk > 1 {
+            chunk = chunk.div_ceil(2).min(kept.len().max(1));
         } else if kept.len() == before {
             return;
         }

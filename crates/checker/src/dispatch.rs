@@ -12,7 +12,9 @@ use crate::verdict::Verdict;
 pub(crate) fn judge(model: Model, operations: &Operations<'_>, budget: &mut Budget<'_>) -> Verdict {
     match model {
         Model::Register => register::check(operations, budget),
-        Model::Kv if multi_key::are_joint(&operations.0) => multi_key::check(operations, budget),
+        Model::Kv if multi_key::has_transactions(&operations.0) => {
+            multi_key::check(operations, budget)
+        }
         Model::Kv => kv::check(operations, budget),
         Model::Etcd => etcd::check(operations, budget),
     }

@@ -13,6 +13,7 @@
 mod budget;
 mod checks;
 mod delta_debugging;
+mod deprecated;
 mod dispatch;
 mod etcd;
 mod evidence;
@@ -30,10 +31,11 @@ mod window_buffer;
 mod workloads;
 
 pub use budget::Options;
-pub use checks::{Found, check, check_each, check_while_reading};
+pub use checks::{StreamingReport, check, check_each, check_while_reading};
+pub use deprecated::*;
 pub use evidence::certify::certify;
 pub use evidence::minimize::minimize;
-pub use evidence::valid_prefix::{Onset, onset};
+pub use evidence::valid_prefix::{ValidPrefix, longest_valid_prefix};
 #[doc(hidden)]
 pub use generate::Random;
 pub use generate::{Generated, TransactionKind, Workload};

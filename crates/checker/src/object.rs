@@ -51,7 +51,7 @@ use crate::budget::{Budget, Options};
 use crate::delta_debugging::shrink_while;
 use crate::hash_table::entry_bytes;
 use crate::operations::NEVER;
-use crate::search::{self, Entry, Finding, State, search};
+use crate::search::{self, Entry, SearchResult, State, search};
 use crate::verdict::{Guarantee, Report, Verdict, Violation};
 
 /// A sequential object: what its operations do, and which answers are right.
@@ -167,8 +167,8 @@ pub fn check<O: Object>(
         match refute(object, calls, part, part, &mut budget) {
             Refuted::No => {}
             Refuted::Yes => {
-                let few = fewest(object, calls, part, options, budget.spent());
-                verdict = Verdict::Invalid(explain(calls, &few));
+                let subset = minimal_subset(object, calls, part, options, budget.spent());
+                verdict = Verdict::Invalid(explain(calls, &subset));
                 break;
             }
             Refuted::Unknown(reason) => verdict = Verdict::Unknown { reason },
@@ -191,8 +191,8 @@ fn refute<O: Object>(
     kept: &[usize],
     budget: &mut Budget<'_>,
 ) -> Refuted {
-    let mut searched =
-        Searched { object, states: Vec::new(), numbers: BTreeMap::new(), heap_bytes: 0 };
+    let mut adapter =
+        SearchAdapter { object, states: Vec::new(), numbers: BTreeMap::new(), heap_bytes: 0 };
     let entry = |index: &usize| {
         let call = &calls.0[*index];
         let is_kept = kept.binary_search(index).is_ok();
@@ -202,19 +202,19 @@ fn refute<O: Object>(
             id: OperationId(*index as u64),
             invoked: call.invoked,
             completed: if is_kept { call.completed } else { NEVER },
-            call: Asked { only_reads, answer, operation: call.operation.clone() },
+            call: SearchCall { only_reads, answer, operation: call.operation.clone() },
         })
     };
     let entries: Vec<_> = part.iter().filter_map(entry).collect();
-    match search(&mut searched, &entries, budget) {
-        Finding::Linearizable(_) => Refuted::No,
-        Finding::Stuck { .. } => Refuted::Yes,
-        Finding::Exhausted { limit, .. } => Refuted::Unknown(limit.to_string()),
+    match search(&mut adapter, &entries, budget) {
+        SearchResult::Linearizable(_) => Refuted::No,
+        SearchResult::Stuck { .. } => Refuted::Yes,
+        SearchResult::Exhausted { limit, .. } => Refuted::Unknown(limit.to_string()),
     }
 }
 
 /// Few calls whose answers are enough, with as many steps as it took to refute them all, some times.
-fn fewest<O: Object>(
+fn minimal_subset<O: Object>(
     object: &O,
     calls: &Calls<O::Operation, O::Answer>,
     part: &[usize],
@@ -239,23 +239,25 @@ fn fewest<O: Object>(
 }
 
 /// The last answer first: until then all was well.
-fn explain<O: Debug, A: Debug>(calls: &Calls<O, A>, few: &[usize]) -> Violation {
-    let mut few = few.to_vec();
-    few.sort_by_key(|index| std::cmp::Reverse(calls.0[*index].completed));
-    let told = few.iter().map(|index| {
+fn explain<O: Debug, A: Debug>(calls: &Calls<O, A>, subset: &[usize]) -> Violation {
+    let mut subset = subset.to_vec();
+    subset.sort_by_key(|index| std::cmp::Reverse(calls.0[*index].completed));
+    let descriptions = subset.iter().map(|index| {
         let Call { client, operation, answer, .. } = &calls.0[*index];
         let answer = answer.as_ref().map_or_else(String::new, |answer| format!("{answer:?}"));
         format!("client {client}'s {operation:?} answered {answer}")
     });
-    let told: Vec<String> = told.collect();
-    let message =
-        format!("{}: no order of the operations explains these answers", told.join(", and "));
-    let operations = few.into_iter().map(|index| OperationId(index as u64)).collect();
+    let descriptions: Vec<String> = descriptions.collect();
+    let message = format!(
+        "{}: no order of the operations explains these answers",
+        descriptions.join(", and ")
+    );
+    let operations = subset.into_iter().map(|index| OperationId(index as u64)).collect();
     Violation { guarantee: Guarantee::Linearizability, message, operations }
 }
 
 /// The object as the search wants it, with states by number.
-struct Searched<'a, O: Object> {
+struct SearchAdapter<'a, O: Object> {
     object: &'a O,
     states: Vec<O::State>,
     numbers: BTreeMap<O::State, State>,
@@ -263,13 +265,13 @@ struct Searched<'a, O: Object> {
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Asked<Operation, Answer> {
+struct SearchCall<Operation, Answer> {
     only_reads: bool,
     operation: Operation,
     answer: Option<Answer>,
 }
 
-impl<O: Object> Searched<'_, O> {
+impl<O: Object> SearchAdapter<'_, O> {
     fn number(&mut self, state: O::State) -> State {
         let next = self.states.len() as State;
         let number = *self.numbers.entry(state.clone()).or_insert(next);
@@ -282,8 +284,8 @@ impl<O: Object> Searched<'_, O> {
 }
 
 /// The search knows nothing of where operations lead: it tries every one that may take effect.
-impl<O: Object> search::Object for Searched<'_, O> {
-    type Call = Asked<O::Operation, O::Answer>;
+impl<O: Object> search::Object for SearchAdapter<'_, O> {
+    type Call = SearchCall<O::Operation, O::Answer>;
 
     fn initial(&mut self) -> State {
         let initial = self.object.initial();
@@ -334,42 +336,42 @@ mod tests {
     struct Counters;
 
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-    enum Ask {
+    enum Request {
         Add(char, i64),
         Read(char),
     }
 
     impl Object for Counters {
         type State = i64;
-        type Operation = Ask;
+        type Operation = Request;
         type Answer = i64;
 
         fn initial(&self) -> i64 {
             0
         }
 
-        fn apply(&self, state: &i64, ask: &Ask, answer: Option<&i64>) -> Option<i64> {
-            let after = match ask {
-                Ask::Add(_, by) => state + by,
-                Ask::Read(_) => *state,
+        fn apply(&self, state: &i64, request: &Request, answer: Option<&i64>) -> Option<i64> {
+            let after = match request {
+                Request::Add(_, by) => state + by,
+                Request::Read(_) => *state,
             };
             answer.is_none_or(|answer| *answer == after).then_some(after)
         }
 
-        fn only_reads(&self, ask: &Ask) -> bool {
-            matches!(ask, Ask::Read(_))
+        fn only_reads(&self, request: &Request) -> bool {
+            matches!(request, Request::Read(_))
         }
 
-        fn part(&self, ask: &Ask) -> String {
-            let (Ask::Add(name, _) | Ask::Read(name)) = ask;
+        fn part(&self, request: &Request) -> String {
+            let (Request::Add(name, _) | Request::Read(name)) = request;
             name.to_string()
         }
     }
 
-    type Seen = Calls<Ask, i64>;
+    type CounterCalls = Calls<Request, i64>;
 
     /// Whether some order of the calls explains them: all orders are tried.
-    fn has_order(calls: &[&Call<Ask, i64>], state: i64) -> bool {
+    fn has_order(calls: &[&Call<Request, i64>], state: i64) -> bool {
         if calls.iter().all(|call| call.completed == NEVER) {
             return true;
         }
@@ -382,14 +384,15 @@ mod tests {
         })
     }
 
-    fn random(seed: u64) -> Seen {
+    fn random(seed: u64) -> CounterCalls {
         let mut random = Random::new(seed);
-        let mut calls = Seen::new();
+        let mut calls = CounterCalls::new();
         for client in 0..6 {
             let invoked = random.below(20);
             let name = ['a', 'b'][random.below(2) as usize];
-            let ask = if random.below(2) == 0 { Ask::Read(name) } else { Ask::Add(name, 1) };
-            let id = calls.invoke(invoked, client, ask);
+            let request =
+                if random.below(2) == 0 { Request::Read(name) } else { Request::Add(name, 1) };
+            let id = calls.invoke(invoked, client, request);
             match random.below(8) {
                 0 => {}
                 1 => calls.fail(id),
@@ -404,7 +407,7 @@ mod tests {
         let (mut valid, mut invalid) = (0, 0);
         for seed in 0..4_000 {
             let calls = random(seed);
-            let of = |calls: &Seen, name: &str| {
+            let of = |calls: &CounterCalls, name: &str| {
                 let part = calls
                     .0
                     .iter()
@@ -420,13 +423,13 @@ mod tests {
                 Verdict::Invalid(wrong) => {
                     assert!(!expected, "{calls:?}");
                     invalid += 1;
-                    let mut few = calls.clone();
-                    for (index, call) in few.0.iter_mut().enumerate() {
+                    let mut subset = calls.clone();
+                    for (index, call) in subset.0.iter_mut().enumerate() {
                         if !wrong.operations.contains(&OperationId(index as u64)) {
                             (call.completed, call.answer) = (NEVER, None);
                         }
                     }
-                    assert!(!(of(&few, "a") && of(&few, "b")), "{wrong:?} of {calls:?}");
+                    assert!(!(of(&subset, "a") && of(&subset, "b")), "{wrong:?} of {calls:?}");
                 }
                 Verdict::Unknown { reason } => panic!("{reason}"),
             }

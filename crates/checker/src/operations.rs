@@ -48,14 +48,14 @@ pub(crate) struct Operation<'a> {
     pub(crate) op: &'a Op,
     pub(crate) outcome: Outcome<'a>,
     /// What a watch was told, and when.
-    pub(crate) told: Vec<(u64, &'a WatchResponse)>,
+    pub(crate) responses: Vec<(u64, &'a WatchResponse)>,
 }
 
 impl Operation<'_> {
     /// Forgets what was answered. The operation may still take effect whenever it really did.
     pub(crate) fn excuse(&mut self) {
         (self.outcome, self.completed) = (Outcome::Unknown, NEVER);
-        self.told.clear();
+        self.responses.clear();
     }
 
     /// The revision of an etcd store in its answer.
@@ -70,28 +70,32 @@ impl Operation<'_> {
 /// Which operation of each client was invoked last. Most clients have small numbers, which say where to
 /// look.
 #[derive(Default)]
-struct Latest {
-    few: Vec<usize>,
+struct LastInvocations {
+    dense: Vec<usize>,
     others: Table<ClientId, usize>,
 }
 
-impl Latest {
-    const FEW: u64 = 1024;
+impl LastInvocations {
+    const MAX_DENSE_CLIENTS: u64 = 1024;
 
     fn set(&mut self, client: ClientId, operation: usize) {
-        if client.0 >= Self::FEW {
+        if client.0 >= Self::MAX_DENSE_CLIENTS {
             self.others.insert(client, operation);
             return;
         }
         let at = client.0 as usize;
-        if self.few.len() <= at {
-            self.few.resize(at + 1, usize::MAX);
+        if self.dense.len() <= at {
+            self.dense.resize(at + 1, usize::MAX);
         }
-        self.few[at] = operation;
+        self.dense[at] = operation;
     }
 
     fn of(&self, client: ClientId) -> usize {
-        if client.0 < Self::FEW { self.few[client.0 as usize] } else { self.others[&client] }
+        if client.0 < Self::MAX_DENSE_CLIENTS {
+            self.dense[client.0 as usize]
+        } else {
+            self.others[&client]
+        }
     }
 }
 
@@ -107,7 +111,7 @@ impl<'a> Operations<'a> {
     /// Those of a beginning of a history. Operations that are open at its end have no outcome yet.
     pub(crate) fn of_events(events: &'a [Event]) -> Self {
         let mut operations: Vec<Operation<'a>> = Vec::with_capacity(events.len().div_ceil(2));
-        let mut latest = Latest::default();
+        let mut latest = LastInvocations::default();
         for event in events {
             let EventKind::Operation { client, step, .. } = &event.kind else {
                 continue;
@@ -125,12 +129,12 @@ impl<'a> Operations<'a> {
                         completed: NEVER,
                         op,
                         outcome: Outcome::Unknown,
-                        told: Vec::new(),
+                        responses: Vec::new(),
                     });
                     continue;
                 }
                 Step::Watch(response) => {
-                    operations[latest.of(*client)].told.push((moment(event.time), response));
+                    operations[latest.of(*client)].responses.push((moment(event.time), response));
                     continue;
                 }
                 Step::Ok(result) => Outcome::Ok(result),
@@ -153,22 +157,22 @@ impl<'a> Operations<'a> {
         if let Some(txn) = all.find(|op| matches!(op, Op::Kv(KvOp::Txn { .. }))) {
             return vec![(key_of(txn), self.0.iter().collect())];
         }
-        let mut places = Table::default();
+        let mut positions = Table::default();
         let mut keys: Vec<(&Data, usize)> = Vec::new();
         let mut of_each = Vec::with_capacity(self.0.len());
         for operation in &self.0 {
             let key = key_of(operation.op);
-            let place: usize = *places.entry(key).or_insert_with(|| {
+            let position: usize = *positions.entry(key).or_insert_with(|| {
                 keys.push((key, 0));
                 keys.len() - 1
             });
-            keys[place].1 += 1;
-            of_each.push(place);
+            keys[position].1 += 1;
+            of_each.push(position);
         }
-        let with_room = |(key, count)| (key, Vec::with_capacity(count));
-        let mut by_key: Vec<_> = keys.into_iter().map(with_room).collect();
-        for (operation, place) in self.0.iter().zip(of_each) {
-            by_key[place].1.push(operation);
+        let preallocated = |(key, count)| (key, Vec::with_capacity(count));
+        let mut by_key: Vec<_> = keys.into_iter().map(preallocated).collect();
+        for (operation, position) in self.0.iter().zip(of_each) {
+            by_key[position].1.push(operation);
         }
         by_key.sort_unstable_by_key(|(key, _)| *key);
         by_key
@@ -179,7 +183,7 @@ impl<'a> Operations<'a> {
 /// watch, what it was told counts and not how it ended.
 pub(crate) fn may_be_excused(operation: &Operation<'_>) -> bool {
     match operation.op {
-        Op::Etcd(EtcdOp::Watch(_)) => !operation.told.is_empty(),
+        Op::Etcd(EtcdOp::Watch(_)) => !operation.responses.is_empty(),
         _ => !matches!(operation.outcome, Outcome::Unknown),
     }
 }

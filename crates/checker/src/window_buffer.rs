@@ -9,15 +9,15 @@ use crate::budget::Options;
 use crate::operations::{NEVER, Operation, Outcome};
 
 /// So many settled windows are kept, to be taken up again if something does not fit.
-pub(crate) const KEPT: usize = 8;
+pub(crate) const MAX_SETTLED_WINDOWS: usize = 8;
 
 /// So many steps are searched in a window at most.
-const STEPS: u64 = 20_000;
+const MAX_STEPS_PER_WINDOW: u64 = 20_000;
 
 /// The limits of a window. Where it takes a long search, it may be that something is wrong, and that is
 /// better found out with everything at hand.
-pub(crate) fn in_windows<'o>(options: &Options<'o>) -> Options<'o> {
-    Options { steps: options.steps.min(STEPS), ..*options }
+pub(crate) fn window_limits<'o>(options: &Options<'o>) -> Options<'o> {
+    Options { steps: options.steps.min(MAX_STEPS_PER_WINDOW), ..*options }
 }
 
 /// The windows cannot decide: the history has to be judged as a whole.
@@ -27,12 +27,12 @@ pub(crate) struct NeedsWholeHistory;
 /// A part of a history: borrowed from one that is in memory, or owned if the history is read only once.
 /// Small, since it is moved about.
 #[derive(Debug)]
-pub(crate) enum Kept<'h, T> {
+pub(crate) enum MaybeOwned<'h, T> {
     Borrowed(&'h T),
     Owned(Box<T>),
 }
 
-impl<T> Deref for Kept<'_, T> {
+impl<T> Deref for MaybeOwned<'_, T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -44,62 +44,65 @@ impl<T> Deref for Kept<'_, T> {
 }
 
 #[derive(Debug)]
-pub(crate) struct Held<'h> {
+pub(crate) struct BufferedOp<'h> {
     pub(crate) id: OperationId,
     pub(crate) client: ClientId,
     pub(crate) invoked: u64,
     pub(crate) completed: u64,
     /// So many events came before its completion.
     pub(crate) events: usize,
-    pub(crate) op: Kept<'h, Op>,
-    pub(crate) state: State<'h>,
+    pub(crate) op: MaybeOwned<'h, Op>,
+    pub(crate) state: OpStatus<'h>,
 }
 
 #[derive(Debug)]
-pub(crate) enum State<'h> {
+pub(crate) enum OpStatus<'h> {
     Open,
-    Answered(Kept<'h, OpResult>),
+    Answered(MaybeOwned<'h, OpResult>),
     Unknown,
     Failed,
 }
 
-impl<'h> Held<'h> {
+impl<'h> BufferedOp<'h> {
     pub(crate) const fn new(
         id: OperationId,
         client: ClientId,
         invoked: u64,
-        op: Kept<'h, Op>,
+        op: MaybeOwned<'h, Op>,
     ) -> Self {
-        Self { id, client, invoked, completed: NEVER, events: 0, op, state: State::Open }
+        Self { id, client, invoked, completed: NEVER, events: 0, op, state: OpStatus::Open }
     }
 
     pub(crate) const fn is_open(&self) -> bool {
-        matches!(self.state, State::Open)
+        matches!(self.state, OpStatus::Open)
     }
 
     pub(crate) const fn is_unknown(&self) -> bool {
-        matches!(self.state, State::Unknown)
+        matches!(self.state, OpStatus::Unknown)
     }
 
     /// The operation as far as it is known, unless it had no effect.
     pub(crate) fn operation(&self) -> Option<Operation<'_>> {
         let Self { id, client, invoked, completed, .. } = *self;
         let outcome = match &self.state {
-            State::Answered(result) => Outcome::Ok(result),
-            State::Open | State::Unknown => Outcome::Unknown,
-            State::Failed => return None,
+            OpStatus::Answered(result) => Outcome::Ok(result),
+            OpStatus::Open | OpStatus::Unknown => Outcome::Unknown,
+            OpStatus::Failed => return None,
         };
-        let (op, told) = (&*self.op, Vec::new());
-        Some(Operation { id, client, invoked, completed, op, outcome, told })
+        let (op, responses) = (&*self.op, Vec::new());
+        Some(Operation { id, client, invoked, completed, op, outcome, responses })
     }
 }
 
 /// Takes those of unknown outcome away, but for the last few: most of them never happened.
-pub(crate) fn take_old<'h>(held: &mut Vec<Held<'h>>, keep: usize) -> Vec<Held<'h>> {
-    let unknown = held.iter().filter(|held| held.is_unknown()).count();
+pub(crate) fn take_old_unknown<'h>(
+    buffered: &mut Vec<BufferedOp<'h>>,
+    keep: usize,
+) -> Vec<BufferedOp<'h>> {
+    let unknown = buffered.iter().filter(|buffered| buffered.is_unknown()).count();
     let mut surplus = unknown.saturating_sub(keep);
-    let old = held.extract_if(.., |held| {
-        let is_old = surplus > 0 && held.is_unknown();
+    let old = buffered.extract_if(.., |buffered| {
+        let is_old = surplus > 0 && buffered.is_unknown();
         surplus -= usize::from(is_old);
         is_old
     });
@@ -107,39 +110,39 @@ pub(crate) fn take_old<'h>(held: &mut Vec<Held<'h>>, keep: usize) -> Vec<Held<'h
 }
 
 /// What an event says of an operation.
-pub(crate) enum Said<'h> {
-    Invoked(Kept<'h, Op>),
-    Answered(Kept<'h, OpResult>),
+pub(crate) enum OpEvent<'h> {
+    Invoked(MaybeOwned<'h, Op>),
+    Answered(MaybeOwned<'h, OpResult>),
     Unknown,
     Failed(Cow<'h, str>),
     /// A watch was told something.
-    Told(Cow<'h, WatchResponse>),
+    WatchResponse(Cow<'h, WatchResponse>),
 }
 
-impl<'h> Said<'h> {
+impl<'h> OpEvent<'h> {
     pub(crate) fn by(event: Cow<'h, Event>) -> Option<(ClientId, OperationId, Self)> {
         Some(match event {
             Cow::Borrowed(event) => {
                 let EventKind::Operation { client, id, step } = &event.kind else { return None };
-                let said = match step {
-                    Step::Invoke(op) => Self::Invoked(Kept::Borrowed(op)),
-                    Step::Ok(result) => Self::Answered(Kept::Borrowed(result)),
+                let op_event = match step {
+                    Step::Invoke(op) => Self::Invoked(MaybeOwned::Borrowed(op)),
+                    Step::Ok(result) => Self::Answered(MaybeOwned::Borrowed(result)),
                     Step::Info(_) => Self::Unknown,
                     Step::Fail(error) => Self::Failed(Cow::Borrowed(error)),
-                    Step::Watch(response) => Self::Told(Cow::Borrowed(response)),
+                    Step::Watch(response) => Self::WatchResponse(Cow::Borrowed(response)),
                 };
-                (*client, *id, said)
+                (*client, *id, op_event)
             }
             Cow::Owned(event) => {
                 let EventKind::Operation { client, id, step } = event.kind else { return None };
-                let said = match step {
-                    Step::Invoke(op) => Self::Invoked(Kept::Owned(Box::new(op))),
-                    Step::Ok(result) => Self::Answered(Kept::Owned(Box::new(result))),
+                let op_event = match step {
+                    Step::Invoke(op) => Self::Invoked(MaybeOwned::Owned(Box::new(op))),
+                    Step::Ok(result) => Self::Answered(MaybeOwned::Owned(Box::new(result))),
                     Step::Info(_) => Self::Unknown,
                     Step::Fail(error) => Self::Failed(error),
-                    Step::Watch(response) => Self::Told(Cow::Owned(response)),
+                    Step::Watch(response) => Self::WatchResponse(Cow::Owned(response)),
                 };
-                (client, id, said)
+                (client, id, op_event)
             }
         })
     }

@@ -12,7 +12,7 @@ use crate::text::{Paint, plural, wrapped};
 use crate::timeline::{Row, WIDTH, rows};
 
 /// The text shows at most this many transactions of an anomaly, and as many edges.
-const MAX_SHOWN: usize = 20;
+const MAX_ROWS: usize = 20;
 
 /// The levels that a history keeps and the anomalies that it has, with the names of the JSON's fields.
 #[derive(Debug, Serialize)]
@@ -146,13 +146,13 @@ impl Anomaly {
         let width =
             self.transactions.iter().map(|row| row.operation.to_string().len()).max().unwrap_or(0);
         text.push('\n');
-        for row in self.transactions.iter().take(MAX_SHOWN) {
+        for row in self.transactions.iter().take(MAX_ROWS) {
             let is_wide = width + 7 + row.text.chars().count() > WIDTH;
             let gap = if is_wide { format!("\n        {:width$}", "") } else { " ".to_owned() };
             text += &format!("\n    T{:<width$}  [{}]", row.operation.0, row.micro_ops.join(&gap));
             text += &format!("\n     {:width$}  {}", "", paint.dim(row.place()));
         }
-        if let more @ 1.. = self.transactions.len().saturating_sub(MAX_SHOWN) {
+        if let more @ 1.. = self.transactions.len().saturating_sub(MAX_ROWS) {
             text += &format!(
                 "\n    and {}: --format json lists all",
                 plural(more as u64, "more transaction")
@@ -163,7 +163,7 @@ impl Anomaly {
         }
         let arrow = |edge: &Edge| format!("T{} ─{}→ T{}", edge.from, edge.kind, edge.to);
         let width = self.cycle.iter().map(|edge| arrow(edge).chars().count()).max().unwrap_or(0);
-        for edge in self.cycle.iter().take(MAX_SHOWN) {
+        for edge in self.cycle.iter().take(MAX_ROWS) {
             let mut label = arrow(edge);
             for line in wrapped(&edge.text, WIDTH.saturating_sub(width + 6)) {
                 text += &format!("\n    {:width$}  {line}", std::mem::take(&mut label));

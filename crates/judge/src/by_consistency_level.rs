@@ -1,11 +1,11 @@
 //! Judges a history in memory at a consistency level. One pass of the checker gives the verdict, the
 //! anomalies and the evidence.
 
-use quorate_checker::{Guarantee, Options, Verdict, isolation, onset};
+use quorate_checker::{Guarantee, Options, Verdict, isolation, longest_valid_prefix};
 use quorate_history::{Certificate, Consistency, History, WorkloadKind};
 
 use crate::anomalies::Levels;
-use crate::by_model::{self, Wanted};
+use crate::by_model::{self, WantedEvidence};
 use crate::counterexample::Counterexample;
 use crate::error::Error;
 use crate::evidence::{self, Evidence};
@@ -16,24 +16,24 @@ use crate::proof::Proof;
 
 /// Finding the valid beginning takes many further checks, and an anomaly is clear without it. So longer
 /// histories go without.
-const MAX_OPERATIONS_FOR_ONSET: usize = 2_000;
+const MAX_OPERATIONS_FOR_VALID_PREFIX: usize = 2_000;
 
 /// The level at which the history `name` is judged; `None` if the guarantees of its model decide.
 pub(crate) fn choose(
     name: &str,
     history: &History,
-    asked: Option<Consistency>,
+    requested: Option<Consistency>,
 ) -> Result<Option<Consistency>, Error> {
     use WorkloadKind::{CasRegister, Counter, FifoQueue, Mutex, Set};
     if isolation::applies_to(history) {
-        let level = asked.or(history.header().consistency()).unwrap_or_default();
+        let level = requested.or(history.header().consistency()).unwrap_or_default();
         let is_usual = level.is_strict() && history.header().has_real_time();
         return Ok((!is_usual || isolation::has_transactions(history)).then_some(level));
     }
     let workload = history.header().workload();
     let is_linearizable =
         matches!(workload, None | Some(CasRegister | Counter | FifoQueue | Mutex | Set));
-    let Some(level) = asked.filter(|level| !(level.is_strict() && is_linearizable)) else {
+    let Some(level) = requested.filter(|level| !(level.is_strict() && is_linearizable)) else {
         return Ok(None);
     };
     let kind = workload.map_or(history.model().name(), WorkloadKind::name);
@@ -50,7 +50,7 @@ pub(crate) fn judge(
     history: &History,
     level: Consistency,
     limits: &Limits<'_>,
-    wanted: Wanted,
+    wanted: WantedEvidence,
 ) {
     let mut found = limits.phase(|options| {
         let found = isolation::check(history, level, options);
@@ -78,10 +78,11 @@ pub(crate) fn judge(
             limits.phase(|options| by_model::explain(judged, history, options));
         } else if let Verdict::Invalid(violation) = &judged.verdict
             && level.is_strict()
-            && history.operations() <= MAX_OPERATIONS_FOR_ONSET
-            && let Some(onset) = limits.phase(|options| onset(history, violation, options))
+            && history.operations() <= MAX_OPERATIONS_FOR_VALID_PREFIX
+            && let Some(prefix) =
+                limits.phase(|options| longest_valid_prefix(history, violation, options))
         {
-            judged.valid_until = ValidUntil::of(history, onset.valid_events);
+            judged.valid_until = ValidUntil::of(history, prefix.valid_events);
         }
         if let Some(certificate) = certificate {
             limits.phase(|options| {
@@ -97,7 +98,7 @@ fn add_evidence(
     history: &History,
     level: Consistency,
     certificate: Certificate,
-    wanted: Wanted,
+    wanted: WantedEvidence,
     options: &Options<'_>,
 ) {
     let certificate = match &certificate {
@@ -120,10 +121,11 @@ fn add_evidence(
                 }
                 _ => (operations.clone(), false),
             };
-            let few =
+            let subset =
                 quorate_checker::Counterexample { operations, minimal, given_revisions: false };
-            judged.counterexample =
-                wanted.counterexample.then(|| Counterexample::new(history, judged.operations, few));
+            judged.counterexample = wanted
+                .counterexample
+                .then(|| Counterexample::new(history, judged.operations, subset));
             found.map(|found| found.certificate)
         }
     };

@@ -1,7 +1,9 @@
 //! Judges a history in memory by the guarantees of its model: the verdict, the first wrong answer
 //! and its explanation, and then the evidence that was asked for.
 
-use quorate_checker::{Options, Verdict, Violation, check, check_each, minimize, onset};
+use quorate_checker::{
+    Options, Verdict, Violation, check, check_each, longest_valid_prefix, minimize,
+};
 use quorate_history::{Certificate, History};
 
 use crate::counterexample::Counterexample;
@@ -13,7 +15,7 @@ use crate::proof::Proof;
 
 /// The evidence that the caller wants besides the verdict and its explanation.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Wanted {
+pub(crate) struct WantedEvidence {
     pub(crate) counterexample: bool,
     pub(crate) witness: bool,
     pub(crate) certificate: bool,
@@ -23,7 +25,7 @@ pub(crate) fn judge(
     judged: &mut Judgement,
     history: &History,
     limits: &Limits<'_>,
-    wanted: Wanted,
+    wanted: WantedEvidence,
 ) {
     let valid_events = limits.phase(|options| {
         let report = check(history, options);
@@ -42,11 +44,11 @@ pub(crate) fn explain(
 ) -> Option<usize> {
     let (mut valid_events, mut suspects) = (None, Vec::new());
     if let Verdict::Invalid(violation) = &mut judged.verdict
-        && let Some(onset) = onset(history, violation, options)
+        && let Some(prefix) = longest_valid_prefix(history, violation, options)
     {
-        judged.valid_until = ValidUntil::of(history, onset.valid_events);
-        (*violation, valid_events) = (onset.violation, Some(onset.valid_events));
-        suspects = onset.suspects;
+        judged.valid_until = ValidUntil::of(history, prefix.valid_events);
+        (*violation, valid_events) = (prefix.violation, Some(prefix.valid_events));
+        suspects = prefix.suspects;
     }
     // All guarantees together may take no more time than the check as a whole.
     if !options.is_out_of_time() {
@@ -63,7 +65,7 @@ pub(crate) fn add_evidence(
     judged: &mut Judgement,
     history: &History,
     valid_events: Option<usize>,
-    wanted: Wanted,
+    wanted: WantedEvidence,
     options: &Options<'_>,
 ) {
     // The first wrong answer is refuted by the events before it.

@@ -11,21 +11,21 @@ use crate::text::Paint;
 use crate::timeline::{Row, draw, rows};
 
 /// At most this many operations are shown.
-const SHOWN: usize = 50;
+const MAX_ROWS: usize = 50;
 
 /// Few operations whose answers refute a history.
 #[derive(Debug)]
 pub(crate) struct Counterexample {
     /// The operations, in order of invocation.
     pub(crate) operations: Vec<OperationId>,
-    shown: Shown,
+    layout: Layout,
     pub(crate) minimal: bool,
     pub(crate) given_revisions: bool,
     all: usize,
 }
 
 #[derive(Debug)]
-enum Shown {
+enum Layout {
     /// The check of a workload with its own rules names few operations, and they are not reduced.
     AsNamed,
     Table(Vec<Row>),
@@ -40,22 +40,22 @@ impl Counterexample {
         all: usize,
         found: quorate_checker::Counterexample,
     ) -> Self {
-        let shown = match history.model() {
-            Model::Etcd => Shown::Lines(lines(history, &found.operations)),
-            _ if history.header().own_rules().is_some() => Shown::AsNamed,
-            _ => Shown::Table(rows(history, &found.operations)),
+        let layout = match history.model() {
+            Model::Etcd => Layout::Lines(lines(history, &found.operations)),
+            _ if history.header().own_rules().is_some() => Layout::AsNamed,
+            _ => Layout::Table(rows(history, &found.operations)),
         };
         let quorate_checker::Counterexample { operations, minimal, given_revisions } = found;
-        let operations = match &shown {
-            Shown::Table(rows) => rows.iter().map(|row| row.operation).collect(),
-            Shown::AsNamed | Shown::Lines(_) => operations,
+        let operations = match &layout {
+            Layout::Table(rows) => rows.iter().map(|row| row.operation).collect(),
+            Layout::AsNamed | Layout::Lines(_) => operations,
         };
-        Self { operations, shown, minimal, given_revisions, all }
+        Self { operations, layout, minimal, given_revisions, all }
     }
 
     /// Several lines, each after a line break. Leaves out a table that `drawn` has just shown.
     pub(crate) fn in_words(&self, drawn: &Explanation, paint: Paint) -> String {
-        let Self { operations, shown, minimal, given_revisions, all } = self;
+        let Self { operations, layout, minimal, given_revisions, all } = self;
         let number = operations.len();
         let small = if *minimal { "" } else { ", maybe not the fewest (a limit was reached)" };
         let others = if *given_revisions {
@@ -64,24 +64,24 @@ impl Counterexample {
             "whatever became of the others"
         };
         let ids = drawn.rows.iter().map(|row| row.operation);
-        if matches!(shown, Shown::Table(_)) && ids.eq(operations.iter().copied()) {
+        if matches!(layout, Layout::Table(_)) && ids.eq(operations.iter().copied()) {
             return format!("\n  refuted by these {number} of {all} answers, {others}{small}");
         }
         let mut text = format!("\n  refuted by the answers of {number} of {all}, {others}{small}:");
-        match shown {
-            Shown::AsNamed => {
+        match layout {
+            Layout::AsNamed => {
                 return format!(
                     "\n  shown by these {number} of {all} operations; this workload has no further reduction"
                 );
             }
-            Shown::Table(rows) => {
-                text += &draw(&rows[..rows.len().min(SHOWN)], &drawn.wrong, false, paint)
+            Layout::Table(rows) => {
+                text += &draw(&rows[..rows.len().min(MAX_ROWS)], &drawn.wrong, false, paint)
             }
-            Shown::Lines(lines) => {
-                lines.iter().take(SHOWN).for_each(|line| text += &format!("\n    {line}"));
+            Layout::Lines(lines) => {
+                lines.iter().take(MAX_ROWS).for_each(|line| text += &format!("\n    {line}"));
             }
         }
-        if let more @ 1.. = number.saturating_sub(SHOWN) {
+        if let more @ 1.. = number.saturating_sub(MAX_ROWS) {
             text += &format!("\n    and {more} more: --format json lists all");
         }
         text

@@ -6,10 +6,10 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 use flate2::bufread::MultiGzDecoder;
 use ruzstd::decoding::StreamingDecoder;
 
-use crate::memory_budget::Room;
+use crate::memory_budget::MemoryBudget;
 
 /// Decoded text is passed on in pieces of this many bytes.
-const PIECE_BYTES: usize = 1 << 18;
+const BUFFER_BYTES: usize = 1 << 18;
 /// This many bytes show the encoding.
 const HEAD_BYTES: usize = 4;
 
@@ -19,20 +19,20 @@ const HEAD_BYTES: usize = 4;
 /// If the text cannot be read, contradicts its first bytes, or is longer than `room` allows.
 pub(crate) fn decode<'a>(
     input: impl BufRead + 'a,
-    room: Room,
+    budget: MemoryBudget,
 ) -> io::Result<Box<dyn BufRead + 'a>> {
-    let mut input = room.limit(input);
+    let mut input = budget.limit(input);
     let mut head = Vec::new();
     input.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head)?;
     let utf_16 = |unit: fn([u8; 2]) -> u16, mark: usize| (unit, mark);
     let (unit, mark) = match head[..] {
         [0x1f, 0x8b, ..] => {
             let text = MultiGzDecoder::new(Cursor::new(head).chain(input));
-            return decode_boxed(text, room);
+            return decode_boxed(text, budget);
         }
         [0x28, 0xb5, 0x2f, 0xfd] => {
             let text = StreamingDecoder::new(Cursor::new(head).chain(input));
-            return decode_boxed(text.map_err(io::Error::other)?, room);
+            return decode_boxed(text.map_err(io::Error::other)?, budget);
         }
         [0xef, 0xbb, 0xbf, ..] => return Ok(Box::new(Cursor::new(head.split_off(3)).chain(input))),
         [0xff, 0xfe, ..] => utf_16(u16::from_le_bytes, 2),
@@ -53,9 +53,12 @@ pub(crate) fn decode<'a>(
 }
 
 /// Compressed text may have a byte-order mark.
-fn decode_boxed<'a>(text: impl Read + 'a, room: Room) -> io::Result<Box<dyn BufRead + 'a>> {
+fn decode_boxed<'a>(
+    text: impl Read + 'a,
+    budget: MemoryBudget,
+) -> io::Result<Box<dyn BufRead + 'a>> {
     let text: Box<dyn Read + 'a> = Box::new(text);
-    decode(BufReader::with_capacity(PIECE_BYTES, text), room)
+    decode(BufReader::with_capacity(BUFFER_BYTES, text), budget)
 }
 
 #[cfg(test)]
@@ -69,7 +72,7 @@ mod tests {
 
     fn decoded(bytes: &[u8]) -> io::Result<String> {
         let mut text = String::new();
-        decode(bytes, Room::UNLIMITED)?.read_to_string(&mut text)?;
+        decode(bytes, MemoryBudget::UNLIMITED)?.read_to_string(&mut text)?;
         Ok(text)
     }
 

@@ -26,14 +26,14 @@ pub(crate) struct Evidence {
 /// The evidence for a verdict on the `beginning` of a history, which the verifier accepts for the
 /// `whole` of it.
 pub(crate) fn find(
-    beginning: &History,
-    whole: &History,
+    prefix: &History,
+    history: &History,
     verdict: &Verdict,
     options: &Options<'_>,
 ) -> Option<Evidence> {
-    let verifier = LazyCell::new(|| require_memory(whole).map(|()| Verifier::of(whole)));
+    let verifier = LazyCell::new(|| require_memory(history).map(|()| Verifier::of(history)));
     let left =
-        Cell::new(options.steps.saturating_add(STEPS_PER_OPERATION * whole.operations() as u64));
+        Cell::new(options.steps.saturating_add(STEPS_PER_OPERATION * history.operations() as u64));
     let (last_accepted, is_cut) = (Cell::new(None), Cell::new(false));
     let is_spent = || left.get() == 0 || options.is_out_of_time();
     let accepts = |certificate: &Certificate| {
@@ -54,7 +54,7 @@ pub(crate) fn find(
         is_accepted
     };
     let options = Options { out_of_time: Some(&is_spent), ..*options };
-    let certificate = certify(beginning, verdict, &options, accepts)?;
+    let certificate = certify(prefix, verdict, &options, accepts)?;
     Some(Evidence { certificate, is_minimal: !is_cut.get() && !is_spent() })
 }
 

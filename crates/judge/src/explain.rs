@@ -17,7 +17,7 @@ use crate::text::{Paint, plural, sentence, wrapped};
 use crate::timeline::{Row, WIDTH, draw, rows};
 
 /// At most this many operations are drawn, the last ones.
-const SHOWN: usize = 12;
+const MAX_ROWS: usize = 12;
 
 /// An explanation of one violation.
 #[derive(Debug)]
@@ -77,7 +77,7 @@ impl Explanation {
                 (vec![sentence("", &violation.message)], Vec::new())
             }
         };
-        let left_out = rows.len().saturating_sub(SHOWN);
+        let left_out = rows.len().saturating_sub(MAX_ROWS);
         rows.drain(..left_out);
         Self { sentences, possible, rows, wrong, left_out, has_ids }
     }
@@ -159,8 +159,8 @@ impl Explainer<'_> {
             }
             Op::Register(RegisterOp::Cas { .. }) => {
                 let on = self.key().map_or_else(String::new, |key| format!(" on {key}"));
-                let (asked, outcome) = match wrong.text.strip_suffix(" failed") {
-                    Some(asked) => (asked, "failed"),
+                let (requested, outcome) = match wrong.text.strip_suffix(" failed") {
+                    Some(requested) => (requested, "failed"),
                     None => (&wrong.text[..], "succeeded"),
                 };
                 let it = match self.wording {
@@ -168,7 +168,7 @@ impl Explainer<'_> {
                     Wording::Queues => "the element",
                     _ => "the value",
                 };
-                (format!("client {}'s {asked}{on} {outcome}", wrong.client), it)
+                (format!("client {}'s {requested}{on} {outcome}", wrong.client), it)
             }
             _ => {
                 let from = self.key().map_or_else(String::new, |key| format!(" from {key}"));

@@ -5,14 +5,14 @@ use serde::Serialize;
 
 /// One guarantee in a line of `--format json`.
 #[derive(Serialize)]
-pub(crate) struct Judged {
+pub(crate) struct GuaranteeVerdict {
     guarantee: String,
     verdict: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
 }
 
-impl Judged {
+impl GuaranteeVerdict {
     pub(crate) fn new((guarantee, verdict): &(Guarantee, Verdict)) -> Self {
         Self {
             guarantee: guarantee.to_string(),
@@ -31,7 +31,7 @@ fn reason(verdict: &Verdict) -> Option<&str> {
 }
 
 /// The reason for a guarantee that cannot be judged because of the violation begins so.
-const RESTS: &str = "it rests on what is wrong";
+const DEPENDENT_REASON: &str = "it rests on what is wrong";
 
 /// Several lines, each after a line break: first the other guarantees that were broken, then those
 /// that were kept. Empty if all were kept. A reason that several guarantees share is printed once.
@@ -43,7 +43,7 @@ pub(crate) fn in_words(each: &[(Guarantee, Verdict)], whole: &Verdict) -> String
             continue;
         };
         // The violation itself is printed with the verdict.
-        let reason = if reason.starts_with(RESTS) { RESTS } else { reason };
+        let reason = if reason.starts_with(DEPENDENT_REASON) { DEPENDENT_REASON } else { reason };
         let line = format!("{}: {reason}", verdict.name());
         match lines.iter_mut().find(|(_, other)| *other == line) {
             Some((names, _)) => *names += &format!(", {guarantee}"),
@@ -66,7 +66,8 @@ mod tests {
 
     #[test]
     fn a_reason_shared_by_several_guarantees_is_printed_once() {
-        let reason = format!("{RESTS}: operation 7 (range \"a\") answered something else");
+        let reason =
+            format!("{DEPENDENT_REASON}: operation 7 (range \"a\") answered something else");
         let unknown = Verdict::Unknown { reason };
         let each = [
             (Guarantee::Watches, unknown.clone()),

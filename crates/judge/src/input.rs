@@ -14,13 +14,13 @@ use quorate_history::{
 
 use crate::encoding::decode;
 use crate::error::Error;
-use crate::memory_budget::Room;
+use crate::memory_budget::MemoryBudget;
 
 /// Files are read in pieces of this many bytes.
 const READ_BUFFER_BYTES: usize = 1 << 18;
 
 /// Smaller files are read as a whole at once.
-const LARGE_BYTES: u64 = 16 << 20;
+const MIN_STREAMING_BYTES: u64 = 16 << 20;
 
 /// The name of the file in messages.
 pub fn name_of(file: &Path) -> String {
@@ -45,7 +45,7 @@ pub fn read_as(
     format: Option<FileFormat>,
     workload: Option<WorkloadKind>,
 ) -> Result<History, Error> {
-    read_noting(file, format, workload, Room::free(), &mut Remarks::default())
+    read_noting(file, format, workload, MemoryBudget::free(), &mut Remarks::default())
 }
 
 /// Does the same, and also returns remarks about the parts that were not read.
@@ -53,26 +53,26 @@ pub(crate) fn read_noting(
     file: &Path,
     format: Option<FileFormat>,
     workload: Option<WorkloadKind>,
-    room: Room,
+    budget: MemoryBudget,
     remarks: &mut Remarks,
 ) -> Result<History, Error> {
     let name = name_of(file);
     if file == Path::new("-") {
-        return read_from(&name, io::stdin().lock(), format, workload, room, remarks);
+        return read_from(&name, io::stdin().lock(), format, workload, budget, remarks);
     }
     if file.is_dir() {
-        let report = read_report(file, format, room)?;
+        let report = read_report(file, format, budget)?;
         remarks.count_all(&report);
         return as_workload(&name, report, workload);
     }
-    let open = File::open(file).and_then(|open| room.after(open.metadata()?.len()).map(|_| open));
+    let open = File::open(file).and_then(|open| budget.after(open.metadata()?.len()).map(|_| open));
     let open = open.map_err(|error| Error::unreadable(file, &error))?;
     read_from(
         &name,
         BufReader::with_capacity(READ_BUFFER_BYTES, open),
         format,
         workload,
-        room,
+        budget,
         remarks,
     )
 }
@@ -96,9 +96,10 @@ pub(crate) fn stream(
     remarks: &RefCell<Remarks>,
 ) -> Option<(Model, impl Iterator<Item = Result<Event, Error>>)> {
     let open = File::open(file).ok()?;
-    let is_large = open.metadata().is_ok_and(|data| data.is_file() && data.len() >= LARGE_BYTES);
+    let is_large =
+        open.metadata().is_ok_and(|data| data.is_file() && data.len() >= MIN_STREAMING_BYTES);
     let input = is_large.then(|| BufReader::with_capacity(READ_BUFFER_BYTES, open))?;
-    let mut reader = Reader::new(decode(input, Room::UNLIMITED).ok()?).ok()?;
+    let mut reader = Reader::new(decode(input, MemoryBudget::UNLIMITED).ok()?).ok()?;
     // Only linearizability is judged while reading.
     let header = reader.header();
     if header.consistency().is_some()
@@ -124,10 +125,11 @@ pub(crate) fn read_from(
     input: impl BufRead,
     format: Option<FileFormat>,
     workload: Option<WorkloadKind>,
-    room: Room,
+    budget: MemoryBudget,
     remarks: &mut Remarks,
 ) -> Result<History, Error> {
-    let input = decode(input, room).map_err(|error| Error::unreadable(Path::new(name), &error))?;
+    let input =
+        decode(input, budget).map_err(|error| Error::unreadable(Path::new(name), &error))?;
     let history = History::read_as(input, format, workload, name, remarks);
     let history = history.map_err(|error| in_file(name, &error))?;
     // The dequeues of a queue that never had an element are mere notes.
@@ -149,13 +151,17 @@ pub(crate) fn read_from(
 }
 
 /// Reads a report of etcd's robustness tests from a folder.
-fn read_report(folder: &Path, format: Option<FileFormat>, room: Room) -> Result<History, Error> {
+fn read_report(
+    folder: &Path,
+    format: Option<FileFormat>,
+    budget: MemoryBudget,
+) -> Result<History, Error> {
     let name = folder.display();
     if let Some(format) = format.filter(|f| *f != FileFormat::EtcdReport) {
         let what = format!("{name} is a folder, and {} is the format of a file", format.name());
         return Err(Error::with_remedy(what, "name the file, or leave --from out"));
     }
-    let files = report_files(folder, room).map_err(|error| Error::unreadable(folder, &error))?;
+    let files = report_files(folder, budget).map_err(|error| Error::unreadable(folder, &error))?;
     if files.is_empty() {
         return Err(Error::with_remedy(
             format!(
@@ -176,7 +182,7 @@ fn read_report(folder: &Path, format: Option<FileFormat>, room: Room) -> Result<
 
 /// Whether a folder has a report of etcd's robustness tests.
 pub fn is_report(folder: &Path) -> bool {
-    report_files(folder, Room::free()).is_ok_and(|files| !files.is_empty())
+    report_files(folder, MemoryBudget::free()).is_ok_and(|files| !files.is_empty())
 }
 
 /// A file that looks like a history, in a folder or in one of its folders; there may be none.
@@ -210,7 +216,7 @@ fn history_in(folder: &Path) -> Option<&'static str> {
     named.or_else(by_ending)
 }
 
-fn report_files(folder: &Path, mut room: Room) -> io::Result<Vec<ReportFile>> {
+fn report_files(folder: &Path, mut budget: MemoryBudget) -> io::Result<Vec<ReportFile>> {
     let mut clients: Vec<PathBuf> = Vec::new();
     for entry in fs::read_dir(folder)? {
         let name = entry?.file_name();
@@ -224,7 +230,7 @@ fn report_files(folder: &Path, mut room: Room) -> io::Result<Vec<ReportFile>> {
     for client in clients {
         for kind in ["operations.json", "watch.json"] {
             let name = client.join(kind);
-            match read_text(&folder.join(&name), &mut room) {
+            match read_text(&folder.join(&name), &mut budget) {
                 Ok(text) => files.push(ReportFile { name: name.display().to_string(), text }),
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => {
@@ -238,10 +244,10 @@ fn report_files(folder: &Path, mut room: Room) -> io::Result<Vec<ReportFile>> {
 }
 
 /// Reads a whole file in any encoding, and takes its share of the room.
-fn read_text(file: &Path, room: &mut Room) -> io::Result<String> {
+fn read_text(file: &Path, budget: &mut MemoryBudget) -> io::Result<String> {
     let mut text = String::new();
-    decode(BufReader::new(File::open(file)?), *room)?.read_to_string(&mut text)?;
-    *room = room.after(text.len() as u64)?;
+    decode(BufReader::new(File::open(file)?), *budget)?.read_to_string(&mut text)?;
+    *budget = budget.after(text.len() as u64)?;
     Ok(text)
 }
 

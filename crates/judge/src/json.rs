@@ -44,7 +44,7 @@ struct Fields<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     witness: Option<&'a [Effect]>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    guarantees: Vec<guarantees::Judged>,
+    guarantees: Vec<guarantees::GuaranteeVerdict>,
     #[serde(flatten)]
     levels: Option<&'a Levels>,
     #[serde(flatten)]
@@ -76,7 +76,7 @@ impl<'a> Fields<'a> {
                 .map(|it| it.given_revisions)
                 .filter(|it| *it),
             witness: judged.witness.as_deref(),
-            guarantees: judged.each.iter().map(guarantees::Judged::new).collect(),
+            guarantees: judged.each.iter().map(guarantees::GuaranteeVerdict::new).collect(),
             levels: judged.levels.as_ref(),
             remarks: &judged.remarks,
         }

@@ -10,13 +10,13 @@ use quorate_checker::Verdict;
 use quorate_history::{Consistency, FileFormat, History, Model, Remarks, Value, WorkloadKind};
 
 use crate::by_consistency_level;
-use crate::by_model::{self, Wanted};
+use crate::by_model::{self, WantedEvidence};
 use crate::coverage::Coverage;
 use crate::error::Error;
 use crate::input::{self, name_of};
 use crate::judgement::Judgement;
 use crate::limits::Limits;
-use crate::memory_budget::Room;
+use crate::memory_budget::MemoryBudget;
 use crate::streaming;
 
 /// Judges histories. Its options are those of `quorate check`; `None` stands for an option's default.
@@ -29,7 +29,7 @@ pub struct Judge<'a> {
     workload: Option<WorkloadKind>,
     initial: Option<Value>,
     limits: Limits<'a>,
-    wanted: Wanted,
+    wanted: WantedEvidence,
 }
 
 impl<'a> Judge<'a> {
@@ -128,10 +128,10 @@ impl<'a> Judge<'a> {
         {
             return Ok(judged);
         }
-        let read = |room, remarks: &mut _| {
-            input::read_noting(file, self.format, self.workload, room, remarks)
+        let read = |budget, remarks: &mut _| {
+            input::read_noting(file, self.format, self.workload, budget, remarks)
         };
-        let mut judged = self.read(name_of(file), Room::free(), read)?;
+        let mut judged = self.read(name_of(file), MemoryBudget::free(), read)?;
         if judged.model.is_none() {
             (judged.model, judged.operations) = streaming::measure(file)?;
         }
@@ -143,10 +143,10 @@ impl<'a> Judge<'a> {
     /// # Errors
     /// Like [`Judge::file`].
     pub fn text(&self, name: &str, text: impl BufRead) -> Result<Judgement, Error> {
-        let read = |room, remarks: &mut _| {
-            input::read_from(name, text, self.format, self.workload, room, remarks)
+        let read = |budget, remarks: &mut _| {
+            input::read_from(name, text, self.format, self.workload, budget, remarks)
         };
-        self.read(name.to_owned(), Room::free(), read)
+        self.read(name.to_owned(), MemoryBudget::free(), read)
     }
 
     /// Judges a history in memory, such as one that a [`Recorder`](quorate_history::Recorder) made.
@@ -178,15 +178,15 @@ impl<'a> Judge<'a> {
     fn read(
         &self,
         name: String,
-        room: Room,
-        read: impl FnOnce(Room, &mut Remarks) -> Result<History, Error>,
+        budget: MemoryBudget,
+        read: impl FnOnce(MemoryBudget, &mut Remarks) -> Result<History, Error>,
     ) -> Result<Judgement, Error> {
         let mut remarks = Remarks::default();
-        match read(room, &mut remarks) {
+        match read(budget, &mut remarks) {
             Ok(history) => self.judge(name, Cow::Owned(history), remarks),
             Err(error) if error.is_too_large => {
                 let mut judged = Judgement::new(name, None, 0, remarks);
-                judged.decide(Verdict::Unknown { reason: room.shortage() });
+                judged.decide(Verdict::Unknown { reason: budget.shortage() });
                 Ok(judged)
             }
             Err(error) => Err(error),
@@ -200,8 +200,8 @@ impl<'a> Judge<'a> {
         mut remarks: Remarks,
     ) -> Result<Judgement, Error> {
         let model = history.model();
-        if let Some(asked) = self.model.filter(|asked| *asked != model) {
-            let what = format!("{name}:1: the history is of model {model}, not {asked}");
+        if let Some(requested) = self.model.filter(|requested| *requested != model) {
+            let what = format!("{name}:1: the history is of model {model}, not {requested}");
             return Err(Error::with_remedy(what, format!("use --model {model}, or leave it out")));
         }
         if let Some(value) = &self.initial {
@@ -250,10 +250,12 @@ mod tests {
         let zstd = compress_to_vec(edn.as_bytes(), CompressionLevel::Fastest);
         let utf_16 = edn.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for text in [edn.into_bytes(), own, zstd, utf_16] {
-            let read =
-                |room, remarks: &mut _| input::read_from("a", &text[..], None, None, room, remarks);
-            let judge =
-                |free_bytes| Judge::new().read("a".into(), Room::of(free_bytes), read).unwrap();
+            let read = |budget, remarks: &mut _| {
+                input::read_from("a", &text[..], None, None, budget, remarks)
+            };
+            let judge = |free_bytes| {
+                Judge::new().read("a".into(), MemoryBudget::of(free_bytes), read).unwrap()
+            };
             assert!(judge(100 << 20).is_valid());
             let report = judge(1 << 20).to_string();
             assert!(

@@ -103,7 +103,9 @@ impl Judgement {
     /// [minimized](crate::Judge::minimize).
     pub fn counterexample(&self) -> Option<&[OperationId]> {
         let Verdict::Invalid(violation) = &self.verdict else { return None };
-        Some(self.counterexample.as_ref().map_or(&violation.operations, |few| &few.operations))
+        Some(
+            self.counterexample.as_ref().map_or(&violation.operations, |subset| &subset.operations),
+        )
     }
 
     /// The anomalies and the strongest levels: of transactions, and of anything that was judged below the

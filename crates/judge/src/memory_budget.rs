@@ -14,13 +14,13 @@ const SAMPLE_BYTES: u64 = 64 << 10;
 
 /// The memory that a history may take, and how much of its text has been read.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Room {
+pub(crate) struct MemoryBudget {
     free_bytes: u64,
     text_bytes: u64,
     sampled_operations: u64,
 }
 
-impl Room {
+impl MemoryBudget {
     pub(crate) const UNLIMITED: Self = Self::of(u64::MAX);
 
     pub(crate) const fn of(free_bytes: u64) -> Self {
@@ -53,35 +53,35 @@ impl Room {
 
     /// Makes a text fail once it outgrows the room. Pipes and compressed files have no known size.
     pub(crate) fn limit(self, input: impl BufRead) -> impl BufRead {
-        Limited { input, room: self }
+        LimitedReader { input, budget: self }
     }
 }
 
-struct Limited<R> {
+struct LimitedReader<R> {
     input: R,
-    room: Room,
+    budget: MemoryBudget,
 }
 
-impl<R: Read> Read for Limited<R> {
+impl<R: Read> Read for LimitedReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let bytes = self.input.read(buffer)?;
         let sample =
-            &buffer[..bytes.min(SAMPLE_BYTES.saturating_sub(self.room.text_bytes) as usize)];
-        self.room.sampled_operations +=
+            &buffer[..bytes.min(SAMPLE_BYTES.saturating_sub(self.budget.text_bytes) as usize)];
+        self.budget.sampled_operations +=
             sample.windows(6).filter(|word| word == b"invoke").count() as u64;
-        self.room = self.room.after(bytes as u64)?;
+        self.budget = self.budget.after(bytes as u64)?;
         Ok(bytes)
     }
 }
 
-impl<R: BufRead> BufRead for Limited<R> {
+impl<R: BufRead> BufRead for LimitedReader<R> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        self.room.after(0)?;
+        self.budget.after(0)?;
         self.input.fill_buf()
     }
 
     fn consume(&mut self, bytes: usize) {
-        self.room.text_bytes += bytes as u64;
+        self.budget.text_bytes += bytes as u64;
         self.input.consume(bytes);
     }
 }
@@ -94,7 +94,7 @@ pub(crate) fn for_search() -> u64 {
 
 /// The number of bytes that are left; `None` if the system does not say.
 pub(crate) fn bytes_left() -> Option<u64> {
-    let limits = [address_space(), machine(), group()];
+    let limits = [address_space(), machine(), cgroup()];
     limits.into_iter().flatten().min()
 }
 
@@ -110,7 +110,7 @@ fn machine() -> Option<u64> {
 }
 
 /// The bytes that are left to a container.
-fn group() -> Option<u64> {
+fn cgroup() -> Option<u64> {
     let read = |name: &str| fs::read_to_string(format!("/sys/fs/cgroup/memory.{name}")).ok();
     // Without a limit, the file holds `max`.
     let limit = first_number(&read("max")?)?;
@@ -136,10 +136,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_of_short_operations_needs_more_room_than_another_of_its_size() {
+    fn a_text_of_short_operations_needs_more_memory_than_another_of_its_size() {
         let fits = |line: &str| {
             let text = line.repeat(100_000 / line.len());
-            io::copy(&mut Room::of(1 << 20).limit(text.as_bytes()), &mut io::sink()).is_ok()
+            io::copy(&mut MemoryBudget::of(1 << 20).limit(text.as_bytes()), &mut io::sink()).is_ok()
         };
         assert!(fits(&format!("0 :invoke :write {}\n", "7".repeat(200))));
         assert!(!fits("0 :invoke :write 7\n"));

@@ -77,20 +77,21 @@ impl Proof {
             return Err(Error::with_remedy(format!("{name} holds no certificate"), WRITTEN_BY));
         }
         Ok(lines.map(move |(index, line)| {
-            let place = format!("{name}:{}", index + 1);
-            let line = line.map_err(|error| Error::new(format!("{place}: {error}")))?;
-            parse(&line, &place).map(|line| (line.history.into(), line.proof))
+            let location = format!("{name}:{}", index + 1);
+            let line = line.map_err(|error| Error::new(format!("{location}: {error}")))?;
+            parse(&line, &location).map(|line| (line.history.into(), line.proof))
         }))
     }
 }
 
-fn parse(line: &str, place: &str) -> Result<Line<Proof>, Error> {
+fn parse(line: &str, location: &str) -> Result<Line<Proof>, Error> {
     let remedy = WRITTEN_BY;
-    let parsed: Line<Proof> = serde_json::from_str(line)
-        .map_err(|error| Error::with_remedy(format!("{place}: no certificate: {error}"), remedy))?;
+    let parsed: Line<Proof> = serde_json::from_str(line).map_err(|error| {
+        Error::with_remedy(format!("{location}: no certificate: {error}"), remedy)
+    })?;
     if parsed.format != FORMAT || parsed.version != VERSION {
         let Line { format, version, .. } = parsed;
-        let what = format!("{place}: {format} of version {version}, not {FORMAT} of {VERSION}");
+        let what = format!("{location}: {format} of version {version}, not {FORMAT} of {VERSION}");
         return Err(Error::with_remedy(what, remedy));
     }
     Ok(parsed)

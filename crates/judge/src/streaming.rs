@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::path::Path;
 
-use quorate_checker::{Found, Options, Verdict, Violation, check_while_reading};
+use quorate_checker::{Options, StreamingReport, Verdict, Violation, check_while_reading};
 use quorate_history::{EventKind, Header, History, Model, Step};
 
 use crate::error::Error;
@@ -14,16 +14,16 @@ use crate::judgement::{Judgement, ValidUntil};
 /// `None` if the history has to be read as a whole, or is not of the model that was `asked` for.
 pub(crate) fn judge(
     file: &Path,
-    asked: Option<Model>,
+    requested: Option<Model>,
     options: &Options<'_>,
 ) -> Result<Option<Judgement>, Error> {
     let remarks = RefCell::default();
     let Some((model, events)) = input::stream(file, &remarks) else { return Ok(None) };
-    if asked.is_some_and(|asked| asked != model) {
+    if requested.is_some_and(|requested| requested != model) {
         return Ok(None);
     }
     let found = check_while_reading(model, events, options)?;
-    let Some(Found { report, each, valid_until }) = found else { return Ok(None) };
+    let Some(StreamingReport { report, each, valid_until }) = found else { return Ok(None) };
     let mut judged = Judgement::new(name_of(file), Some(model), report.operations, remarks.take());
     judged.decide(report.verdict);
     judged.each = each;

@@ -13,7 +13,7 @@ use crate::text::Paint;
 /// The largest width of a table: reports are also read in files and mails.
 pub(crate) const WIDTH: usize = 80;
 /// The smallest width in which bars are drawn.
-const NARROWEST: usize = 8;
+const MIN_BAR_WIDTH: usize = 8;
 
 /// One operation, with its places in the file.
 #[derive(Clone, Debug, Serialize)]
@@ -66,7 +66,7 @@ impl Row {
 }
 
 /// An operation, with the places of its first and its last event.
-struct Found<'h> {
+struct OperationEvents<'h> {
     start: usize,
     op: &'h Op,
     end: Option<(usize, &'h Step)>,
@@ -75,13 +75,13 @@ struct Found<'h> {
 /// The rows of some operations, in order of invocation.
 pub(crate) fn rows(history: &History, chosen: &[OperationId]) -> Vec<Row> {
     let chosen: BTreeSet<OperationId> = chosen.iter().copied().collect();
-    let mut found: BTreeMap<OperationId, Found<'_>> = BTreeMap::new();
+    let mut found: BTreeMap<OperationId, OperationEvents<'_>> = BTreeMap::new();
     for (at, event) in history.events().iter().enumerate() {
         let EventKind::Operation { id, step, .. } = &event.kind else { continue };
         match step {
             _ if !chosen.contains(id) => {}
             Step::Invoke(op) => {
-                found.insert(*id, Found { start: at, op, end: None });
+                found.insert(*id, OperationEvents { start: at, op, end: None });
             }
             step => {
                 found.entry(*id).and_modify(|found| found.end = Some((at, step)));
@@ -90,7 +90,7 @@ pub(crate) fn rows(history: &History, chosen: &[OperationId]) -> Vec<Row> {
     }
     let mut rows: Vec<(usize, Row)> = Vec::new();
     let wording = Wording::of(history);
-    for (operation, Found { start, op, end }) in found {
+    for (operation, OperationEvents { start, op, end }) in found {
         let event = |at: usize| &history.events()[at];
         let EventKind::Operation { client, .. } = event(start).kind else { continue };
         let place = history.place(start);
@@ -159,7 +159,7 @@ pub(crate) fn draw(rows: &[Row], wrong: &[OperationId], has_ids: bool, paint: Pa
         }
     }
     let used = lines[0].chars().count();
-    if used + NARROWEST <= WIDTH && rows.len() > 1 {
+    if used + MIN_BAR_WIDTH <= WIDTH && rows.len() > 1 {
         for ((line, bar), row) in lines[1..].iter_mut().zip(bars(rows, WIDTH - used)).zip(rows) {
             *line += &if is_wrong(row) { bar.replace('─', "━") } else { bar };
         }
@@ -219,11 +219,11 @@ fn bars(rows: &[Row], width: usize) -> Vec<String> {
     let moments: BTreeSet<u64> =
         rows.iter().flat_map(|row| [Some(row.invoked), row.completed]).flatten().collect();
     let last = moments.len().max(2) - 1;
-    let room = (width - 1).min(4 * last);
-    let place = |time: u64| moments.range(..time).count() * room / last;
+    let last_column = (width - 1).min(4 * last);
+    let place = |time: u64| moments.range(..time).count() * last_column / last;
     let bar = |row: &Row| {
         let from = place(row.invoked);
-        let (to, end) = row.completed.map_or((room, '→'), |time| (place(time), '┤'));
+        let (to, end) = row.completed.map_or((last_column, '→'), |time| (place(time), '┤'));
         let mut bar = " ".repeat(from);
         if to > from {
             bar.push('├');

@@ -31,7 +31,7 @@ struct Call {
     completed: u64,
     answer: Json,
     failed: bool,
-    told: Vec<Json>,
+    responses: Vec<Json>,
 }
 
 /// A history, to check certificates against.
@@ -56,7 +56,7 @@ impl Verifier {
                 }
                 Step::Ok(result) => (call.answer, call.completed) = (json!(result), time),
                 Step::Fail(_) => (call.failed, call.completed) = (true, time),
-                Step::Watch(response) => call.told.push(json!(response)),
+                Step::Watch(response) => call.responses.push(json!(response)),
                 Step::Info(_) => {}
             }
         }
@@ -96,15 +96,15 @@ impl Verifier {
             Certificate::Valid { order } => return self.follow(order),
             Certificate::Invalid { operations } => operations.iter().collect(),
         };
-        let (mut few, mut others) = (Vec::new(), Vec::new());
+        let (mut named, mut others) = (Vec::new(), Vec::new());
         for (id, call) in &self.calls {
-            if operations.contains(id) { few.push(call) } else { others.push(call) }
+            if operations.contains(id) { named.push(call) } else { others.push(call) }
         }
         // A pass over all operations, and a comparison of each pair of the few.
-        let steps = others.len() / 16 + few.len() * (4 + few.len() / 64);
+        let steps = others.len() / 16 + named.len() * (4 + named.len() / 64);
         let is_refuted = budget.spend(steps, 0).and_then(|()| match self.model {
-            Model::Etcd => Some(refutation::no_store(&few, &others)),
-            _ => refutation::no_order(&few, &others, self.start(), budget),
+            Model::Etcd => Some(refutation::no_store(&named, &others)),
+            _ => refutation::no_order(&named, &others, self.start(), budget),
         });
         match is_refuted {
             Some(true) => Ok(()),
@@ -123,7 +123,7 @@ impl Verifier {
         let (mut store, mut placed) = (store::Store::default(), BTreeSet::new());
         // By key, the latest invocation so far (whatever was over before that comes too late), and what
         // a register holds. The keys of an etcd store have one order.
-        let mut places = BTreeMap::new();
+        let mut objects = BTreeMap::new();
         for effect in order {
             let expiry;
             let (name, call) = match effect {
@@ -142,12 +142,12 @@ impl Verifier {
                 return Err(format!("{name} took effect once at most, if it did not fail"));
             };
             let is_etcd = self.model == Model::Etcd;
-            let place = if is_etcd { String::new() } else { op["key"].to_string() };
-            let (latest, held) = places.entry(place).or_insert_with(|| (0, self.start()));
+            let key = if is_etcd { String::new() } else { op["key"].to_string() };
+            let (latest, held) = objects.entry(key).or_insert_with(|| (0, self.start()));
             if *latest > *completed {
                 return Err(format!("{name} comes after what was asked for when it was over"));
             }
-            if !(is_etcd && may_be_old(op)) {
+            if !(is_etcd && may_be_stale(op)) {
                 *latest = *invoked.max(latest);
             }
             let fits = if is_etcd {
@@ -161,9 +161,9 @@ impl Verifier {
         }
         let compactions = self.calls.values().filter(|call| call.op["f"] == "compact");
         let compacted = compactions.filter_map(|call| call.op["at"].as_u64()).max().unwrap_or(0);
-        for (id, Call { op, answer, told, .. }) in &self.calls {
+        for (id, Call { op, answer, responses, .. }) in &self.calls {
             let is_right = match op["f"].as_str().unwrap_or_default() {
-                "watch" => store.explains_watch(op, told, compacted),
+                "watch" => store.explains_watch(op, responses, compacted),
                 // Compactions, and who may do what, have no part in the order.
                 "compact" | "auth" | "authenticate" => true,
                 // Nor has a read that says nothing.
@@ -196,7 +196,7 @@ impl Verifier {
 }
 
 /// Whether an operation of an etcd store may be answered from an earlier state.
-fn may_be_old(op: &Json) -> bool {
+fn may_be_stale(op: &Json) -> bool {
     let old = ["lease_keep_alive", "lease_time_to_live", "compact", "watch"];
     let mut parts = store::list(&op["then"]).iter().chain(store::list(&op["else"]));
     op["serializable"] == true

@@ -8,62 +8,62 @@ use quorate_history::Data;
 use serde_json::{Value as Json, json};
 
 use crate::store::{Store, data, fits, list, number, only_says_key_existed, step, written};
-use crate::{Budget, Call, may_be_old};
+use crate::{Budget, Call, may_be_stale};
 
 /// Beyond so many situations, times the few, there are too many orders to try them all.
-const MOST_SITUATIONS: usize = 1_000_000;
+const MAX_CONFIGURATIONS: usize = 1_000_000;
 /// The memory of a situation without its contents.
-const SITUATION_BYTES: usize = 200;
+const CONFIGURATION_BYTES: usize = 200;
 /// A step of the budget copies this much of a value's JSON.
 const BYTES_PER_STEP: usize = 16;
 
 /// Where one of these is asked for, a range does not show all that is there.
-const CUTS: [&str; 5] = ["count_only", "min_mod", "max_mod", "min_create", "max_create"];
+const RANGE_FILTERS: [&str; 5] = ["count_only", "min_mod", "max_mod", "min_create", "max_create"];
 
 /// Whether there is no order in which the answers of these few about a register or a text are right. Each
 /// of the others may take effect as often as it takes, from its invocation on; but additions once.
 /// `None` if a limit is reached.
 pub(crate) fn no_order(
-    few: &[&Call],
+    named: &[&Call],
     others: &[&Call],
     start: Json,
     budget: &mut Budget<'_>,
 ) -> Option<bool> {
-    let few: Vec<_> = few.iter().filter(|call| !call.failed).collect();
-    let Some(key) = few.first().map(|call| &call.op["key"]) else { return Some(false) };
-    if few.iter().any(|call| call.op["key"] != *key) {
+    let named: Vec<_> = named.iter().filter(|call| !call.failed).collect();
+    let Some(key) = named.first().map(|call| &call.op["key"]) else { return Some(false) };
+    if named.iter().any(|call| call.op["key"] != *key) {
         return Some(false);
     }
     let mut others: Vec<_> = others.iter().filter(|call| call.op["key"] == *key).collect();
-    if few.iter().any(|call| call.op["f"] == "txn") {
-        let reads = Reads::of(&few);
+    if named.iter().any(|call| call.op["f"] == "txn") {
+        let reads = Reads::of(&named);
         others.retain(|other| list(&other.op["ops"]).iter().any(|op| reads.may_show(op)));
-        return search(&few, &others, json!({}), |held| reads.known(held), budget);
+        return search(&named, &others, json!({}), |held| reads.known(held), budget);
     }
-    let is_number = few.iter().chain(&others).any(|call| call.op["f"] == "add");
-    if is_number && no_sum(&few, &others, &start) {
+    let is_number = named.iter().chain(&others).any(|call| call.op["f"] == "add");
+    if is_number && no_sum(&named, &others, &start) {
         return Some(true);
     }
     // All values that make no difference to any operation count as one, which no operation writes.
-    let asked = few.iter().chain(&others).filter_map(|call| call.op.get("old"));
+    let asked = named.iter().chain(&others).filter_map(|call| call.op.get("old"));
     let shown: Vec<_> =
-        asked.chain(few.iter().filter_map(|call| call.answer.get("value"))).collect();
+        asked.chain(named.iter().filter_map(|call| call.answer.get("value"))).collect();
     let known = |held: Json| {
         let is_text = held.is_string() || held.is_object();
         let is_shown =
             |shown: &&Json| **shown == held || is_text && data(shown).starts_with(&data(&held));
         if is_number || shown.iter().any(is_shown) { held } else { json!([]) }
     };
-    search(&few, &others, known(start), known, budget)
+    search(&named, &others, known(start), known, budget)
 }
 
 /// The texts that a few transactions read, by key.
 struct Reads(BTreeMap<String, BTreeSet<Data>>);
 
 impl Reads {
-    fn of(few: &[&&Call]) -> Self {
+    fn of(named: &[&&Call]) -> Self {
         let mut reads: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-        for call in few {
+        for call in named {
             for (op, answer) in list(&call.op["ops"]).iter().zip(list(&call.answer["responses"])) {
                 if let Some(text) = answer.get("value") {
                     reads.entry(op["key"].to_string()).or_default().insert(data(text));
@@ -102,43 +102,45 @@ impl Reads {
 /// Tries all orders, and says whether none places all of the few. A situation is those of the few that
 /// are left, the others that have added, and the value as far as it is `known`.
 fn search(
-    few: &[&&Call],
+    named: &[&&Call],
     others: &[&&Call],
     start: Json,
     known: impl Fn(Json) -> Json,
     budget: &mut Budget<'_>,
 ) -> Option<bool> {
-    let start = ((0..few.len()).collect::<Vec<_>>(), Vec::new(), start.to_string());
+    let start = ((0..named.len()).collect::<Vec<_>>(), Vec::new(), start.to_string());
     let (mut seen, mut open) = (BTreeSet::from([start.clone()]), vec![start]);
     while let Some((left, added, text)) = open.pop() {
         // An operation that was invoked later than this cannot be next.
-        let Some(deadline) = left.iter().map(|at| few[*at].completed).min() else {
+        let Some(deadline) = left.iter().map(|at| named[*at].completed).min() else {
             return Some(false);
         };
         let held: Json = serde_json::from_str(&text).expect("it was written as JSON");
         // The few come last, so that the search goes on with them first.
         let of_others = others.iter().enumerate().map(|(at, call)| (at, call, false));
-        let next = of_others.chain(left.iter().rev().map(|at| (*at, &few[*at], true)));
-        for (at, call, is_of_few) in next.filter(|(_, call, _)| call.invoked <= deadline) {
+        let next = of_others.chain(left.iter().rev().map(|at| (*at, &named[*at], true)));
+        for (at, call, is_named) in next.filter(|(_, call, _)| call.invoked <= deadline) {
             budget.spend(1 + list(&call.op["ops"]).len() + text.len() / BYTES_PER_STEP, 0)?;
-            let answer = if is_of_few { &call.answer } else { &Json::Null };
+            let answer = if is_named { &call.answer } else { &Json::Null };
             let Some(after) = step(&held, &call.op, answer) else { continue };
             let (mut left, mut added, after) =
                 (left.clone(), added.clone(), known(after).to_string());
-            if is_of_few {
+            if is_named {
                 left.retain(|other| *other != at);
             } else if call.op["f"] == "add" {
-                let Err(place) = added.binary_search(&at) else { continue };
-                added.insert(place, at);
+                let Err(position) = added.binary_search(&at) else { continue };
+                added.insert(position, at);
             }
-            let bytes =
-                SITUATION_BYTES + size_of_val(&left[..]) + size_of_val(&added[..]) + after.len();
+            let bytes = CONFIGURATION_BYTES
+                + size_of_val(&left[..])
+                + size_of_val(&added[..])
+                + after.len();
             if seen.insert((left.clone(), added.clone(), after.clone())) {
                 budget.spend(0, 2 * bytes)?;
                 open.push((left, added, after));
             }
         }
-        if seen.len() * few.len() > MOST_SITUATIONS {
+        if seen.len() * named.len() > MAX_CONFIGURATIONS {
             return budget.give_up();
         }
     }
@@ -147,24 +149,24 @@ fn search(
 
 /// Whether some read of these few answered a number that no choice of additions reaches, neither from the
 /// first value, nor from one that another of these operations read or wrote before.
-fn no_sum(few: &[&&Call], others: &[&&Call], start: &Json) -> bool {
+fn no_sum(named: &[&&Call], others: &[&&Call], start: &Json) -> bool {
     // The answers of the others do not count, so that these may have taken effect at any later time.
-    let few = few.iter().map(|call| (**call, call.completed));
-    let all = few.clone().chain(others.iter().map(|call| (**call, u64::MAX)));
+    let named = named.iter().map(|call| (**call, call.completed));
+    let all = named.clone().chain(others.iter().map(|call| (**call, u64::MAX)));
     let changes: Vec<_> = all.filter(|(call, _)| call.op["f"] != "read").collect();
-    let shown = few.filter(|(call, _)| !call.answer.is_null()).filter_map(|(call, _)| {
+    let shown = named.filter(|(call, _)| !call.answer.is_null()).filter_map(|(call, _)| {
         let is_read = call.op["f"] == "read";
         let value = if is_read { &call.answer["value"] } else { &call.op["value"] };
         let value = value.as_i64().filter(|_| is_read || call.op["f"] == "write");
         Some((call, i128::from(value?)))
     });
     let shown: Vec<_> = shown.collect();
-    if shown.len().pow(2).saturating_mul(changes.len()) > MOST_SITUATIONS {
+    if shown.len().pow(2).saturating_mul(changes.len()) > MAX_CONFIGURATIONS {
         return false;
     }
     let is_wrong = |from: Option<&Call>, held: i128, to: &Call, value: i128| {
         let is_after = |time: u64| from.is_none_or(|from| from.completed < time);
-        let (mut least, mut most) = (held, held);
+        let (mut min, mut max) = (held, held);
         for (call, done) in &changes {
             let is_from = from.is_some_and(|from| std::ptr::eq(from, *call));
             if is_from || call.invoked > to.completed || from.is_some_and(|it| *done < it.invoked) {
@@ -175,11 +177,11 @@ fn no_sum(few: &[&&Call], others: &[&&Call], start: &Json) -> bool {
             }
             let more = i128::from(call.op["value"].as_i64().unwrap_or(0));
             let is_sure = is_after(call.invoked) && *done < to.invoked;
-            least += if is_sure { more } else { more.min(0) };
-            most += if is_sure { more } else { more.max(0) };
+            min += if is_sure { more } else { more.min(0) };
+            max += if is_sure { more } else { more.max(0) };
         }
-        let is_small = i64::try_from(least).is_ok() && i64::try_from(most).is_ok();
-        is_after(to.invoked) && is_small && !(least..=most).contains(&value)
+        let is_small = i64::try_from(min).is_ok() && i64::try_from(max).is_ok();
+        is_after(to.invoked) && is_small && !(min..=max).contains(&value)
     };
     let mut reads = shown.iter().filter(|(to, _)| to.op["f"] == "read");
     reads.any(|(to, value)| {
@@ -205,23 +207,23 @@ fn parts<'a>(op: &'a Json, answer: &'a Json) -> Option<Vec<(&'a Json, &'a Json)>
 }
 
 /// An answered operation, and its place: by revision, and the maker of a revision comes first.
-type Placed<'a> = ((u64, bool), &'a Call);
+type OrderedCall<'a> = ((u64, bool), &'a Call);
 
 /// Whether another has the earlier place, or the same revision, and cannot have it.
-fn is_late(&(place, call): &Placed<'_>, &(other, later): &Placed<'_>) -> bool {
-    let is_after = call.completed < later.invoked && !may_be_old(&later.op);
-    other < place && is_after || other == place && !place.1 && !std::ptr::eq(call, later)
+fn is_late(&(position, call): &OrderedCall<'_>, &(other, later): &OrderedCall<'_>) -> bool {
+    let is_after = call.completed < later.invoked && !may_be_stale(&later.op);
+    other < position && is_after || other == position && !position.1 && !std::ptr::eq(call, later)
 }
 
 /// Whether no etcd store answers these few so. The changes that they show are put into one store, which
 /// then has to show the same again.
-pub(crate) fn no_store(few: &[&Call], others: &[&Call]) -> bool {
+pub(crate) fn no_store(named: &[&Call], others: &[&Call]) -> bool {
     // The changes of keys, each with the revision until which the key stayed so.
     let mut known: Vec<(&str, &Json, u64)> = Vec::new();
     let (mut puts, mut ranges) = (Vec::new(), Vec::new());
-    let mut placed: Vec<Placed<'_>> = Vec::new();
-    for call in few {
-        for event in call.told.iter().flat_map(|told| list(&told["events"])) {
+    let mut placed: Vec<OrderedCall<'_>> = Vec::new();
+    for call in named {
+        for event in call.responses.iter().flat_map(|responses| list(&responses["events"])) {
             let (kv, at) = (&event["kv"], number(&event["kv"]["mod"]));
             known.push((if event["type"] == "put" { "put" } else { "delete" }, kv, at));
             if !only_says_key_existed(event) {
@@ -244,7 +246,7 @@ pub(crate) fn no_store(few: &[&Call], others: &[&Call]) -> bool {
                 }
                 until = if number(&op["at"]) > 0 { number(&op["at"]) } else { at };
                 let is_cut = number(&op["limit"]) > 0 && answer["more"] != false
-                    || CUTS.iter().any(|cut| op.get(cut).is_some());
+                    || RANGE_FILTERS.iter().any(|cut| op.get(cut).is_some());
                 if answer["kvs"].is_array() && !is_cut {
                     ranges.push((op, until, answer));
                 }
@@ -262,7 +264,7 @@ pub(crate) fn no_store(few: &[&Call], others: &[&Call]) -> bool {
     if !known.iter().all(|(kind, kv, until)| store.learn(kind, kv, *until)) {
         return true;
     }
-    let may_happen = || few.iter().filter(|call| !call.failed).chain(others);
+    let may_happen = || named.iter().filter(|call| !call.failed).chain(others);
     let is_over = |(kind, kv, until): &(&str, &Json, u64)| {
         *kind == "put" && store.at(kv, *until).iter().all(|there| there["mod"] != kv["mod"])
     };
@@ -271,12 +273,12 @@ pub(crate) fn no_store(few: &[&Call], others: &[&Call]) -> bool {
         range["at"] = json!(at);
         !fits(answer, &store.range(&range))
     };
-    let most = 1 + may_happen().filter(|call| call.op["f"] != "range").count() as u64;
+    let max = 1 + may_happen().filter(|call| call.op["f"] != "range").count() as u64;
     known.iter().any(is_over)
         || ranges.iter().any(is_wrong)
-        || few.iter().any(|call| {
-            call.op["f"] == "watch" && !store.explains_watch(&call.op, &call.told, u64::MAX)
+        || named.iter().any(|call| {
+            call.op["f"] == "watch" && !store.explains_watch(&call.op, &call.responses, u64::MAX)
         })
-        || placed.iter().any(|one| one.0.0 > most || placed.iter().any(|other| is_late(one, other)))
+        || placed.iter().any(|one| one.0.0 > max || placed.iter().any(|other| is_late(one, other)))
         || store.puts().any(|kv| !may_happen().any(|call| may_put(&call.op, kv)))
 }

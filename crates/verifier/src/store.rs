@@ -223,8 +223,8 @@ impl Store {
             op["count_only"] != true
                 && kv["mod"].as_u64() >= number("min_mod")
                 && kv["create"].as_u64() >= number("min_create")
-                && number("max_mod").is_none_or(|most| kv["mod"].as_u64() <= Some(most))
-                && number("max_create").is_none_or(|most| kv["create"].as_u64() <= Some(most))
+                && number("max_mod").is_none_or(|max| kv["mod"].as_u64() <= Some(max))
+                && number("max_create").is_none_or(|max| kv["create"].as_u64() <= Some(max))
         });
         let limit = number("limit").map_or(usize::MAX, |limit| limit as usize);
         let more = found.len() > limit;
@@ -249,14 +249,15 @@ impl Store {
 
     /// Whether a watch was told of all changes, in order, up to its last event or notification. The
     /// previous value of a key may be missing if its revision was `compacted`.
-    pub(crate) fn explains_watch(&self, watch: &Json, told: &[Json], compacted: u64) -> bool {
-        let told: Vec<_> =
-            told.iter().take_while(|it| it.get("compact_revision").is_none()).collect();
+    pub(crate) fn explains_watch(&self, watch: &Json, responses: &[Json], compacted: u64) -> bool {
+        let responses: Vec<_> =
+            responses.iter().take_while(|it| it.get("compact_revision").is_none()).collect();
         // The parts of a response that was never completed say nothing.
-        let whole = told.iter().rposition(|it| it["fragment"] != true).map_or(0, |last| last + 1);
+        let whole =
+            responses.iter().rposition(|it| it["fragment"] != true).map_or(0, |last| last + 1);
         let at = |event: &Json| number(&event["kv"]["mod"]);
         let (mut from, mut to, mut seen) = (number(&watch["start"]), 0, Vec::new());
-        for response in &told[..whole] {
+        for response in &responses[..whole] {
             let (events, header) = (list(&response["events"]), response["revision"].as_u64());
             let newest = events.last().map(at);
             if newest.zip(header).is_some_and(|(newest, header)| newest > header) {

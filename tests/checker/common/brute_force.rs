@@ -4,31 +4,33 @@ use std::collections::BTreeMap;
 
 use quorate_history::*;
 
-use super::generate::{Made, Outcome};
-use super::reference_store::{COMPACTED, FUTURE, Reference};
+use super::generate::{GeneratedOp, Outcome};
+use super::reference_store::{COMPACTED, FUTURE, ReferenceStore};
 
 /// Whether some order of the operations explains everything that was answered.
-pub(crate) fn is_valid(made: &[Made]) -> bool {
-    let relevant: Vec<&Made> = made.iter().filter(|one| tells_something(one)).collect();
+pub(crate) fn is_valid(made: &[GeneratedOp]) -> bool {
+    let relevant: Vec<&GeneratedOp> = made.iter().filter(|one| tells_something(one)).collect();
     match made.first().map(|one| one.op.model()) {
         None => true,
-        Some(Model::Etcd) => place(&relevant, &mut vec![false; relevant.len()], &Reference::new()),
+        Some(Model::Etcd) => {
+            place(&relevant, &mut vec![false; relevant.len()], &ReferenceStore::new())
+        }
         Some(Model::Kv) => place(&relevant, &mut vec![false; relevant.len()], &Texts::new()),
         Some(Model::Register) => place(&relevant, &mut vec![false; relevant.len()], &Value::Null),
     }
 }
 
 /// A refusal for another reason than its revision says only that nothing happened.
-fn tells_something(one: &Made) -> bool {
+fn tells_something(one: &GeneratedOp) -> bool {
     !matches!(one.outcome, Outcome::Fail(error) if error != COMPACTED && error != FUTURE)
 }
 
 trait Object: Clone {
     /// The object afterwards, if it would have answered so.
-    fn step(&self, one: &Made) -> Option<Self>;
+    fn step(&self, one: &GeneratedOp) -> Option<Self>;
 }
 
-fn place<O: Object>(made: &[&Made], placed: &mut Vec<bool>, object: &O) -> bool {
+fn place<O: Object>(made: &[&GeneratedOp], placed: &mut Vec<bool>, object: &O) -> bool {
     let open = |i: usize| made[i].outcome != Outcome::Info;
     if (0..made.len()).all(|i| placed[i] || !open(i)) {
         return true;
@@ -54,12 +56,12 @@ fn place<O: Object>(made: &[&Made], placed: &mut Vec<bool>, object: &O) -> bool 
     false
 }
 
-fn is_serializable(one: &Made) -> bool {
+fn is_serializable(one: &GeneratedOp) -> bool {
     matches!(&one.op, Op::Etcd(EtcdOp::Range(range)) if range.serializable)
 }
 
-impl Object for Reference {
-    fn step(&self, one: &Made) -> Option<Self> {
+impl Object for ReferenceStore {
+    fn step(&self, one: &GeneratedOp) -> Option<Self> {
         let Op::Etcd(op) = &one.op else { panic!("a history of one model") };
         let mut after = self.clone();
         let fits = match (&one.outcome, after.execute(op)) {
@@ -82,7 +84,7 @@ impl Object for Reference {
 
 /// Which branch a refused transaction would have taken is nowhere recorded; the checker allows
 /// either, on purpose.
-fn refusal_possible(op: &EtcdOp, store: &Reference, error: &str) -> bool {
+fn refusal_possible(op: &EtcdOp, store: &ReferenceStore, error: &str) -> bool {
     match op {
         EtcdOp::Range(Range { at: Some(at), .. }) => match error {
             COMPACTED => at.0 != 0 && at.0 < store.compacted(),
@@ -151,7 +153,7 @@ fn response_fits(observed: &EtcdResponse, expected: &EtcdResponse) -> bool {
 
 /// One register.
 impl Object for Value {
-    fn step(&self, one: &Made) -> Option<Self> {
+    fn step(&self, one: &GeneratedOp) -> Option<Self> {
         let Op::Register(op) = &one.op else { panic!("a history of one model") };
         let result = match &one.outcome {
             Outcome::Ok(OpResult::Register(result)) => Some(result),
@@ -190,7 +192,7 @@ impl Object for Value {
 type Texts = BTreeMap<Data, String>;
 
 impl Object for Texts {
-    fn step(&self, one: &Made) -> Option<Self> {
+    fn step(&self, one: &GeneratedOp) -> Option<Self> {
         let Op::Kv(op) = &one.op else { panic!("a history of one model") };
         let answer = match &one.outcome {
             Outcome::Ok(OpResult::Kv(answer)) => Some(answer),

@@ -5,11 +5,11 @@ use quorate_history::*;
 use serde_json::Map;
 
 use super::Random;
-use super::reference_store::Reference;
+use super::reference_store::ReferenceStore;
 
 /// One operation of a history under construction. Tests may change anything of it.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Made {
+pub(crate) struct GeneratedOp {
     pub(crate) client: u64,
     pub(crate) invoked: u64,
     pub(crate) completed: u64,
@@ -41,7 +41,7 @@ pub(crate) struct Shape {
 }
 
 /// Puts made operations into a history. Completions of one moment come after its invocations.
-pub(crate) fn history(model: Model, made: &[Made]) -> History {
+pub(crate) fn history(model: Model, made: &[GeneratedOp]) -> History {
     let mut events = Vec::new();
     for (index, one) in made.iter().enumerate() {
         let id = OperationId(index as u64 + 1);
@@ -101,14 +101,14 @@ fn slots(shape: &Shape, random: &mut Random) -> Vec<Slot> {
     slots
 }
 
-fn finish(mut made: Vec<Made>) -> Vec<Made> {
+fn finish(mut made: Vec<GeneratedOp>) -> Vec<GeneratedOp> {
     made.sort_by_key(|one| one.invoked);
     made
 }
 
 /// A valid history of an etcd store.
-pub(crate) fn etcd(shape: &Shape, random: &mut Random) -> Vec<Made> {
-    let mut store = Reference::new();
+pub(crate) fn etcd(shape: &Shape, random: &mut Random) -> Vec<GeneratedOp> {
+    let mut store = ReferenceStore::new();
     let mut made = Vec::new();
     for (number, slot) in slots(shape, random).into_iter().enumerate() {
         let op = etcd_op(shape, random, &store, number as u64);
@@ -120,7 +120,7 @@ pub(crate) fn etcd(shape: &Shape, random: &mut Random) -> Vec<Made> {
         } else {
             store.execute(&op)
         };
-        made.push(Made {
+        made.push(GeneratedOp {
             client: slot.client,
             invoked: slot.invoked,
             completed: slot.completed,
@@ -157,7 +157,7 @@ fn put(shape: &Shape, random: &mut Random, number: u64) -> Put {
     }
 }
 
-fn range(shape: &Shape, random: &mut Random, store: &Reference) -> Range {
+fn range(shape: &Shape, random: &mut Random, store: &ReferenceStore) -> Range {
     let mut range =
         Range { key: key(shape, random), serializable: random.percent(15), ..Range::default() };
     if random.percent(30) {
@@ -187,7 +187,7 @@ fn delete(shape: &Shape, random: &mut Random) -> DeleteRange {
     }
 }
 
-fn txn(shape: &Shape, random: &mut Random, store: &Reference, number: u64, depth: u64) -> Txn {
+fn txn(shape: &Shape, random: &mut Random, store: &ReferenceStore, number: u64, depth: u64) -> Txn {
     let mut txn = Txn::default();
     if random.percent(80) {
         let key = key(shape, random);
@@ -230,7 +230,7 @@ fn txn(shape: &Shape, random: &mut Random, store: &Reference, number: u64, depth
     txn
 }
 
-fn etcd_op(shape: &Shape, random: &mut Random, store: &Reference, number: u64) -> EtcdOp {
+fn etcd_op(shape: &Shape, random: &mut Random, store: &ReferenceStore, number: u64) -> EtcdOp {
     match random.below(100) {
         0..35 => EtcdOp::Put(put(shape, random, number)),
         35..70 => EtcdOp::Range(range(shape, random, store)),
@@ -244,7 +244,7 @@ fn etcd_op(shape: &Shape, random: &mut Random, store: &Reference, number: u64) -
 }
 
 /// A valid history of registers.
-pub(crate) fn register(shape: &Shape, random: &mut Random) -> Vec<Made> {
+pub(crate) fn register(shape: &Shape, random: &mut Random) -> Vec<GeneratedOp> {
     let mut values = vec![Value::Null; shape.keys as usize];
     let mut made = Vec::new();
     for (number, slot) in slots(shape, random).into_iter().enumerate() {
@@ -279,7 +279,7 @@ pub(crate) fn register(shape: &Shape, random: &mut Random) -> Vec<Made> {
         if changes && !slot.never {
             values[which] = new;
         }
-        made.push(Made {
+        made.push(GeneratedOp {
             client: slot.client,
             invoked: slot.invoked,
             completed: slot.completed,
@@ -291,17 +291,17 @@ pub(crate) fn register(shape: &Shape, random: &mut Random) -> Vec<Made> {
 }
 
 /// A valid history of registers to which is added, and which are written now and then.
-pub(crate) fn counter(shape: &Shape, random: &mut Random) -> Vec<Made> {
+pub(crate) fn counter(shape: &Shape, random: &mut Random) -> Vec<GeneratedOp> {
     let mut held = Value::Null;
-    let most_writes = *random.pick(&[0, 0, 10]);
+    let max_writes = *random.pick(&[0, 0, 10]);
     let mut made = Vec::new();
     for slot in slots(shape, random) {
         let key = Data::from("k0");
-        let (op, result, after) = if random.percent(most_writes) {
+        let (op, result, after) = if random.percent(max_writes) {
             let value = Value::Integer(random.below(3) as i64);
             let write = RegisterOp::Write { key, value: value.clone() };
             (write, RegisterResult::Write {}, value)
-        } else if random.percent(most_writes) {
+        } else if random.percent(max_writes) {
             let new = Value::Integer(random.below(3) as i64);
             let cas = RegisterOp::Cas { key, old: held.clone(), new: new.clone() };
             (cas, RegisterResult::Cas { succeeded: Some(true) }, new)
@@ -318,7 +318,7 @@ pub(crate) fn counter(shape: &Shape, random: &mut Random) -> Vec<Made> {
         if !slot.never {
             held = after;
         }
-        made.push(Made {
+        made.push(GeneratedOp {
             client: slot.client,
             invoked: slot.invoked,
             completed: slot.completed,
@@ -330,15 +330,15 @@ pub(crate) fn counter(shape: &Shape, random: &mut Random) -> Vec<Made> {
 }
 
 /// Pieces of texts, each written once; some begin others, or are put together from them.
-const PIECES: [&str; 8] = ["a", "ab", "b", "c", "bc", "d", "ca", "e"];
+const AMBIGUOUS_ELEMENTS: [&str; 8] = ["a", "ab", "b", "c", "bc", "d", "ca", "e"];
 /// The same where each text can be read in one way.
-const DISTINCT: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
+const DISTINCT_ELEMENTS: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
 
 /// A valid history of texts.
-pub(crate) fn kv(shape: &Shape, random: &mut Random) -> Vec<Made> {
+pub(crate) fn kv(shape: &Shape, random: &mut Random) -> Vec<GeneratedOp> {
     let mut texts = vec![String::new(); shape.keys as usize];
     let mut made = Vec::new();
-    let once = *random.pick(&[PIECES, DISTINCT]);
+    let once = *random.pick(&[AMBIGUOUS_ELEMENTS, DISTINCT_ELEMENTS]);
     let first = random.below(8) as usize;
     for (number, slot) in slots(shape, random).into_iter().enumerate() {
         let which = random.below(shape.keys) as usize;
@@ -360,7 +360,7 @@ pub(crate) fn kv(shape: &Shape, random: &mut Random) -> Vec<Made> {
         if !slot.never {
             texts[which] = after;
         }
-        made.push(Made {
+        made.push(GeneratedOp {
             client: slot.client,
             invoked: slot.invoked,
             completed: slot.completed,
@@ -372,7 +372,7 @@ pub(crate) fn kv(shape: &Shape, random: &mut Random) -> Vec<Made> {
 }
 
 /// A valid history of transactions on one or two more texts than the shape has keys: lists, registers, or both.
-pub(crate) fn transactions(shape: &Shape, random: &mut Random) -> Vec<Made> {
+pub(crate) fn transactions(shape: &Shape, random: &mut Random) -> Vec<GeneratedOp> {
     let mut texts = vec![String::new(); (shape.keys + 1 + random.below(2)) as usize];
     let put_percent = *random.pick(&[0, 100, 30]);
     // Where transactions rarely read, most of them replace what others wrote without a look at it.
@@ -407,7 +407,7 @@ pub(crate) fn transactions(shape: &Shape, random: &mut Random) -> Vec<Made> {
         } else {
             (KvOp::Txn { ops }, KvResult::Txn { responses: Some(responses) })
         };
-        made.push(Made {
+        made.push(GeneratedOp {
             client: slot.client,
             invoked: slot.invoked,
             completed: slot.completed,

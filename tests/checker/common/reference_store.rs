@@ -21,14 +21,14 @@ struct Kv {
 type Keys = BTreeMap<Data, Kv>;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Reference {
+pub(crate) struct ReferenceStore {
     /// The keys at each revision, from 1 on.
     revisions: Vec<Rc<Keys>>,
     /// The compaction when each revision was last the current one.
     compacted: Vec<u64>,
 }
 
-impl Reference {
+impl ReferenceStore {
     pub(crate) fn new() -> Self {
         Self { revisions: vec![Rc::default(); 2], compacted: vec![0; 2] }
     }

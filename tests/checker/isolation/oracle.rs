@@ -3,7 +3,7 @@
 
 use quorate_history::{Consistency, Isolation, Precedence};
 
-use super::random_histories::{Case, Fate, KEYS, Micro, Shape, State, Txn};
+use super::random_histories::{Case, KEYS, MicroOp, Outcome, Shape, State, Txn};
 
 /// Positions in the order so far, as bits.
 type Visible = u32;
@@ -22,24 +22,27 @@ struct Search<'c> {
 
 fn writes(txn: &Txn) -> impl Iterator<Item = (usize, u8)> {
     txn.ops.iter().filter_map(|(key, op)| {
-        if let Micro::Write(value) = op { Some((*key, *value)) } else { None }
+        if let MicroOp::Write(value) = op { Some((*key, *value)) } else { None }
     })
 }
 
-fn accepts(op: &Micro, held: &[u8]) -> bool {
+fn accepts(op: &MicroOp, held: &[u8]) -> bool {
     match op {
-        Micro::Read(read) => read == held,
-        Micro::Mismatch(expected) => expected != held,
-        Micro::Write(_) => true,
+        MicroOp::Read(read) => read == held,
+        MicroOp::Mismatch(expected) => expected != held,
+        MicroOp::Write(_) => true,
     }
 }
 
 impl Search<'_> {
     fn extend(&mut self) -> bool {
         let txns = &self.case.txns;
-        let left: Vec<_> =
-            (0..txns.len()).filter(|&it| txns[it].fate != Fate::Fail && !self.has(it)).collect();
-        if left.iter().all(|&it| txns[it].fate != Fate::Ok) && self.reads_only_what_was_written() {
+        let left: Vec<_> = (0..txns.len())
+            .filter(|&it| txns[it].outcome != Outcome::Fail && !self.has(it))
+            .collect();
+        if left.iter().all(|&it| txns[it].outcome != Outcome::Ok)
+            && self.reads_only_what_was_written()
+        {
             return true;
         }
         left.iter().any(|&next| {
@@ -63,7 +66,7 @@ impl Search<'_> {
 
     fn precedes(&self, first: usize, second: usize) -> bool {
         let (a, b) = (&self.case.txns[first], &self.case.txns[second]);
-        a.fate == Fate::Ok
+        a.outcome == Outcome::Ok
             && match self.level.precedence() {
                 Precedence::Unordered => false,
                 Precedence::Session => a.client == b.client && first < second,
@@ -73,7 +76,7 @@ impl Search<'_> {
 
     /// The reads of an unanswered transaction are not known, but the comparison of a compare-and-set is.
     fn is_observed(&self, txn: &Txn) -> bool {
-        txn.fate == Fate::Ok || self.case.shape == Shape::SingleOperations
+        txn.outcome == Outcome::Ok || self.case.shape == Shape::SingleOperations
     }
 
     /// The smallest set of transactions that the next one may see.
@@ -114,7 +117,7 @@ impl Search<'_> {
         }
         !self.is_observed(txn)
             || txn.ops.iter().all(|(key, op)| {
-                if let Micro::Write(value) = op {
+                if let MicroOp::Write(value) = op {
                     self.case.shape.write(&mut state[*key], *value);
                 }
                 accepts(op, &state[*key])
@@ -126,7 +129,7 @@ impl Search<'_> {
         let mut own: [Vec<_>; KEYS] = self.states[self.order.len()].clone().map(|held| vec![held]);
         !self.is_observed(txn)
             || txn.ops.iter().all(|&(key, ref op)| {
-                if let Micro::Write(value) = op {
+                if let MicroOp::Write(value) = op {
                     let mut held = own[key].last().expect("it begins with one").clone();
                     self.case.shape.write(&mut held, *value);
                     own[key].push(held);
@@ -141,9 +144,9 @@ impl Search<'_> {
     /// Read uncommitted: elements were written, appear once, and the committed ones begin the final list.
     fn reads_only_what_was_written(&self) -> bool {
         let txns = &self.case.txns;
-        txns.iter().filter(|txn| txn.fate == Fate::Ok).flat_map(|txn| &txn.ops).all(
+        txns.iter().filter(|txn| txn.outcome == Outcome::Ok).flat_map(|txn| &txn.ops).all(
             |&(key, ref op)| {
-                let Micro::Read(held) = op else { return true };
+                let MicroOp::Read(held) = op else { return true };
                 let is_written =
                     |&value: &u8| txns.iter().flat_map(writes).any(|write| write == (key, value));
                 let last = &self.states[self.order.len()][key];

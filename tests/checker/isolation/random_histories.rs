@@ -10,8 +10,8 @@ use crate::common::Random;
 pub(super) const KEYS: usize = 3;
 
 /// A list, or a register with one element at most.
-pub(super) type Held = Vec<u8>;
-pub(super) type State = [Held; KEYS];
+pub(super) type Contents = Vec<u8>;
+pub(super) type State = [Contents; KEYS];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shape {
@@ -24,15 +24,15 @@ pub(super) enum Shape {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Micro {
-    Read(Held),
+pub(super) enum MicroOp {
+    Read(Contents),
     /// A compare-and-set that found another value.
-    Mismatch(Held),
+    Mismatch(Contents),
     Write(u8),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum Outcome {
     Ok,
     Fail,
     Info,
@@ -43,8 +43,8 @@ pub(super) struct Txn {
     pub(super) client: u64,
     pub(super) invoked: u64,
     pub(super) completed: u64,
-    pub(super) fate: Fate,
-    pub(super) ops: Vec<(usize, Micro)>,
+    pub(super) outcome: Outcome,
+    pub(super) ops: Vec<(usize, MicroOp)>,
 }
 
 #[derive(Clone, Debug)]
@@ -55,7 +55,7 @@ pub(super) struct Case {
 }
 
 impl Shape {
-    pub(super) fn write(self, held: &mut Held, value: u8) {
+    pub(super) fn write(self, held: &mut Contents, value: u8) {
         if self != Self::Lists {
             held.clear();
         }
@@ -77,10 +77,10 @@ impl Case {
             let invoked = free_at[client as usize] + min_pause + random.below(4);
             let completed = invoked + 1 + random.below(8);
             free_at[client as usize] = completed;
-            let fate = [Fate::Fail, Fate::Info]
+            let outcome = [Outcome::Fail, Outcome::Info]
                 .get(random.below(10) as usize)
                 .copied()
-                .unwrap_or(Fate::Ok);
+                .unwrap_or(Outcome::Ok);
             let length = if shape == Shape::SingleOperations { 1 } else { *random.pick(lengths) };
             let mut ops = Vec::new();
             for _ in 0..length {
@@ -91,10 +91,10 @@ impl Case {
                 let value = if is_unique { values[key] - 4 } else { 1 + random.below(2) as u8 };
                 let is_swap = shape == Shape::SingleOperations && random.percent(40);
                 let is_read = random.percent(55);
-                ops.extend((is_read || is_swap).then_some((key, Micro::Read(Held::new()))));
-                ops.extend((!is_read || is_swap).then_some((key, Micro::Write(value))));
+                ops.extend((is_read || is_swap).then_some((key, MicroOp::Read(Contents::new()))));
+                ops.extend((!is_read || is_swap).then_some((key, MicroOp::Write(value))));
             }
-            case.txns.push(Txn { client, invoked, completed, fate, ops });
+            case.txns.push(Txn { client, invoked, completed, outcome, ops });
         }
         case.txns.sort_by_key(|txn| txn.invoked);
         if shape != Shape::SingleOperations && random.percent(20) {
@@ -112,8 +112,8 @@ impl Case {
         while !open.is_empty() {
             let next = random.below(open.len() as u64) as usize;
             match open[next].next() {
-                Some((key, Micro::Write(value))) => self.shape.write(&mut state[*key], *value),
-                Some((key, op)) => *op = Micro::Read(state[*key].clone()),
+                Some((key, MicroOp::Write(value))) => self.shape.write(&mut state[*key], *value),
+                Some((key, op)) => *op = MicroOp::Read(state[*key].clone()),
                 None => {
                     let _ = open.swap_remove(next);
                 }
@@ -131,7 +131,7 @@ impl Case {
         order.sort_by_cached_key(|txn| {
             txn.invoked + random.below(txn.completed - txn.invoked + skew)
         });
-        let mut log: Vec<Vec<(usize, Micro)>> = Vec::new();
+        let mut log: Vec<Vec<(usize, MicroOp)>> = Vec::new();
         for txn in order {
             let view = |random: &mut Random| {
                 let missed = if random.percent(stale) { 1 + random.below(2) as usize } else { 0 };
@@ -140,7 +140,7 @@ impl Case {
                     .iter()
                     .filter(|_| !random.percent(partial));
                 for (key, op) in visible.flatten() {
-                    if let Micro::Write(value) = op {
+                    if let MicroOp::Write(value) = op {
                         shape.write(&mut state[*key], *value);
                     }
                 }
@@ -151,7 +151,7 @@ impl Case {
                 if random.percent(fractured) {
                     state = view(random);
                 }
-                if let Micro::Write(value) = op {
+                if let MicroOp::Write(value) = op {
                     shape.write(&mut state[*key], *value);
                     continue;
                 }
@@ -162,15 +162,16 @@ impl Case {
                     Some(_) => shape.write(&mut held, 1 + 5 * random.below(4) as u8),
                     None => {}
                 }
-                *op = Micro::Read(held);
+                *op = MicroOp::Read(held);
             }
-            if shape == Shape::SingleOperations && txn.fate == Fate::Ok && random.percent(15) {
+            if shape == Shape::SingleOperations && txn.outcome == Outcome::Ok && random.percent(15)
+            {
                 txn.ops = vec![(
                     txn.ops[0].0,
-                    Micro::Mismatch(random.pick(&[vec![], vec![1], vec![2]]).clone()),
+                    MicroOp::Mismatch(random.pick(&[vec![], vec![1], vec![2]]).clone()),
                 )];
             }
-            if random.percent([100, wild, 60][txn.fate as usize]) {
+            if random.percent([100, wild, 60][txn.outcome as usize]) {
                 log.push(txn.ops.clone());
             }
         }
@@ -188,11 +189,11 @@ impl Case {
         for (time, is_invocation, index) in events {
             let (time, txn) = (Time(time), &self.txns[index]);
             let (op, answer) = if model == Model::Kv { self.transaction(txn) } else { single(txn) };
-            match txn.fate {
+            match txn.outcome {
                 _ if is_invocation => ids.push(recorder.invoke(time, ClientId(txn.client), op)),
-                Fate::Ok => recorder.ok(time, ids[index], answer),
-                Fate::Fail => recorder.fail(time, ids[index], "conflict"),
-                Fate::Info => recorder.info(time, ids[index], "timeout"),
+                Outcome::Ok => recorder.ok(time, ids[index], answer),
+                Outcome::Fail => recorder.fail(time, ids[index], "conflict"),
+                Outcome::Info => recorder.info(time, ids[index], "timeout"),
             }
         }
         recorder.into_history()
@@ -205,11 +206,11 @@ impl Case {
         let parts = txn.ops.iter().map(|(key, op)| {
             let key = key.to_string().into();
             match op {
-                &Micro::Write(it) if is_list => {
+                &MicroOp::Write(it) if is_list => {
                     (KvOp::Append { key, value: text(&[it]) }, KvResult::Append {})
                 }
-                &Micro::Write(it) => (KvOp::Put { key, value: text(&[it]) }, KvResult::Put {}),
-                Micro::Read(held) | Micro::Mismatch(held) => {
+                &MicroOp::Write(it) => (KvOp::Put { key, value: text(&[it]) }, KvResult::Put {}),
+                MicroOp::Read(held) | MicroOp::Mismatch(held) => {
                     (KvOp::Get { key }, KvResult::Get { value: Some(text(held)) })
                 }
             }
@@ -227,12 +228,12 @@ fn single(txn: &Txn) -> (Op, OpResult) {
         (op, RegisterResult::Cas { succeeded: Some(succeeded) })
     };
     let (op, answer) = match (&txn.ops[0].1, txn.ops.get(1)) {
-        (Micro::Read(old), Some(&(_, Micro::Write(new)))) => swap(old, new.into(), true),
-        (Micro::Mismatch(old), _) => swap(old, 99, false),
-        (Micro::Read(held), _) => {
+        (MicroOp::Read(old), Some(&(_, MicroOp::Write(new)))) => swap(old, new.into(), true),
+        (MicroOp::Mismatch(old), _) => swap(old, 99, false),
+        (MicroOp::Read(held), _) => {
             (RegisterOp::Read { key }, RegisterResult::Read { value: Some(value(held)) })
         }
-        (&Micro::Write(new), _) => {
+        (&MicroOp::Write(new), _) => {
             (RegisterOp::Write { key, value: Value::Integer(new.into()) }, RegisterResult::Write {})
         }
     };

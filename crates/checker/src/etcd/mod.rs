@@ -32,4 +32,4 @@ mod streaming;
 pub(crate) use diagnosis::blame::blame;
 pub(crate) use diagnosis::per_guarantee::judge_each;
 pub(crate) use pipeline::{check, order};
-pub(crate) use streaming::windows::{Found, Windows};
+pub(crate) use streaming::windows::{StreamingSummary, Windows};

@@ -2,14 +2,14 @@
 
 use quorate_history::{Effect, EtcdOp};
 
-use super::constraints::real_time::Timeline;
+use super::constraints::real_time::RealTimeBounds;
 use super::constraints::{compaction, locks, permissions};
 use super::model::by_revision::ByRevision;
 use super::model::calls::Call;
-use super::model::store::Left;
-use super::prepare::indexed_history::{Before, Plan};
-use super::replay::Filling;
-use super::report::findings::Stop;
+use super::model::store::Checkpoint;
+use super::prepare::indexed_history::{IndexedHistory, InitialState};
+use super::replay::Replay;
+use super::report::findings::CheckError;
 use super::report::messages;
 use crate::budget::Budget;
 use crate::operations::Operations;
@@ -22,14 +22,14 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
 
 /// An order in which everything may have taken effect; `None` if there is none, or none was found.
 pub(crate) fn order(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Option<Vec<Effect>> {
-    let Explained { plan, makers, .. } =
-        explain_all(operations, Before::NOTHING, None, budget).ok()?;
-    let mut order = Vec::with_capacity(plan.items.len());
-    for revision in 1..=plan.top {
-        let maker = makers[revision];
-        let observers = plan.observers_at(revision).iter().map(|observer| observer.1);
-        for item in maker.into_iter().chain(observers.filter(|item| Some(*item) != maker)) {
-            let item = &plan.items[item];
+    let Linearization { history, writers, .. } =
+        linearize(operations, InitialState::EMPTY, None, budget).ok()?;
+    let mut order = Vec::with_capacity(history.items.len());
+    for revision in 1..=history.max_revision {
+        let writer = writers[revision];
+        let observers = history.observers_at(revision).iter().map(|observer| observer.1);
+        for item in writer.into_iter().chain(observers.filter(|item| Some(*item) != writer)) {
+            let item = &history.items[item];
             match (&item.call, item.op) {
                 // A watch does not take effect, but is told of the changes of others.
                 (_, EtcdOp::Watch(_)) => {}
@@ -48,39 +48,39 @@ pub(crate) fn order(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Opt
 pub(super) fn judge<'a>(
     operations: &Operations<'a>,
     budget: &mut Budget<'_>,
-) -> Result<(), Stop<'a>> {
-    explain_all(operations, Before::NOTHING, None, budget).map(|_| ())
+) -> Result<(), CheckError<'a>> {
+    linearize(operations, InitialState::EMPTY, None, budget).map(|_| ())
 }
 
 /// An explanation of all answers.
-pub(super) struct Explained<'a> {
-    pub(super) plan: Plan<'a>,
+pub(super) struct Linearization<'a> {
+    pub(super) history: IndexedHistory<'a>,
     /// The maker of each revision but the first.
-    pub(super) makers: ByRevision<Option<usize>>,
+    pub(super) writers: ByRevision<Option<usize>>,
     /// The state at the revision that was asked for.
-    pub(super) left: Option<Left>,
+    pub(super) checkpoint: Option<Checkpoint>,
 }
 
 /// Finds a maker for each revision, so that every answer is right.
-pub(super) fn explain_all<'a>(
+pub(super) fn linearize<'a>(
     operations: &Operations<'a>,
-    before: Before<'a>,
-    keep: Option<u64>,
+    initial: InitialState<'a>,
+    checkpoint_at: Option<u64>,
     budget: &mut Budget<'_>,
-) -> Result<Explained<'a>, Stop<'a>> {
+) -> Result<Linearization<'a>, CheckError<'a>> {
     permissions::check(operations, budget)?;
-    let mut plan = Plan::of(operations, before, budget)?;
-    locks::check(&plan)?;
-    compaction::check_refusals(&plan)?;
+    let mut history = IndexedHistory::of(operations, initial, budget)?;
+    locks::check(&history)?;
+    compaction::check_refusals(&history)?;
     let mut first = None;
-    for top in plan.possible_tops() {
-        plan.raise_top(top);
-        let found = Timeline::of(&plan)
-            .map_err(Stop::from)
-            .and_then(|timeline| Filling::search(&plan, &timeline, keep, budget));
+    for max_revision in history.possible_max_revisions() {
+        history.raise_max_revision(max_revision);
+        let found = RealTimeBounds::of(&history)
+            .map_err(CheckError::from)
+            .and_then(|real_time| Replay::search(&history, &real_time, checkpoint_at, budget));
         match found {
-            Ok((makers, left)) => return Ok(Explained { plan, makers, left }),
-            Err(Stop::Invalid(finding)) => first = first.or(Some(finding)),
+            Ok((writers, checkpoint)) => return Ok(Linearization { history, writers, checkpoint }),
+            Err(CheckError::Invalid(finding)) => first = first.or(Some(finding)),
             Err(stop) => return Err(stop),
         }
     }

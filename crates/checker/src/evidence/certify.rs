@@ -19,7 +19,7 @@ use crate::operations::{Operation, Operations, Outcome};
 use crate::verdict::Verdict;
 
 /// Among so many operations contradictions are sought where those that a violation names are not enough.
-const MOST_RELATED: usize = 2_000;
+const MAX_RELATED_OPERATIONS: usize = 2_000;
 
 /// The evidence for a verdict of [`check`](crate::check), for others to check. `None` where the history
 /// was not decided, or is not decided again with these limits.
@@ -41,23 +41,23 @@ pub fn certify(
         Verdict::Invalid(violation) => violation,
         Verdict::Unknown { .. } => return None,
     };
-    let refutes = |few: &[OperationId]| {
-        !options.is_out_of_time() && accepts(&Certificate::Invalid { operations: few.to_vec() })
+    let refutes = |subset: &[OperationId]| {
+        !options.is_out_of_time() && accepts(&Certificate::Invalid { operations: subset.to_vec() })
     };
-    let mut few = violation.operations.clone();
-    if !refutes(&few) && history.model() != Model::Etcd {
-        few = with_writers(history, minimize(history, violation, options).operations);
+    let mut subset = violation.operations.clone();
+    if !refutes(&subset) && history.model() != Model::Etcd {
+        subset = with_writers(history, minimize(history, violation, options).operations);
     }
-    if !refutes(&few) {
-        few = around(history, &few);
-        if !refutes(&few) {
+    if !refutes(&subset) {
+        subset = around(history, &subset);
+        if !refutes(&subset) {
             return None;
         }
     }
-    shrink_while(&mut few, |rest| (!options.is_out_of_time()).then(|| refutes(rest)));
-    let few: Set<_> = few.into_iter().collect();
+    shrink_while(&mut subset, |rest| (!options.is_out_of_time()).then(|| refutes(rest)));
+    let subset: Set<_> = subset.into_iter().collect();
     let in_order = Operations::of(history).0.into_iter().map(|operation| operation.id);
-    Some(Certificate::Invalid { operations: in_order.filter(|id| few.contains(id)).collect() })
+    Some(Certificate::Invalid { operations: in_order.filter(|id| subset.contains(id)).collect() })
 }
 
 /// The operations around some of them: of registers and texts, those on the same key.
@@ -72,21 +72,23 @@ fn around(history: &History, named: &[OperationId]) -> Vec<OperationId> {
         keys.find(|operations| operations.iter().any(is_named)).unwrap_or_default()
     };
     let first = all.iter().position(is_named).unwrap_or(0);
-    let from = first.saturating_sub(MOST_RELATED / 2).min(all.len().saturating_sub(MOST_RELATED));
-    all.iter().skip(from).take(MOST_RELATED).map(|operation| operation.id).collect()
+    let from = first
+        .saturating_sub(MAX_RELATED_OPERATIONS / 2)
+        .min(all.len().saturating_sub(MAX_RELATED_OPERATIONS));
+    all.iter().skip(from).take(MAX_RELATED_OPERATIONS).map(|operation| operation.id).collect()
 }
 
 /// A few operations on a register or a text, and all that may have written the values that these read. A
 /// verifier may let an operation that is not named take effect several times, so the writers are named.
-fn with_writers(history: &History, few: Vec<OperationId>) -> Vec<OperationId> {
-    if few.len() > MOST_RELATED {
-        return few;
+fn with_writers(history: &History, subset: Vec<OperationId>) -> Vec<OperationId> {
+    if subset.len() > MAX_RELATED_OPERATIONS {
+        return subset;
     }
     let operations = Operations::of(history);
     let mut keys = operations.by_key().into_iter().map(|(_, operations)| operations);
-    let on_key = keys.find(|all| all.iter().any(|operation| few.contains(&operation.id)));
+    let on_key = keys.find(|all| all.iter().any(|operation| subset.contains(&operation.id)));
     let on_key = on_key.unwrap_or_default();
-    let shown = on_key.iter().filter(|operation| few.contains(&operation.id));
+    let shown = on_key.iter().filter(|operation| subset.contains(&operation.id));
     let (mut values, mut texts): (Vec<&Value>, Vec<_>) = Default::default();
     for operation in shown {
         match operation.outcome {
@@ -119,8 +121,8 @@ fn with_writers(history: &History, few: Vec<OperationId>) -> Vec<OperationId> {
         _ => false,
     };
     let writers = on_key.iter().filter(has_written).map(|operation| operation.id);
-    let writers: Vec<_> = writers.filter(|id| !few.contains(id)).collect();
-    [few, writers].concat()
+    let writers: Vec<_> = writers.filter(|id| !subset.contains(id)).collect();
+    [subset, writers].concat()
 }
 
 /// An order of the operations of a valid history that explains all answers.

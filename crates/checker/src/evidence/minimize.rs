@@ -43,43 +43,43 @@ pub fn minimize(history: &History, violation: &Violation, options: &Options<'_>)
         return crate::workloads::counterexample(history, violation);
     }
     let operations = Operations::of(history);
-    let mut trial = Trial {
+    let mut minimizer = Minimizer {
         history,
         operations,
         violation,
         guarantee: None,
         options,
-        left: 0,
-        each: 0,
-        cut: false,
+        steps_left: 0,
+        steps_per_try: 0,
+        hit_limit: false,
         revisions: None,
     };
-    let all: Vec<usize> = (0..trial.operations.0.len())
-        .filter(|&index| may_be_excused(&trial.operations.0[index]))
+    let all: Vec<usize> = (0..minimizer.operations.0.len())
+        .filter(|&index| may_be_excused(&minimizer.operations.0[index]))
         .collect();
-    (trial.left, trial.each) = (u64::MAX, options.steps);
-    let Some(steps) = trial.refutes(&all) else {
-        assert!(trial.cut, "the history does not break the guarantee of {violation:?}");
-        let operations = trial.ids(&all);
+    (minimizer.steps_left, minimizer.steps_per_try) = (u64::MAX, options.steps);
+    let Some(steps) = minimizer.refutes(&all) else {
+        assert!(minimizer.hit_limit, "the history does not break the guarantee of {violation:?}");
+        let operations = minimizer.ids(&all);
         return Counterexample { operations, minimal: false, given_revisions: false };
     };
-    trial.left = options.steps.saturating_add(2 * all.len() as u64);
-    trial.each = steps.saturating_mul(8).saturating_add(10_000).min(options.steps);
-    let few = trial.named();
-    let mut refutes_few = trial.refutes(&few).is_some();
-    if !refutes_few && trial.cut {
-        trial.revisions = Some(trial.operations.0.iter().map(revision_alone).collect());
-        trial.cut = false;
-        refutes_few = trial.refutes(&few).is_some();
+    minimizer.steps_left = options.steps.saturating_add(2 * all.len() as u64);
+    minimizer.steps_per_try = steps.saturating_mul(8).saturating_add(10_000).min(options.steps);
+    let subset = minimizer.named();
+    let mut subset_refutes = minimizer.refutes(&subset).is_some();
+    if !subset_refutes && minimizer.hit_limit {
+        minimizer.revisions = Some(minimizer.operations.0.iter().map(revision_alone).collect());
+        minimizer.hit_limit = false;
+        subset_refutes = minimizer.refutes(&subset).is_some();
     }
-    let mut kept = if refutes_few { few } else { all };
+    let mut kept = if subset_refutes { subset } else { all };
     shrink_while(&mut kept, |rest| {
-        trial.may_go_on().then(|| !rest.is_empty() && trial.refutes(rest).is_some())
+        minimizer.may_go_on().then(|| !rest.is_empty() && minimizer.refutes(rest).is_some())
     });
     Counterexample {
-        operations: trial.ids(&kept),
-        minimal: !trial.cut,
-        given_revisions: trial.revisions.is_some(),
+        operations: minimizer.ids(&kept),
+        minimal: !minimizer.hit_limit,
+        given_revisions: minimizer.revisions.is_some(),
     }
 }
 
@@ -101,7 +101,7 @@ fn revision_alone(operation: &Operation<'_>) -> Option<OpResult> {
 }
 
 /// The tries, and what they may still cost.
-struct Trial<'h, 'o> {
+struct Minimizer<'h, 'o> {
     history: &'h History,
     operations: Operations<'h>,
     violation: &'o Violation,
@@ -110,16 +110,16 @@ struct Trial<'h, 'o> {
     guarantee: Option<Guarantee>,
     options: &'o Options<'o>,
     /// Steps that all tries together may still take.
-    left: u64,
+    steps_left: u64,
     /// Steps that one try may take, beyond those that every history has.
-    each: u64,
+    steps_per_try: u64,
     /// Whether some try was not decided.
-    cut: bool,
+    hit_limit: bool,
     /// The answers that excused operations keep, if they keep any.
     revisions: Option<Vec<Option<OpResult>>>,
 }
 
-impl Trial<'_, '_> {
+impl Minimizer<'_, '_> {
     fn ids(&self, kept: &[usize]) -> Vec<OperationId> {
         kept.iter().map(|&index| self.operations.0[index].id).collect()
     }
@@ -144,8 +144,8 @@ impl Trial<'_, '_> {
     }
 
     fn may_go_on(&mut self) -> bool {
-        let is_spent = self.left == 0 || self.options.is_out_of_time();
-        self.cut |= is_spent;
+        let is_spent = self.steps_left == 0 || self.options.is_out_of_time();
+        self.hit_limit |= is_spent;
         !is_spent
     }
 
@@ -164,12 +164,12 @@ impl Trial<'_, '_> {
             }
         }
         let count = operations.len();
-        let options = Options { steps: self.each.min(self.left), ..*self.options };
+        let options = Options { steps: self.steps_per_try.min(self.steps_left), ..*self.options };
         let mut budget = Budget::new(&options, count);
         let verdict = judge(self.history.model(), &Operations(operations), &mut budget);
         // A try that searches nothing still reads every operation.
         let spent = budget.spent();
-        self.left = self.left.saturating_sub(spent.max(count as u64));
+        self.steps_left = self.steps_left.saturating_sub(spent.max(count as u64));
         match verdict {
             Verdict::Invalid(found) if self.is_same(&found) => {
                 self.guarantee.get_or_insert(found.guarantee);
@@ -177,7 +177,7 @@ impl Trial<'_, '_> {
             }
             Verdict::Valid | Verdict::Invalid(_) => None,
             Verdict::Unknown { .. } => {
-                self.cut = true;
+                self.hit_limit = true;
                 None
             }
         }

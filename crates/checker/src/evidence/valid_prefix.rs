@@ -16,15 +16,15 @@ use crate::operations::Operations;
 use crate::verdict::{Verdict, Violation};
 
 /// After so many violations whose last answer was not that event, a binary search is quicker.
-const GUESSES: usize = 4;
+const MAX_GUIDED_PROBES: usize = 4;
 /// All checks together read so many events at most: ten times those of a million operations.
-const MOST_EVENTS: usize = 20_000_000;
+const MAX_TOTAL_EVENTS: usize = 20_000_000;
 /// All checks together search as many steps as this many checks may.
 const MAX_FULL_SEARCHES: u64 = 4;
 
 /// Where a history turns invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Onset {
+pub struct ValidPrefix {
     /// So many events are valid, from the beginning, and no more. The next one completes the violation.
     pub valid_events: usize,
     /// Which promise is broken then, and how.
@@ -38,7 +38,11 @@ pub struct Onset {
 /// beginning has those of `options`, and no more than the usual number of steps; all together have four
 /// times as many.
 #[must_use]
-pub fn onset(history: &History, violation: &Violation, options: &Options<'_>) -> Option<Onset> {
+pub fn longest_valid_prefix(
+    history: &History,
+    violation: &Violation,
+    options: &Options<'_>,
+) -> Option<ValidPrefix> {
     // A beginning of such a history may be invalid though the whole is not, as with a stale read.
     if history.header().own_rules().is_some() {
         return None;
@@ -47,22 +51,22 @@ pub fn onset(history: &History, violation: &Violation, options: &Options<'_>) ->
     let events = history.events();
     let (mut valid, mut invalid) = (0, events.len());
     let mut violation = violation.clone();
-    let (mut guesses, mut left) = (0, MOST_EVENTS);
+    let (mut probes, mut left) = (0, MAX_TOTAL_EVENTS);
     let mut steps_left = options.steps * MAX_FULL_SEARCHES;
     while valid + 1 < invalid {
         let until = valid + until_last_answer(&events[valid..invalid], &violation.operations);
         let without = until.saturating_sub(1);
         let halfway = valid + (invalid - valid) / 2;
-        let next = match guesses {
-            GUESSES.. => halfway,
+        let next = match probes {
+            MAX_GUIDED_PROBES.. => halfway,
             _ if valid < until && until < invalid => until,
             _ if valid < without && until == invalid => without,
             _ => halfway,
         };
-        guesses += 1;
+        probes += 1;
         left = left.checked_sub(next).filter(|_| !options.is_out_of_time())?;
         let limits = Options { steps: options.steps.min(steps_left), ..*options };
-        let report = check_events(history.model(), &beginning(history, next), &limits);
+        let report = check_events(history.model(), &prefix(history, next), &limits);
         let searched = report.steps.saturating_sub(2 * report.operations as u64);
         steps_left = steps_left.saturating_sub(searched);
         match report.verdict {
@@ -75,17 +79,17 @@ pub fn onset(history: &History, violation: &Violation, options: &Options<'_>) ->
     if let (Model::Etcd, EventKind::Operation { id: last, .. }) =
         (history.model(), &events[valid].kind)
     {
-        let beginning = Operations::of_events(&events[..=valid]);
-        let found = blame(&beginning, &Operations::of(history), *last, violation, options);
+        let prefix = Operations::of_events(&events[..=valid]);
+        let found = blame(&prefix, &Operations::of(history), *last, violation, options);
         (violation, suspects) = (found.violation, found.suspects);
     }
-    Some(Onset { valid_events: valid, violation, suspects })
+    Some(ValidPrefix { valid_events: valid, violation, suspects })
 }
 
 /// The first events of a history, and all invocations at the time of the last one: these are concurrent,
 /// whichever line comes first. They can only explain an answer of a register or a text, since those of etcd
 /// have revisions.
-fn beginning(history: &History, events: usize) -> Cow<'_, [Event]> {
+fn prefix(history: &History, events: usize) -> Cow<'_, [Event]> {
     let (before, after) = history.events().split_at(events);
     let begins =
         |event: &&Event| matches!(event.kind, EventKind::Operation { step: Step::Invoke(_), .. });

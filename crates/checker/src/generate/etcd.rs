@@ -15,19 +15,19 @@ use super::{Store, Values};
 
 /// So many keys are asked for together. No limit cuts answers off: it would leave a count of keys
 /// that nobody names, and so no way but search to tell which unknown operation was at work.
-const TOGETHER: usize = 10;
+const KEYS_PER_RANGE: usize = 10;
 
-pub(super) struct Keys {
+pub(super) struct EtcdStore {
     keys: Vec<Data>,
     /// What each key holds.
-    held: Vec<Option<Held>>,
+    stored: Vec<Option<StoredValue>>,
     revision: u64,
     leases: Option<Leases>,
     changes: Vec<WatchEvent>,
 }
 
 #[derive(Clone)]
-struct Held {
+struct StoredValue {
     lease: LeaseId,
     value: Data,
     create: u64,
@@ -35,10 +35,10 @@ struct Held {
     version: u64,
 }
 
-impl Keys {
+impl EtcdStore {
     pub(super) fn new(keys: Vec<Data>, has_leases: bool) -> Self {
-        let (held, leases) = (vec![None; keys.len()], has_leases.then(Leases::default));
-        Self { held, keys, revision: 1, leases, changes: Vec::new() }
+        let (stored, leases) = (vec![None; keys.len()], has_leases.then(Leases::default));
+        Self { stored, keys, revision: 1, leases, changes: Vec::new() }
     }
 
     /// Notes the change of a key by the last revision.
@@ -53,13 +53,14 @@ impl Keys {
 
     /// Deletes all keys that are attached to a lease.
     fn end(&mut self, lease: LeaseId) {
-        let is_attached = |held: &Option<Held>| held.as_ref().is_some_and(|it| it.lease == lease);
+        let is_attached =
+            |stored: &Option<StoredValue>| stored.as_ref().is_some_and(|it| it.lease == lease);
         let attached: Vec<usize> =
-            (0..self.keys.len()).filter(|&at| is_attached(&self.held[at])).collect();
+            (0..self.keys.len()).filter(|&at| is_attached(&self.stored[at])).collect();
         self.revision += u64::from(!attached.is_empty());
         for at in attached {
             let before = self.show(at);
-            self.held[at] = None;
+            self.stored[at] = None;
             self.note(at, before);
         }
     }
@@ -69,31 +70,32 @@ impl Keys {
     }
 
     fn show(&self, at: usize) -> Option<KeyValue> {
-        self.held[at].as_ref().map(|held| KeyValue {
+        self.stored[at].as_ref().map(|stored| KeyValue {
             key: self.keys[at].clone(),
-            value: Some(held.value.clone()),
-            create: Some(Revision(held.create)),
-            modified: Some(Revision(held.modified)),
-            version: Some(Version(held.version)),
-            lease: Some(held.lease),
+            value: Some(stored.value.clone()),
+            create: Some(Revision(stored.create)),
+            modified: Some(Revision(stored.modified)),
+            version: Some(Version(stored.version)),
+            lease: Some(stored.lease),
         })
     }
 
     fn modified(&self, at: usize) -> Revision {
-        Revision(self.held[at].as_ref().map_or(0, |held| held.modified))
+        Revision(self.stored[at].as_ref().map_or(0, |stored| stored.modified))
     }
 
     fn put(&mut self, put: &Put) -> PutResponse {
         let at = self.at(&put.key);
         let before = self.show(at);
         self.revision += 1;
-        let (create, version) = match &self.held[at] {
-            Some(held) => (held.create, held.version + 1),
+        let (create, version) = match &self.stored[at] {
+            Some(stored) => (stored.create, stored.version + 1),
             None => (self.revision, 1),
         };
         let value = put.value.clone();
         let lease = put.lease.unwrap_or_default();
-        self.held[at] = Some(Held { lease, value, create, modified: self.revision, version });
+        self.stored[at] =
+            Some(StoredValue { lease, value, create, modified: self.revision, version });
         self.note(at, before.clone());
         PutResponse { prev_kv: put.prev_kv.then_some(before) }
     }
@@ -112,7 +114,7 @@ impl Keys {
     fn delete(&mut self, delete: &DeleteRange) -> DeleteRangeResponse {
         let at = self.at(&delete.key);
         let before = self.show(at);
-        self.held[at] = None;
+        self.stored[at] = None;
         let deleted = u64::from(before.is_some());
         self.revision += deleted;
         if before.is_some() {
@@ -147,11 +149,11 @@ impl Keys {
                 let is_renewed = matches!(op, EtcdOp::LeaseKeepAlive { .. });
                 let is_there = !is_renewed || leases.ends.contains_key(id);
                 if is_there {
-                    let end = leases.now + LEASE_S as u64 * 1_000_000_000;
+                    let end = leases.now + LEASE_TTL_S as u64 * 1_000_000_000;
                     leases.ends.insert(*id, end);
                     leases.next = leases.next.min(end);
                 }
-                let ttl = Some(if is_there { LEASE_S } else { 0 });
+                let ttl = Some(if is_there { LEASE_TTL_S } else { 0 });
                 EtcdResponse::Lease(LeaseResponse { id: Some(*id), ttl })
             }
             other => unreachable!("{other:?} is never asked for"),
@@ -160,7 +162,7 @@ impl Keys {
 }
 
 /// So many seconds a lease lives if it is not renewed.
-const LEASE_S: i64 = 1;
+const LEASE_TTL_S: i64 = 1;
 
 /// The leases that there are.
 #[derive(Default)]
@@ -184,7 +186,7 @@ impl Leases {
     }
 
     /// Something to do with leases, now and then.
-    fn ask(&self, random: &mut Random, key: &Data, value: &Data) -> Option<EtcdOp> {
+    fn draw_request(&self, random: &mut Random, key: &Data, value: &Data) -> Option<EtcdOp> {
         if !random.percent(10) {
             return None;
         }
@@ -192,8 +194,8 @@ impl Leases {
         let what = random.below(100);
         let of = |known: &[LeaseId], random: &mut Random| known[random.index(known)];
         Some(match what {
-            _ if self.known.is_empty() => EtcdOp::LeaseGrant { id, ttl: LEASE_S },
-            0..15 => EtcdOp::LeaseGrant { id, ttl: LEASE_S },
+            _ if self.known.is_empty() => EtcdOp::LeaseGrant { id, ttl: LEASE_TTL_S },
+            0..15 => EtcdOp::LeaseGrant { id, ttl: LEASE_TTL_S },
             15..40 => EtcdOp::LeaseKeepAlive { id: of(&self.known, random) },
             40..50 => EtcdOp::LeaseRevoke { id: of(&self.known, random) },
             _ => {
@@ -205,8 +207,8 @@ impl Leases {
     }
 }
 
-impl Store for Keys {
-    fn pass(&mut self, now: u64) {
+impl Store for EtcdStore {
+    fn advance_time(&mut self, now: u64) {
         let Some(leases) = &mut self.leases else { return };
         leases.now = now;
         if now < leases.next {
@@ -249,12 +251,12 @@ impl Store for Keys {
         std::mem::take(&mut self.changes)
     }
 
-    fn ask(&mut self, random: &mut Random, values: &mut Values) -> Op {
+    fn draw_request(&mut self, random: &mut Random, values: &mut Values) -> Op {
         let at = random.index(&self.keys);
         let key = self.keys[at].clone();
         if let Some(leases) = &self.leases {
             let value = format!("v{}", values.next(random)).into();
-            if let Some(op) = leases.ask(random, &key, &value) {
+            if let Some(op) = leases.draw_request(random, &key, &value) {
                 return op.into();
             }
         }
@@ -273,7 +275,7 @@ impl Store for Keys {
             }
             75..80 => {
                 // All keys begin with a k.
-                let end = self.keys.get(at + TOGETHER).cloned();
+                let end = self.keys.get(at + KEYS_PER_RANGE).cloned();
                 let range_end = Some(end.unwrap_or_else(|| Data::short(b"l")));
                 EtcdOp::Range(Range { key, range_end, ..Range::default() })
             }

@@ -18,7 +18,7 @@ impl Texts {
 }
 
 impl Store for Texts {
-    fn ask(&mut self, random: &mut Random, values: &mut Values) -> Op {
+    fn draw_request(&mut self, random: &mut Random, values: &mut Values) -> Op {
         let key = self.keys[random.index(&self.keys)].clone();
         let mut value = |random| Data::from(format!("{} ", values.next(random)));
         Op::Kv(match random.below(10) {

@@ -27,16 +27,16 @@ pub use transactions::TransactionKind;
 use watch::Watcher;
 
 /// From a request to its effect, and from there to its answer, in nanoseconds at most.
-const MOST_DELAY_NS: u64 = 1_000_000;
+const MAX_DELAY_NS: u64 = 1_000_000;
 /// Between an answer and the client's next request, in nanoseconds at most: they are busy.
-const MOST_PAUSE_NS: u64 = 100_000;
+const MAX_PAUSE_NS: u64 = 100_000;
 /// After so long a client gives up, in nanoseconds. Its request may take effect for twice as long, or
 /// never.
-const PATIENCE_NS: u64 = 4 * MOST_DELAY_NS;
+const CLIENT_TIMEOUT_NS: u64 = 4 * MAX_DELAY_NS;
 /// Where there are leases, nothing happens for so long at most, once in so many events: else none would
 /// ever end by time.
-const MOST_STANDSTILL_NS: u64 = 1_000_000_000;
-const STANDS_STILL_EACH: u64 = 500;
+const MAX_STALL_NS: u64 = 1_000_000_000;
+const EVENTS_PER_STALL: u64 = 500;
 
 /// What a generated history is like. The same workload always gives the same history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,7 +64,7 @@ pub struct Workload {
 /// A store that keeps its promises, and what its clients ask for.
 trait Store {
     /// Something that a client may ask for now.
-    fn ask(&mut self, random: &mut Random, values: &mut Values) -> Op;
+    fn draw_request(&mut self, random: &mut Random, values: &mut Values) -> Op;
 
     /// Carries out what was asked, and answers.
     fn answer(&mut self, op: &Op) -> OpResult;
@@ -75,7 +75,7 @@ trait Store {
     }
 
     /// Time has passed, by which something may change.
-    fn pass(&mut self, _now: u64) {}
+    fn advance_time(&mut self, _now: u64) {}
 
     /// Why it refuses what was asked, if it does.
     fn refuse(&self, _op: &Op) -> Option<&'static str> {
@@ -112,7 +112,7 @@ fn keys(count: NonZeroU64) -> Vec<Data> {
 
 /// The next event of an operation or a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Due {
+enum ScheduledEvent {
     /// The client asks for something.
     Request(ClientId),
     /// The operation takes effect, and its client hears of it or not.
@@ -133,12 +133,12 @@ pub struct Generated {
     values: Values,
     store: Box<dyn Store>,
     /// By time; of one moment, in the order in which they were decided.
-    due: BinaryHeap<Reverse<(u64, u64, Due)>>,
-    decided: u64,
+    due: BinaryHeap<Reverse<(u64, u64, ScheduledEvent)>>,
+    scheduled: u64,
     /// For so long nothing happened; due times do not count it.
-    stood_still_ns: u64,
+    stalled_ns: u64,
     invoked: u64,
-    asked: BTreeMap<OperationId, (Op, u64)>,
+    requests: BTreeMap<OperationId, (Op, u64)>,
     answers: BTreeMap<OperationId, Step>,
     watchers: Vec<Watcher>,
 }
@@ -199,18 +199,18 @@ impl Workload {
             store: match self.model {
                 Model::Register => Box::new(register::Registers::new(keys)),
                 Model::Kv => Box::new(kv::Texts::new(keys)),
-                Model::Etcd => Box::new(etcd::Keys::new(keys, self.leases)),
+                Model::Etcd => Box::new(etcd::EtcdStore::new(keys, self.leases)),
             },
             due: BinaryHeap::new(),
-            decided: 0,
-            stood_still_ns: 0,
+            scheduled: 0,
+            stalled_ns: 0,
             invoked: 0,
-            asked: BTreeMap::new(),
+            requests: BTreeMap::new(),
             answers: BTreeMap::new(),
             watchers,
         };
         for watch in 0..generated.watchers.len() {
-            generated.decide(0, Due::Watch(watch));
+            generated.schedule(0, ScheduledEvent::Watch(watch));
         }
         for client in 1..=self.clients.get().min(self.operations) {
             generated.pause(0, ClientId(client));
@@ -220,19 +220,19 @@ impl Workload {
 }
 
 impl Generated {
-    fn decide(&mut self, time: u64, due: Due) {
-        self.decided += 1;
-        self.due.push(Reverse((time - self.stood_still_ns, self.decided, due)));
+    fn schedule(&mut self, time: u64, due: ScheduledEvent) {
+        self.scheduled += 1;
+        self.due.push(Reverse((time - self.stalled_ns, self.scheduled, due)));
     }
 
     /// Intervals are closed, so that a client's next one must not touch its last.
     fn pause(&mut self, now: u64, client: ClientId) {
-        let pause = 1 + self.random.below(MOST_PAUSE_NS);
-        self.decide(now + pause, Due::Request(client));
+        let pause = 1 + self.random.below(MAX_PAUSE_NS);
+        self.schedule(now + pause, ScheduledEvent::Request(client));
     }
 
     /// Watches are told what has changed, each a little later.
-    fn spread(&mut self, now: u64) {
+    fn notify_watchers(&mut self, now: u64) {
         let changes = self.store.changes();
         for watch in 0..self.watchers.len() {
             if self.watchers[watch].note(&changes) {
@@ -243,28 +243,28 @@ impl Generated {
 
     fn schedule_notification(&mut self, now: u64, watch: usize) {
         if !std::mem::replace(&mut self.watchers[watch].is_due, true) {
-            let delay = 1 + self.random.below(MOST_DELAY_NS);
-            self.decide(now + delay, Due::Notify(watch));
+            let delay = 1 + self.random.below(MAX_DELAY_NS);
+            self.schedule(now + delay, ScheduledEvent::Notify(watch));
         }
     }
 
     fn invoke(&mut self, now: u64, client: ClientId) -> (OperationId, Step) {
         self.invoked += 1;
         let id = OperationId(self.invoked);
-        let op = self.store.ask(&mut self.random, &mut self.values);
+        let op = self.store.draw_request(&mut self.random, &mut self.values);
         if self.random.below(1_000_000) < self.workload.unknown_ppm.into() {
-            self.decide(now + PATIENCE_NS, Due::GiveUp(client, id));
+            self.schedule(now + CLIENT_TIMEOUT_NS, ScheduledEvent::GiveUp(client, id));
             if self.random.below(2) == 0 {
-                let effect = now + self.random.below(2 * PATIENCE_NS);
-                self.decide(effect, Due::Effect(id, false));
-                self.asked.insert(id, (op.clone(), now));
+                let effect = now + self.random.below(2 * CLIENT_TIMEOUT_NS);
+                self.schedule(effect, ScheduledEvent::Effect(id, false));
+                self.requests.insert(id, (op.clone(), now));
             }
         } else {
-            let effect = now + self.random.below(MOST_DELAY_NS);
-            self.decide(effect, Due::Effect(id, true));
-            let answer = effect + self.random.below(MOST_DELAY_NS);
-            self.decide(answer, Due::Answer(client, id));
-            self.asked.insert(id, (op.clone(), now));
+            let effect = now + self.random.below(MAX_DELAY_NS);
+            self.schedule(effect, ScheduledEvent::Effect(id, true));
+            let answer = effect + self.random.below(MAX_DELAY_NS);
+            self.schedule(answer, ScheduledEvent::Answer(client, id));
+            self.requests.insert(id, (op.clone(), now));
         }
         (id, Step::Invoke(op))
     }
@@ -276,24 +276,24 @@ impl Iterator for Generated {
     fn next(&mut self) -> Option<Event> {
         loop {
             let Reverse((due_at, _, due)) = self.due.pop()?;
-            if self.workload.leases && self.random.below(STANDS_STILL_EACH) == 0 {
-                self.stood_still_ns += self.random.below(MOST_STANDSTILL_NS);
+            if self.workload.leases && self.random.below(EVENTS_PER_STALL) == 0 {
+                self.stalled_ns += self.random.below(MAX_STALL_NS);
             }
-            let now = due_at + self.stood_still_ns;
+            let now = due_at + self.stalled_ns;
             let (client, (id, step)) = match due {
-                Due::Request(_) if self.invoked == self.workload.operations => continue,
-                Due::Request(client) => (client, self.invoke(now, client)),
-                Due::Effect(id, is_answered) => {
-                    let (op, invoked) = self.asked.remove(&id).expect("it takes effect once");
-                    self.store.pass(now);
+                ScheduledEvent::Request(_) if self.invoked == self.workload.operations => continue,
+                ScheduledEvent::Request(client) => (client, self.invoke(now, client)),
+                ScheduledEvent::Effect(id, is_answered) => {
+                    let (op, invoked) = self.requests.remove(&id).expect("it takes effect once");
+                    self.store.advance_time(now);
                     let answer = self.store.execute(&op, invoked, &mut self.random);
                     if is_answered {
                         self.answers.insert(id, answer);
                     }
-                    self.spread(now);
+                    self.notify_watchers(now);
                     continue;
                 }
-                Due::Answer(client, id) => {
+                ScheduledEvent::Answer(client, id) => {
                     self.pause(now, client);
                     let answer = self.answers.remove(&id).expect("effects come before answers");
                     if let Step::Ok(answer) = &answer {
@@ -301,12 +301,12 @@ impl Iterator for Generated {
                     }
                     (client, (id, answer))
                 }
-                Due::GiveUp(client, id) => {
+                ScheduledEvent::GiveUp(client, id) => {
                     self.pause(now, client);
                     (client, (id, Step::Info("timed out".into())))
                 }
-                Due::Watch(watch) => return Some(self.watchers[watch].open()),
-                Due::Notify(watch) => {
+                ScheduledEvent::Watch(watch) => return Some(self.watchers[watch].open()),
+                ScheduledEvent::Notify(watch) => {
                     let (event, has_more) = self.watchers[watch].notify(now, &mut self.random);
                     self.watchers[watch].is_due = false;
                     if has_more {
@@ -340,7 +340,7 @@ mod tests {
         };
         let mut generated = workload.events();
         while generated.next().is_some() {
-            assert!(generated.asked.len() + generated.answers.len() < 100);
+            assert!(generated.requests.len() + generated.answers.len() < 100);
         }
     }
 }

@@ -8,17 +8,17 @@ use super::{Store, Values};
 
 pub(super) struct Registers {
     keys: Vec<Data>,
-    held: Vec<Value>,
+    stored: Vec<Value>,
 }
 
 impl Registers {
     pub(super) fn new(keys: Vec<Data>) -> Self {
-        Self { held: vec![Value::Null; keys.len()], keys }
+        Self { stored: vec![Value::Null; keys.len()], keys }
     }
 }
 
 impl Store for Registers {
-    fn ask(&mut self, random: &mut Random, values: &mut Values) -> Op {
+    fn draw_request(&mut self, random: &mut Random, values: &mut Values) -> Op {
         let at = random.index(&self.keys);
         let key = self.keys[at].clone();
         let is_ambiguous = values.different.is_some();
@@ -26,7 +26,7 @@ impl Store for Registers {
         Op::Register(match random.below(6) {
             0..3 => RegisterOp::Read { key },
             5 if is_ambiguous => {
-                RegisterOp::Cas { key, old: self.held[at].clone(), new: value(random) }
+                RegisterOp::Cas { key, old: self.stored[at].clone(), new: value(random) }
             }
             _ => RegisterOp::Write { key, value: value(random) },
         })
@@ -35,22 +35,22 @@ impl Store for Registers {
     fn answer(&mut self, op: &Op) -> OpResult {
         let Op::Register(op) = op else { unreachable!("it was asked for above") };
         let at = self.keys.binary_search(op.key()).expect("it was asked for above");
-        let held = &mut self.held[at];
+        let stored = &mut self.stored[at];
         OpResult::Register(match op {
-            RegisterOp::Read { .. } => RegisterResult::Read { value: Some(held.clone()) },
+            RegisterOp::Read { .. } => RegisterResult::Read { value: Some(stored.clone()) },
             RegisterOp::Write { value, .. } => {
-                held.clone_from(value);
+                stored.clone_from(value);
                 RegisterResult::Write {}
             }
             RegisterOp::Cas { old, new, .. } => {
-                let succeeded = held == old;
+                let succeeded = stored == old;
                 if succeeded {
-                    held.clone_from(new);
+                    stored.clone_from(new);
                 }
                 RegisterResult::Cas { succeeded: Some(succeeded) }
             }
             RegisterOp::Add { value, .. } => {
-                *held = held.plus(*value);
+                *stored = stored.plus(*value);
                 RegisterResult::Add { value: None }
             }
         })

@@ -8,12 +8,12 @@ use quorate_history::{
 };
 
 use super::random::Random;
-use super::{MOST_DELAY_NS, PATIENCE_NS, Store, Values};
+use super::{CLIENT_TIMEOUT_NS, MAX_DELAY_NS, Store, Values};
 
 const MAX_OPERATIONS: u64 = 4;
 const WRITES_PER_KEY: u64 = 32;
 /// Where neither sessions nor real time count, a snapshot may be so much older than its transaction.
-const MAX_STALENESS_NS: u64 = 2 * MOST_DELAY_NS;
+const MAX_STALENESS_NS: u64 = 2 * MAX_DELAY_NS;
 
 /// Elle's workloads of transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,15 +95,15 @@ impl Database {
     fn commit(&mut self, ops: &[KvOp], mut snapshot: impl FnMut() -> u64) -> OpResult {
         let mut written = BTreeMap::<&Data, Data>::new();
         let responses = ops.iter().map(|op| {
-            let held = |time| {
+            let stored = |time| {
                 written.get(op.key()).cloned().unwrap_or_else(|| self.value_at(op.key(), time))
             };
             let (value, response) = match op {
                 KvOp::Append { value, .. } => {
-                    ([&held(self.now)[..], value].concat().into(), KvResult::Append {})
+                    ([&stored(self.now)[..], value].concat().into(), KvResult::Append {})
                 }
                 KvOp::Put { value, .. } => (value.clone(), KvResult::Put {}),
-                _ => return KvResult::Get { value: Some(held(snapshot())) },
+                _ => return KvResult::Get { value: Some(stored(snapshot())) },
             };
             written.insert(op.key(), value);
             response
@@ -122,7 +122,7 @@ fn micro_operations(op: &Op) -> &[KvOp] {
 }
 
 impl Store for Database {
-    fn ask(&mut self, random: &mut Random, values: &mut Values) -> Op {
+    fn draw_request(&mut self, random: &mut Random, values: &mut Values) -> Op {
         let count = 1 + random.below(MAX_OPERATIONS);
         KvOp::Txn { ops: (0..count).map(|_| self.micro_operation(random, values)).collect() }.into()
     }
@@ -153,9 +153,10 @@ impl Store for Database {
         })
     }
 
-    fn pass(&mut self, now: u64) {
+    fn advance_time(&mut self, now: u64) {
         // A key's time was that of the last effect before its request, so the margin is wide.
-        while let Some((_, key)) = self.retired.front().filter(|it| it.0 + 100 * PATIENCE_NS < now)
+        while let Some((_, key)) =
+            self.retired.front().filter(|it| it.0 + 100 * CLIENT_TIMEOUT_NS < now)
         {
             self.versions.remove(key);
             self.retired.pop_front();

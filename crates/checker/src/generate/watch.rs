@@ -10,7 +10,7 @@ use super::random::Random;
 pub(super) struct Watcher {
     client: ClientId,
     id: OperationId,
-    asked: Watch,
+    request: Watch,
     /// The events that it was not told of yet.
     pending: Vec<WatchEvent>,
     /// The revision up to which it was told everything, if it was not told that.
@@ -26,12 +26,12 @@ impl Watcher {
         let from = if is_partial { number as usize / 2 % keys.len() } else { 0 };
         let range_end = Some(Data::short(&[0]));
         let key = keys[from].clone();
-        let asked = Watch { key, range_end, prev_kv: is_partial, ..Watch::default() };
-        Self { client, id, asked, pending: Vec::new(), through: None, is_due: false }
+        let request = Watch { key, range_end, prev_kv: is_partial, ..Watch::default() };
+        Self { client, id, request, pending: Vec::new(), through: None, is_due: false }
     }
 
     pub(super) fn open(&self) -> Event {
-        self.event(0, Step::Invoke(EtcdOp::Watch(self.asked.clone()).into()))
+        self.event(0, Step::Invoke(EtcdOp::Watch(self.request.clone()).into()))
     }
 
     fn event(&self, now: u64, step: Step) -> Event {
@@ -41,9 +41,9 @@ impl Watcher {
 
     /// Takes note of changes. Says whether there is something to tell.
     pub(super) fn note(&mut self, changes: &[WatchEvent]) -> bool {
-        let own = changes.iter().filter(|event| event.kv.key >= self.asked.key);
+        let own = changes.iter().filter(|event| event.kv.key >= self.request.key);
         self.pending.extend(own.cloned().map(|mut event| {
-            event.prev_kv = event.prev_kv.filter(|_| self.asked.prev_kv);
+            event.prev_kv = event.prev_kv.filter(|_| self.request.prev_kv);
             event
         }));
         !self.pending.is_empty()
@@ -51,16 +51,16 @@ impl Watcher {
 
     /// The next response of the watch: the events that are due, or now and then its progress.
     pub(super) fn notify(&mut self, now: u64, random: &mut Random) -> (Event, bool) {
-        let mut told = WatchResponse::default();
+        let mut response = WatchResponse::default();
         if let Some(through) = self.through.take() {
-            (told.revision, told.progress) = (Some(Revision(through)), true);
-            return (self.event(now, Step::Watch(told)), !self.pending.is_empty());
+            (response.revision, response.progress) = (Some(Revision(through)), true);
+            return (self.event(now, Step::Watch(response)), !self.pending.is_empty());
         }
-        told.events = std::mem::take(&mut self.pending);
-        told.revision = told.events.last().and_then(|event| event.kv.modified);
+        response.events = std::mem::take(&mut self.pending);
+        response.revision = response.events.last().and_then(|event| event.kv.modified);
         if random.percent(10) {
-            self.through = told.revision.map(|revision| revision.0);
+            self.through = response.revision.map(|revision| revision.0);
         }
-        (self.event(now, Step::Watch(told)), self.through.is_some())
+        (self.event(now, Step::Watch(response)), self.through.is_some())
     }
 }

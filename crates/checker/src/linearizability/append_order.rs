@@ -22,30 +22,30 @@ struct Write<'a> {
     index: usize,
     value: &'a [u8],
     is_put: bool,
-    span: Span,
+    span: TimeBounds,
     /// The era in which its piece stands, and the end of the piece there, if a read shows it.
-    place: Option<(usize, usize)>,
+    position: Option<(usize, usize)>,
     /// The next one that wrote the same.
-    alike: Option<usize>,
+    same_value: Option<usize>,
 }
 
 #[derive(Debug)]
 struct Read<'a> {
     index: usize,
     text: &'a [u8],
-    span: Span,
-    era: usize,
+    span: TimeBounds,
+    chain: usize,
 }
 
 /// When the last of some operations begins, and the first ends.
 #[derive(Clone, Copy, Debug)]
-struct Span {
+struct TimeBounds {
     begins: u64,
     ends: u64,
 }
 
-impl Span {
-    const OF_NONE: Self = Self { begins: 0, ends: NEVER };
+impl TimeBounds {
+    const EMPTY: Self = Self { begins: 0, ends: NEVER };
 
     fn add(&mut self, other: Self) {
         self.begins = self.begins.max(other.begins);
@@ -61,43 +61,43 @@ impl Span {
 }
 
 #[derive(Debug)]
-struct Era<'a> {
+struct Chain<'a> {
     /// The longest text of it that was read, and by which read.
     text: &'a [u8],
     longest: usize,
     /// Where its pieces begin among those of all eras.
-    pieces: usize,
-    span: Span,
+    elements: usize,
+    span: TimeBounds,
     /// Its place in the order of eras.
     rank: usize,
 }
 
 /// A piece that a read shows, and the texts that end with it.
 #[derive(Debug)]
-struct Piece {
+struct Element {
     end: usize,
-    written: Span,
-    read: Span,
+    written: TimeBounds,
+    read: TimeBounds,
 }
 
 /// Why no order was found that explains all answers. Operations are named by their place among all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Doubt {
+pub(crate) enum OrderError {
     /// It takes a search to find out.
-    Unclear,
+    Ambiguous,
     /// The writes cannot have made the text of this read.
-    Unwritten(usize),
+    GarbageRead(usize),
     /// Two read texts that begin with the same write, and neither can have become the other.
-    Apart(usize, usize),
+    IncompatibleOrder(usize, usize),
     /// The first was asked for after the second was over, and has its place before it.
-    Back(usize, usize),
+    RealTimeInversion(usize, usize),
     /// Two texts, each of which was there before the other.
-    Both(Contradiction),
+    ZoneConflict(Contradiction),
 }
 
 /// Explains one text after another, in the same memory.
 #[derive(Debug, Default)]
-pub(crate) struct Eras<'a> {
+pub(crate) struct AppendOrder<'a> {
     /// In order of invocation.
     writes: Vec<Write<'a>>,
     reads: Vec<Read<'a>>,
@@ -105,16 +105,16 @@ pub(crate) struct Eras<'a> {
     by_value: Table<&'a [u8], (usize, usize)>,
     /// Of these values; mostly they are all about as long.
     lengths: SmallVec<[usize; 8]>,
-    eras: Vec<Era<'a>>,
-    pieces: Vec<Piece>,
+    chains: Vec<Chain<'a>>,
+    elements: Vec<Element>,
     /// By rank, the first moment at which something of this era or a later one has ended, and the last
     /// at which something of this era or an earlier one began.
-    over: Vec<Span>,
+    bounds: Vec<TimeBounds>,
 }
 
-impl<'a> Eras<'a> {
+impl<'a> AppendOrder<'a> {
     /// Finds out whether an order explains all answers about one text.
-    pub(crate) fn explain(&mut self, operations: &[&Operation<'a>]) -> Result<(), Doubt> {
+    pub(crate) fn explain(&mut self, operations: &[&Operation<'a>]) -> Result<(), OrderError> {
         self.clear();
         self.writes.reserve(operations.len());
         self.reads.reserve(operations.len());
@@ -122,11 +122,12 @@ impl<'a> Eras<'a> {
         for (index, operation) in operations.iter().enumerate() {
             self.add(index, operation)?;
         }
-        self.place().map_err(|doubt| if self.is_clear() { doubt } else { Doubt::Unclear })
+        self.infer()
+            .map_err(|result| if self.is_unambiguous() { result } else { OrderError::Ambiguous })
     }
 
     /// Whether each text can be read in one way only.
-    fn is_clear(&self) -> bool {
+    fn is_unambiguous(&self) -> bool {
         let begins_with_another = |value: &[u8]| {
             let shorter = self.lengths.iter().filter(|length| **length < value.len());
             shorter.into_iter().any(|length| self.by_value.contains_key(&value[..*length]))
@@ -135,10 +136,10 @@ impl<'a> Eras<'a> {
             && !self.writes.iter().any(|write| begins_with_another(write.value))
     }
 
-    fn place(&mut self) -> Result<(), Doubt> {
-        (0..self.reads.len()).try_for_each(|read| self.find_era(read))?;
-        (0..self.eras.len()).try_for_each(|era| self.take_apart(era))?;
-        (0..self.reads.len()).try_for_each(|read| self.find_piece(read))?;
+    fn infer(&mut self) -> Result<(), OrderError> {
+        (0..self.reads.len()).try_for_each(|read| self.find_chain(read))?;
+        (0..self.chains.len()).try_for_each(|chain| self.split_into_elements(chain))?;
+        (0..self.reads.len()).try_for_each(|read| self.find_element(read))?;
         if self.is_in_time() { Ok(()) } else { Err(self.contradiction()) }
     }
 
@@ -147,21 +148,27 @@ impl<'a> Eras<'a> {
         self.reads.clear();
         self.by_value.clear();
         self.lengths.clear();
-        self.pieces.clear();
-        self.eras.clear();
+        self.elements.clear();
+        self.chains.clear();
         // The first era begins with nothing.
-        self.eras.push(Era { text: &[], longest: 0, pieces: 0, span: Span::OF_NONE, rank: 0 });
+        self.chains.push(Chain {
+            text: &[],
+            longest: 0,
+            elements: 0,
+            span: TimeBounds::EMPTY,
+            rank: 0,
+        });
     }
 
-    fn add(&mut self, index: usize, operation: &Operation<'a>) -> Result<(), Doubt> {
+    fn add(&mut self, index: usize, operation: &Operation<'a>) -> Result<(), OrderError> {
         let Operation { invoked, completed, op: Op::Kv(op), outcome, .. } = *operation else {
             unreachable!("a history holds operations of its model only");
         };
-        let span = Span { begins: invoked, ends: completed };
+        let span = TimeBounds { begins: invoked, ends: completed };
         let (value, is_put) = match (op, outcome) {
             (_, Outcome::Failed(_)) => return Ok(()),
             (KvOp::Get { .. }, Outcome::Ok(OpResult::Kv(KvResult::Get { value: Some(text) }))) => {
-                self.reads.push(Read { index, text, span, era: 0 });
+                self.reads.push(Read { index, text, span, chain: 0 });
                 return Ok(());
             }
             (KvOp::Get { .. }, _) => return Ok(()),
@@ -170,60 +177,64 @@ impl<'a> Eras<'a> {
             (KvOp::Txn { .. }, _) => unreachable!("those are judged together"),
         };
         let next = self.writes.len();
-        self.writes.push(Write { index, value, is_put, span, place: None, alike: None });
+        self.writes.push(Write { index, value, is_put, span, position: None, same_value: None });
         let (_, last) = self.by_value.entry(value).or_insert((next, next));
         if *last != next {
-            self.writes[*last].alike = Some(next);
+            self.writes[*last].same_value = Some(next);
             *last = next;
         } else if !self.lengths.contains(&value.len()) {
             self.lengths.push(value.len());
         }
         // No read can show a write of the empty text.
-        if value.is_empty() { Err(Doubt::Unclear) } else { Ok(()) }
+        if value.is_empty() { Err(OrderError::Ambiguous) } else { Ok(()) }
     }
 
     /// The first write of the only value that a text of this read may begin with.
-    fn first_of(&self, read: usize, text: &[u8]) -> Result<usize, Doubt> {
+    fn first_of(&self, read: usize, text: &[u8]) -> Result<usize, OrderError> {
         let beginnings = self.lengths.iter().filter_map(|length| text.get(..*length));
-        let mut found = beginnings.filter_map(|piece| self.by_value.get(piece));
-        let Some((first, _)) = found.next() else { return Err(self.unwritten(read)) };
-        if found.next().is_none() { Ok(*first) } else { Err(Doubt::Unclear) }
+        let mut found = beginnings.filter_map(|element| self.by_value.get(element));
+        let Some((first, _)) = found.next() else { return Err(self.garbage_read(read)) };
+        if found.next().is_none() { Ok(*first) } else { Err(OrderError::Ambiguous) }
     }
 
-    fn unwritten(&self, read: usize) -> Doubt {
-        Doubt::Unwritten(self.reads[read].index)
+    fn garbage_read(&self, read: usize) -> OrderError {
+        OrderError::GarbageRead(self.reads[read].index)
     }
 
     /// The first of those alike for which it is so.
     fn find(&self, first: usize, is_it: impl Fn(&Write<'_>) -> bool) -> Option<usize> {
-        let mut alike = std::iter::successors(Some(first), |&at| self.writes[at].alike);
-        alike.find(|&at| is_it(&self.writes[at]))
+        let mut same_value = std::iter::successors(Some(first), |&at| self.writes[at].same_value);
+        same_value.find(|&at| is_it(&self.writes[at]))
     }
 
     /// Finds out by its beginning when a text was read.
-    fn find_era(&mut self, read: usize) -> Result<(), Doubt> {
+    fn find_chain(&mut self, read: usize) -> Result<(), OrderError> {
         let text = self.reads[read].text;
         // Mostly it is the same era as that of the read before.
-        let mut era = read.checked_sub(1).map_or(0, |before| self.reads[before].era);
-        let is_of = |era: &Era<'_>| era.text.starts_with(text) || text.starts_with(era.text);
+        let mut chain = read.checked_sub(1).map_or(0, |before| self.reads[before].chain);
+        let is_of =
+            |chain: &Chain<'_>| chain.text.starts_with(text) || text.starts_with(chain.text);
         if text.is_empty() {
-            era = 0;
-        } else if self.eras[era].text.is_empty() || !is_of(&self.eras[era]) {
+            chain = 0;
+        } else if self.chains[chain].text.is_empty() || !is_of(&self.chains[chain]) {
             let first = self.first_of(read, text)?;
-            era = 0;
+            chain = 0;
             if let Some(put) = self.find(first, |write| write.is_put) {
-                let next = self.eras.len();
-                (era, _) = *self.writes[put].place.get_or_insert((next, 0));
-                if era == next {
-                    let span = Span::OF_NONE;
-                    self.eras.push(Era { text, longest: read, pieces: 0, span, rank: 0 });
+                let next = self.chains.len();
+                (chain, _) = *self.writes[put].position.get_or_insert((next, 0));
+                if chain == next {
+                    let span = TimeBounds::EMPTY;
+                    self.chains.push(Chain { text, longest: read, elements: 0, span, rank: 0 });
                 }
             }
         }
-        self.reads[read].era = era;
-        let this = &mut self.eras[era];
+        self.reads[read].chain = chain;
+        let this = &mut self.chains[chain];
         if !is_of(this) {
-            return Err(Doubt::Apart(self.reads[read].index, self.reads[this.longest].index));
+            return Err(OrderError::IncompatibleOrder(
+                self.reads[read].index,
+                self.reads[this.longest].index,
+            ));
         }
         if text.len() > this.text.len() {
             (this.text, this.longest) = (text, read);
@@ -232,93 +243,96 @@ impl<'a> Eras<'a> {
     }
 
     /// Finds the writes of an era's longest text.
-    fn take_apart(&mut self, era: usize) -> Result<(), Doubt> {
-        let Era { text, longest, .. } = self.eras[era];
-        self.eras[era].pieces = self.pieces.len();
-        if era == 0 {
-            self.pieces.push(Piece { end: 0, written: Span::OF_NONE, read: Span::OF_NONE });
+    fn split_into_elements(&mut self, chain: usize) -> Result<(), OrderError> {
+        let Chain { text, longest, .. } = self.chains[chain];
+        self.chains[chain].elements = self.elements.len();
+        if chain == 0 {
+            self.elements.push(Element {
+                end: 0,
+                written: TimeBounds::EMPTY,
+                read: TimeBounds::EMPTY,
+            });
         }
         let mut end = 0;
         while end < text.len() {
-            let is_put = era > 0 && end == 0;
+            let is_put = chain > 0 && end == 0;
             let is_free =
-                |write: &Write<'_>| write.is_put == is_put && (is_put || write.place.is_none());
+                |write: &Write<'_>| write.is_put == is_put && (is_put || write.position.is_none());
             let first = self.first_of(longest, &text[end..])?;
-            let writer = self.find(first, is_free).ok_or_else(|| self.unwritten(longest))?;
+            let writer = self.find(first, is_free).ok_or_else(|| self.garbage_read(longest))?;
             let write = &mut self.writes[writer];
             end += write.value.len();
-            write.place = Some((era, end));
+            write.position = Some((chain, end));
             let written = write.span;
-            self.eras[era].span.add(written);
-            self.pieces.push(Piece { end, written, read: Span::OF_NONE });
+            self.chains[chain].span.add(written);
+            self.elements.push(Element { end, written, read: TimeBounds::EMPTY });
         }
         Ok(())
     }
 
     /// Finds the last piece of a text that was read.
-    fn find_piece(&mut self, read: usize) -> Result<(), Doubt> {
-        let Read { text, span, era, .. } = self.reads[read];
-        let until = self.eras.get(era + 1).map_or(self.pieces.len(), |next| next.pieces);
-        let pieces = &mut self.pieces[self.eras[era].pieces..until];
-        let found = pieces.binary_search_by_key(&text.len(), |piece| piece.end);
-        self.eras[era].span.add(span);
-        let Ok(at) = found else { return Err(self.unwritten(read)) };
-        pieces[at].read.add(span);
+    fn find_element(&mut self, read: usize) -> Result<(), OrderError> {
+        let Read { text, span, chain, .. } = self.reads[read];
+        let until = self.chains.get(chain + 1).map_or(self.elements.len(), |next| next.elements);
+        let elements = &mut self.elements[self.chains[chain].elements..until];
+        let found = elements.binary_search_by_key(&text.len(), |element| element.end);
+        self.chains[chain].span.add(span);
+        let Ok(at) = found else { return Err(self.garbage_read(read)) };
+        elements[at].read.add(span);
         Ok(())
     }
 
     /// Whether time allows the order of the pieces, and some order of the eras.
     fn is_in_time(&mut self) -> bool {
-        for (at, era) in self.eras.iter().enumerate() {
-            let until = self.eras.get(at + 1).map_or(self.pieces.len(), |next| next.pieces);
+        for (at, chain) in self.chains.iter().enumerate() {
+            let until = self.chains.get(at + 1).map_or(self.elements.len(), |next| next.elements);
             let mut latest = 0;
-            let mut pieces = self.pieces[era.pieces..until].iter();
-            if !pieces.all(|piece| {
-                piece.written.may_follow(&mut latest) && piece.read.may_follow(&mut latest)
+            let mut elements = self.elements[chain.elements..until].iter();
+            if !elements.all(|element| {
+                element.written.may_follow(&mut latest) && element.read.may_follow(&mut latest)
             }) {
                 return false;
             }
         }
-        let mut by_time: SmallVec<[usize; 8]> = (0..self.eras.len()).collect();
-        by_time[1..].sort_by_key(|&era| {
-            let Span { begins, ends } = self.eras[era].span;
+        let mut by_time: SmallVec<[usize; 8]> = (0..self.chains.len()).collect();
+        by_time[1..].sort_by_key(|&chain| {
+            let TimeBounds { begins, ends } = self.chains[chain].span;
             (begins.min(ends), begins > ends)
         });
-        self.over.clear();
+        self.bounds.clear();
         let mut latest = 0;
-        for (rank, &era) in by_time.iter().enumerate() {
-            let Era { span, .. } = self.eras[era];
-            self.eras[era].rank = rank;
+        for (rank, &chain) in by_time.iter().enumerate() {
+            let Chain { span, .. } = self.chains[chain];
+            self.chains[chain].rank = rank;
             if !span.may_follow(&mut latest) {
                 return false;
             }
-            self.over.push(Span { begins: latest, ends: span.ends });
+            self.bounds.push(TimeBounds { begins: latest, ends: span.ends });
         }
         let mut first = NEVER;
-        for over in self.over.iter_mut().rev() {
-            first = first.min(over.ends);
-            over.ends = first;
+        for bounds in self.bounds.iter_mut().rev() {
+            first = first.min(bounds.ends);
+            bounds.ends = first;
         }
-        let mut unseen = self.writes.iter().filter(|write| write.place.is_none());
-        unseen.all(|Write { span, .. }| span.ends >= self.over[self.gap(*span)].begins)
+        let mut unseen = self.writes.iter().filter(|write| write.position.is_none());
+        unseen.all(|Write { span, .. }| span.ends >= self.bounds[self.gap(*span)].begins)
     }
 
     /// The rank of the era after which an unseen write fits: when the write began, no operation of a later
     /// era was over.
-    fn gap(&self, write: Span) -> usize {
-        self.over[1..].partition_point(|over| over.ends < write.begins)
+    fn gap(&self, write: TimeBounds) -> usize {
+        self.bounds[1..].partition_point(|bounds| bounds.ends < write.begins)
     }
 
     /// Everything that took effect, in order: the rank of its era, where its piece ends, whether it is a
     /// read, its time, and which operation it is.
-    fn in_order(&self) -> Vec<(usize, usize, bool, Span, usize)> {
-        let reads = self
-            .reads
-            .iter()
-            .map(|read| (self.eras[read.era].rank, read.text.len(), true, read.span, read.index));
+    fn in_order(&self) -> Vec<(usize, usize, bool, TimeBounds, usize)> {
+        let reads = self.reads.iter().map(|read| {
+            (self.chains[read.chain].rank, read.text.len(), true, read.span, read.index)
+        });
         let writes = self.writes.iter().filter_map(|write| {
-            let (rank, end) = match write.place {
-                Some((era, end)) => (self.eras[era].rank, end),
+            let (rank, end) = match write.position {
+                Some((chain, end)) => (self.chains[chain].rank, end),
                 // A write of unknown outcome that no read shows is taken not to have happened.
                 None if write.span.ends == NEVER => return None,
                 None => (self.gap(write.span), usize::MAX),
@@ -339,13 +353,16 @@ impl<'a> Eras<'a> {
 
     /// The reads that show where these operations belong, but for themselves.
     pub(crate) fn shown_by(&self, named: &[usize]) -> Vec<usize> {
-        let reads = self.reads.iter().map(|read| (read.index, Some(read.era)));
-        let writes =
-            self.writes.iter().map(|write| (write.index, write.place.map(|place| place.0)));
-        let eras = reads.chain(writes).filter(|(index, _)| named.contains(index));
-        let eras = eras.filter_map(|(_, era)| Some(&self.eras[era?]));
-        let shown =
-            eras.filter(|era| !era.text.is_empty()).map(|era| self.reads[era.longest].index);
+        let reads = self.reads.iter().map(|read| (read.index, Some(read.chain)));
+        let writes = self
+            .writes
+            .iter()
+            .map(|write| (write.index, write.position.map(|position| position.0)));
+        let chains = reads.chain(writes).filter(|(index, _)| named.contains(index));
+        let chains = chains.filter_map(|(_, chain)| Some(&self.chains[chain?]));
+        let shown = chains
+            .filter(|chain| !chain.text.is_empty())
+            .map(|chain| self.reads[chain.longest].index);
         let mut shown: Vec<usize> = shown.filter(|read| !named.contains(read)).collect();
         shown.sort_unstable();
         shown.dedup();
@@ -353,31 +370,31 @@ impl<'a> Eras<'a> {
     }
 
     /// The contradiction between the order of the texts and that of time.
-    fn contradiction(&mut self) -> Doubt {
+    fn contradiction(&mut self) -> OrderError {
         // Each era by itself first.
-        self.over.clear();
-        self.over.resize(self.eras.len(), Span::OF_NONE);
-        for (rank, era) in self.eras.iter_mut().enumerate() {
-            era.rank = rank;
+        self.bounds.clear();
+        self.bounds.resize(self.chains.len(), TimeBounds::EMPTY);
+        for (rank, chain) in self.chains.iter_mut().enumerate() {
+            chain.rank = rank;
         }
         let order = self.in_order();
         let seen = || order.iter().filter(|(_, end, ..)| *end != usize::MAX);
-        let mut zones = vec![Zone::NONE; self.eras.len()];
+        let mut zones = vec![Zone::NONE; self.chains.len()];
         zones[0] = Zone::default();
-        let mut latest: Option<(usize, Span, usize)> = None;
-        for &(era, _, _, span, index) in seen() {
+        let mut latest: Option<(usize, TimeBounds, usize)> = None;
+        for &(chain, _, _, span, index) in seen() {
             match latest {
-                Some((before, last, other)) if before == era => {
+                Some((before, last, other)) if before == chain => {
                     if span.ends < last.begins {
-                        return Doubt::Back(other, index);
+                        return OrderError::RealTimeInversion(other, index);
                     }
                     if span.begins > last.begins {
-                        latest = Some((era, span, index));
+                        latest = Some((chain, span, index));
                     }
                 }
-                _ => latest = Some((era, span, index)),
+                _ => latest = Some((chain, span, index)),
             }
-            zones[era].add(index, span.begins, span.ends);
+            zones[chain].add(index, span.begins, span.ends);
         }
         let unseen = order.iter().filter(|(_, end, ..)| *end == usize::MAX);
         zones.extend(unseen.map(|&(.., span, index)| {
@@ -385,7 +402,7 @@ impl<'a> Eras<'a> {
             zone.add(index, span.begins, span.ends);
             zone
         }));
-        zones::in_order(zones).map_or_else(Doubt::Both, |()| Doubt::Unclear)
+        zones::in_order(zones).map_or_else(OrderError::ZoneConflict, |()| OrderError::Ambiguous)
     }
 }
 
@@ -397,7 +414,7 @@ mod tests {
     use crate::operations::Operations;
 
     /// A text from (interval, what was asked, what was read).
-    fn doubt(operations: &[([u64; 2], &str, &str)]) -> Result<(), Doubt> {
+    fn infer_order(operations: &[([u64; 2], &str, &str)]) -> Result<(), OrderError> {
         let mut lines = Vec::new();
         for (id, ([invoked, completed], asked, read)) in operations.iter().enumerate() {
             let head = format!(r#""client":{id},"id":{id}"#);
@@ -419,15 +436,15 @@ mod tests {
         let history = History::read(text.join("\n").as_bytes()).expect("a well-formed history");
         let operations = Operations::of(&history);
         let operations: Vec<_> = operations.0.iter().collect();
-        let mut eras = Eras::default();
-        let explained = eras.explain(&operations);
+        let mut chains = AppendOrder::default();
+        let explained = chains.explain(&operations);
         // In the memory of another text it comes to the same.
-        assert_eq!(eras.explain(&operations), explained);
+        assert_eq!(chains.explain(&operations), explained);
         explained
     }
 
     fn explained(operations: &[([u64; 2], &str, &str)]) -> bool {
-        doubt(operations).is_ok()
+        infer_order(operations).is_ok()
     }
 
     #[test]
@@ -473,10 +490,13 @@ mod tests {
             ([1, 9], "get", "ac"),
             ([1, 9], "get", "ad"),
         ];
-        assert!(matches!(doubt(&history), Err(Doubt::Apart(..))), "a was put once");
+        assert!(
+            matches!(infer_order(&history), Err(OrderError::IncompatibleOrder(..))),
+            "a was put once"
+        );
         // Now 'ac' may have been put as a whole.
         history[1].1 = "put ac";
-        assert_eq!(doubt(&history), Err(Doubt::Unclear));
+        assert_eq!(infer_order(&history), Err(OrderError::Ambiguous));
     }
 
     #[test]

@@ -10,17 +10,17 @@ use crate::search::Entry;
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Additions {
     /// The sum of those that take away, and that of the others.
-    least: i128,
-    most: i128,
+    min: i128,
+    max: i128,
     /// All of them are multiples of this.
     step: u64,
 }
 
 impl Additions {
-    pub(crate) fn add(&mut self, more: i64) {
-        self.least += i128::from(more.min(0));
-        self.most += i128::from(more.max(0));
-        let (mut one, mut other) = (self.step, more.unsigned_abs());
+    pub(crate) fn add(&mut self, delta: i64) {
+        self.min += i128::from(delta.min(0));
+        self.max += i128::from(delta.max(0));
+        let (mut one, mut other) = (self.step, delta.unsigned_abs());
         while other > 0 {
             (one, other) = (other, one % other);
         }
@@ -32,11 +32,11 @@ impl Additions {
     pub(crate) fn may_lead(&self, held: &Value, wanted: &Value) -> bool {
         let Value::Integer(wanted) = wanted else { return held == wanted };
         let held = number(held);
-        let way = i128::from(*wanted) - held;
-        let is_multiple = way == 0 || self.step > 0 && way % i128::from(self.step) == 0;
-        let turns_over =
-            i64::try_from(held + self.least).is_err() || i64::try_from(held + self.most).is_err();
-        turns_over || is_multiple && (self.least..=self.most).contains(&way)
+        let distance = i128::from(*wanted) - held;
+        let is_multiple = distance == 0 || self.step > 0 && distance % i128::from(self.step) == 0;
+        let may_overflow =
+            i64::try_from(held + self.min).is_err() || i64::try_from(held + self.max).is_err();
+        may_overflow || is_multiple && (self.min..=self.max).contains(&distance)
     }
 }
 
@@ -50,25 +50,25 @@ struct Sums(Vec<(u64, i128)>);
 
 impl Sums {
     fn of(additions: impl Iterator<Item = (u64, i64)>) -> Self {
-        let mut sums: Vec<_> = additions.map(|(time, more)| (time, i128::from(more))).collect();
+        let mut sums: Vec<_> = additions.map(|(time, delta)| (time, i128::from(delta))).collect();
         sums.sort_unstable();
         let mut sum = 0;
-        for (_, more) in &mut sums {
-            sum += *more;
-            *more = sum;
+        for (_, delta) in &mut sums {
+            sum += *delta;
+            *delta = sum;
         }
         Self(sums)
     }
 
     fn before(&self, time: u64) -> i128 {
-        let place = self.0.partition_point(|(other, _)| *other < time);
-        place.checked_sub(1).map_or(0, |last| self.0[last].1)
+        let position = self.0.partition_point(|(other, _)| *other < time);
+        position.checked_sub(1).map_or(0, |last| self.0[last].1)
     }
 }
 
 /// An operation, as far as it matters to sums.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Count<'v> {
+pub(crate) enum CounterOp<'v> {
     Read(Option<&'v Value>),
     Write(&'v Value),
     Add(i64),
@@ -76,7 +76,7 @@ pub(crate) enum Count<'v> {
 
 /// A read that no choice of additions explains. Operations are named by their place among the entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct OutOfReach {
+pub(crate) struct OutOfBounds {
     pub(crate) read: usize,
     pub(crate) bound: Bound,
     /// The writes that show it.
@@ -94,59 +94,59 @@ pub(crate) enum Bound {
 /// from a single write on that was over before all else; `count` is `None` for what does neither.
 pub(crate) fn refute<'v, C>(
     entries: &[Entry<C>],
-    count: impl Fn(&C) -> Option<Count<'v>>,
-) -> Option<OutOfReach> {
+    count: impl Fn(&C) -> Option<CounterOp<'v>>,
+) -> Option<OutOfBounds> {
     let count = |entry: &Entry<C>| count(&entry.call);
-    let first = entries.iter().position(|entry| matches!(count(entry), Some(Count::Write(_))));
+    let first = entries.iter().position(|entry| matches!(count(entry), Some(CounterOp::Write(_))));
     let begun = first.map(|first| &entries[first]);
     let is_later = |entry: &Entry<C>| begun.is_none_or(|first| first.completed < entry.invoked);
     let is_counted = |entry: &Entry<C>| {
-        matches!(count(entry), Some(Count::Read(_) | Count::Add(_))) && is_later(entry)
+        matches!(count(entry), Some(CounterOp::Read(_) | CounterOp::Add(_))) && is_later(entry)
     };
     if !entries.iter().enumerate().all(|(at, entry)| Some(at) == first || is_counted(entry)) {
         return None;
     }
     let start = match begun.and_then(count) {
-        Some(Count::Write(value)) => number(value),
+        Some(CounterOp::Write(value)) => number(value),
         _ => 0,
     };
     let additions = || {
         entries.iter().enumerate().filter_map(|(at, entry)| match count(entry) {
-            Some(Count::Add(more)) => Some((at, entry, more)),
+            Some(CounterOp::Add(delta)) => Some((at, entry, delta)),
             _ => None,
         })
     };
-    let total: i128 = additions().map(|(.., more)| i128::from(more).abs()).sum();
+    let total: i128 = additions().map(|(.., delta)| i128::from(delta).abs()).sum();
     if i64::try_from(start.abs() + total).is_err() {
         return None;
     }
-    let of = |sign: i64| additions().filter(move |(.., more)| more.signum() == sign);
-    let invoked = |sign| Sums::of(of(sign).map(|(_, entry, more)| (entry.invoked, more)));
-    let completed = |sign| Sums::of(of(sign).map(|(_, entry, more)| (entry.completed, more)));
+    let of = |sign: i64| additions().filter(move |(.., delta)| delta.signum() == sign);
+    let invoked = |sign| Sums::of(of(sign).map(|(_, entry, delta)| (entry.invoked, delta)));
+    let completed = |sign| Sums::of(of(sign).map(|(_, entry, delta)| (entry.completed, delta)));
     let (up, down, surely_up, surely_down) = (invoked(1), invoked(-1), completed(1), completed(-1));
     entries.iter().enumerate().find_map(|(at, read)| {
-        let Some(Count::Read(Some(Value::Integer(value)))) = count(read) else { return None };
+        let Some(CounterOp::Read(Some(Value::Integer(value)))) = count(read) else { return None };
         let (value, by) = (i128::from(*value), read.completed.saturating_add(1));
-        let least = start + down.before(by) + surely_up.before(read.invoked);
-        let most = start + up.before(by) + surely_down.before(read.invoked);
+        let min = start + down.before(by) + surely_up.before(read.invoked);
+        let max = start + up.before(by) + surely_down.before(read.invoked);
         let (bound, sign, spare) = match value {
-            _ if value < least => (Bound::AtLeast(least), 1, least - value - 1),
-            _ if value > most => (Bound::AtMost(most), -1, value - most - 1),
+            _ if value < min => (Bound::AtLeast(min), 1, min - value - 1),
+            _ if value > max => (Bound::AtMost(max), -1, value - max - 1),
             _ => return None,
         };
         let over = of(sign).filter(|(_, entry, _)| entry.completed < read.invoked);
-        let over = needed(over.map(|(at, _, more)| (at, more)).collect(), spare);
-        Some(OutOfReach { read: at, bound, writes: first.into_iter().chain(over).collect() })
+        let over = needed(over.map(|(at, _, delta)| (at, delta)).collect(), spare);
+        Some(OutOfBounds { read: at, bound, writes: first.into_iter().chain(over).collect() })
     })
 }
 
 /// As few of some additions as it takes if their sum may miss so much, the largest of them.
 fn needed(mut additions: Vec<(usize, i64)>, mut spare: i128) -> Vec<usize> {
-    additions.sort_by_key(|(_, more)| std::cmp::Reverse(more.unsigned_abs()));
-    let needed = additions.into_iter().rev().filter(|(_, more)| {
-        let more = i128::from(more.unsigned_abs());
-        let may_miss = more <= spare;
-        spare -= if may_miss { more } else { 0 };
+    additions.sort_by_key(|(_, delta)| std::cmp::Reverse(delta.unsigned_abs()));
+    let needed = additions.into_iter().rev().filter(|(_, delta)| {
+        let delta = i128::from(delta.unsigned_abs());
+        let may_miss = delta <= spare;
+        spare -= if may_miss { delta } else { 0 };
         !may_miss
     });
     needed.map(|(at, _)| at).collect()
@@ -159,7 +159,7 @@ mod tests {
     #[test]
     fn additions_lead_to_what_some_of_them_may_come_to() {
         let mut additions = Additions::default();
-        [4, -2, 6].into_iter().for_each(|more| additions.add(more));
+        [4, -2, 6].into_iter().for_each(|delta| additions.add(delta));
         let leads = |from: i64, to: i64| additions.may_lead(&from.into(), &to.into());
         assert!(leads(1, 1) && leads(1, 11) && leads(1, -1));
         assert!(!leads(1, 2), "all are even");

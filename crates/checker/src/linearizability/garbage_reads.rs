@@ -11,24 +11,24 @@ use crate::hash_table::Table;
 use crate::operations::{NEVER, Operation, Outcome};
 
 /// So many pieces are compared at most, for all texts together.
-const MOST_LOOKS: usize = 50_000_000;
+const MAX_LOOKUPS: usize = 50_000_000;
 
 /// The pieces of one kind, each with the time at which somebody began to write it first.
 #[derive(Default)]
-struct Pieces<'a> {
+struct WrittenValues<'a> {
     begun: Table<&'a [u8], u64>,
     lengths: BTreeSet<usize>,
 }
 
-impl<'a> Pieces<'a> {
-    fn add(&mut self, piece: &'a [u8], invoked: u64) {
-        let begun = self.begun.entry(piece).or_insert(NEVER);
+impl<'a> WrittenValues<'a> {
+    fn add(&mut self, value: &'a [u8], invoked: u64) {
+        let begun = self.begun.entry(value).or_insert(NEVER);
         *begun = invoked.min(*begun);
-        self.lengths.insert(piece.len());
+        self.lengths.insert(value.len());
     }
 
     /// The lengths of the pieces with which a text may begin.
-    fn beginnings(&self, text: &[u8], until: u64) -> impl Iterator<Item = usize> {
+    fn prefix_lengths(&self, text: &[u8], until: u64) -> impl Iterator<Item = usize> {
         let lengths = self.lengths.iter().copied().take_while(|length| *length <= text.len());
         lengths.filter(move |length| {
             self.begun.get(&text[..*length]).is_some_and(|begun| *begun <= until)
@@ -38,8 +38,8 @@ impl<'a> Pieces<'a> {
 
 /// Finds a text that was read from a key and cannot consist of what was written to it by then. All operations
 /// are about this key, and none is a transaction.
-pub(crate) fn unwritten(operations: &[&Operation<'_>]) -> Option<usize> {
-    let (mut puts, mut appends) = (Pieces::default(), Pieces::default());
+pub(crate) fn find_garbage_read(operations: &[&Operation<'_>]) -> Option<usize> {
+    let (mut puts, mut appends) = (WrittenValues::default(), WrittenValues::default());
     for operation in operations.iter().filter(|it| !matches!(it.outcome, Outcome::Failed(_))) {
         match operation.op {
             Op::Kv(KvOp::Put { value, .. }) => puts.add(value, operation.invoked),
@@ -47,25 +47,30 @@ pub(crate) fn unwritten(operations: &[&Operation<'_>]) -> Option<usize> {
             _ => {}
         }
     }
-    let mut looks = 0;
+    let mut lookups = 0;
     operations.iter().position(|operation| {
         let Outcome::Ok(OpResult::Kv(KvResult::Get { value: Some(text) })) = operation.outcome
         else {
             return false;
         };
-        looks += (text.len() + 1) * (appends.lengths.len() + 1);
-        looks <= MOST_LOOKS && !may_consist(text, &puts, &appends, operation.completed)
+        lookups += (text.len() + 1) * (appends.lengths.len() + 1);
+        lookups <= MAX_LOOKUPS && !may_consist(text, &puts, &appends, operation.completed)
     })
 }
 
 /// Whether a text may consist of a put, or of nothing, and of appends after that.
-fn may_consist(text: &[u8], puts: &Pieces<'_>, appends: &Pieces<'_>, until: u64) -> bool {
+fn may_consist(
+    text: &[u8],
+    puts: &WrittenValues<'_>,
+    appends: &WrittenValues<'_>,
+    until: u64,
+) -> bool {
     let mut may_end = vec![false; text.len() + 1];
     may_end[0] = true;
-    puts.beginnings(text, until).for_each(|end| may_end[end] = true);
+    puts.prefix_lengths(text, until).for_each(|end| may_end[end] = true);
     for from in 0..text.len() {
         if may_end[from] {
-            appends.beginnings(&text[from..], until).for_each(|end| may_end[from + end] = true);
+            appends.prefix_lengths(&text[from..], until).for_each(|end| may_end[from + end] = true);
         }
     }
     may_end[text.len()]
@@ -77,7 +82,7 @@ mod tests {
 
     #[test]
     fn a_text_consists_of_one_put_and_of_appends() {
-        let (mut puts, mut appends) = (Pieces::default(), Pieces::default());
+        let (mut puts, mut appends) = (WrittenValues::default(), WrittenValues::default());
         puts.add(b"ab", 1);
         appends.add(b"c", 1);
         appends.add(b"cd", 5);

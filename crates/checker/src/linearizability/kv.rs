@@ -5,12 +5,12 @@
 use foldhash::fast::FixedState;
 use quorate_history::{Data, KvOp, KvResult, Op, OpResult};
 
-use super::append_order::{Doubt, Eras};
+use super::append_order::{AppendOrder, OrderError};
 use super::garbage_reads;
 use crate::budget::Budget;
 use crate::hash_table::{Table, entry_bytes};
 use crate::operations::{Operation, Operations, Outcome};
-use crate::search::{Finding, Object, State, entries, search, undecided};
+use crate::search::{Object, SearchResult, State, entries, search, undecided};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// A call on one key, with texts by number. `None` was not observed.
@@ -147,37 +147,39 @@ impl Object for Text {
 
 /// Judges each key of a history without transactions.
 pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Verdict {
-    let mut eras = Eras::default();
-    let mut unclear = Vec::new();
+    let mut append_order = AppendOrder::default();
+    let mut ambiguous = Vec::new();
     for (key, operations) in operations.by_key() {
-        match eras.explain(&operations) {
+        match append_order.explain(&operations) {
             Ok(()) => {}
-            Err(Doubt::Unclear) => unclear.push((key, operations)),
-            Err(doubt) => {
-                return Verdict::Invalid(contradictory(key, &operations, &eras, doubt));
+            Err(OrderError::Ambiguous) => ambiguous.push((key, operations)),
+            Err(error) => {
+                return Verdict::Invalid(contradictory(key, &operations, &append_order, error));
             }
         }
     }
-    budget.in_turn(unclear, |(key, operations), budget| check_key(key, operations, budget))
+    budget.in_turn(ambiguous, |(key, operations), budget| check_key(key, operations, budget))
 }
 
 fn check_key(key: &Data, operations: &[&Operation<'_>], budget: &mut Budget<'_>) -> Verdict {
     let mut text = Text::with_capacity(operations.len());
     let entries = entries(operations, |operation| text.call(operation));
     match search(&mut text, &entries, budget) {
-        Finding::Linearizable(_) => Verdict::Valid,
-        Finding::Stuck { entry, states } => {
+        SearchResult::Linearizable(_) => Verdict::Valid,
+        SearchResult::Stuck { entry, states } => {
             let stuck = operations.iter().find(|operation| operation.id == entries[entry].id);
             let stuck = stuck.expect("the entries are of these operations");
             Verdict::Invalid(explain(&text, key, stuck, &states))
         }
-        Finding::Exhausted { limit, furthest } => match garbage_reads::unwritten(operations) {
-            Some(read) => {
-                let doubt = Doubt::Unwritten(read);
-                Verdict::Invalid(contradictory(key, operations, &Eras::default(), doubt))
+        SearchResult::Exhausted { limit, furthest } => {
+            match garbage_reads::find_garbage_read(operations) {
+                Some(read) => {
+                    let error = OrderError::GarbageRead(read);
+                    Verdict::Invalid(contradictory(key, operations, &AppendOrder::default(), error))
+                }
+                None => undecided(key, &entries, limit, furthest),
             }
-            None => undecided(key, &entries, limit, furthest),
-        },
+        }
     }
 }
 
@@ -202,27 +204,27 @@ fn describe(key: &Data, operation: &Operation<'_>) -> String {
 pub(crate) fn contradictory(
     key: &Data,
     operations: &[&Operation<'_>],
-    eras: &Eras<'_>,
-    doubt: Doubt,
+    append_order: &AppendOrder<'_>,
+    error: OrderError,
 ) -> Violation {
     let words = |index: usize| describe(key, operations[index]);
-    let (mut message, mut named) = match doubt {
-        Doubt::Unclear => unreachable!("that takes a search"),
-        Doubt::Unwritten(read) => {
+    let (mut message, mut named) = match error {
+        OrderError::Ambiguous => unreachable!("that takes a search"),
+        OrderError::GarbageRead(read) => {
             (format!("{}, which no order of the writes leaves there", words(read)), vec![read])
         }
-        Doubt::Apart(one, other) => {
+        OrderError::IncompatibleOrder(one, other) => {
             let (one_said, other_said) = (words(one), words(other));
             let why = "they begin with the same write, and neither can have become the other";
             (format!("{one_said}, and {other_said}: {why}"), vec![one, other])
         }
-        Doubt::Back(late, early) => {
+        OrderError::RealTimeInversion(late, early) => {
             (format!("{} after {}", words(late), words(early)), vec![late, early])
         }
-        Doubt::Both(contradiction) => contradiction.explain(words),
+        OrderError::ZoneConflict(contradiction) => contradiction.explain(words),
     };
-    if let Doubt::Back(..) | Doubt::Both(_) = doubt {
-        let shown = eras.shown_by(&named);
+    if let OrderError::RealTimeInversion(..) | OrderError::ZoneConflict(_) = error {
+        let shown = append_order.shown_by(&named);
         shown.iter().for_each(|&read| message += &format!(", while {}", words(read)));
         named.extend(shown);
     }

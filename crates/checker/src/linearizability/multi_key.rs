@@ -8,41 +8,41 @@
 
 use quorate_history::{Data, KvOp, KvResult, Op, OpResult, OperationId};
 
-use super::append_order::{Doubt, Eras};
+use super::append_order::{AppendOrder, OrderError};
 use super::garbage_reads;
-use super::kv::{Call as Part, Text, contradictory};
-use super::state_vectors::Vectors;
+use super::kv::{Call as MicroOp, Text, contradictory};
+use super::state_vectors::StateVectors;
 use crate::budget::Budget;
 use crate::hash_table::{Set, Table};
 use crate::operations::{Operation, Operations, Outcome};
-use crate::search::{Finding, Object, State, entries, search};
+use crate::search::{Object, SearchResult, State, entries, search};
 use crate::transactions::{Decision, decide_strict};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// The simple operations of a transaction, each with its key, in order. Unobserved reads are left out.
-type Call = Vec<(usize, Part)>;
+type Call = Vec<(usize, MicroOp)>;
 
 /// All texts. A state is the number of one that each key has.
 #[derive(Debug, Default)]
 pub(crate) struct Texts<'a> {
     texts: Text,
     keys: Table<&'a Data, usize>,
-    uses: Vec<Uses<'a>>,
+    uses: Vec<KeyUsage<'a>>,
     /// Of each key the longest text that was read, if it is one to which is only appended.
     longest: Vec<Option<State>>,
-    states: Vectors,
+    states: StateVectors,
 }
 
 /// All uses of one key.
 #[derive(Debug, Default)]
-struct Uses<'a> {
+struct KeyUsage<'a> {
     is_put: bool,
     is_appended: bool,
     read: Set<&'a Data>,
     longest: Option<&'a Data>,
 }
 
-impl Uses<'_> {
+impl KeyUsage<'_> {
     /// Whether a read may show a piece of text.
     fn may_show(&self, piece: &Data) -> bool {
         match (self.is_put, self.is_appended) {
@@ -61,7 +61,7 @@ pub(crate) const fn is_txn(operation: &Operation<'_>) -> bool {
 }
 
 /// Whether keys cannot be judged one by one.
-pub(crate) fn are_joint(operations: &[Operation<'_>]) -> bool {
+pub(crate) fn has_transactions(operations: &[Operation<'_>]) -> bool {
     operations.iter().any(is_txn)
 }
 
@@ -92,7 +92,7 @@ impl<'a> Texts<'a> {
                 let next = this.keys.len();
                 let key = *this.keys.entry(op.key()).or_insert(next);
                 if key == next {
-                    this.uses.push(Uses::default());
+                    this.uses.push(KeyUsage::default());
                 }
                 let uses = &mut this.uses[key];
                 uses.is_put |= matches!(op, KvOp::Put { .. });
@@ -130,10 +130,10 @@ impl<'a> Texts<'a> {
         let parts = parts(operation).into_iter().filter_map(|(op, answer)| {
             let part = match (op, answer) {
                 (KvOp::Get { .. }, Some(KvResult::Get { value: Some(read) })) => {
-                    Part::Get(self.texts.number(read))
+                    MicroOp::Get(self.texts.number(read))
                 }
-                (KvOp::Put { value, .. }, _) => Part::Put(self.texts.number(value)),
-                (KvOp::Append { value, .. }, _) => Part::Append(self.texts.number(value)),
+                (KvOp::Put { value, .. }, _) => MicroOp::Put(self.texts.number(value)),
+                (KvOp::Append { value, .. }, _) => MicroOp::Append(self.texts.number(value)),
                 _ => return None,
             };
             Some((self.keys[op.key()], part))
@@ -142,9 +142,9 @@ impl<'a> Texts<'a> {
     }
 
     /// The state of a key after one part of a call; `None` if the part cannot have been answered so.
-    fn step(&mut self, key: usize, held: State, part: &Part) -> Option<State> {
+    fn step(&mut self, key: usize, held: State, part: &MicroOp) -> Option<State> {
         let after = self.texts.apply(held, part)?;
-        if matches!(part, Part::Append(_))
+        if matches!(part, MicroOp::Append(_))
             && let Some(longest) = self.longest[key]
         {
             let (after, longest) = (self.texts.text(after), self.texts.text(longest));
@@ -157,13 +157,13 @@ impl<'a> Texts<'a> {
 }
 
 /// The reads of a call that show what other calls wrote.
-fn reads(call: &Call) -> impl Iterator<Item = (usize, &Part)> {
+fn reads(call: &Call) -> impl Iterator<Item = (usize, &MicroOp)> {
     let is_first = |at: usize, key: usize| {
-        call[..at].iter().all(|(other, part)| *other != key || matches!(part, Part::Get(_)))
+        call[..at].iter().all(|(other, part)| *other != key || matches!(part, MicroOp::Get(_)))
     };
     let parts = call.iter().enumerate();
     parts.filter_map(move |(at, (key, part))| {
-        (matches!(part, Part::Get(_)) && is_first(at, *key)).then_some((*key, part))
+        (matches!(part, MicroOp::Get(_)) && is_first(at, *key)).then_some((*key, part))
     })
 }
 
@@ -198,11 +198,11 @@ impl Object for Texts<'_> {
     }
 
     fn only_observes(call: &Call) -> bool {
-        call.iter().all(|(_, part)| matches!(part, Part::Get(_)))
+        call.iter().all(|(_, part)| matches!(part, MicroOp::Get(_)))
     }
 
     fn observes(call: &Call) -> bool {
-        !call.iter().all(|(_, part)| matches!(part, Part::Put(_)))
+        !call.iter().all(|(_, part)| matches!(part, MicroOp::Put(_)))
     }
 
     /// An append fits only where the order of its list has it.
@@ -212,8 +212,9 @@ impl Object for Texts<'_> {
 
     fn leads(&self, state: State, call: &Call, next: &Call) -> bool {
         reads(next).all(|(key, read)| {
-            let mut changes =
-                call.iter().filter(|(other, part)| *other == key && !matches!(part, Part::Get(_)));
+            let mut changes = call
+                .iter()
+                .filter(|(other, part)| *other == key && !matches!(part, MicroOp::Get(_)));
             match (changes.next(), changes.next()) {
                 (Some((_, change)), None) => {
                     self.texts.leads(self.states.get(state, key), change, read)
@@ -226,23 +227,23 @@ impl Object for Texts<'_> {
 
     /// Other calls may replace the rest of its changes.
     fn helps(&self, _state: State, call: &Call, next: &Call) -> bool {
-        let mut changes = call.iter().filter(|(_, part)| !matches!(part, Part::Get(_)));
+        let mut changes = call.iter().filter(|(_, part)| !matches!(part, MicroOp::Get(_)));
         changes.any(|(key, _)| next.iter().any(|(other, _)| other == key))
     }
 
     fn outlasts(call: &Call, other: &Call) -> bool {
-        let is_replaced = |(key, _): &(usize, Part)| {
-            other.iter().any(|(put, part)| put == key && matches!(part, Part::Put(_)))
+        let is_replaced = |(key, _): &(usize, MicroOp)| {
+            other.iter().any(|(put, part)| put == key && matches!(part, MicroOp::Put(_)))
         };
         call.iter().any(is_replaced) && !call.iter().all(is_replaced)
     }
 
     fn may_restore(call: &Call) -> bool {
-        call.iter().any(|(_, part)| matches!(part, Part::Put(_)))
+        call.iter().any(|(_, part)| matches!(part, MicroOp::Put(_)))
     }
 
     fn restores(&self, call: &Call, next: &Call) -> bool {
-        let mut puts = call.iter().filter(|(_, part)| matches!(part, Part::Put(_)));
+        let mut puts = call.iter().filter(|(_, part)| matches!(part, MicroOp::Put(_)));
         puts.any(|(key, _)| reads(next).any(|(other, _)| other == *key))
     }
 }
@@ -259,10 +260,10 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
     }
     // An order of all transactions would also order their operations on each key.
     let found = by_keys(&operations.0, |keys| {
-        let mut eras = Eras::default();
-        keys.iter().find_map(|(key, operations)| match eras.explain(operations) {
-            Ok(()) | Err(Doubt::Unclear) => None,
-            Err(doubt) => Some(contradictory(key, operations, &eras, doubt)),
+        let mut append_order = AppendOrder::default();
+        keys.iter().find_map(|(key, operations)| match append_order.explain(operations) {
+            Ok(()) | Err(OrderError::Ambiguous) => None,
+            Err(error) => Some(contradictory(key, operations, &append_order, error)),
         })
     });
     if let Some(violation) = found {
@@ -271,22 +272,23 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
     let mut texts = Texts::of(&all);
     let entries = entries(&all, |operation| texts.call(operation));
     match search(&mut texts, &entries, budget) {
-        Finding::Linearizable(_) => Verdict::Valid,
-        Finding::Stuck { entry, .. } => Verdict::Invalid(explain(entries[entry].id)),
-        Finding::Exhausted { limit, furthest } => {
+        SearchResult::Linearizable(_) => Verdict::Valid,
+        SearchResult::Stuck { entry, .. } => Verdict::Invalid(explain(entries[entry].id)),
+        SearchResult::Exhausted { limit, furthest } => {
             let found = by_keys(&operations.0, |keys| {
                 keys.iter().find_map(|(key, operations)| {
-                    let doubt = Doubt::Unwritten(garbage_reads::unwritten(operations)?);
-                    Some(contradictory(key, operations, &Eras::default(), doubt))
+                    let error =
+                        OrderError::GarbageRead(garbage_reads::find_garbage_read(operations)?);
+                    Some(contradictory(key, operations, &AppendOrder::default(), error))
                 })
             });
             if let Some(violation) = found {
                 return Verdict::Invalid(violation);
             }
-            let place = furthest.map_or_else(String::new, |entry| {
+            let progress = furthest.map_or_else(String::new, |entry| {
                 format!("; all is explained up to operation {}'s completion", entries[entry].id)
             });
-            Verdict::Unknown { reason: format!("{limit}{place}") }
+            Verdict::Unknown { reason: format!("{limit}{progress}") }
         }
     }
 }

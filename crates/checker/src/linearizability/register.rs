@@ -6,12 +6,12 @@ use std::borrow::Cow;
 
 use quorate_history::{Data, Op, OpResult, OperationId, RegisterOp, RegisterResult, Value};
 
-use super::counter_bounds::{self, Additions, Bound, Count, OutOfReach};
+use super::counter_bounds::{self, Additions, Bound, CounterOp, OutOfBounds};
 use super::zones::{self, Access, Contradiction};
 use crate::budget::Budget;
 use crate::hash_table::{Table, entry_bytes};
 use crate::operations::{NEVER, Operation, Operations, Outcome};
-use crate::search::{Entry, Finding, Object, State, entries, search, undecided};
+use crate::search::{Entry, Object, SearchResult, State, entries, search, undecided};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// A call on one register, with values by number. `None` was not observed.
@@ -26,8 +26,8 @@ pub(crate) enum Call {
     },
     /// With what there was afterwards.
     Add {
-        more: i64,
-        told: Option<State>,
+        delta: i64,
+        observed: Option<State>,
     },
 }
 
@@ -66,8 +66,8 @@ impl<'a> Register<'a> {
             Call::Read(Some(wanted)) | Call::Cas { old: wanted, succeeded: Some(true), .. } => {
                 additions.may_lead(held, self.value(wanted))
             }
-            Call::Add { more, told: Some(sum) } => {
-                additions.may_lead(held, &self.value(sum).plus(more.wrapping_neg()))
+            Call::Add { delta, observed: Some(sum) } => {
+                additions.may_lead(held, &self.value(sum).plus(delta.wrapping_neg()))
             }
             _ => true,
         }
@@ -100,29 +100,29 @@ impl<'a> Register<'a> {
             }),
             (RegisterOp::Add { value, .. }, result) => {
                 self.additions.get_or_insert_default().add(*value);
-                let told = match result {
+                let observed = match result {
                     Some(RegisterResult::Add { value }) => *value,
                     _ => None,
                 };
-                let told = told.map(|sum| self.number_of(Cow::Owned(Value::Integer(sum))));
-                Some(Call::Add { more: *value, told })
+                let observed = observed.map(|sum| self.number_of(Cow::Owned(Value::Integer(sum))));
+                Some(Call::Add { delta: *value, observed })
             }
         }
     }
 
     /// The call as one that has to do with sums; `None` if it may do either of two things.
-    fn count(&self, call: &Call) -> Option<Count<'_>> {
+    fn count(&self, call: &Call) -> Option<CounterOp<'_>> {
         match *call {
-            Call::Read(value) => Some(Count::Read(value.map(|value| self.value(value)))),
-            Call::Write(value) => Some(Count::Write(self.value(value))),
-            Call::Add { more, .. } => Some(Count::Add(more)),
+            Call::Read(value) => Some(CounterOp::Read(value.map(|value| self.value(value)))),
+            Call::Write(value) => Some(CounterOp::Write(self.value(value))),
+            Call::Add { delta, .. } => Some(CounterOp::Add(delta)),
             Call::Cas { .. } => None,
         }
     }
 
     /// An answer that shows a value which nobody had begun to write by then. Such an answer is wrong whatever
     /// the order of the operations, so that no search is needed to see it.
-    fn unwritten(&mut self, entries: &[Entry<Call>]) -> Option<usize> {
+    fn find_garbage_read(&mut self, entries: &[Entry<Call>]) -> Option<usize> {
         let initial = self.initial();
         let mut written_from = vec![NEVER; self.values.len()];
         written_from[initial as usize] = 0;
@@ -177,12 +177,12 @@ impl<'a> Register<'a> {
                 };
                 format!("operation {id} (cas {key} from {old} to {new}) {answer}")
             }
-            Call::Add { more, told } => {
-                let answer = told.map_or_else(
+            Call::Add { delta, observed } => {
+                let answer = observed.map_or_else(
                     || "completed".to_owned(),
                     |sum| format!("answered {}", self.show(sum)),
                 );
-                format!("operation {id} (add {more} to {key}) {answer}")
+                format!("operation {id} (add {delta} to {key}) {answer}")
             }
         }
     }
@@ -196,10 +196,10 @@ impl Object for Register<'_> {
     }
 
     fn apply(&mut self, state: State, call: &Call) -> Option<State> {
-        let Call::Add { more, told } = *call else { return after(state, call) };
-        let sum = self.value(state).plus(more);
+        let Call::Add { delta, observed } = *call else { return after(state, call) };
+        let sum = self.value(state).plus(delta);
         let sum = self.number_of(Cow::Owned(sum));
-        told.is_none_or(|told| told == sum).then_some(sum)
+        observed.is_none_or(|observed| observed == sum).then_some(sum)
     }
 
     fn bytes(&self) -> u64 {
@@ -219,7 +219,7 @@ impl Object for Register<'_> {
     }
 
     fn expects(call: &Call) -> bool {
-        !matches!(call, Call::Write(_) | Call::Read(None) | Call::Add { told: None, .. })
+        !matches!(call, Call::Write(_) | Call::Read(None) | Call::Add { observed: None, .. })
     }
 
     fn leads(&self, state: State, call: &Call, next: &Call) -> bool {
@@ -227,7 +227,9 @@ impl Object for Register<'_> {
             return after(state, call).is_some_and(|then| after(then, next).is_some());
         };
         match *call {
-            Call::Add { more, .. } => self.is_near(additions, &self.value(state).plus(more), next),
+            Call::Add { delta, .. } => {
+                self.is_near(additions, &self.value(state).plus(delta), next)
+            }
             _ => after(state, call)
                 .is_some_and(|then| self.is_near(additions, self.value(then), next)),
         }
@@ -247,7 +249,7 @@ impl Object for Register<'_> {
     }
 
     fn commute(one: &Call, other: &Call) -> bool {
-        let is_sum = |call| matches!(call, &Call::Add { told: None, .. });
+        let is_sum = |call| matches!(call, &Call::Add { observed: None, .. });
         is_sum(one) && is_sum(other)
     }
 }
@@ -270,28 +272,28 @@ fn after(state: State, call: &Call) -> Option<State> {
 
 /// Judges each register of a history.
 pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Verdict {
-    let mut unclear = Vec::new();
+    let mut ambiguous = Vec::new();
     for (key, operations) in operations.by_key() {
         let mut register = Register::default();
         let entries = entries(&operations, |operation| register.call(operation));
         let null = register.initial();
         match zones::judge(&entries, access, null) {
             Some(Ok(())) => {}
-            Some(Err(contradiction @ Contradiction::BothFirst(_))) => {
+            Some(Err(contradiction @ Contradiction::ZoneConflict(_))) => {
                 return Verdict::Invalid(contradictory(&register, key, &entries, contradiction));
             }
-            Some(Err(Contradiction::FromNowhere { read })) => {
-                return Verdict::Invalid(from_nowhere(&register, key, &entries, read, &operations));
+            Some(Err(Contradiction::GarbageRead { read })) => {
+                return Verdict::Invalid(garbage_read(&register, key, &entries, read, &operations));
             }
             None => {
                 if let Some(wrong) = counter_bounds::refute(&entries, |call| register.count(call)) {
-                    return Verdict::Invalid(out_of_reach(&register, key, &entries, &wrong));
+                    return Verdict::Invalid(out_of_bounds(&register, key, &entries, &wrong));
                 }
                 // With additions it takes longer to tell which values nobody wrote.
                 if register.additions.is_none()
-                    && let Some(read) = register.unwritten(&entries)
+                    && let Some(read) = register.find_garbage_read(&entries)
                 {
-                    return Verdict::Invalid(from_nowhere(
+                    return Verdict::Invalid(garbage_read(
                         &register,
                         key,
                         &entries,
@@ -299,28 +301,30 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
                         &operations,
                     ));
                 }
-                unclear.push((key, register, entries, operations));
+                ambiguous.push((key, register, entries, operations));
             }
         }
     }
-    budget.in_turn(unclear, |(key, register, entries, operations), budget| {
+    budget.in_turn(ambiguous, |(key, register, entries, operations), budget| {
         match search(register, entries, budget) {
-            Finding::Linearizable(_) => Verdict::Valid,
-            Finding::Stuck { entry, states } => {
+            SearchResult::Linearizable(_) => Verdict::Valid,
+            SearchResult::Stuck { entry, states } => {
                 Verdict::Invalid(explain(register, key, entries, entry, &states))
             }
-            Finding::Exhausted { limit, furthest } => match register.unwritten(entries) {
-                Some(read) => {
-                    Verdict::Invalid(from_nowhere(register, key, entries, read, operations))
+            SearchResult::Exhausted { limit, furthest } => {
+                match register.find_garbage_read(entries) {
+                    Some(read) => {
+                        Verdict::Invalid(garbage_read(register, key, entries, read, operations))
+                    }
+                    None => undecided(key, entries, limit, furthest),
                 }
-                None => undecided(key, entries, limit, furthest),
-            },
+            }
         }
     })
 }
 
 /// The violation of an answer whose value nobody had begun to write.
-fn from_nowhere(
+fn garbage_read(
     register: &Register<'_>,
     key: &Data,
     entries: &[Entry<Call>],
@@ -330,7 +334,7 @@ fn from_nowhere(
     let what = register.describe(key, &entries[read]);
     let mut violation =
         of_a_failed_write(&what, entries[read].id, operations).unwrap_or_else(|| {
-            contradictory(register, key, entries, Contradiction::FromNowhere { read })
+            contradictory(register, key, entries, Contradiction::GarbageRead { read })
         });
     if let Call::Cas { old, .. } = entries[read].call {
         violation.message = format!("{what}, but nobody had begun to write {}", register.show(old));
@@ -388,11 +392,11 @@ fn contradictory(
     Violation { guarantee: Guarantee::Linearizability, message, operations }
 }
 
-fn out_of_reach(
+fn out_of_bounds(
     register: &Register<'_>,
     key: &Data,
     entries: &[Entry<Call>],
-    wrong: &OutOfReach,
+    wrong: &OutOfBounds,
 ) -> Violation {
     let what = register.describe(key, &entries[wrong.read]);
     let message = match wrong.bound {
@@ -417,7 +421,10 @@ fn explain(
 ) -> Violation {
     let held: Vec<String> = states.iter().map(|&state| register.show(state)).collect();
     let what = register.describe(key, &entries[entry]);
-    let message = if matches!(entries[entry].call, Call::Write(_) | Call::Add { told: None, .. }) {
+    let message = if matches!(
+        entries[entry].call,
+        Call::Write(_) | Call::Add { observed: None, .. }
+    ) {
         // It has answered nothing that could be wrong.
         format!(
             "no order of the operations on {key} explains all answers: none gets further than to when \

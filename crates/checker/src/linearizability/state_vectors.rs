@@ -11,13 +11,13 @@ type Node = [State; FANOUT];
 
 /// Vectors of one length.
 #[derive(Debug, Default)]
-pub(crate) struct Vectors {
+pub(crate) struct StateVectors {
     height: u32,
     nodes: Vec<Node>,
     numbers: Table<Node, State>,
 }
 
-impl Vectors {
+impl StateVectors {
     /// Sets the length, and returns the vector that has `element` everywhere.
     pub(crate) fn filled(&mut self, element: State, length: usize) -> State {
         self.height = (length.max(2) - 1).ilog(FANOUT) + 1;
@@ -66,7 +66,7 @@ mod tests {
     #[test]
     fn equal_vectors_have_one_number_however_they_were_made() {
         for length in [1, 4, 5, 16, 17, 100] {
-            let mut all = Vectors::default();
+            let mut all = StateVectors::default();
             let start = all.filled(7, length);
             let mut set = |vector, index| all.with(vector, index, index as State);
             let upwards = (0..length).fold(start, &mut set);

@@ -15,31 +15,34 @@ use super::witness::order_of;
 use crate::budget::{Budget, Options};
 use crate::hash_table::Table;
 use crate::operations::{NEVER, Operation, Outcome, key_of, moment};
-use crate::window_buffer::{Held, KEPT, NeedsWholeHistory, Said, State, in_windows, take_old};
+use crate::window_buffer::{
+    BufferedOp, MAX_SETTLED_WINDOWS, NeedsWholeHistory, OpEvent, OpStatus, take_old_unknown,
+    window_limits,
+};
 
 /// No window of a key is shorter, however many keys there are.
-const SHORTEST: usize = 64;
+const MIN_WINDOW_OPERATIONS: usize = 64;
 
 /// One register or text.
-struct Key<'h> {
+struct KeyWindow<'h> {
     /// What it holds at first.
     start: Value,
     /// In order of invocation.
-    held: Vec<Held<'h>>,
+    buffered: Vec<BufferedOp<'h>>,
     /// It is judged once so many are held.
-    full: usize,
+    next_check_at: usize,
     /// By so many times is a window longer than it would be at first.
-    patience: usize,
+    window_factor: usize,
     /// The last windows that were settled, each with the value before it.
-    settled: VecDeque<(Value, Vec<Held<'h>>)>,
+    settled: VecDeque<(Value, Vec<BufferedOp<'h>>)>,
 }
 
 /// A history as far as it has been read.
 pub(crate) struct Windows<'h, 'o> {
     options: Options<'o>,
     model: Model,
-    keys: Vec<Key<'h>>,
-    places: Table<Data, usize>,
+    keys: Vec<KeyWindow<'h>>,
+    positions: Table<Data, usize>,
     /// The key of each client's open operation, and where it is among those held.
     open: Table<ClientId, (usize, usize)>,
     operations: usize,
@@ -48,99 +51,112 @@ pub(crate) struct Windows<'h, 'o> {
 
 impl<'h, 'o> Windows<'h, 'o> {
     pub(crate) fn new(model: Model, options: &Options<'o>) -> Self {
-        let options = in_windows(options);
-        let (keys, places, open) = (Vec::new(), Table::default(), Table::default());
-        Self { options, model, keys, places, open, operations: 0, steps: 0 }
+        let options = window_limits(options);
+        let (keys, positions, open) = (Vec::new(), Table::default(), Table::default());
+        Self { options, model, keys, positions, open, operations: 0, steps: 0 }
     }
 
     pub(crate) fn add(&mut self, event: Cow<'h, Event>) -> Result<(), NeedsWholeHistory> {
         let time = moment(event.time);
-        let Some((client, id, said)) = Said::by(event) else { return Ok(()) };
-        let op = match said {
-            Said::Invoked(_) if id == START => return Err(NeedsWholeHistory),
+        let Some((client, id, op_event)) = OpEvent::by(event) else { return Ok(()) };
+        let op = match op_event {
+            OpEvent::Invoked(_) if id == INITIAL_WRITE_ID => return Err(NeedsWholeHistory),
             // Keys are not apart any more.
-            Said::Invoked(op) if matches!(*op, Op::Kv(KvOp::Txn { .. })) => {
+            OpEvent::Invoked(op) if matches!(*op, Op::Kv(KvOp::Txn { .. })) => {
                 return Err(NeedsWholeHistory);
             }
-            Said::Invoked(op) => op,
-            said => return self.complete(client, time, said),
+            OpEvent::Invoked(op) => op,
+            op_event => return self.complete(client, time, op_event),
         };
         let name = key_of(&op);
-        let at = if let Some(&at) = self.places.get(name) {
+        let at = if let Some(&at) = self.positions.get(name) {
             at
         } else {
-            self.places.insert(name.clone(), self.keys.len());
+            self.positions.insert(name.clone(), self.keys.len());
             let is_text = self.model == Model::Kv;
             let start = if is_text { Value::Data(Data::default()) } else { Value::Null };
-            let (held, settled) = (Vec::new(), VecDeque::new());
-            self.keys.push(Key { start, held, full: self.window(), patience: 1, settled });
+            let (buffered, settled) = (Vec::new(), VecDeque::new());
+            self.keys.push(KeyWindow {
+                start,
+                buffered,
+                next_check_at: self.window(),
+                window_factor: 1,
+                settled,
+            });
             self.keys.len() - 1
         };
         self.operations += 1;
-        self.open.insert(client, (at, self.keys[at].held.len()));
-        self.keys[at].held.push(Held::new(id, client, time, op));
+        self.open.insert(client, (at, self.keys[at].buffered.len()));
+        self.keys[at].buffered.push(BufferedOp::new(id, client, time, op));
         Ok(())
     }
 
     /// The more keys, the less is held of each.
     fn window(&self) -> usize {
-        (self.options.window / self.keys.len().max(1)).max(SHORTEST.min(self.options.window)).max(1)
+        (self.options.window / self.keys.len().max(1))
+            .max(MIN_WINDOW_OPERATIONS.min(self.options.window))
+            .max(1)
     }
 
     fn complete(
         &mut self,
         client: ClientId,
         time: u64,
-        said: Said<'h>,
+        op_event: OpEvent<'h>,
     ) -> Result<(), NeedsWholeHistory> {
-        let (at, place) = self.open.remove(&client).expect("a completion has an invocation");
-        let held = &mut self.keys[at].held[place];
-        (held.state, held.completed) = match said {
-            Said::Answered(answer) => (State::Answered(answer), time),
-            Said::Failed(_) => (State::Failed, time),
-            _ => (State::Unknown, NEVER),
+        let (at, position) = self.open.remove(&client).expect("a completion has an invocation");
+        let buffered = &mut self.keys[at].buffered[position];
+        (buffered.state, buffered.completed) = match op_event {
+            OpEvent::Answered(answer) => (OpStatus::Answered(answer), time),
+            OpEvent::Failed(_) => (OpStatus::Failed, time),
+            _ => (OpStatus::Unknown, NEVER),
         };
-        if self.keys[at].held.len() >= self.keys[at].full { self.judge_held(at) } else { Ok(()) }
+        if self.keys[at].buffered.len() >= self.keys[at].next_check_at {
+            self.judge_window(at)
+        } else {
+            Ok(())
+        }
     }
 
     /// Judges the held operations on a key, and sets the settled ones aside.
-    fn judge_held(&mut self, at: usize) -> Result<(), NeedsWholeHistory> {
+    fn judge_window(&mut self, at: usize) -> Result<(), NeedsWholeHistory> {
         let order = self.explain(at)?;
         let window = self.window();
         let key = &mut self.keys[at];
-        let places = key.held.iter().enumerate().map(|(place, held)| (held.id, place));
-        let places: Table<OperationId, usize> = places.collect();
+        let positions =
+            key.buffered.iter().enumerate().map(|(position, buffered)| (buffered.id, position));
+        let positions: Table<OperationId, usize> = positions.collect();
         // Later reads will show most of the writes that none has shown yet. So the newest operations wait.
         let early = &order[..order.len() - order.len() / 8];
-        let early = early.iter().map(|id| places[id]);
+        let early = early.iter().map(|id| positions[id]);
         // An answered operation without a place in the order explains nothing.
-        let is_answered = |held: &Held<'_>| !held.is_open() && !held.is_unknown();
-        let mut is_settled: Vec<bool> = key.held.iter().map(is_answered).collect();
-        order.iter().for_each(|id| is_settled[places[id]] = false);
+        let is_answered = |buffered: &BufferedOp<'_>| !buffered.is_open() && !buffered.is_unknown();
+        let mut is_settled: Vec<bool> = key.buffered.iter().map(is_answered).collect();
+        order.iter().for_each(|id| is_settled[positions[id]] = false);
         let mut left = Contents::of(&key.start);
-        for place in early.take_while(|place| !key.held[*place].is_open()) {
-            left.change(&key.held[place].op);
-            is_settled[place] = true;
+        for position in early.take_while(|position| !key.buffered[*position].is_open()) {
+            left.change(&key.buffered[position].op);
+            is_settled[position] = true;
         }
         let mut is_settled = is_settled.into_iter();
-        let settled = key.held.extract_if(.., |_| is_settled.next() == Some(true));
+        let settled = key.buffered.extract_if(.., |_| is_settled.next() == Some(true));
         let settled = settled.collect();
         key.settled.push_back((std::mem::replace(&mut key.start, left.into_value()), settled));
-        if key.settled.len() > KEPT {
+        if key.settled.len() > MAX_SETTLED_WINDOWS {
             key.settled.pop_front();
         }
-        let fresh = window.saturating_mul(key.patience);
-        drop(take_old(&mut key.held, fresh / 2));
-        key.full = key.held.len() + fresh.max(key.held.len());
+        let fresh = window.saturating_mul(key.window_factor);
+        drop(take_old_unknown(&mut key.buffered, fresh / 2));
+        key.next_check_at = key.buffered.len() + fresh.max(key.buffered.len());
         self.find_open(at);
         Ok(())
     }
 
     fn find_open(&mut self, at: usize) {
-        for (place, held) in
-            self.keys[at].held.iter().enumerate().filter(|(_, held)| held.is_open())
+        for (position, buffered) in
+            self.keys[at].buffered.iter().enumerate().filter(|(_, buffered)| buffered.is_open())
         {
-            self.open.insert(held.client, (at, place));
+            self.open.insert(buffered.client, (at, position));
         }
     }
 
@@ -156,14 +172,14 @@ impl<'h, 'o> Windows<'h, 'o> {
             let order = order_of(self.model, &operations, &mut budget);
             self.steps += budget.spent();
             if let Some(mut order) = order {
-                order.retain(|id| *id != START);
+                order.retain(|id| *id != INITIAL_WRITE_ID);
                 return Ok(order);
             }
             let (start, settled) = key.settled.pop_back().ok_or(NeedsWholeHistory)?;
             key.start = start;
-            key.held.extend(settled);
-            key.held.sort_by_key(|held| (held.invoked, held.id));
-            key.patience = key.patience.saturating_mul(2);
+            key.buffered.extend(settled);
+            key.buffered.sort_by_key(|buffered| (buffered.invoked, buffered.id));
+            key.window_factor = key.window_factor.saturating_mul(2);
             self.find_open(at);
         }
     }
@@ -178,9 +194,9 @@ impl<'h, 'o> Windows<'h, 'o> {
 }
 
 /// The id of the write that stands for the first value of a key. No held operation has it.
-const START: OperationId = OperationId(u64::MAX);
+const INITIAL_WRITE_ID: OperationId = OperationId(u64::MAX);
 
-impl Key<'_> {
+impl KeyWindow<'_> {
     /// The write that stands for the first value of the key; `None` if that is the usual one.
     fn write_start(&self, model: Model) -> Option<Op> {
         let key = Data::default();
@@ -197,20 +213,21 @@ impl Key<'_> {
     /// comes first.
     fn operations<'k>(&'k self, start: Option<&'k Op>) -> impl Iterator<Item = Operation<'k>> {
         let start = start.map(|op| Operation {
-            id: START,
+            id: INITIAL_WRITE_ID,
             client: ClientId(0),
             invoked: 0,
             completed: 0,
             op,
             outcome: Outcome::Unknown,
-            told: Vec::new(),
+            responses: Vec::new(),
         });
-        let held = self.held.iter().filter_map(Held::operation).map(|operation| Operation {
-            invoked: operation.invoked.saturating_add(1),
-            completed: operation.completed.saturating_add(1),
-            ..operation
-        });
-        start.into_iter().chain(held)
+        let buffered =
+            self.buffered.iter().filter_map(BufferedOp::operation).map(|operation| Operation {
+                invoked: operation.invoked.saturating_add(1),
+                completed: operation.completed.saturating_add(1),
+                ..operation
+            });
+        start.into_iter().chain(buffered)
     }
 }
 
@@ -237,7 +254,8 @@ impl Contents {
                 *this = Self::of(new);
             }
             (this, Op::Register(RegisterOp::Add { value, .. })) => {
-                let number = if let Self::Register(held) = this { held } else { &Value::Null };
+                let number =
+                    if let Self::Register(current) = this { current } else { &Value::Null };
                 *this = Self::Register(number.plus(*value));
             }
             _ => {}
@@ -247,7 +265,7 @@ impl Contents {
     fn is(&self, value: &Value) -> bool {
         match (self, value) {
             (Self::Text(text), Value::Data(data)) => text[..] == data[..],
-            (Self::Register(held), value) => held == value,
+            (Self::Register(current), value) => current == value,
             (Self::Text(_), _) => false,
         }
     }

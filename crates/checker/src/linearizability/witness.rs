@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use quorate_history::{History, Model, OperationId};
 
-use super::append_order::{Doubt, Eras};
+use super::append_order::{AppendOrder, OrderError};
 use super::kv::Text;
 use super::multi_key;
 use super::register::{self, Register};
 use super::zones::{self, Access};
 use crate::budget::{Budget, Options};
 use crate::operations::{NEVER, Operation, Operations};
-use crate::search::{Entry, Finding, Object, State, entries, search};
+use crate::search::{Entry, Object, SearchResult, State, entries, search};
 use crate::transactions::{Decision, decide_strict};
 
 /// The same of registers or texts: the orders of their keys, one after another.
@@ -42,10 +42,10 @@ pub(crate) fn order_of(
         return searched(&mut texts, &entries, budget);
     }
     if model == Model::Kv {
-        let mut eras = Eras::default();
-        match eras.explain(operations) {
-            Ok(()) => return Some(eras.order(operations)),
-            Err(Doubt::Unclear) => {}
+        let mut append_order = AppendOrder::default();
+        match append_order.explain(operations) {
+            Ok(()) => return Some(append_order.order(operations)),
+            Err(OrderError::Ambiguous) => {}
             Err(_) => return None,
         }
         let mut text = Text::default();
@@ -67,8 +67,10 @@ fn searched<O: Object>(
     budget: &mut Budget<'_>,
 ) -> Option<Vec<OperationId>> {
     match search(object, entries, budget) {
-        Finding::Linearizable(order) => Some(order.into_iter().map(|at| entries[at].id).collect()),
-        Finding::Stuck { .. } | Finding::Exhausted { .. } => None,
+        SearchResult::Linearizable(order) => {
+            Some(order.into_iter().map(|at| entries[at].id).collect())
+        }
+        SearchResult::Stuck { .. } | SearchResult::Exhausted { .. } => None,
     }
 }
 
@@ -91,8 +93,8 @@ fn by_zones(entries: &[Entry<register::Call>], initial: State) -> Vec<OperationI
     order.retain(|entry| values[&value(entry)].1 != NEVER);
     order.sort_by_cached_key(|entry| {
         let (begins, ends) = values[&value(entry)];
-        let place = (begins.min(ends), begins > ends, value(entry));
-        (value(entry) != initial, place, is_read(entry), entry.invoked)
+        let position = (begins.min(ends), begins > ends, value(entry));
+        (value(entry) != initial, position, is_read(entry), entry.invoked)
     });
     order.into_iter().map(|entry| entry.id).collect()
 }

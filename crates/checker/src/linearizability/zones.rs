@@ -23,25 +23,25 @@ pub(crate) enum Access {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Contradiction {
     /// A value was read before any operation had begun to write it.
-    FromNowhere { read: usize },
+    GarbageRead { read: usize },
     /// Each of two values came before the other one: an operation of the first ended before one of
     /// the second began, and one of the second before one of the first. What ended first is `None` of
     /// the initial value, which was there before everything.
-    BothFirst([(Option<usize>, usize); 2]),
+    ZoneConflict([(Option<usize>, usize); 2]),
 }
 
 impl Contradiction {
     /// In words, given what each operation did; and which operations it is about, each of them once.
     pub(crate) fn explain(self, words: impl Fn(usize) -> String) -> (String, Vec<usize>) {
         let (message, mut operations) = match self {
-            Self::FromNowhere { read } => {
+            Self::GarbageRead { read } => {
                 (format!("{}, which nobody had begun to write", words(read)), vec![read])
             }
             // The initial value came first, so that one order is enough.
-            Self::BothFirst(
+            Self::ZoneConflict(
                 [(None, _), (Some(before), after)] | [(Some(before), after), (None, _)],
             ) => (format!("{} after {}", words(after), words(before)), vec![after, before]),
-            Self::BothFirst([(one, other_after), (other, one_after)]) => {
+            Self::ZoneConflict([(one, other_after), (other, one_after)]) => {
                 let [one, other] = [one, other].map(|at| at.expect("one value is initial at most"));
                 let message = format!(
                     "{} after {}, and {} after {}: neither value can have come first",
@@ -85,7 +85,7 @@ pub(crate) fn judge<C>(
             Some(Some(zone)) if zone.written_from <= from_one(entry.completed) => {
                 zone.add(at, entry.invoked, entry.completed);
             }
-            _ => return Some(Err(Contradiction::FromNowhere { read: at })),
+            _ => return Some(Err(Contradiction::GarbageRead { read: at })),
         }
     }
     // A write of unknown outcome whose value was never read is taken not to have happened.
@@ -142,24 +142,24 @@ impl Zone {
 
 /// Whether there is an order of values, each of which has its operations to itself.
 pub(crate) fn in_order(zones: Vec<Zone>) -> Result<(), Contradiction> {
-    let both_first = |one: &Zone, other: &Zone| {
-        Err(Contradiction::BothFirst([(one.first, other.last), (other.first, one.last)]))
+    let zone_conflict = |one: &Zone, other: &Zone| {
+        Err(Contradiction::ZoneConflict([(one.first, other.last), (other.first, one.last)]))
     };
     // Those that last: from the end of their first operation to the beginning of their last one the
     // register holds their value.
-    let (mut lasting, brief): (Vec<Zone>, Vec<Zone>) =
+    let (mut forward, backward): (Vec<Zone>, Vec<Zone>) =
         zones.into_iter().partition(|zone| zone.ends < zone.begins);
-    lasting.sort_unstable_by_key(|zone| zone.ends);
-    if let Some(pair) = lasting.windows(2).find(|pair| pair[0].contradicts(&pair[1])) {
-        return both_first(&pair[0], &pair[1]);
+    forward.sort_unstable_by_key(|zone| zone.ends);
+    if let Some(pair) = forward.windows(2).find(|pair| pair[0].contradicts(&pair[1])) {
+        return zone_conflict(&pair[0], &pair[1]);
     }
     // They follow each other now. The others have to find a moment outside of them.
-    for zone in brief {
-        let before = lasting.partition_point(|lasting| lasting.ends < zone.begins);
-        if let Some(around) = before.checked_sub(1).map(|at| &lasting[at])
+    for zone in backward {
+        let before = forward.partition_point(|forward| forward.ends < zone.begins);
+        if let Some(around) = before.checked_sub(1).map(|at| &forward[at])
             && around.contradicts(&zone)
         {
-            return both_first(around, &zone);
+            return zone_conflict(around, &zone);
         }
     }
     Ok(())
@@ -191,23 +191,23 @@ mod tests {
         ];
         assert_eq!(
             verdict(&entries),
-            Some(Err(Contradiction::BothFirst([(Some(0), 2), (Some(1), 3)])))
+            Some(Err(Contradiction::ZoneConflict([(Some(0), 2), (Some(1), 3)])))
         );
         entries[3].invoked = 4;
         assert_eq!(verdict(&entries), Some(Ok(())), "it may have taken effect before");
         entries[3].call = Read(0);
         assert_eq!(
             verdict(&entries),
-            Some(Err(Contradiction::BothFirst([(None, 0), (Some(0), 3)])))
+            Some(Err(Contradiction::ZoneConflict([(None, 0), (Some(0), 3)])))
         );
     }
 
     #[test]
     fn a_value_from_nowhere_is_refuted_and_one_written_twice_is_not_judged() {
         let early = [entry(0, 1, 2, Read(1)), entry(1, 3, 4, Write(1))];
-        assert_eq!(verdict(&early), Some(Err(Contradiction::FromNowhere { read: 0 })));
+        assert_eq!(verdict(&early), Some(Err(Contradiction::GarbageRead { read: 0 })));
         let never = [entry(0, 1, 2, Read(9))];
-        assert_eq!(verdict(&never), Some(Err(Contradiction::FromNowhere { read: 0 })));
+        assert_eq!(verdict(&never), Some(Err(Contradiction::GarbageRead { read: 0 })));
         let twice = [entry(0, 1, 2, Write(1)), entry(1, 3, 4, Write(1))];
         assert_eq!(verdict(&twice), None);
         assert_eq!(verdict(&[entry(0, 1, 2, Write(0))]), None, "it is there from the beginning");
@@ -217,7 +217,7 @@ mod tests {
     fn a_write_of_unknown_outcome_happened_if_it_was_read() {
         let unknown = entry(0, 1, NEVER, Write(1));
         let seen = [unknown.clone(), entry(1, 3, 4, Read(1)), entry(2, 5, 6, Read(0))];
-        assert!(matches!(verdict(&seen), Some(Err(Contradiction::BothFirst(_)))));
+        assert!(matches!(verdict(&seen), Some(Err(Contradiction::ZoneConflict(_)))));
         let unseen = [unknown, entry(1, 3, 4, Read(0)), entry(2, 5, 6, Read(0))];
         assert_eq!(verdict(&unseen), Some(Ok(())));
     }

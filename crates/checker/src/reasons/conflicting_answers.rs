@@ -8,19 +8,19 @@ use std::collections::{BTreeSet, VecDeque};
 
 use quorate_history::{Op, RegisterOp, Value};
 
-use super::register_values::{Needs, is_without_effect, needs, written};
+use super::register_values::{Precondition, is_without_effect, precondition, written};
 use crate::budget::Options;
 use crate::delta_debugging::shrink;
 use crate::hash_table::entry_bytes;
 use crate::operations::{NEVER, Operation};
 
 /// So many of the last operations are looked at, until they are enough.
-const WINDOWS: [usize; 4] = [8, 24, 96, 384];
+const WINDOW_SIZES: [usize; 4] = [8, 24, 96, 384];
 /// A step here is one comparison, and this many of them count as one step of a search.
 const COMPARISONS_PER_STEP: u64 = 10;
 
 /// Something that the register may hold, and which of the open operations have led there.
-type Possible<'a> = (Option<&'a Value>, u64);
+type Configuration<'a> = (Option<&'a Value>, u64);
 
 /// Few operations whose answers leave the one of `wrong` no possibility, in order of invocation.
 pub(super) fn reasons(
@@ -29,24 +29,25 @@ pub(super) fn reasons(
     options: &Options<'_>,
 ) -> Option<Vec<usize>> {
     // Each comparison may add one possibility.
-    let room = options.memory_bytes / entry_bytes::<Possible<'_>>(1);
-    let mut steps = options.steps.saturating_mul(COMPARISONS_PER_STEP).min(room) as usize;
-    for size in WINDOWS {
+    let max_configurations = options.memory_bytes / entry_bytes::<Configuration<'_>>(1);
+    let mut steps =
+        options.steps.saturating_mul(COMPARISONS_PER_STEP).min(max_configurations) as usize;
+    for size in WINDOW_SIZES {
         let from = operations.len().saturating_sub(size);
         let window = Window::new(operations, from);
-        let mut told: Vec<usize> = (from..operations.len())
+        let mut kept: Vec<usize> = (from..operations.len())
             .filter(|&at| at != wrong && needs_or_writes(&operations[at]))
             .collect();
-        let mut forbid = |told: &[usize]| window.forbid(told, wrong, &mut steps) == Some(true);
-        if forbid(&told) {
+        let mut forbid = |kept: &[usize]| window.forbid(kept, wrong, &mut steps) == Some(true);
+        if forbid(&kept) {
             // Refused operations say least.
-            let seen = told.iter().copied().filter(|&at| !is_without_effect(&operations[at]));
+            let seen = kept.iter().copied().filter(|&at| !is_without_effect(&operations[at]));
             let seen: Vec<usize> = seen.collect();
             if forbid(&seen) {
-                told = seen;
+                kept = seen;
             }
-            shrink(&mut told, forbid);
-            return Some(told);
+            shrink(&mut kept, forbid);
+            return Some(kept);
         }
         if from == 0 {
             break;
@@ -56,7 +57,8 @@ pub(super) fn reasons(
 }
 
 fn needs_or_writes(operation: &Operation<'_>) -> bool {
-    operation.completed != NEVER && (needs(operation).is_some() || written(operation).is_some())
+    operation.completed != NEVER
+        && (precondition(operation).is_some() || written(operation).is_some())
 }
 
 /// The last operations on a register.
@@ -70,26 +72,26 @@ struct Window<'o, 'a> {
     /// Which of them began before.
     from: usize,
     /// Whether an operation of unknown outcome may have written such a value at any time.
-    is_restless: bool,
+    has_unobserved_write: bool,
 }
 
 impl<'o, 'a> Window<'o, 'a> {
     fn new(operations: &'o [Operation<'a>], from: usize) -> Self {
         let begins = operations[from].invoked;
-        let mut asked: Vec<&Value> = Vec::new();
+        let mut relevant: Vec<&Value> = Vec::new();
         let reaches = |it: &&Operation<'_>| it.completed >= begins;
-        for value in operations.iter().filter(reaches).filter_map(asked_for) {
-            if !asked.contains(&value) {
-                asked.push(value);
+        for value in operations.iter().filter(reaches).filter_map(relevant_value) {
+            if !relevant.contains(&value) {
+                relevant.push(value);
             }
         }
         let mut start = vec![None];
         if from == 0 {
             start = vec![Some(&Value::Null)];
         } else {
-            start.extend(asked.iter().map(|value| Some(*value)));
+            start.extend(relevant.iter().map(|value| Some(*value)));
         }
-        let (mut steps, mut is_restless) = (Vec::new(), false);
+        let (mut steps, mut has_unobserved_write) = (Vec::new(), false);
         for (at, operation) in operations.iter().enumerate() {
             if operation.completed < begins || at < from && is_without_effect(operation) {
                 continue;
@@ -97,8 +99,8 @@ impl<'o, 'a> Window<'o, 'a> {
             if operation.completed == NEVER {
                 match written(operation) {
                     None => continue,
-                    Some(value) if !asked.contains(&value) => {
-                        is_restless = true;
+                    Some(value) if !relevant.contains(&value) => {
+                        has_unobserved_write = true;
                         continue;
                     }
                     Some(_) => {}
@@ -109,19 +111,19 @@ impl<'o, 'a> Window<'o, 'a> {
             steps.push((operation.invoked, false, at));
         }
         steps.sort_unstable();
-        Self { operations, start, steps, from, is_restless }
+        Self { operations, start, steps, from, has_unobserved_write }
     }
 
     /// Whether these answers and the `wrong` one leave no possibility. `None` if that takes too long.
-    fn forbid(&self, told: &[usize], wrong: usize, steps: &mut usize) -> Option<bool> {
-        let is_told = |at: usize| at == wrong || told.binary_search(&at).is_ok();
+    fn forbid(&self, kept: &[usize], wrong: usize, steps: &mut usize) -> Option<bool> {
+        let is_kept = |at: usize| at == wrong || kept.binary_search(&at).is_ok();
         // By place, of which there are few.
         let mut open: Vec<Option<usize>> = Vec::new();
-        let mut possible: BTreeSet<Possible<'a>> =
+        let mut possible: BTreeSet<Configuration<'a>> =
             self.start.iter().map(|value| (*value, 0)).collect();
         for &(_, is_end, at) in &self.steps {
             let operation = &self.operations[at];
-            if !is_told(at) && (written(operation).is_none() || is_without_effect(operation)) {
+            if !is_kept(at) && (written(operation).is_none() || is_without_effect(operation)) {
                 continue;
             }
             if !is_end {
@@ -136,20 +138,20 @@ impl<'o, 'a> Window<'o, 'a> {
                 open[free] = Some(at);
                 continue;
             }
-            let place = open.iter().position(|open| *open == Some(at));
-            let place = place.expect("it began before it ends");
-            let told_now = (0..open.len()).filter(|place| open[*place].is_some_and(is_told));
-            let told_now = told_now.fold(0, |places, place| places | 1 << place);
-            self.expand(&mut possible, &open, told_now, steps)?;
-            let bit = 1 << place;
+            let slot = open.iter().position(|open| *open == Some(at));
+            let slot = slot.expect("it began before it ends");
+            let kept_now = (0..open.len()).filter(|slot| open[*slot].is_some_and(is_kept));
+            let kept_now = kept_now.fold(0, |slots, slot| slots | 1 << slot);
+            self.expand(&mut possible, &open, kept_now, steps)?;
+            let bit = 1 << slot;
             // An operation that began before the window may have taken effect before it.
-            let is_due = is_told(at) && at >= self.from;
+            let is_due = is_kept(at) && at >= self.from;
             possible = possible
                 .into_iter()
                 .filter(|(_, done)| !is_due || done & bit != 0)
                 .map(|(value, done)| (value, done & !bit))
                 .collect();
-            open[place] = None;
+            open[slot] = None;
             if possible.is_empty() {
                 return Some(true);
             }
@@ -161,17 +163,17 @@ impl<'o, 'a> Window<'o, 'a> {
     /// takes fewer, unless more of those that are `told` have taken effect on the other.
     fn expand(
         &self,
-        possible: &mut BTreeSet<Possible<'a>>,
+        possible: &mut BTreeSet<Configuration<'a>>,
         open: &[Option<usize>],
-        told: u64,
+        kept: u64,
         steps: &mut usize,
     ) -> Option<()> {
-        let mut fresh: VecDeque<Possible<'a>> = possible.iter().copied().collect();
+        let mut fresh: VecDeque<Configuration<'a>> = possible.iter().copied().collect();
         while let Some((value, done)) = fresh.pop_front() {
-            let mut add = |next: Possible<'a>| {
+            let mut add = |next: Configuration<'a>| {
                 for (_, done) in possible.range((next.0, 0)..=(next.0, next.1)) {
                     *steps = steps.checked_sub(1)?;
-                    if done & told == next.1 & told && done & next.1 == *done {
+                    if done & kept == next.1 & kept && done & next.1 == *done {
                         return Some(());
                     }
                 }
@@ -179,16 +181,16 @@ impl<'o, 'a> Window<'o, 'a> {
                 fresh.push_back(next);
                 Some(())
             };
-            if self.is_restless {
+            if self.has_unobserved_write {
                 add((None, done))?;
             }
-            for (place, at) in open.iter().enumerate() {
-                let Some(at) = at.filter(|_| done & (1 << place) == 0) else { continue };
+            for (slot, at) in open.iter().enumerate() {
+                let Some(at) = at.filter(|_| done & (1 << slot) == 0) else { continue };
                 let operation = &self.operations[at];
                 // An operation of unknown outcome that changes nothing need not have happened.
                 let is_idle = |after| after == value && operation.completed == NEVER;
                 if let Some(after) = after(value, operation).filter(|after| !is_idle(*after)) {
-                    add((after, done | 1 << place))?;
+                    add((after, done | 1 << slot))?;
                 }
             }
         }
@@ -197,20 +199,20 @@ impl<'o, 'a> Window<'o, 'a> {
 }
 
 /// Which value makes a difference to an operation.
-fn asked_for<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
-    match (operation.op, needs(operation)) {
+fn relevant_value<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
+    match (operation.op, precondition(operation)) {
         (Op::Register(RegisterOp::Cas { old, .. }), _) => Some(old),
-        (_, Some(Needs::This(value) | Needs::AnyBut(value))) => Some(value),
+        (_, Some(Precondition::This(value) | Precondition::AnyBut(value))) => Some(value),
         _ => None,
     }
 }
 
 /// The value after an operation that took effect; `None` if it cannot have been answered so.
 fn after<'a>(value: Option<&'a Value>, operation: &Operation<'a>) -> Option<Option<&'a Value>> {
-    let answer = needs(operation);
+    let answer = precondition(operation);
     let fits = match answer {
-        Some(Needs::This(needed)) => value == Some(needed),
-        Some(Needs::AnyBut(other)) => value != Some(other),
+        Some(Precondition::This(needed)) => value == Some(needed),
+        Some(Precondition::AnyBut(other)) => value != Some(other),
         None => true,
     };
     if !fits {
@@ -218,7 +220,7 @@ fn after<'a>(value: Option<&'a Value>, operation: &Operation<'a>) -> Option<Opti
     }
     Some(match (operation.op, answer) {
         (Op::Register(RegisterOp::Write { value, .. }), _) => Some(value),
-        (Op::Register(RegisterOp::Cas { new, .. }), Some(Needs::This(_))) => Some(new),
+        (Op::Register(RegisterOp::Cas { new, .. }), Some(Precondition::This(_))) => Some(new),
         (Op::Register(RegisterOp::Cas { old, new, .. }), None) if value == Some(old) => Some(new),
         _ => value,
     })

@@ -16,7 +16,7 @@ use crate::operations::{NEVER, Operation, Outcome};
 /// A shortest cycle that the reads of `wrong` bring about, without `wrong` itself; `None` if there is none,
 /// or some text is neither a register nor a list whose elements end with a space.
 pub(super) fn around(operations: &[Operation<'_>], wrong: usize) -> Option<Vec<usize>> {
-    let order = Order::of(operations)?;
+    let order = Dependencies::of(operations)?;
     let shown = order.all[wrong].reads.iter().flat_map(|(key, read)| order.writers(key, read));
     let mut cycle = std::iter::once(wrong).chain(shown).find_map(|from| order.cycle(from))?;
     cycle.retain(|at| *at != wrong);
@@ -36,7 +36,7 @@ struct Call<'a> {
     writes: Vec<(&'a Data, &'a Data, bool)>,
 }
 
-struct Order<'a> {
+struct Dependencies<'a> {
     all: Vec<Call<'a>>,
     /// By key and element or value the transaction that writes it; `None` if there are several.
     by: Table<(&'a Data, &'a [u8]), Option<usize>>,
@@ -49,7 +49,7 @@ fn elements(list: &[u8]) -> impl Iterator<Item = &[u8]> {
     list.split_inclusive(|byte| *byte == b' ')
 }
 
-impl<'a> Order<'a> {
+impl<'a> Dependencies<'a> {
     fn of(operations: &[Operation<'a>]) -> Option<Self> {
         let mut are_lists: Table<&Data, bool> = Table::default();
         let mut this = Self { all: Vec::new(), by: Table::default(), longest: Table::default() };
@@ -164,10 +164,10 @@ impl<'a> Order<'a> {
         }
         before.writes.iter().find_map(|(key, first, is_element)| {
             let (list, reader) = self.longest.get(key).filter(|_| *is_element)?;
-            let place = |part: &Data| elements(list).position(|element| element == &part[..]);
-            let first = place(first).filter(|_| self.is_by(key, first, one))?;
+            let position = |part: &Data| elements(list).position(|element| element == &part[..]);
+            let first = position(first).filter(|_| self.is_by(key, first, one))?;
             let mut parts = after.writes.iter().filter(|(other, ..)| other == key);
-            let is_later = |part| place(part).is_some_and(|place| place > first);
+            let is_later = |part| position(part).is_some_and(|position| position > first);
             let is_shown = parts.any(|(_, part, _)| self.is_by(key, part, other) && is_later(part));
             is_shown.then_some(Some(*reader))
         })

@@ -20,17 +20,17 @@ use crate::budget::{Budget, Options};
 use crate::delta_debugging::shrink_while;
 use crate::dispatch::judge;
 use crate::hash_table::Set;
-use crate::linearizability::multi_key::are_joint;
+use crate::linearizability::multi_key::has_transactions;
 use crate::operations::{NEVER, Operation, Operations, Outcome, key_of};
 use crate::verdict::Verdict;
 
 /// So many steps are searched at most, in all, for answers that would be valid.
-const STEPS: u64 = 50_000;
+const MAX_SEARCH_STEPS: u64 = 50_000;
 /// Among so many operations on a key a few are sought that leave no possibility, if nothing simpler is found.
-const MOST_RELATED: usize = 200;
+const MAX_RELATED_OPERATIONS: usize = 200;
 /// So many other answers are tried at most, and only if there are no more operations on the key.
-const MOST_ANSWERS: usize = 6;
-const MOST_OPERATIONS: usize = 20_000;
+const MAX_ALTERNATIVE_ANSWERS: usize = 6;
+const MAX_OPERATIONS_ON_KEY: usize = 20_000;
 
 /// Why an answer is wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -145,11 +145,11 @@ pub fn reasons(history: &History, wrong: OperationId, options: &Options<'_>) -> 
     }
     let all = Operations::of(history).0;
     // Transactions are judged together.
-    let is_joint = are_joint(&all);
+    let is_multi_key = has_transactions(&all);
     let found = all.iter().find(|operation| operation.id == wrong)?;
     let (key, until) = (key_of(found.op), found.completed);
     let on_key = |operation: &Operation<'_>| {
-        operation.invoked <= until && (is_joint || key_of(operation.op) == key)
+        operation.invoked <= until && (is_multi_key || key_of(operation.op) == key)
     };
     let mut operations: Vec<Operation<'_>> = all.iter().filter(|it| on_key(it)).cloned().collect();
     // Of two events at the same time, that of the later line comes later.
@@ -169,22 +169,22 @@ pub fn reasons(history: &History, wrong: OperationId, options: &Options<'_>) -> 
     }
     let wrong = operations.iter().position(|operation| operation.id == wrong)?;
     let model = history.model();
-    let options = Options { steps: options.steps.min(STEPS), ..*options };
-    let mut trial = Trial { model, operations: &operations, wrong, options };
-    if is_joint {
+    let options = Options { steps: options.steps.min(MAX_SEARCH_STEPS), ..*options };
+    let mut recheck = Recheck { model, operations: &operations, wrong, options };
+    if is_multi_key {
         let others = dependency_cycle::around(&operations, wrong);
         let others = others.map(|all| all.into_iter().map(|at| operations[at].id).collect());
-        let cause = others.map(Cause::Together).or_else(|| trial.few())?;
+        let cause = others.map(Cause::Together).or_else(|| recheck.minimal_conflict())?;
         return Some(Reasons { cause, possible: vec![], possible_late: vec![], is_all: false });
     }
     match model {
-        Model::Register => register::reasons(&mut trial),
-        _ => text::reasons(&mut trial),
+        Model::Register => register::reasons(&mut recheck),
+        _ => text::reasons(&mut recheck),
     }
 }
 
 /// The operations on one key, and what it may still cost to judge them with other answers.
-struct Trial<'t, 'a> {
+struct Recheck<'t, 'a> {
     model: Model,
     /// In order of invocation, as they were when the wrong one was answered.
     operations: &'t [Operation<'a>],
@@ -192,7 +192,7 @@ struct Trial<'t, 'a> {
     options: Options<'t>,
 }
 
-impl Trial<'_, '_> {
+impl Recheck<'_, '_> {
     /// Whether operations can all have been answered so. `None` if that takes too long.
     fn is_valid(&mut self, operations: Vec<Operation<'_>>) -> Option<bool> {
         let every = operations.len() as u64;
@@ -208,22 +208,22 @@ impl Trial<'_, '_> {
     }
 
     /// Few operations whose answers leave the wrong one no possibility, whatever became of all others.
-    fn few(&mut self) -> Option<Cause> {
+    fn minimal_conflict(&mut self) -> Option<Cause> {
         let (all, wrong) = (self.operations, self.wrong);
         let is_answered = |at: &usize| *at != wrong && all[*at].completed != NEVER;
-        let mut told: Vec<usize> = (0..all.len()).filter(is_answered).collect();
-        if all.len() > MOST_RELATED {
+        let mut kept: Vec<usize> = (0..all.len()).filter(is_answered).collect();
+        if all.len() > MAX_RELATED_OPERATIONS {
             return None;
         }
-        shrink_while(&mut told, |told| {
+        shrink_while(&mut kept, |kept| {
             let mut operations = all.to_vec();
             for (at, operation) in operations.iter_mut().enumerate() {
-                if is_answered(&at) && told.binary_search(&at).is_err() {
+                if is_answered(&at) && kept.binary_search(&at).is_err() {
                     (operation.outcome, operation.completed) = (Outcome::Unknown, NEVER);
                 }
             }
             (!self.options.is_out_of_time()).then(|| self.is_valid(operations) == Some(false))
         });
-        Some(Cause::Together(told.into_iter().map(|at| all[at].id).collect()))
+        Some(Cause::Together(kept.into_iter().map(|at| all[at].id).collect()))
     }
 }

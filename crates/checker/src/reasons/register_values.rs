@@ -6,17 +6,17 @@ use crate::operations::{Operation, Outcome};
 
 /// The value that an answer shows in the register.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Needs<'a> {
+pub(super) enum Precondition<'a> {
     This(&'a Value),
     AnyBut(&'a Value),
 }
 
-impl Needs<'_> {
+impl Precondition<'_> {
     /// Whether an operation shows that something else was there.
     pub(super) fn is_refuted_by(self, operation: &Operation<'_>) -> bool {
-        match (self, left(operation), needs(operation)) {
+        match (self, value_after(operation), precondition(operation)) {
             (_, Some(value), _) => !self.has(value),
-            (Self::This(value), None, Some(Needs::AnyBut(other))) => value == other,
+            (Self::This(value), None, Some(Precondition::AnyBut(other))) => value == other,
             _ => false,
         }
     }
@@ -30,28 +30,27 @@ impl Needs<'_> {
 }
 
 /// The value before an operation, as its answer shows it; `None` if that shows nothing.
-pub(super) fn needs<'a>(operation: &Operation<'a>) -> Option<Needs<'a>> {
+pub(super) fn precondition<'a>(operation: &Operation<'a>) -> Option<Precondition<'a>> {
     let Outcome::Ok(OpResult::Register(result)) = operation.outcome else { return None };
     match (operation.op, result) {
-        (_, RegisterResult::Read { value: Some(value) }) => Some(Needs::This(value)),
-        (Op::Register(RegisterOp::Cas { old, .. }), RegisterResult::Cas { succeeded }) => {
-            succeeded.map(|held| if held { Needs::This(old) } else { Needs::AnyBut(old) })
-        }
+        (_, RegisterResult::Read { value: Some(value) }) => Some(Precondition::This(value)),
+        (Op::Register(RegisterOp::Cas { old, .. }), RegisterResult::Cas { succeeded }) => succeeded
+            .map(|held| if held { Precondition::This(old) } else { Precondition::AnyBut(old) }),
         _ => None,
     }
 }
 
 /// The value after an operation, if that is known.
-pub(super) fn left<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
+pub(super) fn value_after<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
     let Op::Register(op) = operation.op else { return None };
     match (op, operation.outcome) {
         (RegisterOp::Write { value, .. }, Outcome::Ok(_)) => Some(value),
-        (RegisterOp::Cas { new, .. }, Outcome::Ok(_)) => match needs(operation) {
-            Some(Needs::This(_)) => Some(new),
+        (RegisterOp::Cas { new, .. }, Outcome::Ok(_)) => match precondition(operation) {
+            Some(Precondition::This(_)) => Some(new),
             _ => None,
         },
-        _ => match needs(operation) {
-            Some(Needs::This(value)) => Some(value),
+        _ => match precondition(operation) {
+            Some(Precondition::This(value)) => Some(value),
             _ => None,
         },
     }
@@ -70,5 +69,5 @@ pub(super) fn written<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
 /// Whether it certainly wrote nothing: it failed, or the compare did not hold.
 pub(super) fn is_without_effect(operation: &Operation<'_>) -> bool {
     matches!(operation.outcome, Outcome::Failed(_))
-        || matches!(needs(operation), Some(Needs::AnyBut(_)))
+        || matches!(precondition(operation), Some(Precondition::AnyBut(_)))
 }

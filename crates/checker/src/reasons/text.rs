@@ -3,14 +3,14 @@
 
 use quorate_history::{Data, KvOp, KvResult, Model, Op, OpResult, OperationId, Value};
 
-use super::{Cause, MOST_OPERATIONS, Reasons, Trial};
+use super::{Cause, MAX_OPERATIONS_ON_KEY, Reasons, Recheck};
 use crate::budget::{Budget, Options};
 use crate::hash_table::{Set, Table};
 use crate::linearizability::witness::order_of;
 use crate::operations::{Operation, Outcome};
 
 /// Longer texts, times the operations on them, are not looked through.
-const MOST_BYTES: usize = 10_000_000;
+const MAX_SCANNED_BYTES: usize = 10_000_000;
 
 /// An operation that wrote, or wanted to.
 #[derive(Clone, Copy, Debug)]
@@ -23,27 +23,28 @@ struct Write<'a> {
     has_failed: bool,
 }
 
-pub(super) fn reasons(trial: &mut Trial<'_, '_>) -> Option<Reasons> {
-    let (operations, wrong) = (trial.operations, trial.wrong);
+pub(super) fn reasons(recheck: &mut Recheck<'_, '_>) -> Option<Reasons> {
+    let (operations, wrong) = (recheck.operations, recheck.wrong);
     let text = read(&operations[wrong])?;
-    if operations.len() > MOST_OPERATIONS || operations.len() * text.len() > MOST_BYTES {
+    if operations.len() > MAX_OPERATIONS_ON_KEY || operations.len() * text.len() > MAX_SCANNED_BYTES
+    {
         return None;
     }
     let writes: Vec<Write<'_>> = operations.iter().filter_map(write).collect();
     let (failed, writes): (Vec<_>, Vec<_>) = writes.into_iter().partition(|it| it.has_failed);
-    let cause = match pieces(text, &writes) {
+    let cause = match elements(text, &writes) {
         Err(from) => Some(unwritten(text, from, &failed)),
-        Ok(pieces) => lost(text, operations, wrong, &writes)
+        Ok(elements) => lost(text, operations, wrong, &writes)
             .or_else(|| {
-                let pieces = pieces?;
-                misplaced(&pieces, &writes)
-                    .or_else(|| outdated(&pieces, operations, &operations[wrong], &writes))
+                let elements = elements?;
+                misplaced(&elements, &writes)
+                    .or_else(|| outdated(&elements, operations, &operations[wrong], &writes))
             })
             .or_else(|| apart(text, operations, wrong, &writes))
-            .or_else(|| trial.few()),
+            .or_else(|| recheck.minimal_conflict()),
     }?;
     let possible =
-        fitting(operations, wrong, &trial.options).map(Value::Data).into_iter().collect();
+        fitting(operations, wrong, &recheck.options).map(Value::Data).into_iter().collect();
     Some(Reasons { cause, possible, possible_late: Vec::new(), is_all: false })
 }
 
@@ -70,7 +71,7 @@ fn write<'a>(operation: &Operation<'a>) -> Option<Write<'a>> {
 
 /// The written pieces of which the text consists; `None` if there are several ways to divide it, and an
 /// error with the place up to which it can be divided at all.
-fn pieces<'t>(text: &'t [u8], writes: &[Write<'_>]) -> Result<Option<Vec<&'t [u8]>>, usize> {
+fn elements<'t>(text: &'t [u8], writes: &[Write<'_>]) -> Result<Option<Vec<&'t [u8]>>, usize> {
     let values: Set<&[u8]> = writes.iter().map(|it| &it.value[..]).collect();
     let mut lengths: Vec<usize> = writes.iter().map(|it| it.value.len()).collect();
     lengths.sort_unstable();
@@ -86,7 +87,7 @@ fn pieces<'t>(text: &'t [u8], writes: &[Write<'_>]) -> Result<Option<Vec<&'t [u8
         }
         furthest = from;
         for length in &lengths {
-            if text.get(from..from + length).is_some_and(|piece| values.contains(piece)) {
+            if text.get(from..from + length).is_some_and(|element| values.contains(element)) {
                 is_clear &= last[from + length] == 0;
                 last[from + length] = *length;
             }
@@ -95,13 +96,13 @@ fn pieces<'t>(text: &'t [u8], writes: &[Write<'_>]) -> Result<Option<Vec<&'t [u8
     if !text.is_empty() && last[text.len()] == 0 {
         return Err(furthest);
     }
-    let (mut pieces, mut end) = (Vec::new(), text.len());
+    let (mut elements, mut end) = (Vec::new(), text.len());
     while end > 0 {
-        pieces.push(&text[end - last[end]..end]);
+        elements.push(&text[end - last[end]..end]);
         end -= last[end];
     }
-    pieces.reverse();
-    Ok(is_clear.then_some(pieces))
+    elements.reverse();
+    Ok(is_clear.then_some(elements))
 }
 
 fn unwritten(text: &[u8], from: usize, failed: &[Write<'_>]) -> Cause {
@@ -119,7 +120,7 @@ fn lost(
     wrong: usize,
     writes: &[Write<'_>],
 ) -> Option<Cause> {
-    let asked = &operations[wrong];
+    let wrong_op = &operations[wrong];
     let mut puts: Vec<&Write<'_>> = writes.iter().filter(|it| it.is_put).collect();
     puts.sort_by_key(|put| std::cmp::Reverse(put.completed));
     puts.truncate(2);
@@ -129,12 +130,12 @@ fn lost(
     let has = |part: &[u8]| part.is_empty() || text.windows(part.len()).any(|it| it == part);
     let written = writes.iter().find(|it| {
         let is_there = if it.is_put { text.starts_with(it.value) } else { has(it.value) };
-        it.completed < asked.invoked && stays(it.id, it.invoked) && !is_there
+        it.completed < wrong_op.invoked && stays(it.id, it.invoked) && !is_there
     });
     if let Some(Write { id, value, .. }) = written {
         return Some(Cause::Lost { by: *id, part: Value::Data((*value).clone()) });
     }
-    let mut reads = operations.iter().filter(|it| it.completed < asked.invoked);
+    let mut reads = operations.iter().filter(|it| it.completed < wrong_op.invoked);
     reads.find_map(|it| {
         let before = read(it)?;
         let is_lost = stays(it.id, it.invoked) && !text.starts_with(before);
@@ -143,21 +144,21 @@ fn lost(
 }
 
 /// A piece that is there more often than it was written, or before one that was there first.
-fn misplaced(pieces: &[&[u8]], writes: &[Write<'_>]) -> Option<Cause> {
+fn misplaced(elements: &[&[u8]], writes: &[Write<'_>]) -> Option<Cause> {
     let mut writers: Table<&[u8], Vec<&Write<'_>>> = Table::default();
     writes.iter().for_each(|it| writers.entry(&it.value[..]).or_default().push(it));
     let mut seen: Table<&[u8], usize> = Table::default();
-    for piece in pieces {
-        let times = seen.entry(piece).or_default();
+    for element in elements {
+        let times = seen.entry(element).or_default();
         *times += 1;
-        if *times > writers[piece].len() {
-            let by = writers[piece].iter().map(|it| it.id).collect();
-            return Some(Cause::Repeated { part: Value::Data((*piece).into()), by });
+        if *times > writers[element].len() {
+            let by = writers[element].iter().map(|it| it.id).collect();
+            return Some(Cause::Repeated { part: Value::Data((*element).into()), by });
         }
     }
     let mut latest: Option<&Write<'_>> = None;
-    for piece in pieces {
-        let [writer] = writers[piece][..] else { return None };
+    for element in elements {
+        let [writer] = writers[element][..] else { return None };
         if let Some(second) = latest.filter(|latest| writer.completed < latest.invoked) {
             return Some(Cause::Reordered { first: writer.id, second: second.id });
         }
@@ -169,24 +170,25 @@ fn misplaced(pieces: &[&[u8]], writes: &[Write<'_>]) -> Option<Cause> {
 /// A write after something that the text has, and before it was read: a put since then would have replaced
 /// all of the text. Only where each piece was written once.
 fn outdated(
-    pieces: &[&[u8]],
+    elements: &[&[u8]],
     operations: &[Operation<'_>],
-    asked: &Operation<'_>,
+    wrong_op: &Operation<'_>,
     writes: &[Write<'_>],
 ) -> Option<Cause> {
-    let is_there = |value: &[u8]| pieces.contains(&value);
-    if writes.iter().filter(|it| is_there(it.value)).count() != pieces.len() {
+    let is_there = |value: &[u8]| elements.contains(&value);
+    if writes.iter().filter(|it| is_there(it.value)).count() != elements.len() {
         return None;
     }
-    let first = *pieces.first()?;
+    let first = *elements.first()?;
     let shows_it = |it: &&Operation<'_>| {
         write(it).is_some_and(|it| !it.has_failed && is_there(it.value))
             || read(it).is_some_and(|text| text.starts_with(first))
     };
     let shown = || operations.iter().filter(shows_it);
     let since = shown().map(|it| it.completed).min()?;
-    let is_missing =
-        |it: &&Write<'_>| it.invoked > since && it.completed < asked.invoked && !is_there(it.value);
+    let is_missing = |it: &&Write<'_>| {
+        it.invoked > since && it.completed < wrong_op.invoked && !is_there(it.value)
+    };
     let by = writes.iter().filter(is_missing).max_by_key(|it| it.invoked)?;
     let since = shown().filter(|it| it.completed < by.invoked).max_by_key(|it| it.completed)?;
     Some(Cause::Outdated { since: since.id, by: by.id })

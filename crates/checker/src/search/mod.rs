@@ -24,8 +24,8 @@ use quorate_history::{Data, OperationId};
 use crate::budget::{Budget, Exhausted};
 use crate::operations::Operation;
 use crate::verdict::Verdict;
-use dead_ends::Memory;
-use real_time_order::{Index, Open, Plan};
+use dead_ends::DeadEnds;
+use real_time_order::{Index, PendingList, RealTimeOrder};
 
 /// A state of the object, as its model numbers them. Equal numbers are equal states.
 pub(crate) type State = u32;
@@ -91,7 +91,7 @@ pub(crate) struct Entry<C> {
 
 /// What a search comes to.
 #[derive(Debug)]
-pub(crate) enum Finding {
+pub(crate) enum SearchResult {
     /// The entries in an order that explains all answers, without those that need not have happened.
     Linearizable(Vec<usize>),
     /// No order explains the completion of `entry`, the latest that any order got to.
@@ -126,11 +126,11 @@ pub(crate) fn undecided<C>(
     limit: Exhausted,
     furthest: Option<usize>,
 ) -> Verdict {
-    let place = furthest.map_or_else(String::new, |entry| {
+    let progress = furthest.map_or_else(String::new, |entry| {
         let id = entries[entry].id;
         format!("; key {key} is explained up to operation {id}'s completion")
     });
-    Verdict::Unknown { reason: format!("{limit}{place}") }
+    Verdict::Unknown { reason: format!("{limit}{progress}") }
 }
 
 /// Searches an order of the entries that explains all answers.
@@ -138,37 +138,39 @@ pub(crate) fn search<O: Object>(
     object: &mut O,
     entries: &[Entry<O::Call>],
     budget: &mut Budget<'_>,
-) -> Finding {
-    let plan = Plan::new::<O>(entries);
+) -> SearchResult {
+    let real_time = RealTimeOrder::new::<O>(entries);
     let (before, bytes) = (budget.spent(), object.bytes());
-    let finding = Search::new(object, entries, &plan, plan.stops.len()).run(bytes, budget);
+    let finding =
+        Search::new(object, entries, &real_time, real_time.completions.len()).run(bytes, budget);
     // The search looks ahead, and followed no order that leads away from a later answer. So the operation
     // at whose completion all orders ended may not be at fault itself, unless it changes nothing. A search
     // that does not look further ahead finds the one at fault, but may take long.
-    let Finding::Stuck { entry, .. } = finding else { return finding };
+    let SearchResult::Stuck { entry, .. } = finding else { return finding };
     if O::only_observes(&entries[entry].call) {
         return finding;
     }
-    let stop = plan.stops.iter().position(|stop| *stop as usize == entry);
-    let stop = stop.expect("it completes");
-    let most = 2 * (budget.spent() - before) + 1000;
-    let search = Search::new(object, entries, &plan, stop);
-    match budget.attempt(most, |budget| search.run(bytes, budget)).0 {
-        Finding::Exhausted { .. } => finding,
+    let completion =
+        real_time.completions.iter().position(|completion| *completion as usize == entry);
+    let completion = completion.expect("it completes");
+    let max_steps = 2 * (budget.spent() - before) + 1000;
+    let search = Search::new(object, entries, &real_time, completion);
+    match budget.attempt(max_steps, |budget| search.run(bytes, budget)).0 {
+        SearchResult::Exhausted { .. } => finding,
         exact => exact,
     }
 }
 
 /// The position of the search, without the list of operations that have taken effect.
 #[derive(Clone, Copy, Debug)]
-struct Place {
+struct Configuration {
     /// Everything that completes before this stop has its place.
-    stop: usize,
+    completion: usize,
     state: State,
     /// The state before an operation of unknown outcome, as long as nothing has needed that.
     unneeded: Option<State>,
     /// So many entries have taken effect.
-    placed: usize,
+    linearized: usize,
 }
 
 /// What may take effect next.
@@ -183,8 +185,8 @@ struct Choice {
 
 /// A place where there was something to decide.
 #[derive(Debug)]
-struct Fork {
-    place: Place,
+struct ChoicePoint {
+    config: Configuration,
     /// Where its choices begin among those of all forks; the most promising is the last.
     choices: usize,
     /// Operations of unknown outcome are tried last.
@@ -194,9 +196,9 @@ struct Fork {
 struct Search<'a, O: Object> {
     object: &'a mut O,
     entries: &'a [Entry<O::Call>],
-    plan: &'a Plan,
-    place: Place,
-    open: Open,
+    real_time: &'a RealTimeOrder,
+    config: Configuration,
+    open: PendingList,
     /// Which entries have taken effect.
     done: Vec<bool>,
     /// The same in order, with the class of each whose outcome is unknown.
@@ -204,11 +206,11 @@ struct Search<'a, O: Object> {
     /// How many of each class of unknown operations have taken effect.
     used: Vec<Index>,
     /// The way here.
-    forks: Vec<Fork>,
+    choice_points: Vec<ChoicePoint>,
     choices: Vec<Choice>,
-    memory: Memory,
+    dead_ends: DeadEnds,
     /// For the names of places, and of what is used there.
-    names: (Vec<Index>, Vec<Index>),
+    cache_key: (Vec<Index>, Vec<Index>),
     /// The latest stop that was not passed yet, and the states there.
     furthest: Option<(usize, Vec<State>)>,
     /// The answers of this stop and later ones are not looked at before it is their turn.
@@ -219,59 +221,68 @@ impl<'a, O: Object> Search<'a, O> {
     fn new(
         object: &'a mut O,
         entries: &'a [Entry<O::Call>],
-        plan: &'a Plan,
+        real_time: &'a RealTimeOrder,
         horizon: usize,
     ) -> Self {
         Self {
-            place: Place { stop: 0, state: object.initial(), unneeded: None, placed: 0 },
+            config: Configuration {
+                completion: 0,
+                state: object.initial(),
+                unneeded: None,
+                linearized: 0,
+            },
             object,
             entries,
-            open: Open::new(plan),
+            open: PendingList::new(real_time),
             done: vec![false; entries.len()],
             order: Vec::with_capacity(entries.len()),
-            used: vec![0; plan.unknown.len()],
-            forks: Vec::with_capacity(entries.len()),
+            used: vec![0; real_time.unknown.len()],
+            choice_points: Vec::with_capacity(entries.len()),
             choices: Vec::with_capacity(entries.len()),
-            memory: Memory::new(plan.stops.len()),
-            names: (Vec::new(), Vec::new()),
+            dead_ends: DeadEnds::new(real_time.completions.len()),
+            cache_key: (Vec::new(), Vec::new()),
             furthest: None,
-            plan,
+            real_time,
             horizon,
         }
     }
 
     /// The object's first `given_bytes` are the history's own values, which the limit does not count.
-    fn run(mut self, given_bytes: u64, budget: &mut Budget<'_>) -> Finding {
+    fn run(mut self, given_bytes: u64, budget: &mut Budget<'_>) -> SearchResult {
         let mut counted_bytes = given_bytes;
         let finding = self.find(&mut counted_bytes, budget);
-        budget.forget(self.memory.bytes + counted_bytes - given_bytes);
+        budget.forget(self.dead_ends.bytes + counted_bytes - given_bytes);
         finding
     }
 
-    fn find(&mut self, counted_bytes: &mut u64, budget: &mut Budget<'_>) -> Finding {
+    fn find(&mut self, counted_bytes: &mut u64, budget: &mut Budget<'_>) -> SearchResult {
         loop {
             if self.advance() {
                 let order = self.order.iter().map(|(entry, _)| *entry as usize);
-                return Finding::Linearizable(order.collect());
+                return SearchResult::Linearizable(order.collect());
             }
             self.note_furthest();
-            if !self.is_hopeless() {
+            if !self.is_dead_end() {
                 let choices = self.choices.len();
-                self.forks.push(Fork { place: self.place, choices, tried_unknown: false });
+                self.choice_points.push(ChoicePoint {
+                    config: self.config,
+                    choices,
+                    tried_unknown: false,
+                });
                 self.choose();
             }
             let choice = loop {
-                let Some(fork) = self.forks.last_mut() else { return self.stuck() };
-                if self.choices.len() > fork.choices {
-                    let place = fork.place;
-                    self.go_back(place);
+                let Some(choice_point) = self.choice_points.last_mut() else { return self.stuck() };
+                if self.choices.len() > choice_point.choices {
+                    let config = choice_point.config;
+                    self.backtrack(config);
                     break self.choices.pop().expect("there is one more");
                 }
-                let (place, tried_unknown) = (fork.place, fork.tried_unknown);
-                fork.tried_unknown = true;
-                self.go_back(place);
-                if tried_unknown || self.plan.unknown.is_empty() {
-                    if let Err(limit) = self.give_up(budget) {
+                let (config, tried_unknown) = (choice_point.config, choice_point.tried_unknown);
+                choice_point.tried_unknown = true;
+                self.backtrack(config);
+                if tried_unknown || self.real_time.unknown.is_empty() {
+                    if let Err(limit) = self.record_dead_end(budget) {
                         return self.exhausted(limit);
                     }
                 } else {
@@ -283,8 +294,8 @@ impl<'a, O: Object> Search<'a, O> {
             if let Err(limit) = budget.remember(grown).and_then(|()| budget.step()) {
                 return self.exhausted(limit);
             }
-            self.put(choice.entry, choice.class);
-            (self.place.state, self.place.unneeded) = (choice.after, choice.unneeded);
+            self.linearize(choice.entry, choice.class);
+            (self.config.state, self.config.unneeded) = (choice.after, choice.unneeded);
         }
     }
 
@@ -293,25 +304,25 @@ impl<'a, O: Object> Search<'a, O> {
     }
 
     /// The entry takes effect now.
-    fn put(&mut self, entry: Index, class: Option<Index>) {
+    fn linearize(&mut self, entry: Index, class: Option<Index>) {
         self.done[entry as usize] = true;
         self.order.push((entry, class));
-        self.place.placed += 1;
+        self.config.linearized += 1;
         if let Some(class) = class {
             self.used[class as usize] += 1;
         }
     }
 
     /// Takes back all that was done since it was there.
-    fn go_back(&mut self, place: Place) {
-        for (entry, class) in self.order.drain(place.placed..) {
+    fn backtrack(&mut self, config: Configuration) {
+        for (entry, class) in self.order.drain(config.linearized..) {
             self.done[entry as usize] = false;
             if let Some(class) = class {
                 self.used[class as usize] -= 1;
             }
         }
-        self.open.go_back(place.stop, self.plan);
-        self.place = place;
+        self.open.backtrack(config.completion, self.real_time);
+        self.config = config;
     }
 
     /// Advances as far as nothing must be decided. True when all operations have their place.
@@ -321,14 +332,14 @@ impl<'a, O: Object> Search<'a, O> {
             at = self.open.next(entry);
             self.observe(entry);
         }
-        let plan = self.plan;
-        while let Some(&stop) = plan.stops.get(self.place.stop) {
-            if !self.done[stop as usize] {
+        let real_time = self.real_time;
+        while let Some(&completion) = real_time.completions.get(self.config.completion) {
+            if !self.done[completion as usize] {
                 return false;
             }
-            self.open.advance(plan);
-            self.place.stop += 1;
-            for &entry in plan.arriving_at(self.place.stop) {
+            self.open.advance(real_time);
+            self.config.completion += 1;
+            for &entry in real_time.arriving_at(self.config.completion) {
                 self.observe(entry);
             }
         }
@@ -340,36 +351,36 @@ impl<'a, O: Object> Search<'a, O> {
         let call = &self.entries[entry as usize].call;
         if !self.done[entry as usize]
             && O::only_observes(call)
-            && self.object.apply(self.place.state, call).is_some()
+            && self.object.apply(self.config.state, call).is_some()
         {
-            self.put(entry, None);
-            self.place.unneeded = None;
+            self.linearize(entry, None);
+            self.config.unneeded = None;
         }
     }
 
     fn note_furthest(&mut self) {
-        let Place { stop, state, .. } = self.place;
+        let Configuration { completion, state, .. } = self.config;
         match &mut self.furthest {
-            Some((furthest, states)) if *furthest == stop => {
+            Some((furthest, states)) if *furthest == completion => {
                 if states.len() < 8 && !states.contains(&state) {
                     states.push(state);
                 }
             }
-            Some((furthest, _)) if *furthest > stop => {}
-            furthest => *furthest = Some((stop, vec![state])),
+            Some((furthest, _)) if *furthest > completion => {}
+            furthest => *furthest = Some((completion, vec![state])),
         }
     }
 
     /// The next answer that has to be explained, of those that fit some states only; but for one.
     fn next_answer(&self, but: Index) -> Option<Index> {
-        let mut expecting = self.plan.expecting_between(self.place.stop, self.horizon);
+        let mut expecting = self.real_time.expecting_between(self.config.completion, self.horizon);
         expecting.find(|&entry| entry != but && !self.done[entry as usize])
     }
 
     /// Collects the operations of known outcome that may take effect next.
     fn choose(&mut self) {
         let from = self.choices.len();
-        let completing = self.plan.stops[self.place.stop];
+        let completing = self.real_time.completions[self.config.completion];
         let observes = O::observes(self.call(completing));
         let mut aside = Vec::new();
         let mut at = self.open.first();
@@ -393,17 +404,18 @@ impl<'a, O: Object> Search<'a, O> {
 
     /// The same of the operations of unknown outcome.
     fn choose_unknown(&mut self) {
-        let now = self.entries[self.plan.stops[self.place.stop] as usize].completed;
-        for class in 0..self.plan.unknown.len() as Index {
+        let now =
+            self.entries[self.real_time.completions[self.config.completion] as usize].completed;
+        for class in 0..self.real_time.unknown.len() as Index {
             let Some(entry) = self.left_of(class, now) else { continue };
             let is_like =
                 |other: Index| !self.done[other as usize] && self.call(other) == self.call(entry);
             if !self.open.iter().any(is_like)
                 && let Some((choice, _)) = self.consider(entry, Some(class))
-                && choice.after != self.place.state
+                && choice.after != self.config.state
                 && self.is_wanted(entry)
             {
-                let choice = Choice { unneeded: Some(self.place.state), ..choice };
+                let choice = Choice { unneeded: Some(self.config.state), ..choice };
                 self.choices.push(choice);
             }
         }
@@ -411,13 +423,13 @@ impl<'a, O: Object> Search<'a, O> {
 
     /// The next operation of a class, if it was invoked by then.
     fn left_of(&self, class: Index, by: u64) -> Option<Index> {
-        let next = self.plan.unknown[class as usize].get(self.used[class as usize] as usize);
+        let next = self.real_time.unknown[class as usize].get(self.used[class as usize] as usize);
         next.copied().filter(|&entry| self.entries[entry as usize].invoked <= by)
     }
 
     /// Whether an entry may take effect now, and whether it leads on to the next answer.
     fn consider(&mut self, entry: Index, class: Option<Index>) -> Option<(Choice, bool)> {
-        let Place { state, unneeded, .. } = self.place;
+        let Configuration { state, unneeded, .. } = self.config;
         let call = &self.entries[entry as usize].call;
         let next = self.next_answer(entry);
         let leads = next.is_none_or(|next| self.object.leads(state, call, self.call(next)));
@@ -448,7 +460,7 @@ impl<'a, O: Object> Search<'a, O> {
         let restores = |entry: Index| {
             entry != answer && self.object.restores(self.call(entry), self.call(answer))
         };
-        let later = self.plan.restoring_after(self.place.stop);
+        let later = self.real_time.restoring_after(self.config.completion);
         self.is_any_left(answer, but, later, restores)
     }
 
@@ -457,14 +469,14 @@ impl<'a, O: Object> Search<'a, O> {
     /// that replaces a part of that effect counts too, since the unknown one cannot wait until after it.
     fn is_wanted(&self, entry: Index) -> bool {
         let Some(next) = self.next_answer(entry) else {
-            return self.horizon < self.plan.stops.len();
+            return self.horizon < self.real_time.completions.len();
         };
         let wants = |other: Index| {
             let (call, other) = (self.call(entry), self.call(other));
-            O::expects(other) && self.object.helps(self.place.state, call, other)
+            O::expects(other) && self.object.helps(self.config.state, call, other)
                 || O::outlasts(call, other)
         };
-        self.is_any_left(next, entry, self.plan.arriving_after(self.place.stop), wants)
+        self.is_any_left(next, entry, self.real_time.arriving_after(self.config.completion), wants)
     }
 
     /// Whether it is so for any operation but one that has no place yet and may take effect before an
@@ -474,58 +486,65 @@ impl<'a, O: Object> Search<'a, O> {
         answer: Index,
         but: Index,
         later: impl Iterator<Item = Index>,
-        is_so: impl Fn(Index) -> bool,
+        predicate: impl Fn(Index) -> bool,
     ) -> bool {
         /// So many that are not invoked yet are looked at. Of more, one will do.
-        const FAR: usize = 64;
+        const MAX_LOOKAHEAD: usize = 64;
         let by = self.entries[answer as usize].completed;
         let is_in_time = |entry: &Index| self.entries[*entry as usize].invoked <= by;
-        let is_it = |entry: Index| entry != but && !self.done[entry as usize] && is_so(entry);
+        let is_it = |entry: Index| entry != but && !self.done[entry as usize] && predicate(entry);
         let mut later = later.take_while(is_in_time);
-        let mut unknown = self.plan.unknown.iter().zip(&self.used).filter_map(|(members, used)| {
-            let left = members.get(*used as usize..)?;
-            left.iter().copied().find(|entry| *entry != but).filter(is_in_time)
-        });
+        let mut unknown =
+            self.real_time.unknown.iter().zip(&self.used).filter_map(|(members, used)| {
+                let left = members.get(*used as usize..)?;
+                left.iter().copied().find(|entry| *entry != but).filter(is_in_time)
+            });
         self.open.iter().any(is_it)
-            || later.by_ref().take(FAR).any(is_it)
+            || later.by_ref().take(MAX_LOOKAHEAD).any(is_it)
             || later.next().is_some()
             || unknown.any(is_it)
     }
 
     /// Names the place, for the memory.
-    fn name(&mut self) {
-        let Place { stop, state, unneeded, .. } = self.place;
+    fn update_cache_key(&mut self) {
+        let Configuration { completion, state, unneeded, .. } = self.config;
         let ahead = self.open.iter().filter(|entry| self.done[*entry as usize]);
-        dead_ends::place(&mut self.names.0, stop, state, unneeded, ahead);
-        self.names.1.clear();
-        self.names.1.extend(self.order.iter().filter_map(|(_, class)| *class));
-        self.names.1.sort_unstable();
+        dead_ends::write_key(&mut self.cache_key.0, completion, state, unneeded, ahead);
+        self.cache_key.1.clear();
+        self.cache_key.1.extend(self.order.iter().filter_map(|(_, class)| *class));
+        self.cache_key.1.sort_unstable();
     }
 
-    fn is_hopeless(&mut self) -> bool {
-        self.memory.knows_of(self.place.stop) && {
-            self.name();
-            self.memory.rules_out(&self.names.0, &self.names.1)
+    fn is_dead_end(&mut self) -> bool {
+        self.dead_ends.knows_of(self.config.completion) && {
+            self.update_cache_key();
+            self.dead_ends.rules_out(&self.cache_key.0, &self.cache_key.1)
         }
     }
 
     /// There is no way on from the last fork, where the search is.
-    fn give_up(&mut self, budget: &mut Budget<'_>) -> Result<(), Exhausted> {
-        self.forks.pop();
-        self.name();
-        self.memory.remember(self.place.stop, &self.names.0, &self.names.1, budget)
+    fn record_dead_end(&mut self, budget: &mut Budget<'_>) -> Result<(), Exhausted> {
+        self.choice_points.pop();
+        self.update_cache_key();
+        self.dead_ends.remember(
+            self.config.completion,
+            &self.cache_key.0,
+            &self.cache_key.1,
+            budget,
+        )
     }
 
-    fn stuck(&mut self) -> Finding {
-        let (stop, states) = self.furthest.take().expect("the first place has a stop");
-        Finding::Stuck { entry: self.plan.stops[stop] as usize, states }
+    fn stuck(&mut self) -> SearchResult {
+        let (completion, states) = self.furthest.take().expect("the first place has a stop");
+        SearchResult::Stuck { entry: self.real_time.completions[completion] as usize, states }
     }
 
-    fn exhausted(&self, limit: Exhausted) -> Finding {
+    fn exhausted(&self, limit: Exhausted) -> SearchResult {
         let furthest = self.furthest.as_ref();
-        Finding::Exhausted {
+        SearchResult::Exhausted {
             limit,
-            furthest: furthest.map(|&(stop, _)| self.plan.stops[stop] as usize),
+            furthest: furthest
+                .map(|&(completion, _)| self.real_time.completions[completion] as usize),
         }
     }
 }

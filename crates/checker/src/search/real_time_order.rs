@@ -9,10 +9,10 @@ pub(super) type Index = u32;
 /// The entries in the order of time. An operation is open between its invocation and its completion; those
 /// that never complete are apart from the others.
 #[derive(Debug)]
-pub(super) struct Plan {
+pub(super) struct RealTimeOrder {
     /// The operations that complete, in that order. At the completion of each, at the latest, it has
     /// taken effect.
-    pub(super) stops: Vec<Index>,
+    pub(super) completions: Vec<Index>,
     /// The same in order of invocation.
     arrivals: Vec<Index>,
     /// How many of them were invoked by each stop.
@@ -36,80 +36,82 @@ pub(super) struct Plan {
 /// Stands before the first open operation.
 const HEAD: Index = Index::MAX;
 
-impl Plan {
+impl RealTimeOrder {
     pub(super) fn new<O: Object>(entries: &[Entry<O::Call>]) -> Self {
         let at = |i: &Index| &entries[*i as usize];
         let (mut arrivals, mut unknown): (Vec<Index>, Vec<Index>) =
             (0..entries.len() as Index).partition(|i| at(i).completed != NEVER);
-        let mut stops = arrivals.clone();
+        let mut completions = arrivals.clone();
         arrivals.sort_by_key(|i| at(i).invoked);
-        stops.sort_by_key(|i| at(i).completed);
+        completions.sort_by_key(|i| at(i).completed);
         unknown.retain(|i| !O::only_observes(&at(i).call));
         unknown.sort_by(|i, j| (&at(i).call, at(i).invoked).cmp(&(&at(j).call, at(j).invoked)));
         let unknown =
             unknown.chunk_by(|i, j| at(i).call == at(j).call).map(<[Index]>::to_vec).collect();
 
-        let mut plan = Plan {
-            stops: Vec::new(),
+        let mut real_time = RealTimeOrder {
+            completions: Vec::new(),
             arrivals,
-            arrived: Vec::with_capacity(stops.len()),
+            arrived: Vec::with_capacity(completions.len()),
             before: vec![HEAD; entries.len()],
-            expecting: stops.iter().copied().filter(|i| O::expects(&at(i).call)).collect(),
-            expected: Vec::with_capacity(stops.len()),
+            expecting: completions.iter().copied().filter(|i| O::expects(&at(i).call)).collect(),
+            expected: Vec::with_capacity(completions.len()),
             restoring: Vec::new(),
-            restored: Vec::with_capacity(stops.len()),
+            restored: Vec::with_capacity(completions.len()),
             unknown,
         };
         let mut open: Vec<Index> = Vec::new();
         let (mut arrived, mut expected) = (0, 0);
-        for &stop in &stops {
-            let now = at(&stop).completed;
+        for &completion in &completions {
+            let now = at(&completion).completed;
             // Closed intervals: what is invoked at this very moment is concurrent.
-            while let Some(&i) = plan.arrivals.get(arrived).filter(|i| at(i).invoked <= now) {
+            while let Some(&i) = real_time.arrivals.get(arrived).filter(|i| at(i).invoked <= now) {
                 arrived += 1;
                 let entry = at(&i);
-                let place = open.partition_point(|j| (at(j).completed, *j) < (entry.completed, i));
-                plan.before[i as usize] = place.checked_sub(1).map_or(HEAD, |place| open[place]);
-                open.insert(place, i);
+                let position =
+                    open.partition_point(|j| (at(j).completed, *j) < (entry.completed, i));
+                real_time.before[i as usize] =
+                    position.checked_sub(1).map_or(HEAD, |position| open[position]);
+                open.insert(position, i);
                 if O::may_restore(&entry.call) {
-                    plan.restoring.push(i);
+                    real_time.restoring.push(i);
                 }
             }
-            plan.arrived.push(arrived as Index);
-            plan.restored.push(plan.restoring.len() as Index);
-            plan.expected.push(expected);
-            expected += Index::from(O::expects(&at(&stop).call));
-            assert_eq!(open.remove(0), stop, "open operations are kept by completion");
+            real_time.arrived.push(arrived as Index);
+            real_time.restored.push(real_time.restoring.len() as Index);
+            real_time.expected.push(expected);
+            expected += Index::from(O::expects(&at(&completion).call));
+            assert_eq!(open.remove(0), completion, "open operations are kept by completion");
         }
-        plan.stops = stops;
-        plan
+        real_time.completions = completions;
+        real_time
     }
 
     /// Those that complete at a stop or later, but before another one, and whose answers fit some states
     /// only, in order of completion.
     pub(super) fn expecting_between(
         &self,
-        stop: usize,
+        completion: usize,
         before: usize,
     ) -> impl Iterator<Item = Index> {
         let until = self.expected.get(before).map_or(self.expecting.len(), |until| *until as usize);
-        self.expecting[(self.expected[stop] as usize).min(until)..until].iter().copied()
+        self.expecting[(self.expected[completion] as usize).min(until)..until].iter().copied()
     }
 
     /// Those that are invoked after a stop, in order of invocation.
-    pub(super) fn arriving_after(&self, stop: usize) -> impl Iterator<Item = Index> {
-        self.arrivals[self.arrived[stop] as usize..].iter().copied()
+    pub(super) fn arriving_after(&self, completion: usize) -> impl Iterator<Item = Index> {
+        self.arrivals[self.arrived[completion] as usize..].iter().copied()
     }
 
     /// Those of them that may lead to an answer from any state.
-    pub(super) fn restoring_after(&self, stop: usize) -> impl Iterator<Item = Index> {
-        self.restoring[self.restored[stop] as usize..].iter().copied()
+    pub(super) fn restoring_after(&self, completion: usize) -> impl Iterator<Item = Index> {
+        self.restoring[self.restored[completion] as usize..].iter().copied()
     }
 
     /// Those that are invoked between a stop and the one before.
-    pub(super) fn arriving_at(&self, stop: usize) -> &[Index] {
-        let from = stop.checked_sub(1).map_or(0, |before| self.arrived[before]);
-        let to = self.arrived.get(stop).copied().unwrap_or(from);
+    pub(super) fn arriving_at(&self, completion: usize) -> &[Index] {
+        let from = completion.checked_sub(1).map_or(0, |before| self.arrived[before]);
+        let to = self.arrived.get(completion).copied().unwrap_or(from);
         &self.arrivals[from as usize..to as usize]
     }
 }
@@ -117,18 +119,19 @@ impl Plan {
 /// The operations that are open at a stop, in order of completion. It goes from stop to stop, forwards
 /// and backwards.
 #[derive(Debug)]
-pub(super) struct Open {
+pub(super) struct PendingList {
     /// The open operation that completes next after each. A completed one keeps its own, so that going back
     /// finds its place again.
     next: Vec<Index>,
     first: Index,
-    stop: usize,
+    completion: usize,
 }
 
-impl Open {
-    pub(super) fn new(plan: &Plan) -> Self {
-        let mut open = Self { next: vec![HEAD; plan.before.len()], first: HEAD, stop: 0 };
-        open.arrive(plan);
+impl PendingList {
+    pub(super) fn new(real_time: &RealTimeOrder) -> Self {
+        let mut open =
+            Self { next: vec![HEAD; real_time.before.len()], first: HEAD, completion: 0 };
+        open.arrive(real_time);
         open
     }
 
@@ -136,29 +139,29 @@ impl Open {
         if i == HEAD { &mut self.first } else { &mut self.next[i as usize] }
     }
 
-    fn arrive(&mut self, plan: &Plan) {
-        for &i in plan.arriving_at(self.stop) {
-            let before = plan.before[i as usize];
+    fn arrive(&mut self, real_time: &RealTimeOrder) {
+        for &i in real_time.arriving_at(self.completion) {
+            let before = real_time.before[i as usize];
             self.next[i as usize] = std::mem::replace(self.after(before), i);
         }
     }
 
     /// The operation of this stop completes.
-    pub(super) fn advance(&mut self, plan: &Plan) {
+    pub(super) fn advance(&mut self, real_time: &RealTimeOrder) {
         self.first = self.next[self.first as usize];
-        self.stop += 1;
-        self.arrive(plan);
+        self.completion += 1;
+        self.arrive(real_time);
     }
 
     /// Back to an earlier stop.
-    pub(super) fn go_back(&mut self, stop: usize, plan: &Plan) {
-        while self.stop > stop {
-            for &i in plan.arriving_at(self.stop).iter().rev() {
+    pub(super) fn backtrack(&mut self, completion: usize, real_time: &RealTimeOrder) {
+        while self.completion > completion {
+            for &i in real_time.arriving_at(self.completion).iter().rev() {
                 let next = self.next[i as usize];
-                *self.after(plan.before[i as usize]) = next;
+                *self.after(real_time.before[i as usize]) = next;
             }
-            self.stop -= 1;
-            self.first = plan.stops[self.stop];
+            self.completion -= 1;
+            self.first = real_time.completions[self.completion];
         }
     }
 

@@ -85,12 +85,12 @@ fn report<'a>(
         findings
             .report(AnomalyKind::FutureRead, [txn], |[txn]| sentence(txn, "wrote it only later"));
     } else if let Some((write, _)) = with_value(dirty, value).next() {
-        let (kind, fate) = match findings.status(write.txn) {
+        let (kind, outcome) = match findings.status(write.txn) {
             Status::Aborted => (AnomalyKind::G1a, "failed"),
             _ => (AnomalyKind::G1b, "replaced it before it committed"),
         };
         findings.report(kind, [txn, write.txn], |[txn, writer]| {
-            sentence(txn, &format!("T{writer}, which wrote that, {fate}"))
+            sentence(txn, &format!("T{writer}, which wrote that, {outcome}"))
         });
     } else {
         findings

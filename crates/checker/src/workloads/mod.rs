@@ -67,17 +67,17 @@ fn independent<'a>(
     calls.sort_by_key(name);
     let mut result = Ok(());
     for part in calls.chunk_by(|one, other| name(one) == name(other)) {
-        let place = if part.len() < calls.len() {
+        let prefix = if part.len() < calls.len() {
             format!("key {}: ", name(&part[0]))
         } else {
             String::new()
         };
         match check(part) {
             Err(Verdict::Invalid(mut violation)) => {
-                violation.message.insert_str(0, &place);
+                violation.message.insert_str(0, &prefix);
                 return Err(Verdict::Invalid(violation));
             }
-            Err(Verdict::Unknown { reason }) => result = result.and(Err(unknown(place + &reason))),
+            Err(Verdict::Unknown { reason }) => result = result.and(Err(unknown(prefix + &reason))),
             _ => {}
         }
     }

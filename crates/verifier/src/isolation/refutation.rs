@@ -21,33 +21,33 @@ pub(super) fn refute(
     level: Consistency,
     ids: &[OperationId],
 ) -> Result<(), String> {
-    let mut few: Vec<usize> =
+    let mut named: Vec<usize> =
         ids.iter().filter_map(|id| history.positions.get(id).copied()).collect();
-    few.retain(|&txn| !history.all[txn].has_failed);
-    few.sort_unstable();
-    few.dedup();
-    if few.len() > MAX_TRANSACTIONS {
+    named.retain(|&txn| !history.all[txn].has_failed);
+    named.sort_unstable();
+    named.dedup();
+    if named.len() > MAX_TRANSACTIONS {
         return Err(format!("it names more than {MAX_TRANSACTIONS} transactions"));
     }
-    let events = 2 * few.len();
-    let demands = Demands {
+    let events = 2 * named.len();
+    let constraints = Constraints {
         history,
         level,
-        few,
+        named,
         lists: BTreeMap::new(),
         seen: Vec::new(),
         if_seen: Vec::new(),
     };
-    let is_refuted = demands.formula().is_unsatisfiable(events);
+    let is_refuted = constraints.formula().is_unsatisfiable(events);
     is_refuted
         .then_some(())
         .ok_or_else(|| format!("no contradiction to {level} is seen in these answers"))
 }
 
-struct Demands<'t> {
+struct Constraints<'t> {
     history: &'t Transactions,
     level: Consistency,
-    few: Vec<usize>,
+    named: Vec<usize>,
     /// The longest read of each list so far.
     lists: BTreeMap<&'t Data, Vec<WriteId>>,
     /// The pairs of which the second sees the first.
@@ -60,7 +60,7 @@ const fn commit(txn: usize) -> usize {
     2 * txn + 1
 }
 
-impl<'t> Demands<'t> {
+impl<'t> Constraints<'t> {
     fn start(&self, txn: usize) -> usize {
         if self.level.isolation() == Snapshot { 2 * txn } else { commit(txn) }
     }
@@ -74,11 +74,12 @@ impl<'t> Demands<'t> {
     }
 
     fn formula(mut self) -> Formula {
-        let (history, few, mut all) = (self.history, self.few.clone(), Vec::new());
-        for (this, &txn) in few.iter().enumerate() {
+        let (history, named, mut all) = (self.history, self.named.clone(), Vec::new());
+        for (this, &txn) in named.iter().enumerate() {
             all.push(Before(2 * this, commit(this)));
             let ops = &history.all[txn].ops;
-            for (other, &other_txn) in few.iter().enumerate().filter(|&(other, _)| other != this) {
+            for (other, &other_txn) in named.iter().enumerate().filter(|&(other, _)| other != this)
+            {
                 self.seen
                     .extend(history.precedes(self.level, other_txn, txn).then_some((other, this)));
                 let conflicts = |op: &MicroOp| {
@@ -97,7 +98,7 @@ impl<'t> Demands<'t> {
                     _ => TRUE,
                 };
                 let committed =
-                    (0..few.len()).filter(|&other| history.all[few[other]].completed.is_some());
+                    (0..named.len()).filter(|&other| history.all[named[other]].completed.is_some());
                 let comes_last = All(committed.map(|other| self.before(other, this)).collect());
                 all.push(if history.all[txn].completed.is_some() {
                     read
@@ -106,7 +107,7 @@ impl<'t> Demands<'t> {
                 });
             }
         }
-        let mut causality = Relation::new(few.len());
+        let mut causality = Relation::new(named.len());
         self.seen.sort_unstable();
         for &(first, second) in &self.seen {
             causality.add(first, second);
@@ -138,23 +139,24 @@ impl<'t> Demands<'t> {
         }
         let is_version = |&(txn, index): &WriteId| {
             let is_last = history.writes_of(txn, key).next_back() == Some((txn, index));
-            is_last && txn != self.few[reader] && !history.all[txn].has_failed
+            is_last && txn != self.named[reader] && !history.all[txn].has_failed
         };
-        let writers =
-            written.filter(is_version).map(|(txn, _)| self.few.binary_search(&txn).ok().map(Some));
+        let writers = written
+            .filter(is_version)
+            .map(|(txn, _)| self.named.binary_search(&txn).ok().map(Some));
         let sources: Option<Vec<_>> = writers.chain(is_initial.then_some(Some(None))).collect();
         // The read says nothing if its own transaction, or one that is not named, may have written the value.
         let is_own = own.iter().any(|op| !op.is_read() && op.value == read.value);
         let Some(sources) = sources.filter(|_| !is_own) else { return TRUE };
-        let is_certain = sources.len() == 1 && history.all[self.few[reader]].completed.is_some();
+        let is_certain = sources.len() == 1 && history.all[self.named[reader]].completed.is_some();
         let mut alternatives = Vec::new();
         for source in sources {
             let mut all = Vec::from_iter(source.map(|writer| self.before(writer, reader)));
             self.seen.extend(source.filter(|_| is_certain).map(|writer| (writer, reader)));
             for other in
-                (0..self.few.len()).filter(|&other| other != reader && Some(other) != source)
+                (0..self.named.len()).filter(|&other| other != reader && Some(other) != source)
             {
-                if history.writes_of(self.few[other], key).next().is_none() {
+                if history.writes_of(self.named[other], key).next().is_none() {
                     continue;
                 }
                 let is_older = source.map_or(FALSE, |writer| self.before(other, writer));
@@ -208,11 +210,11 @@ impl<'t> Demands<'t> {
 
     fn list_read(&mut self, reader: usize, read: &'t MicroOp, own: &[&MicroOp]) -> Option<Formula> {
         let history = self.history;
-        let elements = self.list_elements(self.few[reader], read, own)?;
-        let named =
-            elements.iter().filter_map(|it| Some((self.few.binary_search(&it.0).ok()?, it.1)));
-        let shown: Vec<(usize, usize)> = named.collect();
-        let writers = self.few.iter().enumerate().filter(|&(_, &txn)| self.counts(txn));
+        let elements = self.list_elements(self.named[reader], read, own)?;
+        let named_elements =
+            elements.iter().filter_map(|it| Some((self.named.binary_search(&it.0).ok()?, it.1)));
+        let shown: Vec<(usize, usize)> = named_elements.collect();
+        let writers = self.named.iter().enumerate().filter(|&(_, &txn)| self.counts(txn));
         let appends = writers
             .flat_map(|(this, &txn)| history.writes_of(txn, &read.key).map(move |it| (this, it.1)));
         let missing: Vec<_> = appends.filter(|append| !shown.contains(append)).collect();

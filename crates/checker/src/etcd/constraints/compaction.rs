@@ -10,74 +10,75 @@
 
 use quorate_history::{EtcdOp, EtcdResponse};
 
-use super::real_time::Timeline;
+use super::real_time::RealTimeBounds;
 use crate::budget::Budget;
 use crate::etcd::model::by_revision::ByRevision;
 use crate::etcd::model::store::Store;
-use crate::etcd::prepare::indexed_history::{Compaction, Item, Plan, Refusal};
-use crate::etcd::report::findings::{CompactionFault, Finding, Obstacle, Stop};
+use crate::etcd::prepare::indexed_history::{Compaction, IndexedHistory, Item, Refusal};
+use crate::etcd::report::findings::{CheckError, CompactionFault, Finding, UnknownReason};
 use crate::operations::NEVER;
 
 /// Whether a compaction had been asked for that explains each refusal. Without one the refusal is wrong,
 /// whichever operations made the revisions.
-pub(crate) fn check_refusals<'a>(plan: &Plan<'a>) -> Result<(), Box<Finding<'a>>> {
-    if plan.refused_as_compacted.is_empty() {
+pub(crate) fn check_refusals<'a>(history: &IndexedHistory<'a>) -> Result<(), Box<Finding<'a>>> {
+    if history.refused_as_compacted.is_empty() {
         return Ok(());
     }
     // When they were asked for, and the highest revision that any was asked for until then.
-    let all = plan.compactions.iter().chain(&plan.unknown_compactions);
-    let mut asked: Vec<_> = all.map(|it| (plan.items[it.item].invoked, it.at)).collect();
-    asked.sort_unstable();
+    let all = history.compactions.iter().chain(&history.unknown_compactions);
+    let mut requested: Vec<_> = all.map(|it| (history.items[it.item].invoked, it.at)).collect();
+    requested.sort_unstable();
     let mut highest = 0;
-    for (_, at) in &mut asked {
+    for (_, at) in &mut requested {
         highest = highest.max(*at);
         *at = highest;
     }
-    for refusal in &plan.refused_as_compacted {
-        let item = &plan.items[refusal.item];
-        let before = asked.partition_point(|(invoked, _)| *invoked <= item.completed);
-        let highest = before.checked_sub(1).map_or(0, |last| asked[last].1);
+    for refusal in &history.refused_as_compacted {
+        let item = &history.items[refusal.item];
+        let before = requested.partition_point(|(invoked, _)| *invoked <= item.completed);
+        let highest = before.checked_sub(1).map_or(0, |last| requested[last].1);
         if refusal.bound > highest {
-            return Err(unexplained(plan, refusal));
+            return Err(unexplained(history, refusal));
         }
     }
     Ok(())
 }
 
 /// No compaction explains a refusal.
-fn unexplained<'a>(plan: &Plan<'a>, refusal: &Refusal) -> Box<Finding<'a>> {
-    let (refused, needed) = (plan.items[refusal.item].named(), refusal.bound);
-    Finding::Compaction(CompactionFault::RefusedWithoutOne { refused, needed }).into()
+fn unexplained<'a>(history: &IndexedHistory<'a>, refusal: &Refusal) -> Box<Finding<'a>> {
+    let (refused, needed) = (history.items[refusal.item].op_ref(), refusal.bound);
+    Finding::Compaction(CompactionFault::UnexplainedRefusal { refused, needed }).into()
 }
 
 /// Whether the compactions of a history can be placed among its revisions.
 pub(crate) fn check<'a>(
-    plan: &Plan<'a>,
-    timeline: &Timeline,
+    history: &IndexedHistory<'a>,
+    real_time: &RealTimeBounds,
     chain: &ByRevision<Option<usize>>,
     store: &Store<'_, '_>,
     budget: &mut Budget<'_>,
-) -> Result<(), Stop<'a>> {
-    let refused = &plan.refused_as_compacted;
-    if plan.compactions.is_empty() && refused.is_empty() {
+) -> Result<(), CheckError<'a>> {
+    let refused = &history.refused_as_compacted;
+    if history.compactions.is_empty() && refused.is_empty() {
         return Ok(());
     }
-    let mut used = plan.compactions.clone();
-    used.sort_by_key(|compaction| (compaction.at, plan.items[compaction.item].completed));
+    let mut used = history.compactions.clone();
+    used.sort_by_key(|compaction| (compaction.at, history.items[compaction.item].completed));
     for compaction in &used {
-        let item = &plan.items[compaction.item];
+        let item = &history.items[compaction.item];
         // Without an answer's revision it is only known that there was the one it asked for.
         if item.revision != 0 && compaction.at > item.revision {
-            return Err(Finding::Compaction(CompactionFault::OfTheFuture(item.named())).into());
+            return Err(Finding::Compaction(CompactionFault::FutureRevision(item.op_ref())).into());
         }
     }
     if let Some(pair) = used.windows(2).find(|pair| pair[0].at == pair[1].at) {
-        let (first, second) = (&plan.items[pair[0].item], &plan.items[pair[1].item]);
-        let (first, second) = (first.named(), second.named());
+        let (first, second) = (&history.items[pair[0].item], &history.items[pair[1].item]);
+        let (first, second) = (first.op_ref(), second.op_ref());
         return Err(Finding::Compaction(CompactionFault::Twice { first, second }).into());
     }
-    let placing = Placing { plan, timeline, chain, reads: old_reads(plan, chain, store) };
-    placing.search(&mut used, budget)
+    let search =
+        CompactionSearch { history, real_time, chain, reads: old_reads(history, chain, store) };
+    search.search(&mut used, budget)
 }
 
 /// An operation that took effect and read an old revision.
@@ -92,12 +93,12 @@ struct OldRead {
 
 /// Operations that took effect and read an old revision.
 fn old_reads(
-    plan: &Plan<'_>,
+    history: &IndexedHistory<'_>,
     chain: &ByRevision<Option<usize>>,
     store: &Store<'_, '_>,
 ) -> Vec<OldRead> {
     let mut reads = Vec::new();
-    for (index, item) in plan.items.iter().enumerate() {
+    for (index, item) in history.items.iter().enumerate() {
         if let Some(response) = item.response {
             let lowest = lowest_read(item.op, response);
             if lowest < item.revision {
@@ -106,10 +107,10 @@ fn old_reads(
         }
     }
     // A transaction of unknown outcome that took effect was not refused for the revisions that it read.
-    for (revision, maker) in chain.iter() {
-        let maker = maker.filter(|&maker| plan.items[maker].response.is_none());
-        if let Some(item) = maker {
-            let lowest = store.lowest_read(&plan.items[item].call, revision - 1);
+    for (revision, writer) in chain.iter() {
+        let writer = writer.filter(|&writer| history.items[writer].response.is_none());
+        if let Some(item) = writer {
+            let lowest = store.lowest_read(&history.items[item].call, revision - 1);
             if lowest < revision {
                 reads.push(OldRead { item, revision, lowest });
             }
@@ -141,15 +142,15 @@ fn lowest_read(op: &EtcdOp, response: &EtcdResponse) -> u64 {
     }
 }
 
-struct Placing<'p, 'a> {
-    plan: &'p Plan<'a>,
-    timeline: &'p Timeline,
+struct CompactionSearch<'p, 'a> {
+    history: &'p IndexedHistory<'a>,
+    real_time: &'p RealTimeBounds,
     chain: &'p ByRevision<Option<usize>>,
     reads: Vec<OldRead>,
 }
 
 /// Why compactions cannot be placed.
-enum Misfit<'a> {
+enum Conflict<'a> {
     /// A refusal that no compaction in use explains in time.
     Refusal(Refusal),
     Other(CompactionFault<'a>),
@@ -165,61 +166,65 @@ struct Node {
     latest: u64,
 }
 
-impl<'a> Placing<'_, 'a> {
+impl<'a> CompactionSearch<'_, 'a> {
     /// Adds compactions of unknown outcome until all refusals are explained.
-    fn search(&self, used: &mut Vec<Compaction>, budget: &mut Budget<'_>) -> Result<(), Stop<'a>> {
-        budget.step().map_err(|limit| Stop::Unknown(Obstacle::Compactions(limit)))?;
-        let refusal = match self.place(used) {
+    fn search(
+        &self,
+        used: &mut Vec<Compaction>,
+        budget: &mut Budget<'_>,
+    ) -> Result<(), CheckError<'a>> {
+        budget.step().map_err(|limit| CheckError::Unknown(UnknownReason::Compactions(limit)))?;
+        let refusal = match self.try_order(used) {
             Ok(()) => return Ok(()),
             // More compactions can only help a refusal.
-            Err(Misfit::Other(fault)) => return Err(Finding::Compaction(fault).into()),
-            Err(Misfit::Refusal(refusal)) => refusal,
+            Err(Conflict::Other(fault)) => return Err(Finding::Compaction(fault).into()),
+            Err(Conflict::Refusal(refusal)) => refusal,
         };
-        let mut candidates = self.plan.unknown_compactions.clone();
+        let mut candidates = self.history.unknown_compactions.clone();
         candidates.sort_by_key(|compaction| (compaction.at, compaction.item));
         candidates.dedup_by_key(|compaction| compaction.at);
-        let completed = self.plan.items[refusal.item].completed;
+        let completed = self.history.items[refusal.item].completed;
         candidates.retain(|candidate| {
             candidate.at >= refusal.bound
-                && candidate.at <= self.plan.top
-                && self.plan.items[candidate.item].invoked <= completed
+                && candidate.at <= self.history.max_revision
+                && self.history.items[candidate.item].invoked <= completed
                 && used.iter().all(|compaction| compaction.at != candidate.at)
         });
         for candidate in candidates {
-            let place = used.partition_point(|compaction| compaction.at < candidate.at);
-            used.insert(place, candidate);
+            let position = used.partition_point(|compaction| compaction.at < candidate.at);
+            used.insert(position, candidate);
             match self.search(used, budget) {
                 Ok(()) => return Ok(()),
-                Err(Stop::Invalid(_)) => {}
+                Err(CheckError::Invalid(_)) => {}
                 Err(stop) => return Err(stop),
             }
-            used.remove(place);
+            used.remove(position);
         }
-        Err(unexplained(self.plan, &refusal).into())
+        Err(unexplained(self.history, &refusal).into())
     }
 
     /// Whether these compactions, in this order, explain all.
-    fn place(&self, used: &[Compaction]) -> Result<(), Misfit<'a>> {
+    fn try_order(&self, used: &[Compaction]) -> Result<(), Conflict<'a>> {
         let mut graph = Graph::default();
-        let top = self.plan.top;
-        for revision in 1..=top {
+        let max_revision = self.history.max_revision;
+        for revision in 1..=max_revision {
             let node = self.revision_node(revision);
-            let place = graph.add(node);
+            let position = graph.add(node);
             if revision > 1 {
-                graph.before(place - 1, place);
+                graph.before(position - 1, position);
             }
         }
         let revision = |revision: u64| revision as usize - 1;
         let first = graph.nodes.len();
         for (index, compaction) in used.iter().enumerate() {
-            let place = graph.add(self.node(compaction.item, false));
+            let position = graph.add(self.node(compaction.item, false));
             if index > 0 {
-                graph.before(place - 1, place);
+                graph.before(position - 1, position);
             }
-            let header = self.plan.items[compaction.item].revision;
-            graph.before(revision(header.max(compaction.at)), place);
-            if header > 0 && header < top {
-                graph.before(place, revision(header + 1));
+            let header = self.history.items[compaction.item].revision;
+            graph.before(revision(header.max(compaction.at)), position);
+            if header > 0 && header < max_revision {
+                graph.before(position, revision(header + 1));
             }
         }
         let lowest_at_least = |bound: u64| {
@@ -234,47 +239,47 @@ impl<'a> Placing<'_, 'a> {
                 graph.before(revision(header), forbidding);
                 continue;
             }
-            let place = graph.add(self.node(item, true));
-            graph.before(revision(header), place);
-            graph.before(place, forbidding);
-            if header < top {
-                graph.before(place, revision(header + 1));
+            let position = graph.add(self.node(item, true));
+            graph.before(revision(header), position);
+            graph.before(position, forbidding);
+            if header < max_revision {
+                graph.before(position, revision(header + 1));
             }
         }
         let refusals = graph.nodes.len();
-        for refusal in &self.plan.refused_as_compacted {
+        for refusal in &self.history.refused_as_compacted {
             match lowest_at_least(refusal.bound) {
                 _ if refusal.bound == 0 => {}
                 Some(compaction) => {
-                    let place = graph.add(self.node(refusal.item, true));
-                    graph.before(compaction, place);
+                    let position = graph.add(self.node(refusal.item, true));
+                    graph.before(compaction, position);
                 }
-                None => return Err(Misfit::Refusal(*refusal)),
+                None => return Err(Conflict::Refusal(*refusal)),
             }
         }
         self.solve(graph, first..first + used.len(), refusals)
     }
 
     fn revision_node(&self, revision: u64) -> Node {
-        let call = self.timeline.latest_call(revision);
+        let call = self.real_time.latest_call(revision);
         let mut node = Node {
             item: call.item,
             earliest: call.time,
             because: call.item,
-            latest: self.timeline.deadline(revision).time,
+            latest: self.real_time.deadline(revision).time,
         };
-        if let Some(Some(maker)) = self.chain.get(revision) {
-            node.item = *maker;
-            let invoked = self.plan.items[*maker].invoked;
+        if let Some(Some(writer)) = self.chain.get(revision) {
+            node.item = *writer;
+            let invoked = self.history.items[*writer].invoked;
             if invoked > node.earliest {
-                (node.earliest, node.because) = (invoked, *maker);
+                (node.earliest, node.because) = (invoked, *writer);
             }
         }
         node
     }
 
     fn node(&self, item: usize, may_be_past: bool) -> Node {
-        let operation = &self.plan.items[item];
+        let operation = &self.history.items[item];
         let past = may_be_past && operation.serializable;
         Node {
             item,
@@ -289,25 +294,25 @@ impl<'a> Placing<'_, 'a> {
         mut graph: Graph,
         compactions: std::ops::Range<usize>,
         refusals: usize,
-    ) -> Result<(), Misfit<'a>> {
+    ) -> Result<(), Conflict<'a>> {
         let late = match graph.schedule() {
             Schedule::InTime => return Ok(()),
             Schedule::Late(late) => late,
             Schedule::Cycle(cycle) => {
-                return Err(Misfit::Other(self.explain_cycle(&graph, compactions, &cycle)));
+                return Err(Conflict::Other(self.explain_cycle(&graph, compactions, &cycle)));
             }
         };
         let node = graph.nodes[late];
         if late >= refusals {
-            let refusal = self.plan.refused_as_compacted.iter();
+            let refusal = self.history.refused_as_compacted.iter();
             let refusal = refusal.clone().find(|refusal| refusal.item == node.item);
-            return Err(Misfit::Refusal(*refusal.expect("its node was made from it")));
+            return Err(Conflict::Refusal(*refusal.expect("its node was made from it")));
         }
-        let operation = self.plan.items[node.item].named();
-        let because = self.plan.items.get(node.because).map(Item::named);
+        let operation = self.history.items[node.item].op_ref();
+        let because = self.history.items.get(node.because).map(Item::op_ref);
         let reads = |index: usize| self.reads.iter().any(|read| read.item == index);
         let is_compaction = compactions.contains(&late);
-        Err(Misfit::Other(match because {
+        Err(Conflict::Other(match because {
             Some(read) if is_compaction && reads(node.because) => {
                 CompactionFault::ReadOfCompacted { read, compaction: operation }
             }
@@ -325,7 +330,7 @@ impl<'a> Placing<'_, 'a> {
         cycle: &[bool],
     ) -> CompactionFault<'a> {
         let on_cycle = |range: std::ops::Range<usize>| range.filter(|&node| cycle[node]);
-        let item = |node: usize| self.plan.items[graph.nodes[node].item].named();
+        let item = |node: usize| self.history.items[graph.nodes[node].item].op_ref();
         for read in on_cycle(0..cycle.len()) {
             let index = graph.nodes[read].item;
             let is_read = self.reads.iter().any(|read| read.item == index);

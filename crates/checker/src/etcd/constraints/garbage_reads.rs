@@ -5,24 +5,25 @@ use std::collections::BTreeMap;
 
 use quorate_history::{Data, EtcdResponse, KeyValue};
 
-use crate::etcd::prepare::indexed_history::{Item, Plan};
+use crate::etcd::prepare::indexed_history::{IndexedHistory, Item};
 use crate::etcd::report::findings::{Finding, RevisionFault};
 
 /// # Errors
 /// An answer that shows such a value.
-pub(crate) fn check<'a>(plan: &Plan<'a>) -> Result<(), Box<Finding<'a>>> {
+pub(crate) fn check<'a>(history: &IndexedHistory<'a>) -> Result<(), Box<Finding<'a>>> {
     // By key and value, the time at which somebody asked for the put first.
     let mut put_from: BTreeMap<(&Data, &Data), u64> = BTreeMap::new();
-    for item in &plan.items {
+    for item in &history.items {
         item.call.puts(&mut |rank, put| {
-            let from = put_from.entry((plan.keys[rank as usize], &put.value)).or_insert(u64::MAX);
+            let from =
+                put_from.entry((history.keys[rank as usize], &put.value)).or_insert(u64::MAX);
             *from = item.invoked.min(*from);
         });
     }
     let is_unwritten = |item: &Item<'_>, kv: &KeyValue| {
         // What was there before the judged operations was put by others.
         let modified = kv.modified.map_or(1, |modified| modified.0);
-        let is_judged = modified > plan.base.revision || plan.base.revision == 1;
+        let is_judged = modified > history.base.revision || history.base.revision == 1;
         // The value shows as empty if only the keys were asked for.
         let value = kv.value.as_ref().filter(|value| is_judged && !value.is_empty());
         value.is_some_and(|value| {
@@ -31,11 +32,11 @@ pub(crate) fn check<'a>(plan: &Plan<'a>) -> Result<(), Box<Finding<'a>>> {
     };
     let wrong = |item: &Item<'a>, kv: &'a KeyValue| {
         let revision = kv.modified.map_or(item.revision, |modified| modified.0);
-        let (shown, has_leases) = (Some((item.named(), kv)), false);
-        let fault = RevisionFault::NoOwner { revision, has_leases, shown, after: None };
+        let (shown, has_leases) = (Some((item.op_ref(), kv)), false);
+        let fault = RevisionFault::NoWriter { revision, has_leases, shown, after: None };
         Err(Finding::Revisions(fault).into())
     };
-    for item in &plan.items {
+    for item in &history.items {
         let mut found = None;
         item.response.into_iter().for_each(|response| {
             each_key(response, &mut |kv| {
@@ -46,8 +47,8 @@ pub(crate) fn check<'a>(plan: &Plan<'a>) -> Result<(), Box<Finding<'a>>> {
             return wrong(item, kv);
         }
     }
-    for watched in &plan.watches {
-        let item = &plan.items[watched.item];
+    for watched in &history.watches {
+        let item = &history.items[watched.item];
         if let Some((_, kv)) = watched.puts().find(|(_, kv)| is_unwritten(item, kv)) {
             return wrong(item, kv);
         }

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use quorate_history::{Data, EtcdOp, EtcdResponse};
 
 use crate::etcd::model::calls::Call;
-use crate::etcd::prepare::indexed_history::{Item, Plan};
+use crate::etcd::prepare::indexed_history::{IndexedHistory, Item};
 use crate::etcd::report::findings::Finding;
 
 /// A time in which a name was certainly held.
@@ -25,21 +25,21 @@ struct Hold<'p, 'a> {
 
 /// # Errors
 /// The first two holds of one name that overlap.
-pub(crate) fn check<'a>(plan: &Plan<'a>) -> Result<(), Box<Finding<'a>>> {
+pub(crate) fn check<'a>(history: &IndexedHistory<'a>) -> Result<(), Box<Finding<'a>>> {
     let held = |item: &Item<'_>| matches!(item.response, Some(EtcdResponse::Lock(_)));
-    if !plan.items.iter().any(held) {
+    if !history.items.iter().any(held) {
         return Ok(());
     }
-    let deletions = Deletions::of(plan);
+    let deletions = Deletions::of(history);
     let mut holds: BTreeMap<&Data, Vec<Hold<'_, '_>>> = BTreeMap::new();
-    for item in &plan.items {
+    for item in &history.items {
         let (EtcdOp::Lock { name, .. }, Some(EtcdResponse::Lock(answer))) =
             (item.op, item.response)
         else {
             continue;
         };
         let Some(key) = &answer.key else { continue };
-        let until = plan.rank(key).map_or(0, |rank| deletions.first_since(rank, item.invoked));
+        let until = history.rank(key).map_or(0, |rank| deletions.first_since(rank, item.invoked));
         if item.completed < until {
             holds.entry(name).or_default().push(Hold { item, key, until });
         }
@@ -52,9 +52,9 @@ pub(crate) fn check<'a>(plan: &Plan<'a>) -> Result<(), Box<Finding<'a>>> {
                 |hold: &&Hold<'_, '_>| hold.until > later.item.completed && hold.key != later.key;
             if let Some(earlier) = holds[..index].iter().find(overlaps) {
                 return Err(Box::new(Finding::HeldTwice {
-                    earlier: earlier.item.named(),
+                    earlier: earlier.item.op_ref(),
                     until: earlier.until,
-                    later: later.item.named(),
+                    later: later.item.op_ref(),
                     answered_at: later.item.completed,
                 }));
             }
@@ -67,9 +67,9 @@ pub(crate) fn check<'a>(plan: &Plan<'a>) -> Result<(), Box<Finding<'a>>> {
 struct Deletions(BTreeMap<u32, Vec<(u64, u64)>>);
 
 impl Deletions {
-    fn of(plan: &Plan<'_>) -> Deletions {
+    fn of(history: &IndexedHistory<'_>) -> Deletions {
         let mut deletions = Deletions(BTreeMap::new());
-        for item in &plan.items {
+        for item in &history.items {
             deletions.add(&item.call, (item.invoked, item.completed));
         }
         deletions

@@ -20,12 +20,12 @@ use std::collections::BTreeMap;
 use quorate_history::{Allows, AuthChange, ClientId, Data, EtcdOp, LeaseId, Op, OpResult, Txn};
 
 use crate::budget::Budget;
-use crate::etcd::model::writes::reads_alone;
-use crate::etcd::report::findings::{Finding, Named, PermissionFault, Stop};
+use crate::etcd::model::writes::is_local_read;
+use crate::etcd::report::findings::{CheckError, Finding, OpRef, PermissionFault};
 use crate::operations::{NEVER, Operation, Operations, Outcome};
 
 /// The role that allows everything.
-const ROOT: &str = "root";
+const ROOT_ROLE: &str = "root";
 
 /// Something that holds or not; a permission holds for reading, for writing, or both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,7 +35,7 @@ enum Fact<'a> {
     /// There is this user.
     User(&'a str),
     /// This user has this role.
-    Held(&'a str, &'a str),
+    HasRole(&'a str, &'a str),
     /// This role has a permission for these keys.
     Permission(&'a str, &'a Data, Option<&'a Data>),
 }
@@ -62,16 +62,16 @@ struct Setting {
 
 /// The user of a client.
 #[derive(Clone, Copy, Debug)]
-enum Who<'a> {
-    Nobody,
+enum Identity<'a> {
+    Anonymous,
     User(&'a str),
     /// Whether they have logged in is not known.
-    Unclear,
+    Unknown,
 }
 
 /// What an operation needs.
 #[derive(Clone, Copy, Debug)]
-enum Need<'a> {
+enum Requirement<'a> {
     Keys {
         allows: Allows,
         key: &'a Data,
@@ -85,39 +85,39 @@ enum Need<'a> {
 pub(crate) fn check<'a>(
     operations: &Operations<'a>,
     budget: &mut Budget<'_>,
-) -> Result<(), Stop<'a>> {
+) -> Result<(), CheckError<'a>> {
     let facts = Facts::of(operations);
     if facts.0.is_empty() {
         return Ok(());
     }
-    let mut clients: BTreeMap<ClientId, Who<'_>> = BTreeMap::new();
+    let mut clients: BTreeMap<ClientId, Identity<'_>> = BTreeMap::new();
     for operation in &operations.0 {
         let Op::Etcd(op) = operation.op else {
             unreachable!("a history holds operations of its model only");
         };
-        let who = clients.entry(operation.client).or_insert(Who::Nobody);
+        let identity = clients.entry(operation.client).or_insert(Identity::Anonymous);
         if let EtcdOp::Authenticate { name } = op {
-            *who = match operation.outcome {
-                Outcome::Ok(_) => Who::User(name),
-                Outcome::Failed(_) => *who,
-                Outcome::Unknown => Who::Unclear,
+            *identity = match operation.outcome {
+                Outcome::Ok(_) => Identity::User(name),
+                Outcome::Failed(_) => *identity,
+                Outcome::Unknown => Identity::Unknown,
             };
             continue;
         }
         let mut needs = Vec::new();
-        if matches!(who, Who::Unclear) || !collect(op, &mut needs) {
+        if matches!(identity, Identity::Unknown) || !collect(op, &mut needs) {
             continue;
         }
         budget.spend(facts.0.len() as u64)?;
-        facts.judge(*who, op, operation, &needs)?;
+        facts.judge(*identity, op, operation, &needs)?;
     }
     Ok(())
 }
 
 /// Collects the permissions that an operation needs; false if that is not judged.
-fn collect<'a>(op: &'a EtcdOp, needs: &mut Vec<Need<'a>>) -> bool {
+fn collect<'a>(op: &'a EtcdOp, needs: &mut Vec<Requirement<'a>>) -> bool {
     let mut keys = |allows, key, range_end: Option<&'a Data>| {
-        needs.push(Need::Keys { allows, key, range_end });
+        needs.push(Requirement::Keys { allows, key, range_end });
     };
     match op {
         EtcdOp::Range(range) => keys(Allows::Read, &range.key, range.range_end.as_ref()),
@@ -139,7 +139,7 @@ fn collect<'a>(op: &'a EtcdOp, needs: &mut Vec<Need<'a>>) -> bool {
             }
             return then.iter().chain(or_else).all(|op| collect(op, needs));
         }
-        EtcdOp::Auth(_) => needs.push(Need::Root),
+        EtcdOp::Auth(_) => needs.push(Requirement::Root),
         _ => return false,
     }
     true
@@ -225,15 +225,15 @@ impl<'a> Facts<'a> {
     }
 
     /// Whether a user has all that is needed: perhaps, or certainly.
-    fn has(&self, user: &str, needs: &[Need<'_>], now: Moment, certainly: bool) -> bool {
+    fn has(&self, user: &str, needs: &[Requirement<'_>], now: Moment, certainly: bool) -> bool {
         let is_so = |fact| if certainly { self.holds(fact, now) } else { self.may_hold(fact, now) };
         if !is_so(Fact::User(user)) {
             return false;
         }
-        is_so(Fact::Held(user, ROOT))
+        is_so(Fact::HasRole(user, ROOT_ROLE))
             || needs.iter().all(|need| match need {
-                Need::Root => false,
-                Need::Keys { allows, key, range_end } => {
+                Requirement::Root => false,
+                Requirement::Keys { allows, key, range_end } => {
                     let wanted = span(key, *range_end);
                     if wanted.1.as_ref().is_some_and(|end| *end <= wanted.0) {
                         // No key lies in it: a store may see that, or miss a permission for it.
@@ -244,7 +244,7 @@ impl<'a> Facts<'a> {
                     };
                     let permissions = self.0.keys().filter_map(|fact| {
                         let Fact::Permission(role, key, range_end) = fact else { return None };
-                        if !is_so(Fact::Held(user, role)) {
+                        if !is_so(Fact::HasRole(user, role)) {
                             return None;
                         }
                         let values = self.values(*fact, now);
@@ -261,10 +261,10 @@ impl<'a> Facts<'a> {
 
     fn judge(
         &self,
-        who: Who<'a>,
+        identity: Identity<'a>,
         op: &'a EtcdOp,
         operation: &Operation<'_>,
-        needs: &[Need<'_>],
+        needs: &[Requirement<'_>],
     ) -> Result<(), Box<Finding<'a>>> {
         let (mut now, error) = match operation.outcome {
             Outcome::Unknown => return Ok(()),
@@ -274,12 +274,12 @@ impl<'a> Facts<'a> {
             }
             Outcome::Ok(_) => unreachable!("a history holds results of its model only"),
         };
-        if reads_alone(op) {
+        if is_local_read(op) {
             now.invoked = 0;
         }
         // Asked last: it is the dearest of the questions.
-        let has = |certainly| match who {
-            Who::User(user) => self.has(user, needs, now, certainly),
+        let has = |certainly| match identity {
+            Identity::User(user) => self.has(user, needs, now, certainly),
             _ => false,
         };
         let may_be_on = || self.may_hold(Fact::Enabled, now);
@@ -298,11 +298,11 @@ impl<'a> Facts<'a> {
             }
             _ => return Ok(()),
         };
-        let user = match who {
-            Who::User(user) => Some(user),
+        let user = match identity {
+            Identity::User(user) => Some(user),
             _ => None,
         };
-        let operation = Named::new(operation.id, op, 0);
+        let operation = OpRef::new(operation.id, op, 0);
         Err(Finding::Permission { operation, user, fault }.into())
     }
 }
@@ -328,8 +328,8 @@ fn sets(change: &AuthChange) -> Option<(Fact<'_>, Value)> {
         AuthChange::Disable => (Fact::Enabled, None),
         AuthChange::UserAdd { name } => (Fact::User(name), HOLDS),
         AuthChange::UserDelete { name } => (Fact::User(name), None),
-        AuthChange::UserGrantRole { name, role } => (Fact::Held(name, role), HOLDS),
-        AuthChange::UserRevokeRole { name, role } => (Fact::Held(name, role), None),
+        AuthChange::UserGrantRole { name, role } => (Fact::HasRole(name, role), HOLDS),
+        AuthChange::UserRevokeRole { name, role } => (Fact::HasRole(name, role), None),
         AuthChange::RoleGrantPermission { role, allows, key, range_end } => {
             (Fact::Permission(role, key, range_end.as_ref()), Some(*allows))
         }
@@ -345,8 +345,8 @@ fn sets(change: &AuthChange) -> Option<(Fact<'_>, Value)> {
 /// Whether a change deletes the user or the role that a fact is about, so that it no longer holds.
 fn ends(change: &AuthChange, fact: Fact<'_>) -> bool {
     match (change, fact) {
-        (AuthChange::UserDelete { name }, Fact::Held(user, _)) => name == user,
-        (AuthChange::RoleDelete { role }, Fact::Held(_, held)) => role == held,
+        (AuthChange::UserDelete { name }, Fact::HasRole(user, _)) => name == user,
+        (AuthChange::RoleDelete { role }, Fact::HasRole(_, held)) => role == held,
         (AuthChange::RoleDelete { role }, Fact::Permission(of, ..)) => role == of,
         _ => false,
     }

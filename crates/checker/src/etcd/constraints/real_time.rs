@@ -4,8 +4,8 @@
 //! a linearization if, and only if, no operation stands before another that completed before it
 //! was invoked; which one sweep finds out.
 
-use crate::etcd::prepare::indexed_history::Plan;
-use crate::etcd::report::findings::{Finding, Placed, RevisionFault};
+use crate::etcd::prepare::indexed_history::IndexedHistory;
+use crate::etcd::report::findings::{Finding, OrderedOp, RevisionFault};
 use crate::operations::NEVER;
 
 /// A moment, and the operation that it comes from.
@@ -17,7 +17,7 @@ pub(crate) struct Moment {
 
 /// The order of revisions, in time.
 #[derive(Debug)]
-pub(crate) struct Timeline {
+pub(crate) struct RealTimeBounds {
     /// The first revision.
     first: u64,
     /// For each position the latest invocation at it or before.
@@ -26,26 +26,26 @@ pub(crate) struct Timeline {
     deadline: Vec<Moment>,
 }
 
-impl Timeline {
+impl RealTimeBounds {
     /// Places all answered operations, or says which two contradict real time.
-    pub(crate) fn of<'a>(plan: &Plan<'a>) -> Result<Self, Box<Finding<'a>>> {
-        let first = plan.base.revision;
+    pub(crate) fn of<'a>(history: &IndexedHistory<'a>) -> Result<Self, Box<Finding<'a>>> {
+        let first = history.base.revision;
         let position = |revision: u64| 2 * (revision - first) as usize;
-        let positions = position(plan.top) + 3;
+        let positions = position(history.max_revision) + 3;
         let nobody = usize::MAX;
         let start = Moment { time: 0, item: nobody };
         let end = Moment { time: NEVER, item: nobody };
         let mut latest_call = vec![start; positions];
         let mut deadline = vec![end; positions];
-        let mut placed = Vec::with_capacity(plan.items.len());
-        for (revision, owner) in plan.owner.iter() {
-            placed.extend(owner.map(|item| (position(revision), item)));
+        let mut placed = Vec::with_capacity(history.items.len());
+        for (revision, acked_writer) in history.acked_writer.iter() {
+            placed.extend(acked_writer.map(|item| (position(revision), item)));
         }
-        for &(revision, item, _) in &plan.observers {
+        for &(revision, item, _) in &history.observers {
             placed.push((position(revision) + 1, item));
         }
         for &(position, item) in &placed {
-            let operation = &plan.items[item];
+            let operation = &history.items[item];
             // A serializable read may stand in the past: only its completion binds it.
             if !operation.serializable && operation.invoked > latest_call[position].time {
                 latest_call[position] = Moment { time: operation.invoked, item };
@@ -54,11 +54,11 @@ impl Timeline {
                 deadline[position] = Moment { time: operation.completed, item };
             }
         }
-        for refusal in &plan.refused_as_future {
-            let operation = &plan.items[refusal.item];
+        for refusal in &history.refused_as_future {
+            let operation = &history.items[refusal.item];
             if refusal.bound <= 1 {
-                let (refused, revision) = (operation.named(), refusal.bound);
-                let fault = RevisionFault::RefusedAlthoughThere { refused, revision };
+                let (refused, revision) = (operation.op_ref(), refusal.bound);
+                let fault = RevisionFault::InitialRevisionRefused { refused, revision };
                 return Err(Finding::Revisions(fault).into());
             }
             // It stands somewhere before the revision that was refused.
@@ -76,25 +76,25 @@ impl Timeline {
                 deadline[before] = deadline[from];
             }
         }
-        let timeline = Self { first, latest_call, deadline };
-        timeline.check(plan, &placed)?;
-        Ok(timeline)
+        let real_time = Self { first, latest_call, deadline };
+        real_time.check(history, &placed)?;
+        Ok(real_time)
     }
 
     fn check<'a>(
         &self,
-        plan: &Plan<'a>,
+        history: &IndexedHistory<'a>,
         placed: &[(usize, usize)],
     ) -> Result<(), Box<Finding<'a>>> {
         let late = placed.iter().filter(|&&(position, item)| {
-            position > 0 && self.latest_call[position - 1].time > plan.items[item].completed
+            position > 0 && self.latest_call[position - 1].time > history.items[item].completed
         });
-        let first = late.min_by_key(|&&(_, item)| (plan.items[item].completed, item));
+        let first = late.min_by_key(|&&(_, item)| (history.items[item].completed, item));
         let Some(&(position, item)) = first else {
             return Ok(());
         };
         let earlier = self.latest_call[position - 1].item;
-        let [earlier, later] = [earlier, item].map(|item| placed_by(plan, item));
+        let [earlier, later] = [earlier, item].map(|item| ordered_op(history, item));
         Err(Finding::AgainstRealTime { earlier, later }.into())
     }
 
@@ -109,11 +109,11 @@ impl Timeline {
     }
 }
 
-fn placed_by<'a>(plan: &Plan<'a>, item: usize) -> Placed<'a> {
-    let operation = &plan.items[item];
-    Placed {
-        operation: operation.named(),
-        is_maker: plan.owner.get(operation.revision) == Some(&Some(item)),
+fn ordered_op<'a>(history: &IndexedHistory<'a>, item: usize) -> OrderedOp<'a> {
+    let operation = &history.items[item];
+    OrderedOp {
+        operation: operation.op_ref(),
+        is_writer: history.acked_writer.get(operation.revision) == Some(&Some(item)),
         has_response: operation.response.is_some(),
         serializable: operation.serializable,
     }

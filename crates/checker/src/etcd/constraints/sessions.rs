@@ -11,17 +11,17 @@ use std::collections::BTreeMap;
 use quorate_history::{ClientId, EtcdOp, Op, OpResult, OperationId, Range};
 
 use crate::etcd::model::writes::{Writes, writes};
-use crate::etcd::report::findings::{Earlier, Finding, Named};
+use crate::etcd::report::findings::{EarlierOp, Finding, OpRef};
 use crate::operations::{Operations, Outcome};
 use crate::verdict::Guarantee;
 
 /// The newest revision that a client wrote or saw, and by which operation.
-type Newest<'a> = Option<(u64, OperationId, &'a EtcdOp)>;
+type NewestRevision<'a> = Option<(u64, OperationId, &'a EtcdOp)>;
 
 #[derive(Default)]
 struct Session<'a> {
-    written: Newest<'a>,
-    read: Newest<'a>,
+    written: NewestRevision<'a>,
+    read: NewestRevision<'a>,
 }
 
 /// Judges each of the four, and finds the first operation that broke it for some client.
@@ -64,8 +64,8 @@ pub(crate) fn judge<'a>(operations: &Operations<'a>) -> [(Guarantee, Option<Find
             let Some((newer, id, before)) = earlier else { continue };
             broken.entry(guarantee).or_insert_with(|| Finding::Session {
                 guarantee,
-                operation: Named::new(operation.id, op, revision),
-                earlier: Earlier { id, revision: newer, op: Some(before) },
+                operation: OpRef::new(operation.id, op, revision),
+                earlier: EarlierOp { id, revision: newer, op: Some(before) },
             });
         }
     }

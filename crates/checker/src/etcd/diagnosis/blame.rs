@@ -12,20 +12,20 @@ use std::cmp::Reverse;
 
 use quorate_history::OperationId;
 
-use super::recheck::{Trial, named};
+use super::recheck::{Recheck, op_ref};
 use super::wrong_lease_expiry;
 use crate::budget::Options;
-use crate::etcd::report::findings::{Finding, Named};
+use crate::etcd::report::findings::{Finding, OpRef};
 use crate::etcd::report::messages;
 use crate::operations::{Operations, may_be_excused};
 use crate::verdict::Violation;
 
 /// So many answers are excused at once at first. More would leave too much to choose.
-const GROUP: usize = 16;
+const INITIAL_GROUP_SIZE: usize = 16;
 /// So many suspects are sought at most.
-const MOST_SUSPECTS: usize = 10;
+const MAX_SUSPECTS: usize = 10;
 /// So often a violation is sought that names a suspect.
-const ROUNDS: usize = 8;
+const MAX_ROUNDS: usize = 8;
 
 /// A violation that names the answers to blame.
 pub(crate) struct Blame {
@@ -38,25 +38,25 @@ pub(crate) struct Blame {
 /// history that they begin.
 pub(crate) fn blame(
     operations: &Operations<'_>,
-    whole: &Operations<'_>,
+    full_history: &Operations<'_>,
     last: OperationId,
     mut violation: Violation,
     options: &Options<'_>,
 ) -> Blame {
-    let mut trial = Trial { operations, options, left: options.steps };
-    let mut suspects = trial.suspects(&violation.operations);
+    let mut recheck = Recheck { operations, options, steps_left: options.steps };
+    let mut suspects = recheck.suspects(&violation.operations);
     let ids = |suspects: &[usize]| -> Vec<OperationId> {
         suspects.iter().map(|&at| operations.0[at].id).collect()
     };
-    if let Some(end) = wrong_lease_expiry::find(&mut trial, whole, last, &ids(&suspects)) {
-        violation = messages::violation(&Finding::LeaseEnd(end));
+    if let Some(end) = wrong_lease_expiry::find(&mut recheck, full_history, last, &ids(&suspects)) {
+        violation = messages::violation(&Finding::WrongExpiry(end));
     } else {
-        trial.name_suspects(&mut violation, &suspects);
+        recheck.name_suspects(&mut violation, &suspects);
     }
     suspects.sort_by_key(|&at| operations.0[at].completed);
     let is_named = |at: &usize| violation.operations.contains(&operations.0[*at].id);
     if !suspects.iter().all(is_named) {
-        let all: Vec<Named<'_>> = suspects.iter().map(|&at| named(&operations.0[at])).collect();
+        let all: Vec<OpRef<'_>> = suspects.iter().map(|&at| op_ref(&operations.0[at])).collect();
         violation = messages::with_suspects(violation, &all);
     }
     let suspects = ids(&suspects);
@@ -64,7 +64,7 @@ pub(crate) fn blame(
     Blame { violation, suspects }
 }
 
-impl Trial<'_, '_> {
+impl Recheck<'_, '_> {
     /// The suspects, sought among the named operations first and then from the last answer back: where the
     /// history does not fit without a group of answers, the group holds no suspect.
     fn suspects(&mut self, named: &[OperationId]) -> Vec<usize> {
@@ -73,13 +73,13 @@ impl Trial<'_, '_> {
         let mut candidates: Vec<usize> =
             (0..all.len()).filter(|&at| may_be_excused(&all[at])).collect();
         candidates.sort_by_key(|&at| {
-            let told = all[at].told.last().map_or(all[at].completed, |(time, _)| *time);
-            (!named.contains(&all[at].id), Reverse(told))
+            let answered_at = all[at].responses.last().map_or(all[at].completed, |(time, _)| *time);
+            (!named.contains(&all[at].id), Reverse(answered_at))
         });
-        let mut groups: Vec<&[usize]> = candidates.chunks(GROUP).rev().collect();
+        let mut groups: Vec<&[usize]> = candidates.chunks(INITIAL_GROUP_SIZE).rev().collect();
         let mut suspects = Vec::new();
         while let Some(group) = groups.pop() {
-            if self.left == 0 || suspects.len() == MOST_SUSPECTS {
+            if self.steps_left == 0 || suspects.len() == MAX_SUSPECTS {
                 break;
             }
             let others = self.without(group);
@@ -102,7 +102,7 @@ impl Trial<'_, '_> {
         let operations = self.operations;
         let all = &operations.0;
         let mut excused: Vec<usize> = Vec::new();
-        for _ in 0..ROUNDS {
+        for _ in 0..MAX_ROUNDS {
             let named = (0..all.len()).filter(|&at| violation.operations.contains(&all[at].id));
             let named: Vec<usize> = named.collect();
             if suspects.is_empty() || named.iter().any(|at| suspects.contains(at)) {

@@ -14,7 +14,7 @@ use crate::operations::{Operation, Operations};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// Guarantees that have answers of their own, in the order of the report.
-const PARTS: [Guarantee; 6] = [
+const GUARANTEES: [Guarantee; 6] = [
     Guarantee::Linearizability,
     Guarantee::SerializableReads,
     Guarantee::Watches,
@@ -52,16 +52,18 @@ const fn belongs_to(guarantee: Guarantee) -> Guarantee {
 /// Judges each guarantee, given the verdict on all of them together.
 pub(crate) fn judge_each(
     operations: &Operations<'_>,
-    whole: &Verdict,
+    overall: &Verdict,
     options: &Options<'_>,
 ) -> Vec<(Guarantee, Verdict)> {
     let concerns = |part| operations.0.iter().any(|operation| part_of(operation) == Some(part));
     let is_there = |part: &Guarantee| *part == Guarantee::Linearizability || concerns(*part);
     let mut judged: Vec<(Guarantee, Verdict)> = Vec::new();
-    for part in PARTS.into_iter().filter(is_there) {
-        let verdict = match whole {
+    for part in GUARANTEES.into_iter().filter(is_there) {
+        let verdict = match overall {
             Verdict::Valid => Verdict::Valid,
-            Verdict::Invalid(violation) if belongs_to(violation.guarantee) == part => whole.clone(),
+            Verdict::Invalid(violation) if belongs_to(violation.guarantee) == part => {
+                overall.clone()
+            }
             Verdict::Invalid(violation) if violation.guarantee == Guarantee::Leases => {
                 // A lease that did not end as leases do also left a revision that nobody can have made.
                 match judge_part(operations, part, options) {

@@ -5,28 +5,28 @@ use quorate_history::{EtcdOp, Op};
 use crate::budget::{Budget, Options};
 use crate::etcd::pipeline;
 use crate::etcd::prepare::lease_operations::op_of;
-use crate::etcd::report::findings::Named;
+use crate::etcd::report::findings::OpRef;
 use crate::operations::{Operation, Operations};
 use crate::verdict::{Verdict, Violation};
 
 /// What it may still cost to judge a history otherwise.
-pub(crate) struct Trial<'t, 'a> {
+pub(crate) struct Recheck<'t, 'a> {
     pub(crate) operations: &'t Operations<'a>,
     pub(crate) options: &'t Options<'t>,
     /// Every operation that is judged counts as a step as well.
-    pub(crate) left: u64,
+    pub(crate) steps_left: u64,
 }
 
-impl<'a> Trial<'_, 'a> {
+impl<'a> Recheck<'_, 'a> {
     /// The verdict on other operations; `None` if a limit was reached.
     pub(crate) fn judge(&mut self, operations: &Operations<'_>) -> Option<Result<(), Violation>> {
         let count = operations.0.len();
-        self.left = self.left.checked_sub(count as u64)?;
-        let steps = self.left.min(10_000 + count as u64);
+        self.steps_left = self.steps_left.checked_sub(count as u64)?;
+        let steps = self.steps_left.min(10_000 + count as u64);
         let options = Options { steps, ..*self.options };
         let mut budget = Budget::new(&options, count);
         let verdict = pipeline::check(operations, &mut budget);
-        self.left = self.left.saturating_sub(budget.spent());
+        self.steps_left = self.steps_left.saturating_sub(budget.spent());
         match verdict {
             Verdict::Valid => Some(Ok(())),
             Verdict::Invalid(violation) => Some(Err(violation)),
@@ -56,6 +56,6 @@ impl<'a> Trial<'_, 'a> {
 }
 
 /// An operation as findings name it.
-pub(crate) fn named<'a>(operation: &Operation<'a>) -> Named<'a> {
-    Named::new(operation.id, op_of(operation), operation.revision().unwrap_or(0))
+pub(crate) fn op_ref<'a>(operation: &Operation<'a>) -> OpRef<'a> {
+    OpRef::new(operation.id, op_of(operation), operation.revision().unwrap_or(0))
 }

@@ -5,13 +5,13 @@
 
 use quorate_history::{EtcdOp, Op, OperationId, Watch, WatchResponse};
 
-use crate::etcd::prepare::watch_events::Reading;
+use crate::etcd::prepare::watch_events::WatchProgress;
 use crate::etcd::report::findings::{Finding, WatchFault};
 use crate::operations::{Operation, Operations};
 use crate::verdict::{Verdict, Violation};
 
 /// So many faults are reported at most.
-const MOST: usize = 16;
+const MAX_VIOLATIONS: usize = 16;
 
 /// The faults that are left after a first one. `judge` finds the next contradiction of the watches.
 pub(crate) fn others(
@@ -23,7 +23,7 @@ pub(crate) fn others(
         operations.0.iter().map(|operation| without_start(operation.op)).collect();
     let mut left = Operations(operations.0.clone());
     let mut faults = vec![first.clone()];
-    while faults.len() < MOST {
+    while faults.len() < MAX_VIOLATIONS {
         let last = faults.last().expect("there is a first one");
         let Some(at) = left.0.iter().position(|operation| {
             last.operations.contains(&operation.id)
@@ -33,7 +33,7 @@ pub(crate) fn others(
         };
         let until = responses_until(&left, at, last);
         let watch = &mut left.0[at];
-        watch.told.drain(..until);
+        watch.responses.drain(..until);
         watch.op = unbegun[at].as_ref().expect("it is a watch");
         match judge(&left) {
             Verdict::Invalid(violation) => faults.push(violation),
@@ -53,24 +53,24 @@ fn without_start(op: &Op) -> Option<Op> {
 /// the revision that another operation of the fault made.
 fn responses_until(operations: &Operations<'_>, at: usize, fault: &Violation) -> usize {
     let watch = &operations.0[at];
-    let Op::Etcd(EtcdOp::Watch(asked)) = watch.op else { unreachable!("it is a watch") };
-    let by_itself = contradiction(watch, asked).map(|(at, _)| at);
+    let Op::Etcd(EtcdOp::Watch(request)) = watch.op else { unreachable!("it is a watch") };
+    let by_itself = contradiction(watch, request).map(|(at, _)| at);
     let made = |id: &OperationId| {
         let writer = operations.0.iter().find(|operation| operation.id == *id && *id != watch.id);
         writer.and_then(Operation::revision)
     };
     let reaches = |revision: u64| {
-        watch.told.iter().position(|(_, response)| highest_revision(response) >= revision)
+        watch.responses.iter().position(|(_, response)| highest_revision(response) >= revision)
     };
     let other = fault.operations.iter().find_map(made).and_then(reaches);
-    by_itself.or(other).map_or(watch.told.len(), |last| last + 1)
+    by_itself.or(other).map_or(watch.responses.len(), |last| last + 1)
 }
 
 /// The first response by which a watch contradicts itself, whatever the store did.
-fn contradiction(watch: &Operation<'_>, asked: &Watch) -> Option<(usize, WatchFault)> {
-    let mut reading = Reading::of(asked);
-    watch.told.iter().enumerate().find_map(|(at, (time, response))| {
-        let read = reading.read(asked, response, *time, |event| event);
+fn contradiction(watch: &Operation<'_>, request: &Watch) -> Option<(usize, WatchFault)> {
+    let mut progress = WatchProgress::of(request);
+    watch.responses.iter().enumerate().find_map(|(at, (time, response))| {
+        let read = progress.read(request, response, *time, |event| event);
         read.err().map(|fault| (at, fault))
     })
 }

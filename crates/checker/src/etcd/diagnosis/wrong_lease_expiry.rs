@@ -11,20 +11,20 @@ use quorate_history::{
     ClientId, Data, DeleteRange, EtcdOp, EtcdResponse, KeyValue, LeaseId, Op, OperationId, Range,
 };
 
-use super::recheck::{Trial, named};
+use super::recheck::{Recheck, op_ref};
 use crate::etcd::model::key_range::in_range;
 use crate::etcd::prepare::lease_operations::{
-    Shown, answered_ttl, attachments, end_of, granted, op_of, response_of, shown,
+    LeaseStatus, answered_ttl, attachments, end_of, granted, lease_status, op_of, response_of,
 };
-use crate::etcd::report::findings::{EndFault, LeaseEnd, Named};
+use crate::etcd::report::findings::{ExpiryFault, OpRef, WrongExpiry};
 use crate::operations::{NEVER, Operation, Operations, Outcome};
 
 /// So many leases are tried one by one at most.
-const MOST_LEASES: usize = 32;
+const MAX_LEASES_TRIED: usize = 32;
 
 /// The life of a lease that was granted once, as the operations show it.
 #[derive(Default)]
-struct Life<'a> {
+struct GrantedLease<'a> {
     grants: usize,
     granted: Option<OperationId>,
     renewed: Option<(OperationId, u64)>,
@@ -37,13 +37,13 @@ struct Life<'a> {
 
 /// Finds the lease whose end is to blame for the violation that the answer to `last` completes.
 pub(crate) fn find<'a>(
-    trial: &mut Trial<'_, 'a>,
-    whole: &Operations<'a>,
+    recheck: &mut Recheck<'_, 'a>,
+    full_history: &Operations<'a>,
     last: OperationId,
     suspects: &[OperationId],
-) -> Option<LeaseEnd<'a>> {
-    let operations = trial.operations;
-    let lives = lives(operations);
+) -> Option<WrongExpiry<'a>> {
+    let operations = recheck.operations;
+    let granted_leases = granted_leases(operations);
     let last = operations.0.iter().find(|operation| operation.id == last)?;
     // If an answer about something else may be the wrong one, the lease is no better an explanation.
     let is_of_lease = |op: &EtcdOp| {
@@ -52,152 +52,157 @@ pub(crate) fn find<'a>(
     };
     let mut suspected = operations.0.iter().filter(|it| suspects.contains(&it.id));
     let is_explained = suspected.all(|it| it.id == last.id || is_of_lease(op_of(it)));
-    if lives.is_empty() || last.completed == NEVER || !is_explained {
+    if granted_leases.is_empty() || last.completed == NEVER || !is_explained {
         return None;
     }
     let now = last.completed;
-    let is_over = |life: &Life<'_>| {
-        life.lives_until <= now || life.revoked.is_some_and(|(_, asked)| asked <= now)
+    let is_over = |granted_lease: &GrantedLease<'_>| {
+        granted_lease.lives_until <= now
+            || granted_lease.revoked.is_some_and(|(_, requested)| requested <= now)
     };
-    let (over, alive): (Vec<_>, Vec<_>) = lives.iter().partition(|(_, life)| is_over(life));
-    ended_early(trial, whole, last, &alive).or_else(|| ended_in_part(trial, last, &over))
+    let (over, alive): (Vec<_>, Vec<_>) =
+        granted_leases.iter().partition(|(_, granted_lease)| is_over(granted_lease));
+    ended_early(recheck, full_history, last, &alive).or_else(|| ended_in_part(recheck, last, &over))
 }
 
-type Lives<'l, 'a> = [(&'l LeaseId, &'l Life<'a>)];
+type GrantedLeases<'l, 'a> = [(&'l LeaseId, &'l GrantedLease<'a>)];
 
 fn ended_early<'a>(
-    trial: &mut Trial<'_, 'a>,
-    whole: &Operations<'a>,
+    recheck: &mut Recheck<'_, 'a>,
+    full_history: &Operations<'a>,
     last: &Operation<'a>,
-    alive: &Lives<'_, 'a>,
-) -> Option<LeaseEnd<'a>> {
-    let mut fits = |leases: &Lives<'_, 'a>| {
+    alive: &GrantedLeases<'_, 'a>,
+) -> Option<WrongExpiry<'a>> {
+    let mut fits = |leases: &GrantedLeases<'_, 'a>| {
         let ends = leases.iter().map(|(id, _)| EtcdOp::LeaseRevoke { id: **id });
-        fits_with(trial, ends.collect(), &[]) == Some(true)
+        fits_with(recheck, ends.collect(), &[]) == Some(true)
     };
     if alive.is_empty() || !fits(alive) {
         return None;
     }
-    let mut each = alive.iter().take(MOST_LEASES);
-    let (lease, life) = each.find(|one| fits(&[**one]))?;
-    let least = named(last).revision;
+    let mut each = alive.iter().take(MAX_LEASES_TRIED);
+    let (lease, granted_lease) = each.find(|one| fits(&[**one]))?;
+    let min_revision = op_ref(last).revision;
     // The first answer that the missing revision shows in may be about other keys.
     let mut seen: Vec<(&Operation<'a>, &'a Data)> = Vec::new();
-    for operation in &whole.0 {
-        if (last.completed..life.lives_until).contains(&operation.completed)
-            && named(operation).revision >= least
+    for operation in &full_history.0 {
+        if (last.completed..granted_lease.lives_until).contains(&operation.completed)
+            && op_ref(operation).revision >= min_revision
         {
-            let gone = life.keys.iter().find(|key| lacks(operation, key));
+            let gone = granted_lease.keys.iter().find(|key| lacks(operation, key));
             seen.extend(gone.map(|key| (operation, *key)));
         }
     }
     let (seen, gone) = seen.into_iter().min_by_key(|(operation, _)| operation.completed)?;
-    let fault = EndFault::TooEarly { lives_until: life.lives_until };
-    Some(life.end(**lease, gone, (named(seen), seen.completed), fault))
+    let fault = ExpiryFault::TooEarly { lives_until: granted_lease.lives_until };
+    Some(granted_lease.end(**lease, gone, (op_ref(seen), seen.completed), fault))
 }
 
 fn ended_in_part<'a>(
-    trial: &mut Trial<'_, 'a>,
+    recheck: &mut Recheck<'_, 'a>,
     last: &Operation<'a>,
-    over: &Lives<'_, 'a>,
-) -> Option<LeaseEnd<'a>> {
-    let mut fits = |leases: &Lives<'_, 'a>| {
-        let keys = leases.iter().flat_map(|(_, life)| &life.keys);
+    over: &GrantedLeases<'_, 'a>,
+) -> Option<WrongExpiry<'a>> {
+    let mut fits = |leases: &GrantedLeases<'_, 'a>| {
+        let keys = leases.iter().flat_map(|(_, granted_lease)| &granted_lease.keys);
         let deletes = keys.map(|key| {
             let key = (*key).clone();
             EtcdOp::DeleteRange(DeleteRange { key, range_end: None, prev_kv: false })
         });
-        let revoked = leases.iter().filter_map(|(_, life)| Some(life.revoked?.0));
-        fits_with(trial, deletes.collect(), &revoked.collect::<Vec<_>>()) == Some(true)
+        let revoked = leases.iter().filter_map(|(_, granted_lease)| Some(granted_lease.revoked?.0));
+        fits_with(recheck, deletes.collect(), &revoked.collect::<Vec<_>>()) == Some(true)
     };
-    let over: Vec<_> = over.iter().copied().filter(|(_, life)| life.keys.len() > 1).collect();
+    let over: Vec<_> =
+        over.iter().copied().filter(|(_, granted_lease)| granted_lease.keys.len() > 1).collect();
     if over.is_empty() || !fits(&over) {
         return None;
     }
-    let (lease, life) = *over.iter().take(MOST_LEASES).find(|one| fits(&[**one]))?;
+    let (lease, granted_lease) = *over.iter().take(MAX_LEASES_TRIED).find(|one| fits(&[**one]))?;
     // One of the two answers completes the contradiction: the other may be the same, or came before.
-    let others = || trial.operations.0.iter().filter(|it| it.completed <= last.completed);
+    let others = || recheck.operations.0.iter().filter(|it| it.completed <= last.completed);
     let pairs = std::iter::once((last, last))
         .chain(others().map(|other| (last, other)))
         .chain(others().map(|other| (other, last)));
     pairs.into_iter().find_map(|(seen, shown)| {
         let left = shown_keys(shown).find(|kv| kv.lease == Some(*lease))?;
-        let gone = life.keys.iter().find(|key| **key != &left.key && lacks(seen, key))?;
-        let is_later = named(seen).revision <= named(shown).revision;
-        let revoked = life.revoked.map(|(id, _)| id);
-        let fault = EndFault::InPart { left: &left.key, shown: named(shown), revoked };
-        is_later.then(|| life.end(*lease, gone, (named(seen), seen.completed), fault))
+        let gone = granted_lease.keys.iter().find(|key| **key != &left.key && lacks(seen, key))?;
+        let is_later = op_ref(seen).revision <= op_ref(shown).revision;
+        let revoked = granted_lease.revoked.map(|(id, _)| id);
+        let fault = ExpiryFault::Partial { left: &left.key, shown: op_ref(shown), revoked };
+        is_later.then(|| granted_lease.end(*lease, gone, (op_ref(seen), seen.completed), fault))
     })
 }
 
-impl<'a> Life<'a> {
+impl<'a> GrantedLease<'a> {
     fn end(
         &self,
         lease: LeaseId,
         gone: &'a Data,
-        (seen, seen_at): (Named<'a>, u64),
-        fault: EndFault<'a>,
-    ) -> LeaseEnd<'a> {
+        (seen, seen_at): (OpRef<'a>, u64),
+        fault: ExpiryFault<'a>,
+    ) -> WrongExpiry<'a> {
         let Self { granted, renewed, .. } = *self;
-        LeaseEnd { lease, gone, seen, seen_at, granted, renewed, fault }
+        WrongExpiry { lease, gone, seen, seen_at, granted, renewed, fault }
     }
 }
 
 /// The leases that had keys and were granted once.
-fn lives<'a>(operations: &Operations<'a>) -> BTreeMap<LeaseId, Life<'a>> {
-    let mut lives: BTreeMap<LeaseId, Life<'a>> = BTreeMap::new();
+fn granted_leases<'a>(operations: &Operations<'a>) -> BTreeMap<LeaseId, GrantedLease<'a>> {
+    let mut granted_leases: BTreeMap<LeaseId, GrantedLease<'a>> = BTreeMap::new();
     for operation in &operations.0 {
         if let Some((id, ttl)) = granted(operation) {
-            let life = lives.entry(id).or_default();
-            life.grants += 1;
-            life.granted = Some(operation.id);
-            life.lives_until = life.lives_until.max(end_of(operation.invoked, ttl));
+            let granted_lease = granted_leases.entry(id).or_default();
+            granted_lease.grants += 1;
+            granted_lease.granted = Some(operation.id);
+            granted_lease.lives_until =
+                granted_lease.lives_until.max(end_of(operation.invoked, ttl));
         }
         match op_of(operation) {
-            EtcdOp::LeaseKeepAlive { id } if shown(operation) == Shown::Alive => {
-                let life = lives.entry(*id).or_default();
+            EtcdOp::LeaseKeepAlive { id } if lease_status(operation) == LeaseStatus::Alive => {
+                let granted_lease = granted_leases.entry(*id).or_default();
                 let until = end_of(operation.invoked, answered_ttl(operation).unwrap_or(0));
-                if until >= life.lives_until {
-                    life.lives_until = until;
-                    life.renewed = Some((operation.id, operation.invoked));
+                if until >= granted_lease.lives_until {
+                    granted_lease.lives_until = until;
+                    granted_lease.renewed = Some((operation.id, operation.invoked));
                 }
             }
             EtcdOp::LeaseRevoke { id } if !matches!(operation.outcome, Outcome::Failed(_)) => {
-                let revoked = &mut lives.entry(*id).or_default().revoked;
+                let revoked = &mut granted_leases.entry(*id).or_default().revoked;
                 *revoked = revoked.or(Some((operation.id, operation.invoked)));
             }
             op if matches!(operation.outcome, Outcome::Ok(_)) => {
                 attachments(op, &mut |id, key| {
-                    lives.entry(id).or_default().keys.insert(key);
+                    granted_leases.entry(id).or_default().keys.insert(key);
                 });
             }
             _ => {}
         }
     }
-    lives.retain(|_, life| life.grants == 1 && !life.keys.is_empty());
-    lives
+    granted_leases
+        .retain(|_, granted_lease| granted_lease.grants == 1 && !granted_lease.keys.is_empty());
+    granted_leases
 }
 
 /// Whether all would fit if somebody had asked for these as well, at any time, and if the outcomes of some
 /// operations were unknown.
 fn fits_with(
-    trial: &mut Trial<'_, '_>,
-    asked: Vec<EtcdOp>,
+    recheck: &mut Recheck<'_, '_>,
+    requested: Vec<EtcdOp>,
     excused: &[OperationId],
 ) -> Option<bool> {
-    let asked: Vec<Op> = asked.into_iter().map(Op::from).collect();
-    let more = asked.iter().enumerate().map(|(number, op)| Operation {
+    let requested: Vec<Op> = requested.into_iter().map(Op::from).collect();
+    let more = requested.iter().enumerate().map(|(number, op)| Operation {
         id: OperationId(u64::MAX - number as u64),
         client: ClientId(u64::MAX),
         invoked: 0,
         completed: NEVER,
         op,
         outcome: Outcome::Unknown,
-        told: Vec::new(),
+        responses: Vec::new(),
     });
-    let mut all: Vec<Operation<'_>> = more.chain(trial.operations.0.iter().cloned()).collect();
+    let mut all: Vec<Operation<'_>> = more.chain(recheck.operations.0.iter().cloned()).collect();
     all.iter_mut().filter(|it| excused.contains(&it.id)).for_each(Operation::excuse);
-    trial.fits(&Operations(all))
+    recheck.fits(&Operations(all))
 }
 
 /// The answer of a range that shows all of its keys as they are.

@@ -6,20 +6,20 @@ use crate::etcd::model::calls::{Call, Span};
 
 /// A probable change of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Hint {
+pub(crate) struct KeyChange {
     pub(crate) rank: u32,
     /// It was deleted, not put.
     pub(crate) deletes: bool,
 }
 
-impl Hint {
+impl KeyChange {
     /// Calls `each` with every change of a single key that a call may make, and the revision that the call
     /// wants the key to have for that.
-    pub(crate) fn of(call: &Call<'_>, each: &mut dyn FnMut(Hint, Option<u64>)) {
+    pub(crate) fn of(call: &Call<'_>, each: &mut dyn FnMut(KeyChange, Option<u64>)) {
         match call {
-            Call::Put(rank, _) => each(Hint { rank: *rank, deletes: false }, None),
+            Call::Put(rank, _) => each(KeyChange { rank: *rank, deletes: false }, None),
             Call::Delete(span, _) if span.to == span.from + 1 => {
-                each(Hint { rank: span.from, deletes: true }, None);
+                each(KeyChange { rank: span.from, deletes: true }, None);
             }
             Call::Txn(txn) => {
                 let wanted = txn.compares.iter().find_map(|(span, compare)| match compare.target {
@@ -29,14 +29,14 @@ impl Hint {
                     _ => None,
                 });
                 for call in &txn.then {
-                    Self::of(call, &mut |hint, _| {
-                        let wanted = wanted.filter(|(span, _)| *span == Span::one(hint.rank));
-                        each(hint, wanted.map(|(_, modified)| modified));
+                    Self::of(call, &mut |change, _| {
+                        let wanted = wanted.filter(|(span, _)| *span == Span::one(change.rank));
+                        each(change, wanted.map(|(_, modified)| modified));
                     });
                 }
             }
             Call::EndLease(_, keys) => {
-                keys.iter().for_each(|&rank| each(Hint { rank, deletes: true }, None));
+                keys.iter().for_each(|&rank| each(KeyChange { rank, deletes: true }, None));
             }
             _ => {}
         }

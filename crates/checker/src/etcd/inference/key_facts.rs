@@ -5,7 +5,7 @@ use crate::etcd::model::store::Version;
 
 /// Facts about a key. Revisions stand for the state after them.
 #[derive(Debug, Default)]
-pub(crate) struct KeyClues {
+pub(crate) struct KeyFacts {
     /// From which revision up to which it was seen not to be written.
     pub(crate) untouched: Intervals,
     /// From which revision up to which it was seen not to be deleted.
@@ -15,7 +15,7 @@ pub(crate) struct KeyClues {
     /// The unknown operations that may put or delete it, in order of invocation.
     pub(crate) writers: Vec<usize>,
     /// Whether some unknown operation may delete it.
-    pub(crate) may_go: bool,
+    pub(crate) may_be_deleted: bool,
     /// The states that an answer shows in full, and the revision of that answer.
     pub(crate) pinned: Vec<(u64, u64)>,
     /// The revisions that certainly put it.
@@ -23,20 +23,20 @@ pub(crate) struct KeyClues {
     /// The revisions that certainly deleted it.
     pub(crate) deleted: Vec<u64>,
     /// The revisions at which acknowledged operations may have changed it, and do not tell.
-    pub(crate) untold: Vec<u64>,
+    pub(crate) maybe_changed: Vec<u64>,
     /// Revisions after which it was certainly not there.
     pub(crate) absent: Vec<u64>,
     /// The versions that were seen.
-    pub(crate) seen: Vec<Seen>,
+    pub(crate) seen: Vec<ObservedVersion>,
     /// The version that it had at first.
-    first: Seen,
+    first: ObservedVersion,
     /// How it was seen last.
-    last: Seen,
+    last: ObservedVersion,
 }
 
 /// A version of a key that was seen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Seen {
+pub(crate) struct ObservedVersion {
     pub(crate) create: u64,
     pub(crate) modified: u64,
     pub(crate) version: u64,
@@ -44,7 +44,7 @@ pub(crate) struct Seen {
 
 /// Between two revisions, without them, operations of unknown outcome must have changed a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Need {
+pub(crate) struct RequiredChange {
     pub(crate) after: u64,
     pub(crate) before: u64,
     pub(crate) times: u64,
@@ -52,7 +52,7 @@ pub(crate) struct Need {
     pub(crate) deletes: bool,
 }
 
-impl KeyClues {
+impl KeyFacts {
     /// Makes room for the answers of so many operations.
     pub(crate) fn reserve(&mut self, operations: usize) {
         self.untouched.0.reserve(operations);
@@ -70,7 +70,7 @@ impl KeyClues {
             return self.absent.push(first);
         };
         self.written.extend([create, modified]);
-        self.first = Seen { create, modified, version };
+        self.first = ObservedVersion { create, modified, version };
     }
 
     /// A revision certainly put it.
@@ -81,7 +81,7 @@ impl KeyClues {
     }
 
     /// It was seen so: version 0 if that was not told. Mostly the same is seen again and again.
-    pub(crate) fn see(&mut self, seen: Seen) {
+    pub(crate) fn see(&mut self, seen: ObservedVersion) {
         if self.last == seen {
             return;
         }
@@ -103,7 +103,7 @@ impl KeyClues {
 
     /// Sorts all lists for look-ups, once all answers were read.
     pub(crate) fn sort(&mut self) {
-        let all = [&mut self.written, &mut self.deleted, &mut self.untold, &mut self.absent];
+        let all = [&mut self.written, &mut self.deleted, &mut self.maybe_changed, &mut self.absent];
         for revisions in all {
             revisions.sort_unstable();
             revisions.dedup();
@@ -124,20 +124,20 @@ impl KeyClues {
 
     /// Whether all is known that acknowledged operations did to it after one revision and up to another.
     fn is_fully_known(&self, after: u64, until: u64) -> bool {
-        let next = self.untold.partition_point(|&revision| revision <= after);
-        self.untold.get(next).is_none_or(|&revision| revision > until)
+        let next = self.maybe_changed.partition_point(|&revision| revision <= after);
+        self.maybe_changed.get(next).is_none_or(|&revision| revision > until)
     }
 
     /// Compares the versions that were seen with the writes that are certain: where these account for all
     /// that a version grew by, the key was not written in between; else the rest was written by operations
     /// of unknown outcome.
-    pub(crate) fn count_versions(&mut self) -> Vec<Need> {
+    pub(crate) fn count_versions(&mut self) -> Vec<RequiredChange> {
         let mut needs = Vec::new();
         let mut untouched = Vec::new();
         let mut last = self.first;
         for &seen in &self.seen {
             if seen.create != last.create {
-                last = Seen { modified: seen.create, version: 1, ..seen };
+                last = ObservedVersion { modified: seen.create, version: 1, ..seen };
             }
             let between = self.writes_between(last.modified, seen.modified);
             let grown = seen.version.saturating_sub(last.version);
@@ -151,7 +151,12 @@ impl KeyClues {
             } else if grown > certain {
                 let before = seen.modified;
                 let after = self.untouched.last_end_before(last.modified + 1).max(last.modified);
-                needs.push(Need { after, before, times: grown - certain, deletes: false });
+                needs.push(RequiredChange {
+                    after,
+                    before,
+                    times: grown - certain,
+                    deletes: false,
+                });
             }
             last = seen;
         }
@@ -164,8 +169,8 @@ impl KeyClues {
 
     /// Where operations of unknown outcome must have deleted the key, or put it before it was deleted
     /// again.
-    pub(crate) fn missing_changes(&self) -> Vec<Need> {
-        let mut needs: Vec<Need> = Vec::new();
+    pub(crate) fn missing_changes(&self) -> Vec<RequiredChange> {
+        let mut needs: Vec<RequiredChange> = Vec::new();
         let last_up_to = |revisions: &[u64], revision: u64| {
             let after = revisions.partition_point(|&other| other <= revision);
             after.checked_sub(1).map_or(0, |last| revisions[last])
@@ -176,7 +181,7 @@ impl KeyClues {
             if written > last_up_to(&self.deleted, absent) && !is_known {
                 let before = absent + 1;
                 let after = self.intact.last_end_before(before).max(written);
-                needs.push(Need { after, before, times: 1, deletes: true });
+                needs.push(RequiredChange { after, before, times: 1, deletes: true });
             }
         }
         for &deleted in &self.deleted {
@@ -184,7 +189,7 @@ impl KeyClues {
             let was_gone = was_gone.max(last_up_to(&self.deleted, deleted - 1));
             if last_up_to(&self.written, deleted - 1) <= was_gone {
                 let after = was_gone.max(1);
-                needs.push(Need { after, before: deleted, times: 1, deletes: false });
+                needs.push(RequiredChange { after, before: deleted, times: 1, deletes: false });
             }
         }
         needs
@@ -198,10 +203,10 @@ impl KeyClues {
 
     /// Where no answer would have shown a put: after the key was last seen or put, until it is gone or
     /// `top` is passed.
-    pub(crate) fn unwatched(&self, top: u64) -> Vec<(u64, u64)> {
+    pub(crate) fn unobserved(&self, max_revision: u64) -> Vec<(u64, u64)> {
         let mut ends: Vec<(u64, bool)> = self.deleted.iter().map(|&end| (end, true)).collect();
         ends.extend(self.absent.iter().map(|&end| (end + 1, false)));
-        ends.push((top + 1, true));
+        ends.push((max_revision + 1, true));
         ends.sort_unstable();
         let (mut spans, mut begin) = (Vec::new(), 0);
         for (end, is_exact) in ends {
@@ -231,20 +236,20 @@ impl KeyClues {
         version: u64,
         gaps_until: impl Fn(u64) -> u64,
     ) -> bool {
-        let order = |seen: &Seen| (seen.create, seen.modified) < (create, revision);
+        let order = |seen: &ObservedVersion| (seen.create, seen.modified) < (create, revision);
         let next = self.seen.partition_point(order);
         self.seen.get(next).filter(|seen| seen.create == create).is_some_and(|seen| {
             let certain = self.writes_between(revision, seen.modified).len() as u64;
-            let least = version + certain;
-            let most = least + gaps_until(seen.modified);
+            let min = version + certain;
+            let max = min + gaps_until(seen.modified);
             let is_fully_known = self.is_fully_known(revision, seen.modified);
-            least > seen.version || (most < seen.version && is_fully_known)
+            min > seen.version || (max < seen.version && is_fully_known)
         })
     }
 
     /// The next revision after which the key is certainly not there, if no operation is known to have
     /// deleted it, or put it, until then.
-    pub(crate) fn must_go(&self, revision: u64) -> Option<u64> {
+    pub(crate) fn deletion_deadline(&self, revision: u64) -> Option<u64> {
         let next = self.absent.partition_point(|&absent| absent < revision);
         let gone = *self.absent.get(next)?;
         let until = self.deleted.partition_point(|&deleted| deleted <= revision);

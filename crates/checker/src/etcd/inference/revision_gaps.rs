@@ -11,16 +11,16 @@ use quorate_history::{
     TxnResponse,
 };
 
-use super::key_change::Hint;
-use super::key_facts::{KeyClues, Need, Seen};
+use super::key_change::KeyChange;
+use super::key_facts::{KeyFacts, ObservedVersion, RequiredChange};
 use crate::budget::{Budget, Exhausted};
 use crate::etcd::model::by_revision::ByRevision;
 use crate::etcd::model::calls::{Call, Span, TxnCall};
 use crate::etcd::model::store::Version;
-use crate::etcd::prepare::indexed_history::Plan;
+use crate::etcd::prepare::indexed_history::IndexedHistory;
 
 /// Facts about the revisions without an acknowledged write.
-pub(crate) struct Clues<'a> {
+pub(crate) struct GapFacts<'a> {
     /// For each revision how many up to it have no acknowledged write.
     gaps: ByRevision<u32>,
     /// For each revision how many up to it may have changed keys without being seen.
@@ -32,9 +32,9 @@ pub(crate) struct Clues<'a> {
     /// Keys that compares show as written by such a revision.
     pub(crate) compared: BTreeMap<u64, Vec<u32>>,
     /// By rank.
-    pub(crate) keys: Vec<KeyClues>,
+    pub(crate) keys: Vec<KeyFacts>,
     /// The changes that operations of unknown outcome must have made, each with the rank of its key.
-    pub(crate) needs: Vec<(u32, Need)>,
+    pub(crate) needs: Vec<(u32, RequiredChange)>,
     /// Operations that only one revision can be the work of, and vice versa.
     pub(crate) reserved: BTreeMap<usize, u64>,
     /// For each unknown operation the number that equal ones share; [`NO_CLASS`] for all others.
@@ -42,9 +42,9 @@ pub(crate) struct Clues<'a> {
     /// The operations of each class, in order of invocation.
     pub(crate) members: Vec<Vec<usize>>,
     /// The classes that do something to a key, and the revision that they want it to have.
-    pub(crate) effects: BTreeMap<(Hint, Option<u64>), Vec<usize>>,
+    pub(crate) effects: BTreeMap<(KeyChange, Option<u64>), Vec<usize>>,
     /// Values by which their writers may be known.
-    told: BTreeSet<&'a Data>,
+    observed_values: BTreeSet<&'a Data>,
     /// The operations that may put such a value to a key, in order of invocation; unless some put keeps a
     /// value that it does not name.
     authors: BTreeMap<(u32, &'a Data), Vec<usize>>,
@@ -52,16 +52,19 @@ pub(crate) struct Clues<'a> {
 
 const NO_CLASS: u32 = u32::MAX;
 
-impl<'a> Clues<'a> {
-    pub(crate) fn of(plan: &Plan<'a>, budget: &mut Budget<'_>) -> Result<Self, Exhausted> {
-        let first = plan.base.revision;
-        let gaps = (first..=plan.top).scan(0, |gaps, revision| {
-            *gaps += u32::from(plan.is_gap(revision));
+impl<'a> GapFacts<'a> {
+    pub(crate) fn of(
+        history: &IndexedHistory<'a>,
+        budget: &mut Budget<'_>,
+    ) -> Result<Self, Exhausted> {
+        let first = history.base.revision;
+        let gaps = (first..=history.max_revision).scan(0, |gaps, revision| {
+            *gaps += u32::from(history.is_gap(revision));
             Some(*gaps)
         });
         let gaps: Vec<u32> = gaps.collect();
         let is_complete = gaps.last() == Some(&0);
-        let mut clues = Self {
+        let mut facts = Self {
             gaps: ByRevision::new(first, gaps),
             unseen: ByRevision::new(first, Vec::new()),
             shown: BTreeMap::new(),
@@ -73,52 +76,52 @@ impl<'a> Clues<'a> {
             classes: Vec::new(),
             members: Vec::new(),
             effects: BTreeMap::new(),
-            told: BTreeSet::new(),
+            observed_values: BTreeSet::new(),
             authors: BTreeMap::new(),
         };
-        clues.keys.resize_with(plan.keys.len(), KeyClues::default);
+        facts.keys.resize_with(history.keys.len(), KeyFacts::default);
         if is_complete {
-            return Ok(clues);
+            return Ok(facts);
         }
-        let of_each = plan.items.len() / plan.keys.len().max(1);
-        for (rank, key) in clues.keys.iter_mut().enumerate() {
+        let of_each = history.items.len() / history.keys.len().max(1);
+        for (rank, key) in facts.keys.iter_mut().enumerate() {
             key.reserve(of_each);
-            key.begin(first, plan.base.at(plan.keys[rank]));
+            key.begin(first, history.base.at(history.keys[rank]));
         }
         // In order of revisions, in which the clues are needed.
-        for revision in first..=plan.top {
-            let owner = plan.owner[revision];
-            let observers = plan.observers_at(revision).iter().map(|observer| observer.1);
-            for index in owner.into_iter().chain(observers) {
+        for revision in first..=history.max_revision {
+            let acked_writer = history.acked_writer[revision];
+            let observers = history.observers_at(revision).iter().map(|observer| observer.1);
+            for index in acked_writer.into_iter().chain(observers) {
                 budget.pass()?;
-                let item = &plan.items[index];
+                let item = &history.items[index];
                 let Some(response) = item.response else { continue };
-                clues.read(plan, index, &item.call, response, revision, true);
-                clues.read_deletions(&item.call, Some(response), revision);
-                if owner == Some(index) {
-                    clues.read_writes(&item.call, response, revision);
+                facts.read(history, index, &item.call, response, revision, true);
+                facts.read_deletions(&item.call, Some(response), revision);
+                if acked_writer == Some(index) {
+                    facts.read_writes(&item.call, response, revision);
                 }
             }
         }
-        for watched in &plan.watches {
-            clues.told.extend(watched.values());
-            for (revision, kv) in watched.puts().filter(|(revision, _)| plan.is_gap(*revision)) {
-                clues.shown.entry(revision).or_default().push((watched.item, kv));
-                if let Some(rank) = plan.rank(&kv.key) {
-                    clues.keys[rank as usize].written.push(revision);
+        for watched in &history.watches {
+            facts.observed_values.extend(watched.values());
+            for (revision, kv) in watched.puts().filter(|(revision, _)| history.is_gap(*revision)) {
+                facts.shown.entry(revision).or_default().push((watched.item, kv));
+                if let Some(rank) = history.rank(&kv.key) {
+                    facts.keys[rank as usize].written.push(revision);
                 }
             }
         }
-        clues.sort_unknown(plan);
-        clues.reserve(plan);
-        clues.read_reserved(plan);
-        clues.count_hidden(plan);
-        for (rank, key) in clues.keys.iter_mut().enumerate() {
+        facts.sort_unknown(history);
+        facts.reserve(history);
+        facts.read_reserved(history);
+        facts.count_hidden(history);
+        for (rank, key) in facts.keys.iter_mut().enumerate() {
             key.sort();
             let missing = key.count_versions().into_iter().chain(key.missing_changes());
-            clues.needs.extend(missing.map(|need| (rank as u32, need)));
+            facts.needs.extend(missing.map(|need| (rank as u32, need)));
         }
-        Ok(clues)
+        Ok(facts)
     }
 
     /// Whether the change of a key by a revision, after which it has `version` or is gone, cannot lead to
@@ -141,7 +144,9 @@ impl<'a> Clues<'a> {
             u64::from(self.unseen[until.min(last)] - self.unseen[revision])
         };
         key.cannot_grow(revision, version.create, version.version, gaps_until)
-            || key.must_go(revision).is_some_and(|gone| !key.may_go || gaps_until(gone) == 0)
+            || key
+                .deletion_deadline(revision)
+                .is_some_and(|gone| !key.may_be_deleted || gaps_until(gone) == 0)
     }
 
     /// The revisions of which no answer shows even a key that they wrote, in order.
@@ -159,17 +164,17 @@ impl<'a> Clues<'a> {
     }
 
     /// Sorts the operations of unknown outcome by key, and by what they ask for.
-    fn sort_unknown(&mut self, plan: &Plan<'a>) {
-        self.classes = vec![NO_CLASS; plan.items.len()];
+    fn sort_unknown(&mut self, history: &IndexedHistory<'a>) {
+        self.classes = vec![NO_CLASS; history.items.len()];
         let mut classes = BTreeMap::new();
-        for &index in &plan.unknown {
-            let item = &plan.items[index];
+        for &index in &history.unknown {
+            let item = &history.items[index];
             item.call.puts(&mut |rank, put| {
                 let putters = &mut self.keys[rank as usize].putters;
                 if putters.last() != Some(&index) {
                     putters.push(index);
                 }
-                if let Some(value) = self.told.get(&put.value) {
+                if let Some(value) = self.observed_values.get(&put.value) {
                     self.authors.entry((rank, value)).or_default().push(index);
                 }
             });
@@ -182,9 +187,9 @@ impl<'a> Clues<'a> {
                 }
             });
             item.call.deletions(&mut |span| {
-                span.ranks().for_each(|rank| self.keys[rank as usize].may_go = true);
+                span.ranks().for_each(|rank| self.keys[rank as usize].may_be_deleted = true);
             });
-            let anonymous = if plan.values_matter { None } else { self.anonymous(item.op) };
+            let anonymous = if history.values_matter { None } else { self.anonymous(item.op) };
             let is_anonymous = anonymous.is_some();
             let op = anonymous.map_or(Cow::Borrowed(item.op), Cow::Owned);
             // The end of a lease by time is another effect than that of its first operation.
@@ -193,8 +198,8 @@ impl<'a> Clues<'a> {
             let class = *classes.entry((ends, is_anonymous, item.completed, op)).or_insert(next);
             if class == next {
                 self.members.push(Vec::new());
-                Hint::of(&item.call, &mut |hint, modified| {
-                    self.effects.entry((hint, modified)).or_default().push(class);
+                KeyChange::of(&item.call, &mut |change, modified| {
+                    self.effects.entry((change, modified)).or_default().push(class);
                 });
             }
             self.members[class].push(index);
@@ -205,8 +210,8 @@ impl<'a> Clues<'a> {
     /// The operation without its value, if no answer shows that: it may as well be any other.
     fn anonymous(&self, op: &EtcdOp) -> Option<EtcdOp> {
         let hide = |put: &Put| {
-            let is_told = self.told.contains(&put.value);
-            (!is_told).then(|| Put { value: Data::default(), prev_kv: false, ..put.clone() })
+            let is_observed = self.observed_values.contains(&put.value);
+            (!is_observed).then(|| Put { value: Data::default(), prev_kv: false, ..put.clone() })
         };
         match op {
             EtcdOp::Put(put) => hide(put).map(EtcdOp::Put),
@@ -222,30 +227,30 @@ impl<'a> Clues<'a> {
     }
 
     /// If a single transaction can have made a revision, its comparisons held.
-    fn read_reserved(&mut self, plan: &Plan<'a>) {
+    fn read_reserved(&mut self, history: &IndexedHistory<'a>) {
         for (index, revision) in self.reserved.clone() {
-            let item = &plan.items[index];
+            let item = &history.items[index];
             if let Call::Txn(txn) = &item.call
                 && txn.or_else.iter().all(|call| matches!(call, Call::Range(..)))
             {
-                self.read_compares(plan, index, txn, revision - 1);
+                self.read_compares(history, index, txn, revision - 1);
             }
         }
     }
 
     /// A revision of which one key is known may have written others too, if it was made by an
     /// operation that writes several.
-    fn count_hidden(&mut self, plan: &Plan<'a>) {
+    fn count_hidden(&mut self, history: &IndexedHistory<'a>) {
         let writes_one = |&index: &usize| {
             let mut keys = 0;
-            plan.items[index].call.footprint(&mut |span, writes| {
+            history.items[index].call.footprint(&mut |span, writes| {
                 keys += if writes { span.ranks().len() } else { 0 };
             });
             keys <= 1
         };
-        self.unseen = if plan.unknown.iter().all(writes_one) {
+        self.unseen = if history.unknown.iter().all(writes_one) {
             let mut hidden = self.hidden().peekable();
-            let first = plan.base.revision;
+            let first = history.base.revision;
             let count = (first..self.gaps.next()).scan(0, |count, revision| {
                 *count += u32::from(hidden.next_if_eq(&revision).is_some());
                 Some(*count)
@@ -265,7 +270,7 @@ impl<'a> Clues<'a> {
     /// not exact, it speaks of this one or of a later one.
     fn read(
         &mut self,
-        plan: &Plan<'a>,
+        history: &IndexedHistory<'a>,
         index: usize,
         call: &Call<'a>,
         response: &'a EtcdResponse,
@@ -275,9 +280,9 @@ impl<'a> Clues<'a> {
         let before = state.saturating_sub(1);
         match (call, response) {
             (Call::Put(rank, put), EtcdResponse::Put(answer)) => match &answer.prev_kv {
-                Some(Some(kv)) => self.read_kvs(plan, index, [kv].into_iter(), *rank, before),
+                Some(Some(kv)) => self.read_kvs(history, index, [kv].into_iter(), *rank, before),
                 Some(None) if put.prev_kv && is_exact => {
-                    self.read_absence(plan, index, Span::one(*rank), before);
+                    self.read_absence(history, index, Span::one(*rank), before);
                 }
                 _ => {}
             },
@@ -285,19 +290,19 @@ impl<'a> Clues<'a> {
                 let at = range.at.filter(|at| at.0 != 0).map_or(state, |at| at.0.min(state));
                 let is_one_key = range.range_end.as_ref().is_none_or(|end| end.is_empty());
                 if is_one_key && is_exact && answer.count == Some(0) {
-                    self.read_absence(plan, index, *span, at);
+                    self.read_absence(history, index, *span, at);
                 }
-                self.read_kvs(plan, index, answer.kvs.iter().flatten(), span.from, at);
+                self.read_kvs(history, index, answer.kvs.iter().flatten(), span.from, at);
                 if is_exact && !is_one_key {
-                    self.read_gaps(plan, index, range, answer, at);
+                    self.read_gaps(history, index, range, answer, at);
                 }
             }
             (Call::Delete(span, delete), EtcdResponse::DeleteRange(answer)) => {
                 let is_one_key = delete.range_end.as_ref().is_none_or(|end| end.is_empty());
                 if is_one_key && is_exact && answer.deleted == Some(0) {
-                    self.read_absence(plan, index, *span, state);
+                    self.read_absence(history, index, *span, state);
                 }
-                self.read_kvs(plan, index, answer.prev_kvs.iter().flatten(), span.from, before);
+                self.read_kvs(history, index, answer.prev_kvs.iter().flatten(), span.from, before);
             }
             (Call::Txn(txn), EtcdResponse::Txn(answer)) => {
                 let branch = match answer.succeeded {
@@ -306,11 +311,11 @@ impl<'a> Clues<'a> {
                     None => return,
                 };
                 if is_exact && answer.succeeded == Some(true) {
-                    self.read_compares(plan, index, txn, before);
+                    self.read_compares(history, index, txn, before);
                 }
                 // A range of a transaction may show it as it was before its own writes.
                 for (call, response) in branch.iter().zip(answer.responses.iter().flatten()) {
-                    self.read(plan, index, call, response, before, false);
+                    self.read(history, index, call, response, before, false);
                 }
             }
             _ => {}
@@ -318,10 +323,16 @@ impl<'a> Clues<'a> {
     }
 
     /// Notes that some keys were not there.
-    fn read_absence(&mut self, plan: &Plan<'a>, index: usize, absent: Span, state: u64) {
+    fn read_absence(
+        &mut self,
+        history: &IndexedHistory<'a>,
+        index: usize,
+        absent: Span,
+        state: u64,
+    ) {
         for rank in absent.ranks() {
             let key = &mut self.keys[rank as usize];
-            key.pin(state, plan.items[index].revision);
+            key.pin(state, history.items[index].revision);
             key.absent.push(state);
         }
     }
@@ -330,7 +341,7 @@ impl<'a> Clues<'a> {
     /// where that is all, were not there.
     fn read_gaps(
         &mut self,
-        plan: &Plan<'a>,
+        history: &IndexedHistory<'a>,
         index: usize,
         range: &'a Range,
         answer: &'a RangeResponse,
@@ -340,28 +351,35 @@ impl<'a> Clues<'a> {
         if range.count_only || range.sort.is_some() || filters.iter().any(Option::is_some) {
             return;
         }
-        let (Call::Range(span, _), Some(kvs)) = (&plan.items[index].call, &answer.kvs) else {
+        let (Call::Range(span, _), Some(kvs)) = (&history.items[index].call, &answer.kvs) else {
             return;
         };
         let mut next = span.from;
         for kv in kvs {
             let from = next;
-            while next < span.to && *plan.keys[next as usize] < kv.key {
+            while next < span.to && *history.keys[next as usize] < kv.key {
                 next += 1;
             }
-            self.read_absence(plan, index, Span { from, to: next }, state);
+            self.read_absence(history, index, Span { from, to: next }, state);
             next += 1;
         }
         if answer.more == Some(false) {
-            self.read_absence(plan, index, Span { from: next, to: span.to }, state);
+            self.read_absence(history, index, Span { from: next, to: span.to }, state);
         }
     }
 
     /// Collects the facts that the comparisons of a transaction show if they held: `before` is the revision
     /// before it.
-    fn read_compares(&mut self, plan: &Plan<'a>, index: usize, txn: &TxnCall<'a>, before: u64) {
+    fn read_compares(
+        &mut self,
+        history: &IndexedHistory<'a>,
+        index: usize,
+        txn: &TxnCall<'a>,
+        before: u64,
+    ) {
         let made = before + 1;
-        let is_owner = plan.owner[made] == Some(index) || self.reserved.get(&index) == Some(&made);
+        let is_writer =
+            history.acked_writer[made] == Some(index) || self.reserved.get(&index) == Some(&made);
         let of_one = txn.compares.iter().filter(|(_, compare)| compare.range_end.is_none());
         for (span, compare) in of_one {
             let (Relation::Equal, CompareTarget::Mod(modified)) = (compare.op, &compare.target)
@@ -371,12 +389,12 @@ impl<'a> Clues<'a> {
             let modified = modified.0;
             for rank in span.ranks() {
                 let key = &mut self.keys[rank as usize];
-                if modified == 0 && is_owner {
+                if modified == 0 && is_writer {
                     key.absent.push(before);
                 } else if modified > 1 && modified <= before {
                     key.written.push(modified);
                     key.untouched.add(modified, before);
-                    if plan.is_gap(modified) {
+                    if history.is_gap(modified) {
                         add(self.compared.entry(modified).or_default(), rank);
                     }
                 }
@@ -387,7 +405,7 @@ impl<'a> Clues<'a> {
     /// Collects the facts about keys that an answer shows, of which the first probably has the rank `next`.
     fn read_kvs(
         &mut self,
-        plan: &Plan<'a>,
+        history: &IndexedHistory<'a>,
         index: usize,
         kvs: impl Iterator<Item = &'a KeyValue>,
         mut next: u32,
@@ -395,36 +413,43 @@ impl<'a> Clues<'a> {
     ) {
         // Answers mostly come by key, so that the next key has the next rank.
         for kv in kvs {
-            let is_next = plan.keys.get(next as usize) == Some(&&kv.key);
-            let rank = if is_next { Some(next) } else { plan.rank(&kv.key) };
+            let is_next = history.keys.get(next as usize) == Some(&&kv.key);
+            let rank = if is_next { Some(next) } else { history.rank(&kv.key) };
             if let Some(rank) = rank {
                 next = rank + 1;
-                self.read_kv(plan, index, kv, rank, state);
+                self.read_kv(history, index, kv, rank, state);
             }
         }
     }
 
-    fn read_kv(&mut self, plan: &Plan<'a>, index: usize, kv: &'a KeyValue, rank: u32, state: u64) {
+    fn read_kv(
+        &mut self,
+        history: &IndexedHistory<'a>,
+        index: usize,
+        kv: &'a KeyValue,
+        rank: u32,
+        state: u64,
+    ) {
         let Some(modified) = kv.modified else {
-            self.told.extend(&kv.value);
+            self.observed_values.extend(&kv.value);
             return;
         };
         let modified = modified.0;
         // A transaction within others may show the state at some moment before the end of the whole; but a
         // key that it shows is as that key's revision made it.
         let state = state.max(modified);
-        if plan.is_gap(modified) {
-            self.told.extend(&kv.value);
+        if history.is_gap(modified) {
+            self.observed_values.extend(&kv.value);
             self.shown.entry(modified).or_default().push((index, kv));
         }
         let in_full = kv.value.is_some()
             && kv.create.is_some()
             && kv.version.is_some()
-            && (kv.lease.is_some() || plan.leases.is_empty());
+            && (kv.lease.is_some() || history.leases.is_empty());
         let is_keys_only = kv.value.as_ref().is_some_and(|value| value.is_empty());
         let key = &mut self.keys[rank as usize];
         if modified <= state && in_full && !is_keys_only {
-            key.pin(state, plan.items[index].revision);
+            key.pin(state, history.items[index].revision);
         }
         // Where every revision has an owner, there is nothing to find out.
         let first = kv.create.map_or(modified, |create| create.0.min(modified)).max(1);
@@ -444,8 +469,12 @@ impl<'a> Clues<'a> {
             return;
         };
         key.intact.add(create, state.max(modified));
-        key.see(Seen { create, modified, version: kv.version.map_or(0, |version| version.0) });
-        if plan.is_gap(create) {
+        key.see(ObservedVersion {
+            create,
+            modified,
+            version: kv.version.map_or(0, |version| version.0),
+        });
+        if history.is_gap(create) {
             add(self.created.entry(create).or_default(), rank);
         }
     }
@@ -478,7 +507,7 @@ impl<'a> Clues<'a> {
             }
             _ => call.footprint(&mut |span, writes| {
                 for rank in span.ranks().filter(|_| writes) {
-                    self.keys[rank as usize].untold.push(revision);
+                    self.keys[rank as usize].maybe_changed.push(revision);
                 }
             }),
         }
@@ -502,27 +531,32 @@ impl<'a> Clues<'a> {
         }
     }
 
-    fn reserve(&mut self, plan: &Plan<'a>) {
+    fn reserve(&mut self, history: &IndexedHistory<'a>) {
         let shown = self.shown.keys().chain(self.created.keys()).chain(self.compared.keys());
         let revisions: BTreeSet<u64> = shown.copied().collect();
         for revision in revisions {
-            let candidates = self.candidates(plan, revision).iter().copied();
-            let mut matching = candidates.filter(|&i| self.may_have_shown(plan, i, revision));
+            let candidates = self.candidates(history, revision).iter().copied();
+            let mut matching = candidates.filter(|&i| self.may_have_shown(history, i, revision));
             let (first, second) = (matching.next(), matching.next());
-            let owner_possible = plan.observers_at(revision).iter().any(|observer| observer.2);
-            if let (Some(only), None, false) = (first, second, owner_possible) {
+            let observer_may_write =
+                history.observers_at(revision).iter().any(|observer| observer.2);
+            if let (Some(only), None, false) = (first, second, observer_may_write) {
                 self.reserved.entry(only).or_insert(revision);
             }
         }
     }
 
     /// The unknown operations that may have made a revision, in order of invocation.
-    pub(crate) fn candidates<'c>(&'c self, plan: &'c Plan<'a>, revision: u64) -> &'c [usize] {
+    pub(crate) fn candidates<'c>(
+        &'c self,
+        history: &'c IndexedHistory<'a>,
+        revision: u64,
+    ) -> &'c [usize] {
         let shown = self.shown.get(&revision).map(|shown| {
             let kv = shown[0].1;
-            (plan.rank(&kv.key), kv.value.as_ref().filter(|value| !value.is_empty()))
+            (history.rank(&kv.key), kv.value.as_ref().filter(|value| !value.is_empty()))
         });
-        if let (Some((Some(rank), Some(value))), false) = (shown, plan.values_matter) {
+        if let (Some((Some(rank), Some(value))), false) = (shown, history.values_matter) {
             return self.authors.get(&(rank, value)).map_or(&[], |authors| authors);
         }
         let shown = shown.map(|(rank, _)| rank);
@@ -531,7 +565,7 @@ impl<'a> Clues<'a> {
             Some(Some(rank)) => &self.keys[rank as usize].putters,
             // No operation ever put the key that is shown.
             Some(None) => &[],
-            None => &plan.unknown,
+            None => &history.unknown,
         }
     }
 
@@ -542,12 +576,17 @@ impl<'a> Clues<'a> {
     }
 
     /// Whether an operation puts all that answers show as written at a revision.
-    pub(crate) fn may_have_shown(&self, plan: &Plan<'a>, index: usize, revision: u64) -> bool {
+    pub(crate) fn may_have_shown(
+        &self,
+        history: &IndexedHistory<'a>,
+        index: usize,
+        revision: u64,
+    ) -> bool {
         let shown = self.shown.get(&revision).map_or(&[][..], |shown| shown);
         shown.iter().all(|(_, kv)| {
             let mut fits = false;
-            plan.items[index].call.puts(&mut |rank, put| {
-                fits |= *plan.keys[rank as usize] == kv.key
+            history.items[index].call.puts(&mut |rank, put| {
+                fits |= *history.keys[rank as usize] == kv.key
                     && (put.ignore_value
                         || kv.value.as_ref().is_none_or(|v| {
                             // Where only keys were asked for, the value shows as empty.
@@ -557,7 +596,7 @@ impl<'a> Clues<'a> {
             fits
         }) && self.written_at(revision).all(|written| {
             let mut puts = false;
-            plan.items[index].call.puts(&mut |rank, _| puts |= rank == written);
+            history.items[index].call.puts(&mut |rank, _| puts |= rank == written);
             puts
         })
     }

@@ -4,41 +4,41 @@
 
 use std::collections::{BTreeMap, BinaryHeap};
 
-use super::gap_matching::{LOOKS, Open, Supply};
-use super::key_change::Hint;
-use super::revision_gaps::Clues;
-use crate::etcd::constraints::real_time::Timeline;
-use crate::etcd::prepare::indexed_history::Plan;
+use super::gap_matching::{ChangeWindow, GapMatching, MAX_LOOKAHEAD};
+use super::key_change::KeyChange;
+use super::revision_gaps::GapFacts;
+use crate::etcd::constraints::real_time::RealTimeBounds;
+use crate::etcd::prepare::indexed_history::IndexedHistory;
 
 /// The probable changes of each hidden revision, the likeliest first.
 ///
 /// A needed change has to be made between two revisions, and not before an operation asked for it. So each
 /// hidden revision in turn meets the need with the earliest deadline, which meets them all if that is
 /// possible (Jackson 1955). The revisions that are left changed something that no answer shows.
-pub(crate) fn guess(
-    plan: &Plan<'_>,
-    timeline: &Timeline,
-    clues: &Clues<'_>,
-) -> BTreeMap<u64, Vec<Hint>> {
-    let mut supply = Supply::of(plan, timeline, clues);
-    let needs = supply.needs();
-    let met = supply.meet(&needs);
+pub(crate) fn likely_changes(
+    history: &IndexedHistory<'_>,
+    real_time: &RealTimeBounds,
+    facts: &GapFacts<'_>,
+) -> BTreeMap<u64, Vec<KeyChange>> {
+    let mut matching = GapMatching::of(history, real_time, facts);
+    let needs = matching.needs();
+    let met = matching.meet(&needs);
 
-    let mut unwatched = Vec::new();
-    for (rank, key) in clues.keys.iter().enumerate().filter(|(_, key)| !key.putters.is_empty()) {
-        let hint = Hint { rank: rank as u32, deletes: false };
-        let spans = key.unwatched(plan.top).into_iter();
-        unwatched.extend(spans.map(|(after, before)| Open { before, hint, after }));
+    let mut unobserved = Vec::new();
+    for (rank, key) in facts.keys.iter().enumerate().filter(|(_, key)| !key.putters.is_empty()) {
+        let change = KeyChange { rank: rank as u32, deletes: false };
+        let spans = key.unobserved(history.max_revision).into_iter();
+        unobserved.extend(spans.map(|(after, before)| ChangeWindow { before, change, after }));
     }
-    unwatched.sort_unstable_by_key(|span| (span.after, span.before, span.hint));
-    let mut unwatched = unwatched.into_iter().peekable();
+    unobserved.sort_unstable_by_key(|span| (span.after, span.before, span.change));
+    let mut unobserved = unobserved.into_iter().peekable();
     // The key that stays unseen for the longest comes first.
-    let mut free: BinaryHeap<Open> = BinaryHeap::new();
-    let mut open: Vec<Open> = Vec::new();
-    let mut needs = Open::by_begin(needs).into_iter().peekable();
-    let mut hints = BTreeMap::new();
+    let mut free: BinaryHeap<ChangeWindow> = BinaryHeap::new();
+    let mut open: Vec<ChangeWindow> = Vec::new();
+    let mut needs = ChangeWindow::by_begin(needs).into_iter().peekable();
+    let mut likely_changes = BTreeMap::new();
     for (revision, met) in met {
-        while let Some(span) = unwatched.next_if(|span| span.after < revision) {
+        while let Some(span) = unobserved.next_if(|span| span.after < revision) {
             free.push(span);
         }
         if free.peek().is_some_and(|span| span.before <= revision) {
@@ -46,19 +46,22 @@ pub(crate) fn guess(
         }
         open.extend(std::iter::from_fn(|| needs.next_if(|need| need.after < revision)));
         open.retain(|need| need.before > revision);
-        let unnoticed = free.iter().filter(|span| span.before > revision).map(|span| span.hint);
-        let spare = || unnoticed.clone().find(|&hint| supply.spare(hint, revision));
-        let mut likely: Vec<Hint> = met.or_else(spare).into_iter().collect();
-        let others = open.iter().take(LOOKS).map(|need| need.hint);
-        for hint in unnoticed.take(ENOUGH).chain(others) {
-            if likely.len() < 2 * ENOUGH && !likely.contains(&hint) && supply.has(hint, revision) {
-                likely.push(hint);
+        let unnoticed = free.iter().filter(|span| span.before > revision).map(|span| span.change);
+        let spare = || unnoticed.clone().find(|&change| matching.spare(change, revision));
+        let mut likely: Vec<KeyChange> = met.or_else(spare).into_iter().collect();
+        let others = open.iter().take(MAX_LOOKAHEAD).map(|need| need.change);
+        for change in unnoticed.take(MAX_LIKELY_CHANGES).chain(others) {
+            if likely.len() < 2 * MAX_LIKELY_CHANGES
+                && !likely.contains(&change)
+                && matching.has(change, revision)
+            {
+                likely.push(change);
             }
         }
-        hints.insert(revision, likely);
+        likely_changes.insert(revision, likely);
     }
-    hints
+    likely_changes
 }
 
 /// So many needs, or keys, are remembered of a revision.
-const ENOUGH: usize = 8;
+const MAX_LIKELY_CHANGES: usize = 8;

@@ -96,7 +96,7 @@ impl<'a> Call<'a> {
     }
 
     /// Calls `each` with every revision that ranges of the call ask for.
-    pub(crate) fn asked_revisions(&self, each: &mut impl FnMut(u64)) {
+    pub(crate) fn requested_revisions(&self, each: &mut impl FnMut(u64)) {
         match self {
             Self::Range(_, range) => {
                 if let Some(at) = range.at.filter(|at| at.0 != 0) {
@@ -105,7 +105,7 @@ impl<'a> Call<'a> {
             }
             Self::Txn(txn) => {
                 for call in txn.then.iter().chain(&txn.or_else) {
-                    call.asked_revisions(each);
+                    call.requested_revisions(each);
                 }
             }
             Self::Put(..) | Self::Delete(..) | Self::EndLease(..) | Self::Lock(_) | Self::Other => {

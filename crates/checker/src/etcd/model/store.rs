@@ -26,15 +26,15 @@ pub(crate) struct Version<'a> {
 
 /// A store at the revision with which the judged operations begin.
 #[derive(Clone, Debug)]
-pub(crate) struct Base {
+pub(crate) struct Snapshot {
     pub(crate) revision: u64,
     /// In their order.
-    pub(crate) keys: Vec<(Data, Kept)>,
+    pub(crate) keys: Vec<(Data, OwnedVersion)>,
 }
 
 /// The same as [`Version`], of a key that is there.
 #[derive(Clone, Debug)]
-pub(crate) struct Kept {
+pub(crate) struct OwnedVersion {
     modified: u64,
     create: u64,
     version: u64,
@@ -48,18 +48,18 @@ pub(crate) struct Change {
     pub(crate) revision: u64,
     pub(crate) key: Data,
     /// `None` if it deleted it.
-    pub(crate) now: Option<Kept>,
-    pub(crate) before: Option<Kept>,
+    pub(crate) now: Option<OwnedVersion>,
+    pub(crate) before: Option<OwnedVersion>,
 }
 
 /// The state that a part of a history leaves behind, up to a revision.
-pub(crate) struct Left {
-    pub(crate) base: Base,
+pub(crate) struct Checkpoint {
+    pub(crate) base: Snapshot,
     /// The changes of each revision; none if there are no watches.
     pub(crate) changes: Vec<Change>,
 }
 
-impl Kept {
+impl OwnedVersion {
     fn of(version: &Version<'_>) -> Self {
         let Version { modified, create, version, value, lease } = *version;
         Self { modified, create, version, value: value.clone(), lease }
@@ -76,18 +76,18 @@ impl Kept {
 }
 
 /// An empty store.
-pub(crate) static EMPTY: Base = Base { revision: 1, keys: Vec::new() };
+pub(crate) static EMPTY: Snapshot = Snapshot { revision: 1, keys: Vec::new() };
 
-impl Base {
+impl Snapshot {
     /// The keys that are attached to a lease.
     pub(crate) fn attached(&self) -> impl Iterator<Item = (LeaseId, &Data)> {
-        let attached = self.keys.iter().filter(|(_, kept)| kept.lease != LeaseId(0));
-        attached.map(|(key, kept)| (kept.lease, key))
+        let attached = self.keys.iter().filter(|(_, version)| version.lease != LeaseId(0));
+        attached.map(|(key, version)| (version.lease, key))
     }
 
     pub(crate) fn at(&self, key: &Data) -> Option<Version<'_>> {
         let at = self.keys.binary_search_by(|(other, _)| other.cmp(key)).ok()?;
-        let Kept { modified, create, version, ref value, lease } = self.keys[at].1;
+        let OwnedVersion { modified, create, version, ref value, lease } = self.keys[at].1;
         Some(Version { modified, create, version, value, lease })
     }
 }
@@ -116,13 +116,13 @@ impl<'a> Mismatch<'a> {
 
 static NOTHING_OBSERVED: RangeResponse = RangeResponse { kvs: None, count: None, more: None };
 
-type Fits<'a> = Result<(), Mismatch<'a>>;
+type MatchResult<'a> = Result<(), Mismatch<'a>>;
 
 /// Keys that were there. Mostly one is asked for, which takes no memory.
-type Found<'a> = SmallVec<[(u32, Version<'a>); 1]>;
+type LiveVersions<'a> = SmallVec<[(u32, Version<'a>); 1]>;
 
 /// Room for so many versions of a key is made at first.
-const FEW: usize = 16;
+const INITIAL_VERSION_CAPACITY: usize = 16;
 
 /// The store.
 #[derive(Debug)]
@@ -134,10 +134,10 @@ pub(crate) struct Store<'p, 'a> {
 }
 
 impl<'p, 'a> Store<'p, 'a> {
-    pub(crate) fn new(keys: &'p [&'a Data], base: &'a Base) -> Self {
+    pub(crate) fn new(keys: &'p [&'a Data], base: &'a Snapshot) -> Self {
         // Mostly each is written a few times, and so many times at once would be moved about as often.
         let versions = keys.iter().map(|key| {
-            let mut versions = Vec::with_capacity(FEW);
+            let mut versions = Vec::with_capacity(INITIAL_VERSION_CAPACITY);
             versions.extend(base.at(key));
             versions
         });
@@ -145,12 +145,12 @@ impl<'p, 'a> Store<'p, 'a> {
     }
 
     /// All that was there at a revision.
-    pub(crate) fn keep(&self, revision: u64) -> Base {
+    pub(crate) fn snapshot_at(&self, revision: u64) -> Snapshot {
         let ranks = 0..self.keys.len() as u32;
         let there = ranks.filter_map(|rank| Some((rank, self.at(rank, revision)?)));
-        let keys =
-            there.map(|(rank, version)| (self.keys[rank as usize].clone(), Kept::of(version)));
-        Base { revision, keys: keys.collect() }
+        let keys = there
+            .map(|(rank, version)| (self.keys[rank as usize].clone(), OwnedVersion::of(version)));
+        Snapshot { revision, keys: keys.collect() }
     }
 
     /// The changes of each revision up to one.
@@ -159,8 +159,8 @@ impl<'p, 'a> Store<'p, 'a> {
         log.map(|&(revision, rank)| Change {
             revision,
             key: self.keys[rank as usize].clone(),
-            now: self.at(rank, revision).map(Kept::of),
-            before: self.at(rank, revision - 1).map(Kept::of),
+            now: self.at(rank, revision).map(OwnedVersion::of),
+            before: self.at(rank, revision - 1).map(OwnedVersion::of),
         })
         .collect()
     }
@@ -201,7 +201,7 @@ impl<'p, 'a> Store<'p, 'a> {
         call: &Call<'a>,
         base: u64,
         response: Option<&'a EtcdResponse>,
-    ) -> Fits<'a> {
+    ) -> MatchResult<'a> {
         match (call, response) {
             (Call::Put(rank, put), None) => self.put(*rank, put, base, None),
             (Call::Put(rank, put), Some(EtcdResponse::Put(answer))) => {
@@ -221,8 +221,8 @@ impl<'p, 'a> Store<'p, 'a> {
                 self.end_lease(*lease, keys, base);
                 Ok(())
             }
-            (Call::Lock(row), Some(EtcdResponse::Lock(answer))) => {
-                answer.key.as_ref().map_or(Ok(()), |key| self.is_first(*row, key, base))
+            (Call::Lock(waiters), Some(EtcdResponse::Lock(answer))) => {
+                answer.key.as_ref().map_or(Ok(()), |key| self.is_first(*waiters, key, base))
             }
             (Call::Lock(_), None) | (Call::Other, _) => Ok(()),
             (_, Some(_)) => {
@@ -232,7 +232,7 @@ impl<'p, 'a> Store<'p, 'a> {
         }
     }
 
-    fn found(&self, span: Span, revision: u64) -> Found<'a> {
+    fn found(&self, span: Span, revision: u64) -> LiveVersions<'a> {
         span.ranks().filter_map(|rank| Some((rank, *self.at(rank, revision)?))).collect()
     }
 
@@ -253,7 +253,7 @@ impl<'p, 'a> Store<'p, 'a> {
         put: &'a Put,
         base: u64,
         prev_kv: Option<&'a Option<KeyValue>>,
-    ) -> Fits<'a> {
+    ) -> MatchResult<'a> {
         let before = self.at(rank, base + 1).copied();
         let key = self.keys[rank as usize];
         if before.is_none() && (put.ignore_value || put.ignore_lease) {
@@ -301,7 +301,7 @@ impl<'p, 'a> Store<'p, 'a> {
         asks_prev_kv: bool,
         base: u64,
         answer: Option<&'a DeleteRangeResponse>,
-    ) -> Fits<'a> {
+    ) -> MatchResult<'a> {
         let current = self.current(base);
         let deleted = self.found(span, current);
         if let Some(answer) = answer {
@@ -335,16 +335,22 @@ impl<'p, 'a> Store<'p, 'a> {
     }
 
     /// Whether a key is the oldest of its row.
-    fn is_first(&self, row: Span, key: &'a Data, revision: u64) -> Fits<'a> {
-        let there = row.ranks().filter_map(|rank| Some((self.at(rank, revision)?.create, rank)));
+    fn is_first(&self, waiters: Span, key: &'a Data, revision: u64) -> MatchResult<'a> {
+        let there =
+            waiters.ranks().filter_map(|rank| Some((self.at(rank, revision)?.create, rank)));
         let holder = there.min().map(|(created, rank)| (self.keys[rank as usize], created));
         if holder.is_some_and(|(first, _)| first == key) {
             return Ok(());
         }
-        Err(Mismatch::within(row, Difference::Holder { key, holder }))
+        Err(Mismatch::within(waiters, Difference::Holder { key, holder }))
     }
 
-    fn txn(&mut self, txn: &TxnCall<'a>, base: u64, answer: Option<&'a TxnResponse>) -> Fits<'a> {
+    fn txn(
+        &mut self,
+        txn: &TxnCall<'a>,
+        base: u64,
+        answer: Option<&'a TxnResponse>,
+    ) -> MatchResult<'a> {
         let succeeded = self.succeeds(txn, base);
         if let Some(observed) = answer.and_then(|answer| answer.succeeded)
             && observed != succeeded
@@ -440,7 +446,7 @@ impl<'p, 'a> Store<'p, 'a> {
         range: &'a Range,
         base: u64,
         answer: &'a RangeResponse,
-    ) -> Fits<'a> {
+    ) -> MatchResult<'a> {
         let at = range.at.map_or(0, |at| at.0);
         if at > base {
             let why = "it asked for a revision that did not exist yet";
@@ -487,7 +493,7 @@ impl<'p, 'a> Store<'p, 'a> {
         kvs: &'a [KeyValue],
         expected: &[(u32, Version<'a>)],
         keys_only: bool,
-    ) -> Fits<'a> {
+    ) -> MatchResult<'a> {
         let mut next = expected.iter();
         for kv in kvs {
             let Some((rank, version)) = next.next() else {
@@ -537,17 +543,17 @@ impl<'p, 'a> Store<'p, 'a> {
         limit: usize,
         sort: Sort,
         keys_only: bool,
-    ) -> Fits<'a> {
+    ) -> MatchResult<'a> {
         let mut used = vec![false; sorted.len()];
-        for (place, kv) in kvs.iter().enumerate() {
+        for (position, kv) in kvs.iter().enumerate() {
             let found = sorted.iter().position(|(rank, _)| *self.keys[*rank as usize] == kv.key);
-            let Some(found) = found.filter(|&found| place < limit && !used[found]) else {
+            let Some(found) = found.filter(|&found| position < limit && !used[found]) else {
                 return Err(Mismatch::within(span, Difference::Surplus { key: &kv.key }));
             };
             used[found] = true;
             let (rank, version) = &sorted[found];
             self.compare_kv(kv, *rank, version, keys_only)?;
-            if compare_by(sort.target, version, &sorted[place].1).is_ne() {
+            if compare_by(sort.target, version, &sorted[position].1).is_ne() {
                 return Err(Mismatch::within(span, Difference::Order { key: &kv.key }));
             }
         }
@@ -568,7 +574,7 @@ impl<'p, 'a> Store<'p, 'a> {
         rank: u32,
         expected: &Version<'a>,
         keys_only: bool,
-    ) -> Fits<'a> {
+    ) -> MatchResult<'a> {
         static EMPTY: Data = Data::short(b"");
         let key = self.keys[rank as usize];
         let written = expected.modified;
@@ -643,7 +649,7 @@ fn compare_by(target: SortTarget, a: &Version<'_>, b: &Version<'_>) -> std::cmp:
 }
 
 /// Sorts the found keys, which come in their own order, and says whether the limit cuts some off.
-fn select(range: &Range, found: &mut Found<'_>) -> bool {
+fn select(range: &Range, found: &mut LiveVersions<'_>) -> bool {
     let more = range.limit > 0 && found.len() as u64 > range.limit;
     let Some(Sort { target, order }) = range.sort else {
         return more;

@@ -14,7 +14,7 @@ pub(crate) enum Writes {
 
 /// Whether a member answers this by itself, from a state that may be an earlier one: a serializable read,
 /// and as etcd does it also a transaction no part of which asks for more, whatever it compares.
-pub(crate) fn reads_alone(op: &EtcdOp) -> bool {
+pub(crate) fn is_local_read(op: &EtcdOp) -> bool {
     let is_serializable = |op: &EtcdOp| matches!(op, EtcdOp::Range(range) if range.serializable);
     match op {
         EtcdOp::Txn(txn) => txn.then.iter().chain(&txn.or_else).all(is_serializable),

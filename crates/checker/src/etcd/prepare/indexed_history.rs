@@ -10,30 +10,30 @@ use quorate_history::{
 };
 
 use super::lease_lifetimes::Leases;
-use super::lease_tracker::Tenures;
-use super::watch_events::{Told, Watched};
-use super::watch_tracker::Following;
+use super::lease_tracker::LeaseTracker;
+use super::watch_events::{WatchEvents, WatchObservations};
+use super::watch_tracker::TrackedWatch;
 use crate::budget::Budget;
 use crate::etcd::model::by_revision::ByRevision;
 use crate::etcd::model::calls::{Call, Span, TxnCall};
 use crate::etcd::model::duplicate_keys;
-use crate::etcd::model::store::{Base, EMPTY};
-use crate::etcd::model::writes::{Writes, reads_alone, writes};
-use crate::etcd::report::findings::{Finding, Named, Obstacle, RevisionFault, Stop};
+use crate::etcd::model::store::{EMPTY, Snapshot};
+use crate::etcd::model::writes::{Writes, is_local_read, writes};
+use crate::etcd::report::findings::{CheckError, Finding, OpRef, RevisionFault, UnknownReason};
 use crate::hash_table::Table;
 use crate::operations::{NEVER, Operation, Operations, Outcome};
 
 /// The state before the operations that are judged.
 #[derive(Clone, Copy)]
-pub(crate) struct Before<'a> {
-    pub(crate) base: &'a Base,
+pub(crate) struct InitialState<'a> {
+    pub(crate) base: &'a Snapshot,
     /// The leases, and the watches that are told something meanwhile, unless the operations say it all.
-    pub(crate) known: Option<(&'a Tenures, &'a [Following<'a>])>,
+    pub(crate) known: Option<(&'a LeaseTracker, &'a [TrackedWatch<'a>])>,
 }
 
-impl Before<'_> {
+impl InitialState<'_> {
     /// A history begins with an empty store.
-    pub(crate) const NOTHING: Self = Self { base: &EMPTY, known: None };
+    pub(crate) const EMPTY: Self = Self { base: &EMPTY, known: None };
 }
 
 /// An operation as the model sees it.
@@ -52,13 +52,13 @@ pub(crate) struct Item<'a> {
 }
 
 impl<'a> Item<'a> {
-    pub(crate) const fn named(&self) -> Named<'a> {
+    pub(crate) const fn op_ref(&self) -> OpRef<'a> {
         let expired = match (&self.call, self.op) {
             (_, EtcdOp::LeaseRevoke { .. }) => None,
             (Call::EndLease(lease, _), _) => Some(*lease),
             _ => None,
         };
-        Named { id: self.id, op: self.op, revision: self.revision, expired }
+        OpRef { id: self.id, op: self.op, revision: self.revision, expired }
     }
 }
 
@@ -80,18 +80,18 @@ pub(crate) struct Refusal {
 
 /// A history, with its operations sorted by their outcome.
 #[derive(Debug)]
-pub(crate) struct Plan<'a> {
+pub(crate) struct IndexedHistory<'a> {
     /// All keys that are there or ever put, in order: a key's rank is its place here.
     pub(crate) keys: Vec<&'a Data>,
     ranks: Table<&'a Data, u32>,
     /// The store before all of it.
-    pub(crate) base: &'a Base,
+    pub(crate) base: &'a Snapshot,
     pub(crate) leases: Leases<'a>,
     pub(crate) items: Vec<Item<'a>>,
     /// The highest revision that any answer tells of.
-    pub(crate) top: u64,
+    pub(crate) max_revision: u64,
     /// For each revision the acknowledged write that made it.
-    pub(crate) owner: ByRevision<Option<usize>>,
+    pub(crate) acked_writer: ByRevision<Option<usize>>,
     /// Answers by the revision of their header, with those that may have made it themselves
     /// marked.
     pub(crate) observers: Vec<(u64, usize, bool)>,
@@ -104,30 +104,30 @@ pub(crate) struct Plan<'a> {
     pub(crate) unknown_compactions: Vec<Compaction>,
     pub(crate) refused_as_compacted: Vec<Refusal>,
     pub(crate) refused_as_future: Vec<Refusal>,
-    pub(crate) watches: Vec<Watched<'a>>,
+    pub(crate) watches: Vec<WatchEvents<'a>>,
     /// Whether some operation acts otherwise, or keeps something, because of a value that is there.
     pub(crate) values_matter: bool,
 }
 
-impl<'a> Plan<'a> {
+impl<'a> IndexedHistory<'a> {
     pub(crate) fn of(
         operations: &Operations<'a>,
-        before: Before<'a>,
+        before: InitialState<'a>,
         budget: &mut Budget<'_>,
-    ) -> Result<Self, Stop<'a>> {
-        let Before { base, known } = before;
+    ) -> Result<Self, CheckError<'a>> {
+        let InitialState { base, known } = before;
         let (keys, ranks) = ranked_keys(operations, base);
-        let mut plan = Self {
+        let mut history = Self {
             leases: match known {
-                Some((tenures, _)) => Leases::known(operations, &ranks, base, tenures),
+                Some((leases, _)) => Leases::tracked(operations, &ranks, base, leases),
                 None => Leases::of(operations, &ranks)?,
             },
             keys,
             ranks,
             items: Vec::with_capacity(operations.0.len()),
             base,
-            top: base.revision,
-            owner: ByRevision::new(base.revision, Vec::new()),
+            max_revision: base.revision,
+            acked_writer: ByRevision::new(base.revision, Vec::new()),
             observers: Vec::new(),
             observed: ByRevision::new(base.revision, Vec::new()),
             unknown: Vec::new(),
@@ -138,20 +138,22 @@ impl<'a> Plan<'a> {
             watches: Vec::new(),
             values_matter: false,
         };
-        let mut owners = Vec::with_capacity(operations.0.len());
-        plan.observers.reserve(operations.0.len());
+        let mut acked_writers = Vec::with_capacity(operations.0.len());
+        history.observers.reserve(operations.0.len());
         for operation in &operations.0 {
             budget.pass()?;
-            plan.add(operation, &mut owners)?;
+            history.add(operation, &mut acked_writers)?;
         }
         let watches = known.into_iter().flat_map(|(_, watches)| watches);
-        watches.filter(|watch| !watch.is_excused).for_each(|watch| plan.follow(watch));
-        plan.add_expiries();
-        plan.check_top(owners.len())?;
+        watches
+            .filter(|watch| !watch.is_excused)
+            .for_each(|watch| history.add_tracked_watch(watch));
+        history.add_expiries();
+        history.check_max_revision(acked_writers.len())?;
         // They come in order of invocation, which is nearly that of revisions.
-        plan.observers.sort();
-        plan.assign_owners(owners)?;
-        Ok(plan)
+        history.observers.sort();
+        history.assign_acked_writers(acked_writers)?;
+        Ok(history)
     }
 
     pub(crate) fn rank(&self, key: &Data) -> Option<u32> {
@@ -161,24 +163,28 @@ impl<'a> Plan<'a> {
     /// The revisions that the store may have reached: the highest that an answer tells of, and those above
     /// it that a compaction of unknown outcome asked for, where refusals may be due to one. Writes of
     /// unknown outcome would have made the revisions in between.
-    pub(crate) fn possible_tops(&self) -> Vec<u64> {
-        let mut tops = vec![self.top];
+    pub(crate) fn possible_max_revisions(&self) -> Vec<u64> {
+        let mut max_revisions = vec![self.max_revision];
         if !self.refused_as_compacted.is_empty() {
-            let reachable = self.top + self.unknown.len() as u64;
-            let asked = self.unknown_compactions.iter().map(|compaction| compaction.at);
-            tops.extend(asked.filter(|&at| at > self.top && at <= reachable));
-            tops.sort_unstable();
-            tops.dedup();
+            let reachable = self.max_revision + self.unknown.len() as u64;
+            let request = self.unknown_compactions.iter().map(|compaction| compaction.at);
+            max_revisions.extend(request.filter(|&at| at > self.max_revision && at <= reachable));
+            max_revisions.sort_unstable();
+            max_revisions.dedup();
         }
-        tops
+        max_revisions
     }
 
     /// Takes a higher revision for the highest that the store reached.
-    pub(crate) fn raise_top(&mut self, top: u64) {
-        assert!(top >= self.top, "answers tell of revision {}, not only {top}", self.top);
-        self.top = top;
-        while self.owner.next() <= top {
-            self.owner.push(None);
+    pub(crate) fn raise_max_revision(&mut self, max_revision: u64) {
+        assert!(
+            max_revision >= self.max_revision,
+            "answers tell of revision {}, not only {max_revision}",
+            self.max_revision
+        );
+        self.max_revision = max_revision;
+        while self.acked_writer.next() <= max_revision {
+            self.acked_writer.push(None);
         }
         self.find_observers();
     }
@@ -187,7 +193,7 @@ impl<'a> Plan<'a> {
         self.observed.truncate(self.base.revision);
         let mut observers = self.observers.iter().peekable();
         let mut before = 0;
-        for revision in self.base.revision..=self.top + 1 {
+        for revision in self.base.revision..=self.max_revision + 1 {
             while observers.next_if(|observer| observer.0 < revision).is_some() {
                 before += 1;
             }
@@ -197,7 +203,7 @@ impl<'a> Plan<'a> {
 
     /// Whether it is a revision that no acknowledged write made.
     pub(crate) fn is_gap(&self, revision: u64) -> bool {
-        revision > self.base.revision && self.owner.get(revision) == Some(&None)
+        revision > self.base.revision && self.acked_writer.get(revision) == Some(&None)
     }
 
     /// The answers whose header says this revision.
@@ -206,7 +212,11 @@ impl<'a> Plan<'a> {
         &self.observers[from..to]
     }
 
-    fn add(&mut self, operation: &Operation<'a>, owners: &mut Vec<usize>) -> Result<(), Stop<'a>> {
+    fn add(
+        &mut self,
+        operation: &Operation<'a>,
+        acked_writers: &mut Vec<usize>,
+    ) -> Result<(), CheckError<'a>> {
         let Op::Etcd(op) = operation.op else {
             unreachable!("a history holds operations of its model only");
         };
@@ -226,13 +236,13 @@ impl<'a> Plan<'a> {
             revision: 0,
             response: None,
             // Of a lease the revision is that of the member that was asked, which may lag.
-            serializable: reads_alone(op)
+            serializable: is_local_read(op)
                 || matches!(op, EtcdOp::LeaseKeepAlive { .. } | EtcdOp::LeaseTimeToLive { .. }),
         };
         match operation.outcome {
             Outcome::Failed(error) => self.add_refusal(item, error),
             Outcome::Unknown => self.add_unknown(item),
-            Outcome::Ok(OpResult::Etcd(result)) => self.add_answer(item, result, owners)?,
+            Outcome::Ok(OpResult::Etcd(result)) => self.add_answer(item, result, acked_writers)?,
             Outcome::Ok(_) => unreachable!("a history holds results of its model only"),
         }
         Ok(())
@@ -243,31 +253,31 @@ impl<'a> Plan<'a> {
         operation: &Operation<'a>,
         op: &'a EtcdOp,
         watch: &'a Watch,
-    ) -> Result<(), Stop<'a>> {
+    ) -> Result<(), CheckError<'a>> {
         let span = self.span(&watch.key, &watch.range_end);
-        let (watched, told) =
-            Watched::read(operation.id, self.items.len(), watch, span, &operation.told)?;
-        self.take_watch((operation.id, operation.invoked, op), watched, &told);
+        let (watched, received) =
+            WatchEvents::read(operation.id, self.items.len(), watch, span, &operation.responses)?;
+        self.take_watch((operation.id, operation.invoked, op), watched, &received);
         Ok(())
     }
 
     /// The same of a watch that was read already.
-    fn follow(&mut self, watch: &'a Following<'a>) {
-        let (op, asked) = watch.asked();
-        let span = self.span(&asked.key, &asked.range_end);
-        let (item, reading) = (self.items.len(), &watch.reading);
-        let watched = Watched::after(self.base.revision, item, asked, span, reading);
-        self.take_watch((watch.id, watch.invoked, op), watched, &reading.told);
+    fn add_tracked_watch(&mut self, watch: &'a TrackedWatch<'a>) {
+        let (op, request) = watch.watch_request();
+        let span = self.span(&request.key, &request.range_end);
+        let (item, progress) = (self.items.len(), &watch.progress);
+        let watched = WatchEvents::after(self.base.revision, item, request, span, progress);
+        self.take_watch((watch.id, watch.invoked, op), watched, &progress.received);
     }
 
     /// The responses of a watch show revisions, and a compaction, as answers at the same moments would.
     fn take_watch(
         &mut self,
         (id, invoked, op): (OperationId, u64, &'a EtcdOp),
-        watched: Watched<'a>,
-        told: &Told,
+        watched: WatchEvents<'a>,
+        received: &WatchObservations,
     ) {
-        let told_at = |revision: u64, completed: u64| Item {
+        let received_at = |revision: u64, completed: u64| Item {
             id,
             invoked,
             completed,
@@ -278,15 +288,17 @@ impl<'a> Plan<'a> {
             // A watch may be told of a revision long after it was made.
             serializable: true,
         };
-        self.push(told_at(0, NEVER));
+        self.push(received_at(0, NEVER));
         self.watches.push(watched);
-        for &(revision, time) in told.revisions.iter().filter(|told| told.0 >= self.base.revision) {
-            self.top = self.top.max(revision);
-            let item = self.push(told_at(revision, time));
+        for &(revision, time) in
+            received.revisions.iter().filter(|received| received.0 >= self.base.revision)
+        {
+            self.max_revision = self.max_revision.max(revision);
+            let item = self.push(received_at(revision, time));
             self.observers.push((revision, item, false));
         }
-        if let Some((bound, time)) = told.compacted {
-            let item = self.push(told_at(0, time));
+        if let Some((bound, time)) = received.compacted {
+            let item = self.push(received_at(0, time));
             self.refused_as_compacted.push(Refusal { item, bound });
         }
     }
@@ -306,27 +318,27 @@ impl<'a> Plan<'a> {
         &mut self,
         mut item: Item<'a>,
         result: &'a EtcdResult,
-        owners: &mut Vec<usize>,
-    ) -> Result<(), Stop<'a>> {
+        acked_writers: &mut Vec<usize>,
+    ) -> Result<(), CheckError<'a>> {
         let Some(revision) = result.revision else {
             if let EtcdOp::Compact { at } = item.op {
                 self.add_unplaced_compaction(item, at.0);
                 return Ok(());
             }
-            return Err(Stop::Unknown(Obstacle::NoRevision(item.named())));
+            return Err(CheckError::Unknown(UnknownReason::NoRevision(item.op_ref())));
         };
         item.revision = revision.0;
         item.response = Some(&result.response);
-        self.top = self.top.max(revision.0);
+        self.max_revision = self.max_revision.max(revision.0);
         let writes = writes(item.op, &result.response);
         let lowest = self.base.revision + u64::from(writes == Writes::Yes);
         if revision.0 < lowest {
-            return Err(Finding::Revisions(RevisionFault::Impossible(item.named())).into());
+            return Err(Finding::Revisions(RevisionFault::Impossible(item.op_ref())).into());
         }
         if let (EtcdOp::Txn(txn), EtcdResponse::Txn(answer)) = (item.op, &result.response)
             && let Some(key) = duplicate_keys::written(txn, answer)
         {
-            let fault = RevisionFault::WrittenTwice { txn: item.named(), key };
+            let fault = RevisionFault::WrittenTwice { txn: item.op_ref(), key };
             return Err(Finding::Revisions(fault).into());
         }
         let compaction = match item.op {
@@ -339,7 +351,7 @@ impl<'a> Plan<'a> {
                 self.compactions.push(Compaction { item: index, at });
                 self.observers.push((revision.0, index, false));
             }
-            (None, Writes::Yes) => owners.push(index),
+            (None, Writes::Yes) => acked_writers.push(index),
             (None, Writes::No) => self.observers.push((revision.0, index, false)),
             (None, Writes::Maybe) => self.observers.push((revision.0, index, true)),
         }
@@ -352,7 +364,7 @@ impl<'a> Plan<'a> {
         if at == 0 {
             return;
         }
-        self.top = self.top.max(at);
+        self.max_revision = self.max_revision.max(at);
         let there = self.push(Item {
             revision: at,
             serializable: true,
@@ -402,54 +414,54 @@ impl<'a> Plan<'a> {
         if !compacted && !future {
             return;
         }
-        let (mut least, mut most) = (u64::MAX, 0);
-        item.call.asked_revisions(&mut |at| {
-            least = least.min(at);
-            most = most.max(at);
+        let (mut min, mut max) = (u64::MAX, 0);
+        item.call.requested_revisions(&mut |at| {
+            min = min.min(at);
+            max = max.max(at);
         });
         // A read at x is refused below the compaction, a compaction at x also right at it.
-        let mut compacted_at = least.saturating_add(1);
+        let mut compacted_at = min.saturating_add(1);
         if let EtcdOp::Compact { at } = item.op {
-            (compacted_at, most) = (at.0, at.0);
+            (compacted_at, max) = (at.0, at.0);
         }
         let item = self.push(item);
         if compacted {
             let bound = compacted_at;
             self.refused_as_compacted.push(Refusal { item, bound });
         } else {
-            let bound = most;
+            let bound = max;
             self.refused_as_future.push(Refusal { item, bound });
         }
     }
 
     /// Some operation must have made each revision up to the top. A top beyond the reach of all writes
     /// together is a wrong answer, and no reason to count up to it.
-    fn check_top(&mut self, owners: usize) -> Result<(), Stop<'a>> {
+    fn check_max_revision(&mut self, acked_writers: usize) -> Result<(), CheckError<'a>> {
         let maybe = self.observers.iter().filter(|observer| observer.2).count();
-        let reachable = self.base.revision + (owners + maybe + self.unknown.len()) as u64;
-        if self.top <= reachable {
+        let reachable = self.base.revision + (acked_writers + maybe + self.unknown.len()) as u64;
+        if self.max_revision <= reachable {
             return Ok(());
         }
         let beyond = self.items.iter().filter(|item| item.revision > reachable);
         let item = beyond.min_by_key(|item| (item.completed, item.id));
         let item = item.expect("the top is the revision of some answer");
-        let fault = RevisionFault::BeyondAllWrites { answered: item.named(), reachable };
+        let fault = RevisionFault::BeyondAllWrites { answered: item.op_ref(), reachable };
         Err(Finding::Revisions(fault).into())
     }
 
-    fn assign_owners(&mut self, owners: Vec<usize>) -> Result<(), Stop<'a>> {
-        self.raise_top(self.top);
-        for index in owners {
-            let slot = &mut self.owner[self.items[index].revision];
+    fn assign_acked_writers(&mut self, acked_writers: Vec<usize>) -> Result<(), CheckError<'a>> {
+        self.raise_max_revision(self.max_revision);
+        for index in acked_writers {
+            let slot = &mut self.acked_writer[self.items[index].revision];
             if let Some(first) = slot.replace(index) {
-                let (first, second) = (self.items[first].named(), self.items[index].named());
-                return Err(Finding::Revisions(RevisionFault::TwoOwners { first, second }).into());
+                let (first, second) = (self.items[first].op_ref(), self.items[index].op_ref());
+                return Err(Finding::Revisions(RevisionFault::TwoWriters { first, second }).into());
             }
         }
         Ok(())
     }
 
-    fn resolve(&mut self, id: OperationId, op: &'a EtcdOp) -> Result<Call<'a>, Stop<'a>> {
+    fn resolve(&mut self, id: OperationId, op: &'a EtcdOp) -> Result<Call<'a>, CheckError<'a>> {
         Ok(match op {
             EtcdOp::Put(put) => {
                 self.values_matter |= put.ignore_value;
@@ -473,7 +485,11 @@ impl<'a> Plan<'a> {
         })
     }
 
-    fn resolve_txn(&mut self, id: OperationId, txn: &'a Txn) -> Result<TxnCall<'a>, Stop<'a>> {
+    fn resolve_txn(
+        &mut self,
+        id: OperationId,
+        txn: &'a Txn,
+    ) -> Result<TxnCall<'a>, CheckError<'a>> {
         let is_value = |compare: &Compare| matches!(compare.target, CompareTarget::Value(_));
         self.values_matter |= txn.compare.iter().any(is_value);
         let compares = txn.compare.iter();
@@ -490,12 +506,12 @@ impl<'a> Plan<'a> {
         &mut self,
         id: OperationId,
         ops: &'a [EtcdOp],
-    ) -> Result<Vec<Call<'a>>, Stop<'a>> {
+    ) -> Result<Vec<Call<'a>>, CheckError<'a>> {
         let resolve = |op: &'a EtcdOp| match op {
             EtcdOp::Put(_) | EtcdOp::Range(_) | EtcdOp::DeleteRange(_) | EtcdOp::Txn(_) => {
                 self.resolve(id, op)
             }
-            _ => Err(Stop::Unknown(Obstacle::NotForTransactions { id, op })),
+            _ => Err(CheckError::Unknown(UnknownReason::NotForTransactions { id, op })),
         };
         ops.iter().map(resolve).collect()
     }
@@ -521,7 +537,7 @@ impl<'a> Plan<'a> {
 /// All keys that are there or ever put, in order, and the place of each.
 fn ranked_keys<'a>(
     operations: &Operations<'a>,
-    base: &'a Base,
+    base: &'a Snapshot,
 ) -> (Vec<&'a Data>, Table<&'a Data, u32>) {
     fn collect<'a>(op: &'a EtcdOp, each: &mut impl FnMut(&'a Data)) {
         match op {

@@ -14,18 +14,18 @@ use std::rc::Rc;
 use quorate_history::{Data, EtcdOp, LeaseId};
 
 use super::lease_operations::{
-    Lease, Shown, answered_ttl, attachments, concerned, end_of, granted, is_concerned, op_of,
-    revision_in_use, shown,
+    LeaseLifetime, LeaseStatus, answered_ttl, attachments, end_of, granted, lease_ids,
+    lease_status, op_of, revision_in_use, uses_leases,
 };
-use super::lease_tracker::Tenures;
-use crate::etcd::model::store::Base;
+use super::lease_tracker::LeaseTracker;
+use crate::etcd::model::store::Snapshot;
 use crate::etcd::report::findings::{Finding, LeaseFault};
 use crate::hash_table::Table;
 use crate::operations::{NEVER, Operation, Operations, Outcome};
 
 /// The leases of a history.
 #[derive(Debug, Default)]
-pub(crate) struct Leases<'a>(pub(crate) BTreeMap<LeaseId, Lease<'a>>);
+pub(crate) struct Leases<'a>(pub(crate) BTreeMap<LeaseId, LeaseLifetime<'a>>);
 
 impl<'a> Leases<'a> {
     /// `ranks` are the places of all keys in their order.
@@ -37,7 +37,7 @@ impl<'a> Leases<'a> {
         ranks: &Table<&'a Data, u32>,
     ) -> Result<Self, Box<Finding<'a>>> {
         let mut leases = Self::default();
-        if !operations.0.iter().any(|operation| is_concerned(op_of(operation))) {
+        if !operations.0.iter().any(|operation| uses_leases(op_of(operation))) {
             return Ok(leases);
         }
         for operation in &operations.0 {
@@ -56,11 +56,11 @@ impl<'a> Leases<'a> {
     }
 
     /// Those that have to do with a part of a history, of which everything else is known.
-    pub(crate) fn known(
+    pub(crate) fn tracked(
         operations: &Operations<'a>,
         ranks: &Table<&'a Data, u32>,
-        base: &'a Base,
-        known: &'a Tenures,
+        base: &'a Snapshot,
+        tracked: &'a LeaseTracker,
     ) -> Self {
         let mut keys: BTreeMap<LeaseId, Vec<u32>> = BTreeMap::new();
         let mut attach = |lease, key| keys.entry(lease).or_default().extend(ranks.get(key));
@@ -71,7 +71,7 @@ impl<'a> Leases<'a> {
         let leases = keys.into_iter().filter_map(|(id, mut keys)| {
             keys.sort_unstable();
             keys.dedup();
-            Some((id, known.lease(id, Rc::new(keys))?))
+            Some((id, tracked.lease(id, Rc::new(keys))?))
         });
         Self(leases.collect())
     }
@@ -82,16 +82,16 @@ impl<'a> Leases<'a> {
 
     /// The ends that may have come by time alone: of each lease that had keys, as often as it was
     /// granted.
-    pub(crate) fn expiries(&self) -> impl Iterator<Item = (LeaseId, &Lease<'a>)> {
-        let may_end = |lease: &Lease<'_>| !lease.keys.is_empty() && !lease.has_ended;
+    pub(crate) fn expiries(&self) -> impl Iterator<Item = (LeaseId, &LeaseLifetime<'a>)> {
+        let may_end = |lease: &LeaseLifetime<'_>| !lease.keys.is_empty() && !lease.has_ended;
         let with_keys = self.0.iter().filter(move |(_, lease)| may_end(lease));
         with_keys.flat_map(|(id, lease)| std::iter::repeat_n((*id, lease), lease.grants.max(1)))
     }
 
-    fn entry(&mut self, id: LeaseId, operation: &Operation<'a>) -> &mut Lease<'a> {
-        self.0.entry(id).or_insert_with(|| Lease {
+    fn entry(&mut self, id: LeaseId, operation: &Operation<'a>) -> &mut LeaseLifetime<'a> {
+        self.0.entry(id).or_insert_with(|| LeaseLifetime {
             grants: 0,
-            asked: NEVER,
+            requested_at: NEVER,
             granted: NEVER,
             time: None,
             lives_until: 0,
@@ -110,7 +110,7 @@ impl<'a> Leases<'a> {
         // Of several leases the first may end first.
         lease.lives_until = if lease.grants == 0 { end } else { lease.lives_until.min(end) };
         lease.grants += 1;
-        lease.asked = lease.asked.min(operation.invoked);
+        lease.requested_at = lease.requested_at.min(operation.invoked);
         lease.granted = lease.granted.min(operation.completed);
         lease.time = answered_ttl(operation);
     }
@@ -135,14 +135,14 @@ impl<'a> Leases<'a> {
             Rc::make_mut(&mut lease.keys).extend(ranks.get(key));
             // Which branch of a transaction ran is not looked into here.
             if is_answered && matches!(op, EtcdOp::Put(_)) {
-                lease.is_there(operation.invoked, revision);
+                lease.mark_alive(operation.invoked, revision);
             }
         }
         if let EtcdOp::LeaseKeepAlive { id } | EtcdOp::LeaseTimeToLive { id } = op
-            && shown(operation) == Shown::Alive
+            && lease_status(operation) == LeaseStatus::Alive
         {
             let lease = self.entry(*id, operation);
-            lease.is_there(operation.invoked, revision);
+            lease.mark_alive(operation.invoked, revision);
             if let (EtcdOp::LeaseKeepAlive { .. }, Some(ttl)) = (op, answered_ttl(operation))
                 && lease.grants <= 1
             {
@@ -154,48 +154,52 @@ impl<'a> Leases<'a> {
     /// Whether answers about a lease that was granted once can all be right.
     fn judge(&self, operations: &Operations<'a>) -> Result<(), Box<Finding<'a>>> {
         for operation in &operations.0 {
-            let shown = shown(operation);
-            if shown == Shown::Nothing {
+            let lease_status = lease_status(operation);
+            if lease_status == LeaseStatus::Unknown {
                 continue;
             }
             let wrong = |lease: LeaseId, fault| {
                 Err(Box::new(Finding::Lease { id: operation.id, lease, fault }))
             };
-            let ids = concerned(op_of(operation));
+            let ids = lease_ids(op_of(operation));
             let leases = ids.iter().filter_map(|id| Some((id, self.0.get(id)?)));
             let mut leases = leases.filter(|(_, lease)| lease.grants == 1);
-            match shown {
-                Shown::Alive => {
+            match lease_status {
+                LeaseStatus::Alive => {
                     let all = ids.iter().filter_map(|id| Some((id, self.0.get(id)?)));
-                    let mut unasked = all.filter(|(_, lease)| lease.asked > operation.completed);
-                    if let Some((id, _)) = unasked.next() {
-                        return wrong(*id, LeaseFault::OfNobody);
+                    let mut ungranted =
+                        all.filter(|(_, lease)| lease.requested_at > operation.completed);
+                    if let Some((id, _)) = ungranted.next() {
+                        return wrong(*id, LeaseFault::NeverGranted);
                     }
                     let ended = leases.find(|(_, lease)| lease.revoked.1 < operation.invoked);
                     if let Some((id, _)) = ended {
-                        return wrong(*id, LeaseFault::AfterItsEnd);
+                        return wrong(*id, LeaseFault::UsedAfterRevoke);
                     }
                     if let EtcdOp::LeaseKeepAlive { id } = op_of(operation)
                         && let Some(lease) = self.0.get(id).filter(|lease| lease.grants == 1)
                         && let Some((granted, answered)) = lease.time.zip(answered_ttl(operation))
                         && granted != answered
                     {
-                        return wrong(*id, LeaseFault::OfAnotherTime { granted, answered });
+                        return wrong(*id, LeaseFault::WrongTtl { granted, answered });
                     }
                 }
                 // One that is gone is enough to refuse it.
-                Shown::Gone => {
+                LeaseStatus::Gone => {
                     let alive: Vec<_> =
                         leases.filter(|(_, lease)| lease.lived_through(operation)).collect();
                     if alive.len() == ids.len()
                         && let Some((id, lease)) = alive.first()
                     {
-                        let (told_at, lives_until) = (operation.completed, lease.lives_until);
+                        let (answered_at, lives_until) = (operation.completed, lease.lives_until);
                         let first = lease.first.0;
-                        return wrong(**id, LeaseFault::EndedEarly { told_at, lives_until, first });
+                        return wrong(
+                            **id,
+                            LeaseFault::EndedEarly { answered_at, lives_until, first },
+                        );
                     }
                 }
-                Shown::Nothing => {}
+                LeaseStatus::Unknown => {}
             }
         }
         Ok(())

@@ -11,11 +11,11 @@ const SECOND: u64 = 1_000_000_000;
 
 /// The facts about one lease that the operations of a history show.
 #[derive(Debug)]
-pub(crate) struct Lease<'a> {
+pub(crate) struct LeaseLifetime<'a> {
     /// How often it was granted, or may have been.
     pub(crate) grants: usize,
     /// When it was asked for first.
-    pub(crate) asked: u64,
+    pub(crate) requested_at: u64,
     /// When it was granted for certain: the completion of its grant.
     pub(crate) granted: u64,
     /// How many seconds it was granted for, if that was answered.
@@ -36,17 +36,17 @@ pub(crate) struct Lease<'a> {
 
 /// Whether an operation shows that a lease was there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Shown {
+pub(crate) enum LeaseStatus {
     /// It was there.
     Alive,
     /// It was not.
     Gone,
-    Nothing,
+    Unknown,
 }
 
-impl Lease<'_> {
+impl LeaseLifetime<'_> {
     /// Something succeeded that needs the lease: it was there after `time`, and at `revision`.
-    pub(crate) fn is_there(&mut self, time: u64, revision: u64) {
+    pub(crate) fn mark_alive(&mut self, time: u64, revision: u64) {
         if self.grants <= 1 {
             self.lives_until = self.lives_until.max(time);
             self.used_at = self.used_at.max(revision);
@@ -129,10 +129,10 @@ pub(crate) fn attachments<'a>(op: &'a EtcdOp, each: &mut impl FnMut(LeaseId, &'a
 }
 
 /// Whether an operation has to do with leases at all.
-pub(crate) fn is_concerned(op: &EtcdOp) -> bool {
+pub(crate) fn uses_leases(op: &EtcdOp) -> bool {
     match op {
         EtcdOp::Put(put) => put.lease.is_some_and(|lease| lease != LeaseId(0)),
-        EtcdOp::Txn(txn) => txn.then.iter().chain(&txn.or_else).any(is_concerned),
+        EtcdOp::Txn(txn) => txn.then.iter().chain(&txn.or_else).any(uses_leases),
         EtcdOp::LeaseGrant { .. }
         | EtcdOp::LeaseRevoke { .. }
         | EtcdOp::LeaseKeepAlive { .. }
@@ -142,7 +142,7 @@ pub(crate) fn is_concerned(op: &EtcdOp) -> bool {
 }
 
 /// The leases that an operation needs, or asks about.
-pub(crate) fn concerned(op: &EtcdOp) -> BTreeSet<LeaseId> {
+pub(crate) fn lease_ids(op: &EtcdOp) -> BTreeSet<LeaseId> {
     let mut ids = BTreeSet::new();
     attachments(op, &mut |id, _| {
         ids.insert(id);
@@ -157,20 +157,22 @@ pub(crate) fn concerned(op: &EtcdOp) -> BTreeSet<LeaseId> {
 }
 
 /// Whether the outcome of an operation shows that its leases were there.
-pub(crate) fn shown(operation: &Operation<'_>) -> Shown {
+pub(crate) fn lease_status(operation: &Operation<'_>) -> LeaseStatus {
     match (operation.outcome, op_of(operation)) {
-        (Outcome::Failed(error), _) if error.contains("requested lease not found") => Shown::Gone,
-        (Outcome::Ok(_), EtcdOp::Put(_) | EtcdOp::LeaseRevoke { .. }) => Shown::Alive,
+        (Outcome::Failed(error), _) if error.contains("requested lease not found") => {
+            LeaseStatus::Gone
+        }
+        (Outcome::Ok(_), EtcdOp::Put(_) | EtcdOp::LeaseRevoke { .. }) => LeaseStatus::Alive,
         (Outcome::Ok(_), EtcdOp::LeaseKeepAlive { .. }) => match answered_ttl(operation) {
-            Some(ttl) if ttl <= 0 => Shown::Gone,
-            _ => Shown::Alive,
+            Some(ttl) if ttl <= 0 => LeaseStatus::Gone,
+            _ => LeaseStatus::Alive,
         },
         (Outcome::Ok(_), EtcdOp::LeaseTimeToLive { .. }) => match answered_ttl(operation) {
-            Some(ttl) if ttl < 0 => Shown::Gone,
+            Some(ttl) if ttl < 0 => LeaseStatus::Gone,
             // Its time was over, and it may have ended while the answer was given.
-            Some(0) => Shown::Nothing,
-            _ => Shown::Alive,
+            Some(0) => LeaseStatus::Unknown,
+            _ => LeaseStatus::Alive,
         },
-        _ => Shown::Nothing,
+        _ => LeaseStatus::Unknown,
     }
 }

@@ -10,14 +10,15 @@ use std::rc::Rc;
 use quorate_history::{EtcdOp, LeaseId, OperationId};
 
 use super::lease_operations::{
-    Lease, Shown, answered_ttl, concerned, end_of, granted, op_of, revision_in_use, shown,
+    LeaseLifetime, LeaseStatus, answered_ttl, end_of, granted, lease_ids, lease_status, op_of,
+    revision_in_use,
 };
 use crate::operations::{NEVER, Operation, Outcome};
 use crate::window_buffer::NeedsWholeHistory;
 
 /// The facts about one lease. The fields are those of [`Lease`].
 #[derive(Debug)]
-struct Tenure {
+struct TrackedLease {
     first: (OperationId, EtcdOp),
     granted: u64,
     time: Option<i64>,
@@ -33,9 +34,9 @@ struct Tenure {
 /// All leases that were granted. If a lease is granted again, or used without a grant, only the history as
 /// a whole can tell what that means.
 #[derive(Debug, Default)]
-pub(crate) struct Tenures(BTreeMap<LeaseId, Tenure>);
+pub(crate) struct LeaseTracker(BTreeMap<LeaseId, TrackedLease>);
 
-impl Tenures {
+impl LeaseTracker {
     /// Takes note of an operation that has to do with leases, once it is complete. Says which lease it is
     /// about, if it was there.
     pub(crate) fn add(
@@ -57,36 +58,36 @@ impl Tenures {
             (*first, *ended) = (invoked.min(*first), completed.min(*ended));
             return Ok(None);
         }
-        let shown = shown(operation);
-        if shown == Shown::Nothing {
+        let lease_status = lease_status(operation);
+        if lease_status == LeaseStatus::Unknown {
             return Ok(None);
         }
-        let ids = concerned(op);
+        let ids = lease_ids(op);
         let id = *ids.first().filter(|_| ids.len() == 1).ok_or(NeedsWholeHistory)?;
-        let tenure = self.0.get_mut(&id).ok_or(NeedsWholeHistory)?;
-        if shown == Shown::Gone {
-            if tenure.granted < invoked {
-                tenure.gone = tenure.gone.min(completed);
+        let lease = self.0.get_mut(&id).ok_or(NeedsWholeHistory)?;
+        if lease_status == LeaseStatus::Gone {
+            if lease.granted < invoked {
+                lease.gone = lease.gone.min(completed);
             }
             return Ok(None);
         }
-        if tenure.revoked.1 < invoked {
+        if lease.revoked.1 < invoked {
             return Err(NeedsWholeHistory);
         }
-        tenure.used_at = tenure.used_at.max(revision_in_use(operation));
-        tenure.lives_until = tenure.lives_until.max(invoked);
+        lease.used_at = lease.used_at.max(revision_in_use(operation));
+        lease.lives_until = lease.lives_until.max(invoked);
         if let (EtcdOp::LeaseKeepAlive { .. }, Some(ttl)) = (op, answered_ttl(operation)) {
-            if tenure.time.is_some_and(|time| time != ttl) {
+            if lease.time.is_some_and(|time| time != ttl) {
                 return Err(NeedsWholeHistory);
             }
-            tenure.lives_until = tenure.lives_until.max(end_of(invoked, ttl));
+            lease.lives_until = lease.lives_until.max(end_of(invoked, ttl));
         }
         Ok(Some(id))
     }
 
     fn grant(&mut self, operation: &Operation<'_>) -> Result<(), NeedsWholeHistory> {
         let Some((id, ttl)) = granted(operation) else { return Ok(()) };
-        let tenure = Tenure {
+        let lease = TrackedLease {
             first: (operation.id, EtcdOp::LeaseGrant { id, ttl }),
             granted: operation.completed,
             time: answered_ttl(operation),
@@ -96,26 +97,26 @@ impl Tenures {
             gone: NEVER,
             ended: None,
         };
-        if self.0.insert(id, tenure).is_some() { Err(NeedsWholeHistory) } else { Ok(()) }
+        if self.0.insert(id, lease).is_some() { Err(NeedsWholeHistory) } else { Ok(()) }
     }
 
     /// Notes the revision at which a lease is assumed to have ended, and the earliest time of that.
     pub(crate) fn end(&mut self, id: LeaseId, revision: u64, since: u64) {
-        if let Some(tenure) = self.0.get_mut(&id) {
-            tenure.ended = Some((revision, since));
+        if let Some(lease) = self.0.get_mut(&id) {
+            lease.ended = Some((revision, since));
         }
     }
 
     /// Withdraws the revision at which the lease was assumed to have ended.
     pub(crate) fn withdraw_end(&mut self, id: LeaseId) {
-        if let Some(tenure) = self.0.get_mut(&id) {
-            tenure.ended = None;
+        if let Some(lease) = self.0.get_mut(&id) {
+            lease.ended = None;
         }
     }
 
     /// Whether a lease was there when it is taken to have ended.
     pub(crate) fn outlives_its_end(&self, id: LeaseId) -> bool {
-        let Some(Tenure { ended: Some((revision, since)), lives_until, used_at, .. }) =
+        let Some(TrackedLease { ended: Some((revision, since)), lives_until, used_at, .. }) =
             self.0.get(&id)
         else {
             return false;
@@ -125,17 +126,17 @@ impl Tenures {
 
     /// Whether every answer was right that said that a lease is gone.
     pub(crate) fn are_right(&self) -> bool {
-        self.0.values().all(|tenure| tenure.gone >= tenure.lives_until.min(tenure.revoked.0))
+        self.0.values().all(|lease| lease.gone >= lease.lives_until.min(lease.revoked.0))
     }
 
     /// A lease as it matters to a part of the history, with the keys that may be attached to it.
-    pub(crate) fn lease(&self, id: LeaseId, keys: Rc<Vec<u32>>) -> Option<Lease<'_>> {
-        let tenure = self.0.get(&id)?;
-        let Tenure { granted, time, lives_until, used_at, revoked, .. } = *tenure;
-        let (first, op) = &tenure.first;
-        Some(Lease {
+    pub(crate) fn lease(&self, id: LeaseId, keys: Rc<Vec<u32>>) -> Option<LeaseLifetime<'_>> {
+        let lease = self.0.get(&id)?;
+        let TrackedLease { granted, time, lives_until, used_at, revoked, .. } = *lease;
+        let (first, op) = &lease.first;
+        Some(LeaseLifetime {
             grants: 1,
-            asked: granted,
+            requested_at: granted,
             granted,
             time,
             lives_until,
@@ -143,7 +144,7 @@ impl Tenures {
             keys,
             revoked,
             first: (*first, op),
-            has_ended: tenure.ended.is_some(),
+            has_ended: lease.ended.is_some(),
         })
     }
 }

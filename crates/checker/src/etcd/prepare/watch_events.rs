@@ -18,10 +18,10 @@ use crate::etcd::report::findings::{Difference, Finding, WatchFault};
 
 /// A watch with its events.
 #[derive(Debug)]
-pub(crate) struct Watched<'a> {
+pub(crate) struct WatchEvents<'a> {
     /// The operation among those of the plan.
     pub(crate) item: usize,
-    asked: &'a Watch,
+    request: &'a Watch,
     span: Span,
     /// It was told everything from the first of these revisions up to, with it, the second.
     covers: (u64, u64),
@@ -31,7 +31,7 @@ pub(crate) struct Watched<'a> {
 
 /// All that one watch tells about the store, besides the events.
 #[derive(Debug, Default)]
-pub(crate) struct Told {
+pub(crate) struct WatchObservations {
     /// Revisions that there were, and when.
     pub(crate) revisions: Vec<(u64, u64)>,
     /// The compacted revision, and when the watch was told.
@@ -40,7 +40,7 @@ pub(crate) struct Told {
 
 /// How far a watch is while its responses are read. `E` is how its events are held.
 #[derive(Debug)]
-pub(crate) struct Reading<E> {
+pub(crate) struct WatchProgress<E> {
     /// Everything before it was told; `None` as long as it is not known where the watch began.
     pub(crate) next: Option<u64>,
     pub(crate) first: Option<u64>,
@@ -53,44 +53,44 @@ pub(crate) struct Reading<E> {
     is_open: bool,
     /// By revision.
     pub(crate) events: Vec<(u64, E)>,
-    pub(crate) told: Told,
+    pub(crate) received: WatchObservations,
 }
 
-impl<'a> Watched<'a> {
+impl<'a> WatchEvents<'a> {
     /// Reads what a watch was told, with the times.
     pub(crate) fn read(
         id: OperationId,
         item: usize,
-        asked: &'a Watch,
+        request: &'a Watch,
         span: Span,
         responses: &[(u64, &'a WatchResponse)],
-    ) -> Result<(Self, Told), Box<Finding<'a>>> {
-        let mut reading = Reading::of(asked);
+    ) -> Result<(Self, WatchObservations), Box<Finding<'a>>> {
+        let mut progress = WatchProgress::of(request);
         for (time, response) in responses {
-            let read = reading.read(asked, response, *time, |event| event);
-            read.map_err(|fault| Finding::Watch { id, watch: asked, fault })?;
+            let read = progress.read(request, response, *time, |event| event);
+            read.map_err(|fault| Finding::Watch { id, watch: request, fault })?;
         }
-        let covers = reading.covers();
-        let mut events = reading.events;
+        let covers = progress.covers();
+        let mut events = progress.events;
         events.truncate(events.partition_point(|(revision, _)| *revision <= covers.1));
-        Ok((Self { item, asked, span, covers, events }, reading.told))
+        Ok((Self { item, request, span, covers, events }, progress.received))
     }
 
     /// The same of a watch that was read before, as far as it matters to the revisions after one.
     pub(crate) fn after<E: Deref<Target = WatchEvent>>(
         revision: u64,
         item: usize,
-        asked: &'a Watch,
+        request: &'a Watch,
         span: Span,
-        reading: &'a Reading<E>,
+        progress: &'a WatchProgress<E>,
     ) -> Self {
-        let covers = reading.covers();
-        let events = &reading.events;
-        let place = |revision: u64| events.partition_point(|(at, _)| *at <= revision);
-        let from = place(revision);
-        let events = events[from..place(covers.1).max(from)].iter();
+        let covers = progress.covers();
+        let events = &progress.events;
+        let position = |revision: u64| events.partition_point(|(at, _)| *at <= revision);
+        let from = position(revision);
+        let events = events[from..position(covers.1).max(from)].iter();
         let events = events.map(|(revision, event)| (*revision, &**event)).collect();
-        Self { item, asked, span, covers, events }
+        Self { item, request, span, covers, events }
     }
 
     /// All puts that it was told of.
@@ -118,9 +118,10 @@ impl<'a> Watched<'a> {
         if revision < self.covers.0 || revision > self.covers.1 {
             return Ok(());
         }
-        let told = &self.events[self.events.partition_point(|(at, _)| *at < revision)..];
-        let told = told.iter().take_while(|(at, _)| *at == revision).map(|(_, event)| *event);
-        for event in told.clone() {
+        let received = &self.events[self.events.partition_point(|(at, _)| *at < revision)..];
+        let received =
+            received.iter().take_while(|(at, _)| *at == revision).map(|(_, event)| *event);
+        for event in received.clone() {
             let Ok(rank) = keys.binary_search(&&event.kv.key) else {
                 let difference = Difference::Surplus { key: &event.kv.key };
                 return Err(Mismatch::of_call(difference));
@@ -130,9 +131,9 @@ impl<'a> Watched<'a> {
         for rank in store.written(revision).filter(|rank| self.span.ranks().contains(rank)) {
             let key = keys[rank as usize];
             let is_put = store.at(rank, revision).is_some();
-            let is_told = told.clone().any(|event| event.kv.key == *key);
-            if !is_told && !is_filtered(self.asked, is_put) {
-                let difference = Difference::Untold { key, written: revision };
+            let is_received = received.clone().any(|event| event.kv.key == *key);
+            if !is_received && !is_filtered(self.request, is_put) {
+                let difference = Difference::MissingEvent { key, written: revision };
                 return Err(Mismatch::of_key(rank, difference));
             }
         }
@@ -152,13 +153,13 @@ impl<'a> Watched<'a> {
         let is_written = store.written(revision).any(|written| written == rank);
         let kind = if now.is_some() { WatchEventKind::Put } else { WatchEventKind::Delete };
         if !is_written || !self.span.ranks().contains(&rank) || kind != event.kind {
-            return Err(Mismatch::of_key(rank, Difference::Unhappened { key }));
+            return Err(Mismatch::of_key(rank, Difference::SpuriousEvent { key }));
         }
         if let Some(now) = now {
             store.compare_kv(&event.kv, rank, now, false)?;
         }
         let is_update = event.only_says_key_existed();
-        let before = store.at(rank, revision - 1).filter(|_| self.asked.prev_kv || is_update);
+        let before = store.at(rank, revision - 1).filter(|_| self.request.prev_kv || is_update);
         match (&event.prev_kv, before) {
             (None, _) | (Some(None), None) => Ok(()),
             (Some(Some(kv)), Some(before)) => store.compare_kv(kv, rank, before, false),
@@ -176,13 +177,13 @@ impl<'a> Watched<'a> {
 }
 
 /// Whether a watch filters puts out, or deletes.
-pub(crate) fn is_filtered(asked: &Watch, is_put: bool) -> bool {
-    asked.filters.contains(if is_put { &WatchFilter::NoPut } else { &WatchFilter::NoDelete })
+pub(crate) fn is_filtered(request: &Watch, is_put: bool) -> bool {
+    request.filters.contains(if is_put { &WatchFilter::NoPut } else { &WatchFilter::NoDelete })
 }
 
-impl<E: Deref<Target = WatchEvent>> Reading<E> {
-    pub(crate) fn of(asked: &Watch) -> Self {
-        let start = asked.start.map(|start| start.0).filter(|start| *start != 0);
+impl<E: Deref<Target = WatchEvent>> WatchProgress<E> {
+    pub(crate) fn of(request: &Watch) -> Self {
+        let start = request.start.map(|start| start.0).filter(|start| *start != 0);
         Self {
             next: start,
             first: start,
@@ -191,7 +192,7 @@ impl<E: Deref<Target = WatchEvent>> Reading<E> {
             newest: 0,
             is_open: false,
             events: Vec::new(),
-            told: Told::default(),
+            received: WatchObservations::default(),
         }
     }
 
@@ -204,22 +205,22 @@ impl<E: Deref<Target = WatchEvent>> Reading<E> {
 
     /// Whether nothing of it is left that matters.
     pub(crate) fn is_empty(&self) -> bool {
-        self.events.is_empty() && self.told.revisions.is_empty()
+        self.events.is_empty() && self.received.revisions.is_empty()
     }
 
     /// Forgets what it was told of revisions up to one.
     pub(crate) fn forget(&mut self, until: u64) {
         // A revision that it was not told in full may go on.
-        let told = until.min(self.covers().1);
-        self.events.drain(..self.events.partition_point(|(revision, _)| *revision <= told));
-        let told = &mut self.told.revisions;
-        told.drain(..told.partition_point(|(revision, _)| *revision <= until));
+        let received = until.min(self.covers().1);
+        self.events.drain(..self.events.partition_point(|(revision, _)| *revision <= received));
+        let received = &mut self.received.revisions;
+        received.drain(..received.partition_point(|(revision, _)| *revision <= until));
     }
 
     /// Takes a response, whose events are held as `hold` does it.
     pub(crate) fn read<'r>(
         &mut self,
-        asked: &Watch,
+        request: &Watch,
         response: &'r WatchResponse,
         time: u64,
         hold: impl FnMut(&'r WatchEvent) -> E,
@@ -231,14 +232,14 @@ impl<E: Deref<Target = WatchEvent>> Reading<E> {
             // Later responses at the same revision say less.
             if revision > self.newest {
                 self.newest = revision;
-                self.told.revisions.push((revision, time));
+                self.received.revisions.push((revision, time));
             }
         }
         if let Some(oldest) = response.compact_revision.filter(|oldest| oldest.0 != 0) {
             if self.next.is_some_and(|next| next >= oldest.0) {
-                return Err(WatchFault::CanceledInVain { oldest });
+                return Err(WatchFault::SpuriousCancel { oldest });
             }
-            self.told.compacted = Some((oldest.0, time));
+            self.received.compacted = Some((oldest.0, time));
             return Ok(());
         }
         if response.progress {
@@ -260,12 +261,12 @@ impl<E: Deref<Target = WatchEvent>> Reading<E> {
             }
             return Ok(());
         }
-        self.read_events(asked, response, hold)
+        self.read_events(request, response, hold)
     }
 
     fn read_events<'r>(
         &mut self,
-        asked: &Watch,
+        request: &Watch,
         response: &'r WatchResponse,
         mut hold: impl FnMut(&'r WatchEvent) -> E,
     ) -> Result<(), WatchFault> {
@@ -276,7 +277,7 @@ impl<E: Deref<Target = WatchEvent>> Reading<E> {
             let key = &event.kv.key;
             let Some(revision) = event.kv.modified.map(|revision| revision.0) else { continue };
             if let Some(next) = self.next.filter(|next| revision < *next) {
-                return Err(WatchFault::ToldBefore { key: key.clone(), revision, next });
+                return Err(WatchFault::StaleEvent { key: key.clone(), revision, next });
             }
             if newest.is_some_and(|newest| revision < newest) {
                 return Err(WatchFault::OutOfOrder { revision });
@@ -284,13 +285,13 @@ impl<E: Deref<Target = WatchEvent>> Reading<E> {
             if header.is_some_and(|header| revision > header) {
                 return Err(WatchFault::AheadOfTheStore { revision });
             }
-            if is_filtered(asked, event.kind == WatchEventKind::Put) {
+            if is_filtered(request, event.kind == WatchEventKind::Put) {
                 return Err(WatchFault::FilteredOut { key: key.clone(), revision });
             }
             newest = Some(revision);
             let same = self.events.iter().rev().take_while(|(at, _)| *at == revision);
             if same.into_iter().any(|(_, other)| other.kv.key == *key) {
-                return Err(WatchFault::ToldTwice { key: key.clone(), revision });
+                return Err(WatchFault::DuplicateEvent { key: key.clone(), revision });
             }
             self.events.push((revision, hold(event)));
         }

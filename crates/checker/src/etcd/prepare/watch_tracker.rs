@@ -11,14 +11,14 @@ use quorate_history::{
     ClientId, Data, EtcdOp, Op, OperationId, Watch, WatchEvent, WatchEventKind, WatchResponse,
 };
 
-use super::watch_events::{Reading, is_filtered};
+use super::watch_events::{WatchProgress, is_filtered};
 use crate::etcd::model::key_range::in_range;
 use crate::etcd::model::store::Change;
 use crate::etcd::report::findings::WatchFault;
-use crate::window_buffer::Kept;
+use crate::window_buffer::MaybeOwned;
 
 /// So many changes are remembered, for watches that begin in the past or are told late.
-const REMEMBERED: usize = 1 << 16;
+const MAX_RETAINED_CHANGES: usize = 1 << 16;
 
 /// The changes that settled revisions made last, in order.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ impl Changes {
     }
 
     fn push(&mut self, change: &Rc<Change>) {
-        if self.all.len() == REMEMBERED
+        if self.all.len() == MAX_RETAINED_CHANGES
             && let Some(oldest) = self.all.pop_front()
         {
             self.after = oldest.revision;
@@ -59,12 +59,12 @@ impl Changes {
 
 /// One watch.
 #[derive(Debug)]
-pub(crate) struct Following<'h> {
+pub(crate) struct TrackedWatch<'h> {
     pub(crate) id: OperationId,
     client: ClientId,
     pub(crate) invoked: u64,
-    op: Kept<'h, Op>,
-    pub(crate) reading: Reading<Rc<WatchEvent>>,
+    op: MaybeOwned<'h, Op>,
+    pub(crate) progress: WatchProgress<Rc<WatchEvent>>,
     /// The settled changes that it was not told of yet.
     due: Changes,
     /// Up to this revision it was told the truth.
@@ -76,7 +76,7 @@ pub(crate) struct Following<'h> {
 
 /// Why a response of a watch proves nothing about the store.
 #[derive(Debug)]
-pub(crate) enum Told<'w> {
+pub(crate) enum ResponseError<'w> {
     /// It contradicts itself.
     Wrong(OperationId, &'w Watch, WatchFault),
     /// Something was compacted, which is a matter of the whole history.
@@ -85,15 +85,15 @@ pub(crate) enum Told<'w> {
 
 /// All watches of a history.
 #[derive(Debug, Default)]
-pub(crate) struct Followed<'h> {
-    pub(crate) watches: Vec<Following<'h>>,
+pub(crate) struct WatchTracker<'h> {
+    pub(crate) watches: Vec<TrackedWatch<'h>>,
     /// `None` before the first watch.
     changes: Option<Changes>,
     /// The events of all watches, by revision: mostly all watches get the same ones.
     events: BTreeMap<u64, Vec<Rc<WatchEvent>>>,
 }
 
-impl<'h> Followed<'h> {
+impl<'h> WatchTracker<'h> {
     /// Whether there ever was a watch.
     pub(crate) const fn is_any(&self) -> bool {
         self.changes.is_some()
@@ -105,23 +105,23 @@ impl<'h> Followed<'h> {
         id: OperationId,
         client: ClientId,
         invoked: u64,
-        op: Kept<'h, Op>,
+        op: MaybeOwned<'h, Op>,
         settled: u64,
     ) {
         let changes = self.changes.get_or_insert(Changes::after(settled));
-        let mut following = Following {
+        let mut watch = TrackedWatch {
             id,
             client,
             invoked,
-            reading: Reading::of(asked(&op)),
+            progress: WatchProgress::of(watch_request(&op)),
             op,
             due: Changes::after(changes.after),
             checked: 0,
             is_closed: false,
             is_excused: false,
         };
-        changes.all.iter().for_each(|change| following.expect_event(change));
-        self.watches.push(following);
+        changes.all.iter().for_each(|change| watch.expect_event(change));
+        self.watches.push(watch);
     }
 
     pub(crate) fn close(&mut self, client: ClientId) -> bool {
@@ -142,7 +142,7 @@ impl<'h> Followed<'h> {
         client: ClientId,
         response: &WatchResponse,
         time: u64,
-    ) -> Result<(), Told<'_>> {
+    ) -> Result<(), ResponseError<'_>> {
         let at = self.open_at(client).expect("what is told has an invocation");
         let events = &mut self.events;
         let share = |event: &WatchEvent| {
@@ -155,13 +155,14 @@ impl<'h> Followed<'h> {
             known.push(event.clone());
             event
         };
-        let Following { id, op, reading, is_excused, .. } = &mut self.watches[at];
+        let TrackedWatch { id, op, progress, is_excused, .. } = &mut self.watches[at];
         if response.compact_revision.is_some_and(|revision| revision.0 != 0) {
-            return Err(Told::Compacted);
+            return Err(ResponseError::Compacted);
         }
-        if !*is_excused && let Err(fault) = reading.read(asked(op), response, time, share) {
+        if !*is_excused && let Err(fault) = progress.read(watch_request(op), response, time, share)
+        {
             *is_excused = true;
-            return Err(Told::Wrong(*id, asked(op), fault));
+            return Err(ResponseError::Wrong(*id, watch_request(op), fault));
         }
         Ok(())
     }
@@ -185,21 +186,21 @@ impl<'h> Followed<'h> {
 
     /// Revisions up to one are settled: the watches were told of their changes, or these are due to them.
     /// Nothing before `oldest` is ever judged again.
-    pub(crate) fn set_aside(&mut self, until: u64, oldest: u64, changes: Vec<Change>) {
+    pub(crate) fn settle(&mut self, until: u64, oldest: u64, changes: Vec<Change>) {
         let changes: Vec<Rc<Change>> = changes.into_iter().map(Rc::new).collect();
         for watch in &mut self.watches {
-            let (_, told) = watch.reading.covers();
-            watch.checked = watch.checked.max(told.min(until));
-            for change in changes.iter().filter(|change| change.revision > told) {
+            let (_, received) = watch.progress.covers();
+            watch.checked = watch.checked.max(received.min(until));
+            for change in changes.iter().filter(|change| change.revision > received) {
                 watch.expect_event(change);
             }
-            watch.reading.forget(oldest);
+            watch.progress.forget(oldest);
         }
         if let Some(known) = &mut self.changes {
             changes.iter().for_each(|change| known.push(change));
         }
         self.events = self.events.split_off(&(oldest + 1));
-        self.watches.retain(|watch| !watch.is_closed || !watch.reading.is_empty());
+        self.watches.retain(|watch| !watch.is_closed || !watch.progress.is_empty());
     }
 
     /// Nothing after a revision is settled any more.
@@ -214,8 +215,8 @@ impl<'h> Followed<'h> {
     }
 }
 
-impl Following<'_> {
-    pub(crate) fn asked(&self) -> (&EtcdOp, &Watch) {
+impl TrackedWatch<'_> {
+    pub(crate) fn watch_request(&self) -> (&EtcdOp, &Watch) {
         match &*self.op {
             Op::Etcd(op @ EtcdOp::Watch(watch)) => (op, watch),
             _ => unreachable!("only watches are followed"),
@@ -224,8 +225,10 @@ impl Following<'_> {
 
     /// Expects the event of a change, if the watch asked for it.
     fn expect_event(&mut self, change: &Rc<Change>) {
-        let asked = asked(&self.op);
-        if !self.is_closed && holds(asked, &change.key) && !is_filtered(asked, change.now.is_some())
+        let request = watch_request(&self.op);
+        if !self.is_closed
+            && holds(request, &change.key)
+            && !is_filtered(request, change.now.is_some())
         {
             self.due.push(change);
         }
@@ -234,7 +237,7 @@ impl Following<'_> {
     /// Compares its events with the changes of the settled revisions. `None` if these are not known any
     /// more.
     fn has_right_events(&mut self, settled: u64) -> Option<bool> {
-        let (first, last) = self.reading.covers();
+        let (first, last) = self.progress.covers();
         let (from, to) = (first.max(self.checked + 1), last.min(settled));
         if from > to {
             return Some(true);
@@ -242,21 +245,23 @@ impl Following<'_> {
         if from <= self.due.after {
             return None;
         }
-        let events = &self.reading.events;
-        let place = |revision: u64| events.partition_point(|(at, _)| *at <= revision);
-        let told = &events[place(from - 1)..place(to)];
+        let events = &self.progress.events;
+        let position = |revision: u64| events.partition_point(|(at, _)| *at <= revision);
+        let received = &events[position(from - 1)..position(to)];
         let due = self.due.until(to).filter(|change| change.revision >= from);
         let mut count = 0;
         for change in due {
             count += 1;
-            let at = told.partition_point(|(at, _)| *at < change.revision);
-            let mut told = told[at..].iter().take_while(|(at, _)| *at == change.revision);
-            let event = told.find(|(_, event)| event.kv.key == change.key);
-            if !event.is_some_and(|(_, event)| is_right(event, change, asked(&self.op).prev_kv)) {
+            let at = received.partition_point(|(at, _)| *at < change.revision);
+            let mut received = received[at..].iter().take_while(|(at, _)| *at == change.revision);
+            let event = received.find(|(_, event)| event.kv.key == change.key);
+            if !event
+                .is_some_and(|(_, event)| is_right(event, change, watch_request(&self.op).prev_kv))
+            {
                 return Some(false);
             }
         }
-        if count != told.len() {
+        if count != received.len() {
             return Some(false);
         }
         self.checked = to;
@@ -282,7 +287,7 @@ fn is_right(event: &WatchEvent, change: &Change, asks_prev_kv: bool) -> bool {
         }
 }
 
-fn asked<'w>(op: &'w Kept<'_, Op>) -> &'w Watch {
+fn watch_request<'w>(op: &'w MaybeOwned<'_, Op>) -> &'w Watch {
     match &**op {
         Op::Etcd(EtcdOp::Watch(watch)) => watch,
         _ => unreachable!("only watches are followed"),
@@ -290,6 +295,6 @@ fn asked<'w>(op: &'w Kept<'_, Op>) -> &'w Watch {
 }
 
 /// Whether a key is among those that a watch asked for.
-pub(crate) fn holds(asked: &Watch, key: &Data) -> bool {
-    in_range(&asked.key, asked.range_end.as_ref(), key)
+pub(crate) fn holds(request: &Watch, key: &Data) -> bool {
+    in_range(&request.key, request.range_end.as_ref(), key)
 }

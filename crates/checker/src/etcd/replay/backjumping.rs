@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Choice, Failure, Filling};
+use super::{Choice, Failure, Replay};
 use crate::etcd::model::calls::{Call, Span};
 
 /// The earlier choices that may have caused a contradiction.
@@ -23,27 +23,27 @@ impl Conflict {
     }
 }
 
-impl<'a> Filling<'_, 'a> {
+impl<'a> Replay<'_, 'a> {
     /// The earlier choices that may have caused a failure. A failed choice is taken off.
     pub(super) fn conflict_of(&mut self, failure: &Failure<'a>) -> Conflict {
-        let plan = self.plan;
+        let history = self.history;
         match failure {
             Failure::Mismatch { item, revision, mismatch } => {
-                let call = &plan.items[*item].call;
+                let call = &history.items[*item].call;
                 match mismatch.span {
                     Some(span) => self.conflict_about(*revision, &[span], earliest_seen(call)),
                     None => self.conflict_with(*revision, [call].into_iter()),
                 }
             }
-            Failure::NoOwner { revision } => {
+            Failure::NoWriter { revision } => {
                 let mut failed = self.choices.pop().expect("a choice failed");
                 let mut conflict = std::mem::take(&mut failed.conflict);
-                let rejected = failed.rejected.iter().map(|&i| &plan.items[i].call);
+                let rejected = failed.rejected.iter().map(|&i| &history.items[i].call);
                 conflict.extend(self.conflict_with(*revision, rejected));
                 // An operation that is in use elsewhere might have made this revision.
                 for (index, earlier) in self.choices.iter().enumerate() {
                     if let Some(chosen) = earlier.chosen
-                        && self.clues.class(chosen).is_some()
+                        && self.facts.class(chosen).is_some()
                         && self.may_help(&failed, chosen)
                         && self.is_eligible(chosen, *revision)
                     {
@@ -84,56 +84,56 @@ impl<'a> Filling<'_, 'a> {
         if self.choices.is_empty() {
             return conflict;
         }
-        let mut concern = Concern::new(self.plan.keys.len());
+        let mut relevant = RelevantKeys::new(self.history.keys.len());
         let (failed, seen) = (revision, seen.min(revision));
         for span in spans {
-            concern.add(*span, |rank| self.clues.keys[rank as usize].pinned_before(seen, failed));
+            relevant.add(*span, |rank| self.facts.keys[rank as usize].pinned_before(seen, failed));
         }
         let mut choice = self.choices.len();
         let last = revision.min(self.chain.next() - 1);
-        for revision in (self.plan.base.revision + 1..=last).rev() {
-            if revision <= concern.lowest {
+        for revision in (self.history.base.revision + 1..=last).rev() {
+            if revision <= relevant.lowest {
                 break;
             }
             while choice > 0 && self.choices[choice - 1].revision > revision {
                 choice -= 1;
             }
             let is_choice = choice > 0 && self.choices[choice - 1].revision == revision;
-            if is_choice && self.may_concern(choice - 1, &concern) {
+            if is_choice && self.may_concern(choice - 1, &relevant) {
                 conflict.culprits.insert(choice - 1, false);
             }
-            let Some(maker) = self.chain[revision] else {
+            let Some(writer) = self.chain[revision] else {
                 continue;
             };
             // A transaction that wrote a key of concern did so because of other keys.
-            let call = &self.plan.items[maker].call;
-            if matches!(call, Call::Txn(_)) && concern.is_written(call, revision) {
+            let call = &self.history.items[writer].call;
+            if matches!(call, Call::Txn(_)) && relevant.is_written(call, revision) {
                 call.footprint(&mut |span, _| {
-                    concern.add(span, |rank| {
-                        self.clues.keys[rank as usize].pinned_before(revision, failed)
+                    relevant.add(span, |rank| {
+                        self.facts.keys[rank as usize].pinned_before(revision, failed)
                     });
                 });
             }
         }
-        conflict.keys.extend(concern.ranks);
+        conflict.keys.extend(relevant.ranks);
         conflict
     }
 
     /// Whether any possible maker of a choice's revision writes a key of concern.
-    fn may_concern(&self, choice: usize, concern: &Concern) -> bool {
+    fn may_concern(&self, choice: usize, relevant: &RelevantKeys) -> bool {
         let Choice { revision, chosen, .. } = self.choices[choice];
-        let writes = |index: usize| concern.is_written(&self.plan.items[index].call, revision);
+        let writes = |index: usize| relevant.is_written(&self.history.items[index].call, revision);
         if chosen.is_some_and(writes) {
             return true;
         }
-        let maybe = self.plan.observers_at(revision).iter();
+        let maybe = self.history.observers_at(revision).iter();
         if maybe.filter(|observer| observer.2).any(|observer| writes(observer.1)) {
             return true;
         }
-        let deadline = self.timeline.deadline(revision).time;
-        let in_time = |index: &usize| self.plan.items[*index].invoked <= deadline;
-        concern.ranks_at(revision).any(|rank| {
-            let writers = self.clues.keys[rank as usize].writers.iter().copied();
+        let deadline = self.real_time.deadline(revision).time;
+        let in_time = |index: &usize| self.history.items[*index].invoked <= deadline;
+        relevant.ranks_at(revision).any(|rank| {
+            let writers = self.facts.keys[rank as usize].writers.iter().copied();
             writers.take_while(in_time).any(|index| self.is_eligible(index, revision))
         })
     }
@@ -142,20 +142,20 @@ impl<'a> Filling<'_, 'a> {
 /// The earliest revision that a call asks for; the highest number for none.
 fn earliest_seen(call: &Call<'_>) -> u64 {
     let mut earliest = u64::MAX;
-    call.asked_revisions(&mut |at| earliest = earliest.min(at));
+    call.requested_revisions(&mut |at| earliest = earliest.min(at));
     earliest
 }
 
 /// The keys that a contradiction has to do with, each down to the revision where an answer shows it in
 /// full: the makers of earlier revisions do not matter to it.
-struct Concern {
+struct RelevantKeys {
     /// By rank; the highest number for keys of no concern.
     down_to: Vec<u64>,
     ranks: Vec<u32>,
     lowest: u64,
 }
 
-impl Concern {
+impl RelevantKeys {
     fn new(keys: usize) -> Self {
         Self { down_to: vec![u64::MAX; keys], ranks: Vec::new(), lowest: u64::MAX }
     }

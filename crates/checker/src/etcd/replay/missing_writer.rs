@@ -2,52 +2,52 @@
 
 use quorate_history::{Data, KeyValue};
 
-use super::Filling;
+use super::Replay;
 use crate::etcd::report::findings::RevisionFault;
 
 /// So many answers are named that show a revision in the same way.
-const MOST_ALIKE: usize = 4;
+const MAX_EQUAL_ANSWERS: usize = 4;
 
 /// An answer, by the number of its item, and a key that it shows as written by the revision.
-type Shown<'a> = (usize, &'a KeyValue);
+type ObservedKey<'a> = (usize, &'a KeyValue);
 
-impl<'a> Filling<'_, 'a> {
+impl<'a> Replay<'_, 'a> {
     /// Adds the answers that show what the revision wrote. An answer that no operation at all can have led to
     /// is wrong by itself, whatever the others say. Else several answers may contradict each other.
-    pub(super) fn show_unowned(&self, fault: &mut RevisionFault<'a>) {
-        let RevisionFault::NoOwner { revision, shown, .. } = fault else { return };
-        let Some(answers) = self.clues.shown.get(revision) else { return };
-        let named = |(item, kv): &Shown<'a>| (self.plan.items[*item].named(), *kv);
+    pub(super) fn add_answers_about_gap(&self, fault: &mut RevisionFault<'a>) {
+        let RevisionFault::NoWriter { revision, shown, .. } = fault else { return };
+        let Some(answers) = self.facts.shown.get(revision) else { return };
+        let op_ref = |(item, kv): &ObservedKey<'a>| (self.history.items[*item].op_ref(), *kv);
         if let Some(impossible) = answers.iter().find(|one| !self.has_author(&[**one])) {
-            *shown = Some(named(impossible));
+            *shown = Some(op_ref(impossible));
             return;
         }
-        *shown = answers.first().map(named);
-        let mut different: Vec<Vec<Shown<'a>>> = Vec::new();
+        *shown = answers.first().map(op_ref);
+        let mut different: Vec<Vec<ObservedKey<'a>>> = Vec::new();
         for answer in answers {
             match different.iter_mut().find(|alike| is_alike(alike[0].1, answer.1)) {
-                Some(alike) if alike.len() < MOST_ALIKE => alike.push(*answer),
+                Some(alike) if alike.len() < MAX_EQUAL_ANSWERS => alike.push(*answer),
                 Some(_) => {}
                 None => different.push(vec![*answer]),
             }
         }
-        let firsts: Vec<Shown<'a>> = different.iter().map(|alike| alike[0]).collect();
+        let firsts: Vec<ObservedKey<'a>> = different.iter().map(|alike| alike[0]).collect();
         let is_contradictory = firsts.iter().enumerate().any(|(at, (_, kv))| {
             firsts[..at].iter().any(|(_, other)| kv.key == other.key && !is_alike(kv, other))
         });
         if is_contradictory || !self.has_author(&firsts) {
-            let shown = different.iter().flatten().map(named).collect();
+            let shown = different.iter().flatten().map(op_ref).collect();
             *fault = RevisionFault::ShownDifferently { revision: *revision, shown };
         }
     }
 
     /// Whether a single operation can have written all that these answers show, be it one that says that it
     /// made another revision.
-    fn has_author(&self, shown: &[Shown<'a>]) -> bool {
-        let (plan, items) = (self.plan, &self.plan.items);
+    fn has_author(&self, shown: &[ObservedKey<'a>]) -> bool {
+        let (history, items) = (self.history, &self.history.items);
         let first = shown.iter().map(|(item, _)| items[*item].completed).min();
         let mut authors = items.iter().enumerate().filter(|(index, item)| {
-            let has_happened = item.response.is_some() || self.clues.class(*index).is_some();
+            let has_happened = item.response.is_some() || self.facts.class(*index).is_some();
             has_happened && first.is_some_and(|first| item.invoked <= first)
         });
         authors.any(|(_, author)| {
@@ -56,8 +56,8 @@ impl<'a> Filling<'_, 'a> {
                 author.call.puts(&mut |rank, put| {
                     let shows =
                         |value: &Data| put.ignore_value || is_hidden(value) || *value == put.value;
-                    has_written |=
-                        *plan.keys[rank as usize] == kv.key && kv.value.as_ref().is_none_or(shows);
+                    has_written |= *history.keys[rank as usize] == kv.key
+                        && kv.value.as_ref().is_none_or(shows);
                 });
                 has_written
             })

@@ -16,15 +16,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::constraints::compaction;
 use super::constraints::garbage_reads;
-use super::constraints::real_time::Timeline;
-use super::inference::key_change::Hint;
-use super::inference::revision_gaps::Clues;
-use super::inference::search_heuristic::guess;
+use super::constraints::real_time::RealTimeBounds;
+use super::inference::key_change::KeyChange;
+use super::inference::revision_gaps::GapFacts;
+use super::inference::search_heuristic::likely_changes;
 use super::model::by_revision::ByRevision;
 use super::model::calls::Call;
-use super::model::store::{Left, Mismatch, Store};
-use super::prepare::indexed_history::{Item, Plan};
-use super::report::findings::{Difference, Finding, Obstacle, RevisionFault, Stop, WrongAnswer};
+use super::model::store::{Checkpoint, Mismatch, Store};
+use super::prepare::indexed_history::{IndexedHistory, Item};
+use super::report::findings::{
+    CheckError, Difference, Finding, RevisionFault, UnknownReason, WrongAnswer,
+};
 use crate::budget::{Budget, Exhausted};
 
 use backjumping::Conflict;
@@ -32,7 +34,7 @@ use backjumping::Conflict;
 /// Why the replay cannot go on.
 enum Failure<'a> {
     Mismatch { item: usize, revision: u64, mismatch: Mismatch<'a> },
-    NoOwner { revision: u64 },
+    NoWriter { revision: u64 },
     Compaction(Box<Finding<'a>>),
 }
 
@@ -59,7 +61,7 @@ struct Choice {
 
 /// Which candidates are tried first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Likely {
+enum Heuristic {
     /// Those that make a needed change, by the hints.
     Needed,
     /// Those that were invoked next after the maker of the revision before: that is right when all wait for
@@ -68,17 +70,17 @@ enum Likely {
 }
 
 /// So many steps are taken at first with each guess, and one for each operation.
-const FIRST_STEPS: u64 = 500_000;
+const INITIAL_STEPS: u64 = 500_000;
 /// So many are tried that were invoked next.
-const NEXT: usize = 8;
+const MAX_NEXT_INVOKED: usize = 8;
 
 /// The replay.
-pub(super) struct Filling<'p, 'a> {
-    plan: &'p Plan<'a>,
-    timeline: &'p Timeline,
-    clues: &'p Clues<'a>,
-    likely: Likely,
-    hints: BTreeMap<u64, Vec<Hint>>,
+pub(super) struct Replay<'p, 'a> {
+    history: &'p IndexedHistory<'a>,
+    real_time: &'p RealTimeBounds,
+    facts: &'p GapFacts<'a>,
+    likely: Heuristic,
+    likely_changes: BTreeMap<u64, Vec<KeyChange>>,
     store: Store<'p, 'a>,
     /// The maker of each revision so far; none of these operations made the first.
     chain: ByRevision<Option<usize>>,
@@ -91,36 +93,38 @@ pub(super) struct Filling<'p, 'a> {
     furthest: Option<(u64, Box<Finding<'a>>)>,
 }
 
-impl<'p, 'a> Filling<'p, 'a> {
+impl<'p, 'a> Replay<'p, 'a> {
     /// Searches a maker for each revision, so that all answers fit. Also returns the store at the revision
     /// `keep`.
     pub(super) fn search(
-        plan: &'p Plan<'a>,
-        timeline: &'p Timeline,
-        keep: Option<u64>,
+        history: &'p IndexedHistory<'a>,
+        real_time: &'p RealTimeBounds,
+        snapshot_at: Option<u64>,
         budget: &mut Budget<'_>,
-    ) -> Result<(ByRevision<Option<usize>>, Option<Left>), Stop<'a>> {
-        let clues = Clues::of(plan, budget)?;
-        let begin = |likely| Filling::begin(plan, timeline, &clues, likely);
+    ) -> Result<(ByRevision<Option<usize>>, Option<Checkpoint>), CheckError<'a>> {
+        let facts = GapFacts::of(history, budget)?;
+        let begin = |likely| Replay::begin(history, real_time, &facts, likely);
         // A search that begins with the wrong guess may take longer than one with another guess: so the
         // guesses take turns, with more steps each time.
-        let mut steps = FIRST_STEPS + plan.items.len() as u64;
+        let mut steps = INITIAL_STEPS + history.items.len() as u64;
         let mut is_first = true;
         loop {
-            for likely in [Likely::Needed, Likely::Next] {
+            for likely in [Heuristic::Needed, Heuristic::Next] {
                 let (found, may_go_on) = budget.attempt(steps, |budget| {
-                    let (makers, store) = begin(likely).run(budget)?;
-                    let changes = |revision| match &plan.watches[..] {
+                    let (writers, store) = begin(likely).run(budget)?;
+                    let changes = |revision| match &history.watches[..] {
                         [] => Vec::new(),
                         _ => store.changes(revision),
                     };
-                    let left =
-                        |revision| Left { base: store.keep(revision), changes: changes(revision) };
-                    Ok((makers, keep.map(left)))
+                    let left = |revision| Checkpoint {
+                        base: store.snapshot_at(revision),
+                        changes: changes(revision),
+                    };
+                    Ok((writers, snapshot_at.map(left)))
                 });
-                if matches!(found, Err(Stop::Unknown(_))) && std::mem::take(&mut is_first) {
+                if matches!(found, Err(CheckError::Unknown(_))) && std::mem::take(&mut is_first) {
                     // Whatever else is undecided, nobody can have read what nobody wrote.
-                    garbage_reads::check(plan)?;
+                    garbage_reads::check(history)?;
                 }
                 if !may_go_on {
                     return found;
@@ -131,21 +135,21 @@ impl<'p, 'a> Filling<'p, 'a> {
     }
 
     fn begin(
-        plan: &'p Plan<'a>,
-        timeline: &'p Timeline,
-        clues: &'p Clues<'a>,
-        likely: Likely,
+        history: &'p IndexedHistory<'a>,
+        real_time: &'p RealTimeBounds,
+        facts: &'p GapFacts<'a>,
+        likely: Heuristic,
     ) -> Self {
-        let hints = guess(plan, timeline, clues);
-        let used = vec![0; clues.members.len()];
+        let likely_changes = likely_changes(history, real_time, facts);
+        let used = vec![0; facts.members.len()];
         Self {
-            plan,
-            timeline,
-            clues,
+            history,
+            real_time,
+            facts,
             likely,
-            hints,
-            store: Store::new(&plan.keys, plan.base),
-            chain: ByRevision::new(plan.base.revision, vec![None]),
+            likely_changes,
+            store: Store::new(&history.keys, history.base),
+            chain: ByRevision::new(history.base.revision, vec![None]),
             choices: Vec::new(),
             used,
             looks: Cell::new(0),
@@ -156,8 +160,8 @@ impl<'p, 'a> Filling<'p, 'a> {
     fn run(
         mut self,
         budget: &mut Budget<'_>,
-    ) -> Result<(ByRevision<Option<usize>>, Store<'p, 'a>), Stop<'a>> {
-        let mut outcome = self.observe(self.plan.base.revision);
+    ) -> Result<(ByRevision<Option<usize>>, Store<'p, 'a>), CheckError<'a>> {
+        let mut outcome = self.observe(self.history.base.revision);
         loop {
             if outcome.is_ok() {
                 outcome = self.forward(budget)?;
@@ -167,19 +171,22 @@ impl<'p, 'a> Filling<'p, 'a> {
                 Err(failure) => {
                     let conflict = self.conflict_of(&failure);
                     self.note(failure);
-                    outcome = self.go_back(conflict, budget)?;
+                    outcome = self.backjump(conflict, budget)?;
                 }
             }
         }
     }
 
     /// Replays up to the top, or to the first answer that does not fit.
-    fn forward(&mut self, budget: &mut Budget<'_>) -> Result<Result<(), Failure<'a>>, Stop<'a>> {
-        while self.chain.next() <= self.plan.top {
+    fn forward(
+        &mut self,
+        budget: &mut Budget<'_>,
+    ) -> Result<Result<(), Failure<'a>>, CheckError<'a>> {
+        while self.chain.next() <= self.history.max_revision {
             let revision = self.chain.next();
             budget.pass().map_err(|limit| self.exhausted(limit))?;
-            let step = match self.plan.owner[revision] {
-                Some(owner) => self.make(revision, owner),
+            let step = match self.history.acked_writer[revision] {
+                Some(acked_writer) => self.make(revision, acked_writer),
                 None => {
                     self.open_choice(revision);
                     self.try_next(budget)?
@@ -189,36 +196,36 @@ impl<'p, 'a> Filling<'p, 'a> {
                 return Ok(Err(failure));
             }
         }
-        match compaction::check(self.plan, self.timeline, &self.chain, &self.store, budget) {
+        match compaction::check(self.history, self.real_time, &self.chain, &self.store, budget) {
             Ok(()) => Ok(Ok(())),
-            Err(Stop::Invalid(finding)) => Ok(Err(Failure::Compaction(finding))),
+            Err(CheckError::Invalid(finding)) => Ok(Err(Failure::Compaction(finding))),
             Err(stop) => Err(stop),
         }
     }
 
     /// Lets `maker` make the next revision, and compares all that was answered at it.
-    fn make(&mut self, revision: u64, maker: usize) -> Result<(), Failure<'a>> {
-        let item = &self.plan.items[maker];
-        let fail = |mismatch| Failure::Mismatch { item: maker, revision, mismatch };
+    fn make(&mut self, revision: u64, writer: usize) -> Result<(), Failure<'a>> {
+        let item = &self.history.items[writer];
+        let fail = |mismatch| Failure::Mismatch { item: writer, revision, mismatch };
         let run = self.store.run(&item.call, revision - 1, item.response);
         run.map_err(fail)?;
         if self.store.written(revision).next().is_none() {
             let why = "it changed nothing, so that it made no revision";
             return Err(fail(Mismatch::of_call(Difference::Impossible(why))));
         }
-        self.chain.push(Some(maker));
+        self.chain.push(Some(writer));
         self.observe(revision)
     }
 
     /// Compares all answers at the current revision but that of its maker.
     fn observe(&mut self, revision: u64) -> Result<(), Failure<'a>> {
-        let plan = self.plan;
-        for &(_, item, _) in plan.observers_at(revision) {
+        let history = self.history;
+        for &(_, item, _) in history.observers_at(revision) {
             if self.chain.get(revision) == Some(&Some(item)) {
                 continue;
             }
             let fail = |mismatch| Failure::Mismatch { item, revision, mismatch };
-            let operation = &plan.items[item];
+            let operation = &history.items[item];
             let run = self.store.run(&operation.call, revision, operation.response);
             run.map_err(fail)?;
             if self.store.written(revision + 1).next().is_some() {
@@ -226,11 +233,12 @@ impl<'p, 'a> Filling<'p, 'a> {
                 return Err(fail(Mismatch::of_call(Difference::Impossible(why))));
             }
         }
-        if revision > plan.base.revision && !plan.watches.is_empty() {
-            let may_be_compacted = plan.may_be_compacted(revision);
-            for watched in &plan.watches {
-                let told = watched.compare(revision, &self.store, &plan.keys, may_be_compacted);
-                told.map_err(|mismatch| Failure::Mismatch {
+        if revision > history.base.revision && !history.watches.is_empty() {
+            let may_be_compacted = history.may_be_compacted(revision);
+            for watched in &history.watches {
+                let compared =
+                    watched.compare(revision, &self.store, &history.keys, may_be_compacted);
+                compared.map_err(|mismatch| Failure::Mismatch {
                     item: watched.item,
                     revision,
                     mismatch,
@@ -242,11 +250,11 @@ impl<'p, 'a> Filling<'p, 'a> {
 
     fn open_choice(&mut self, revision: u64) {
         // An operation comes too late that was invoked after one of a later revision had completed.
-        let deadline = self.timeline.deadline(revision).time;
-        let candidates = self.clues.candidates(self.plan, revision);
-        let left = candidates.partition_point(|&i| self.plan.items[i].invoked <= deadline);
-        let items = &self.plan.items;
-        let observers = self.plan.observers_at(revision).iter();
+        let deadline = self.real_time.deadline(revision).time;
+        let candidates = self.facts.candidates(self.history, revision);
+        let left = candidates.partition_point(|&i| self.history.items[i].invoked <= deadline);
+        let items = &self.history.items;
+        let observers = self.history.observers_at(revision).iter();
         let maybe = observers.filter(|observer| observer.2).map(|observer| observer.1);
         let maybe = maybe.filter(|&item| items[item].invoked <= deadline).collect();
         self.choices.push(Choice {
@@ -265,25 +273,25 @@ impl<'p, 'a> Filling<'p, 'a> {
     /// A few operations that make the change that the revision probably made, the likeliest last.
     fn likely_candidates(&self, revision: u64, deadline: u64) -> Vec<usize> {
         let mut likely = Vec::new();
-        if self.likely == Likely::Next
+        if self.likely == Heuristic::Next
             && let Some(before) = self.chain[revision - 1]
         {
-            let invoked = |item: usize| self.plan.items[item].invoked;
-            let unknown = &self.plan.unknown;
+            let invoked = |item: usize| self.history.items[item].invoked;
+            let unknown = &self.history.unknown;
             let next = unknown.partition_point(|&item| invoked(item) <= invoked(before));
             let next =
                 unknown[next..].iter().copied().take_while(|&item| invoked(item) <= deadline);
-            likely.extend(next.filter(|&item| self.is_free(item)).take(NEXT));
+            likely.extend(next.filter(|&item| self.is_free(item)).take(MAX_NEXT_INVOKED));
         }
-        for &hint in self.hints.get(&revision).into_iter().flatten() {
-            let before = self.store.at(hint.rank, revision - 1);
+        for &change in self.likely_changes.get(&revision).into_iter().flatten() {
+            let before = self.store.at(change.rank, revision - 1);
             let modified = before.map_or(0, |version| version.modified);
             let classes = [Some(modified), None].into_iter();
-            let classes = classes.filter_map(|wanted| self.clues.effects.get(&(hint, wanted)));
+            let classes = classes.filter_map(|wanted| self.facts.effects.get(&(change, wanted)));
             likely.extend(classes.flatten().find_map(|&class| {
-                let next = self.clues.members[class].get(self.used[class]).copied();
+                let next = self.facts.members[class].get(self.used[class]).copied();
                 next.filter(|&index| {
-                    let Item { invoked, call, .. } = &self.plan.items[index];
+                    let Item { invoked, call, .. } = &self.history.items[index];
                     // A transaction makes the change of its hint only if its comparisons hold.
                     *invoked <= deadline
                         && !matches!(call, Call::Txn(txn) if !self.store.succeeds(txn, revision - 1))
@@ -296,12 +304,15 @@ impl<'p, 'a> Filling<'p, 'a> {
     }
 
     /// Tries the next candidate of the last choice, until one makes its revision.
-    fn try_next(&mut self, budget: &mut Budget<'_>) -> Result<Result<(), Failure<'a>>, Stop<'a>> {
+    fn try_next(
+        &mut self,
+        budget: &mut Budget<'_>,
+    ) -> Result<Result<(), Failure<'a>>, CheckError<'a>> {
         loop {
             let last = self.choices.len() - 1;
             let revision = self.choices[last].revision;
             let Some(candidate) = self.next_candidate() else {
-                return Ok(Err(Failure::NoOwner { revision }));
+                return Ok(Err(Failure::NoWriter { revision }));
             };
             let steps = 1 + self.looks.take();
             budget.spend(steps).map_err(|limit| self.exhausted(limit))?;
@@ -321,7 +332,7 @@ impl<'p, 'a> Filling<'p, 'a> {
         }
         let revision = choice.revision;
         let (mut likely, mut left) = (std::mem::take(&mut choice.likely), choice.left);
-        let candidates = self.clues.candidates(self.plan, revision);
+        let candidates = self.facts.candidates(self.history, revision);
         let choice = self.choices.last().expect("it is still open");
         let mut found = None;
         while found.is_none() {
@@ -352,7 +363,7 @@ impl<'p, 'a> Filling<'p, 'a> {
 
     fn writes_any(&self, index: usize, keys: &BTreeSet<u32>) -> bool {
         let mut any = false;
-        self.plan.items[index].call.footprint(&mut |span, writes| {
+        self.history.items[index].call.footprint(&mut |span, writes| {
             any |= writes && keys.range(span.ranks()).next().is_some();
         });
         any
@@ -362,34 +373,34 @@ impl<'p, 'a> Filling<'p, 'a> {
     /// choices.
     fn is_eligible(&self, index: usize, revision: u64) -> bool {
         self.looks.set(self.looks.get() + 1);
-        if self.clues.reserved.get(&index).is_some_and(|for_revision| *for_revision != revision) {
+        if self.facts.reserved.get(&index).is_some_and(|for_revision| *for_revision != revision) {
             return false;
         }
-        let item = &self.plan.items[index];
+        let item = &self.history.items[index];
         // Of an operation that was answered only the answer may be in doubt, and not that it was over by then.
-        if item.completed < self.timeline.latest_call(revision).time {
+        if item.completed < self.real_time.latest_call(revision).time {
             return false;
         }
         let touched = match &item.call {
-            Call::Put(rank, _) => !self.clues.keys[*rank as usize].untouched.contains(revision),
+            Call::Put(rank, _) => !self.facts.keys[*rank as usize].untouched.contains(revision),
             // Something succeeded at a later revision that needs the lease.
             Call::EndLease(lease, _) => {
-                self.plan.leases.0.get(lease).is_none_or(|lease| lease.used_at < revision)
+                self.history.leases.0.get(lease).is_none_or(|lease| lease.used_at < revision)
             }
             _ => true,
         };
-        touched && self.clues.may_have_shown(self.plan, index, revision)
+        touched && self.facts.may_have_shown(self.history, index, revision)
     }
 
     /// Whether an unknown operation is the first of its class that is not in use.
     fn is_free(&self, index: usize) -> bool {
-        let class = self.clues.class(index);
-        class.is_some_and(|class| self.clues.members[class].get(self.used[class]) == Some(&index))
+        let class = self.facts.class(index);
+        class.is_some_and(|class| self.facts.members[class].get(self.used[class]) == Some(&index))
     }
 
     /// Carries a candidate out, and says whether it can have made the revision.
     fn try_candidate(&mut self, revision: u64, candidate: usize) -> bool {
-        let item = &self.plan.items[candidate];
+        let item = &self.history.items[candidate];
         let base = revision - 1;
         if self.store.run(&item.call, base, item.response).is_err() {
             return false;
@@ -398,19 +409,19 @@ impl<'p, 'a> Filling<'p, 'a> {
         if written.peek().is_none() || written.any(|rank| self.contradicts(rank, revision)) {
             return false;
         }
-        let created = self.clues.created.get(&revision).into_iter().flatten();
+        let created = self.facts.created.get(&revision).into_iter().flatten();
         let mut created = created.map(|&rank| self.store.at(rank, revision));
         if !created.all(|version| version.is_some_and(|version| version.create == revision)) {
             return false;
         }
-        let compared = self.clues.compared.get(&revision).into_iter().flatten();
+        let compared = self.facts.compared.get(&revision).into_iter().flatten();
         let mut compared = compared.map(|&rank| self.store.at(rank, revision));
         if !compared.all(|version| version.is_some_and(|version| version.modified == revision)) {
             return false;
         }
-        let shown = self.clues.shown.get(&revision).into_iter().flatten();
+        let shown = self.facts.shown.get(&revision).into_iter().flatten();
         shown.into_iter().all(|(_, kv)| {
-            let Some(rank) = self.plan.rank(&kv.key) else {
+            let Some(rank) = self.history.rank(&kv.key) else {
                 return false;
             };
             let Some(version) = self.store.at(rank, revision) else {
@@ -424,11 +435,11 @@ impl<'p, 'a> Filling<'p, 'a> {
 
     /// Whether what a revision did to a key contradicts what answers show of it.
     fn contradicts(&self, rank: u32, revision: u64) -> bool {
-        self.clues.contradict(rank, revision, self.store.at(rank, revision))
+        self.facts.contradict(rank, revision, self.store.at(rank, revision))
     }
 
     fn choose(&mut self, candidate: usize) {
-        if let Some(class) = self.clues.class(candidate) {
+        if let Some(class) = self.facts.class(candidate) {
             self.used[class] += 1;
         }
         self.choices.last_mut().expect("a choice is open").chosen = Some(candidate);
@@ -438,7 +449,7 @@ impl<'p, 'a> Filling<'p, 'a> {
     fn unchoose(&mut self) {
         let choice = self.choices.last_mut().expect("a choice is open");
         if let Some(candidate) = choice.chosen.take()
-            && let Some(class) = self.clues.class(candidate)
+            && let Some(class) = self.facts.class(candidate)
         {
             self.used[class] -= 1;
         }
@@ -448,11 +459,11 @@ impl<'p, 'a> Filling<'p, 'a> {
 
     /// Goes back to the latest choice among the culprits and tries its next candidate; when none
     /// is left, further.
-    fn go_back(
+    fn backjump(
         &mut self,
         mut conflict: Conflict,
         budget: &mut Budget<'_>,
-    ) -> Result<Result<(), Failure<'a>>, Stop<'a>> {
+    ) -> Result<Result<(), Failure<'a>>, CheckError<'a>> {
         let Some((latest, any_helps)) = conflict.culprits.pop_last() else {
             return Err(self.take_furthest().expect("a failure was noted").into());
         };
@@ -471,11 +482,11 @@ impl<'p, 'a> Filling<'p, 'a> {
 
     /// From now on only operations are tried that write one of these keys.
     fn narrow(&mut self, choice: usize, keys: &BTreeSet<u32>) {
-        let deadline = self.timeline.deadline(self.choices[choice].revision).time;
-        let in_time = |index: &usize| self.plan.items[*index].invoked <= deadline;
+        let deadline = self.real_time.deadline(self.choices[choice].revision).time;
+        let in_time = |index: &usize| self.history.items[*index].invoked <= deadline;
         let Choice { must_write, likely, left, .. } = &mut self.choices[choice];
         if must_write.is_empty() {
-            let writers = keys.iter().map(|&rank| &self.clues.keys[rank as usize].writers);
+            let writers = keys.iter().map(|&rank| &self.facts.keys[rank as usize].writers);
             let writers = writers.flat_map(|writers| writers.iter().copied().take_while(in_time));
             *likely = writers.collect();
             *left = 0;
@@ -486,8 +497,8 @@ impl<'p, 'a> Filling<'p, 'a> {
     /// Keeps the failure at the highest revision.
     fn note(&mut self, failure: Failure<'a>) {
         let revision = match &failure {
-            Failure::Mismatch { revision, .. } | Failure::NoOwner { revision } => *revision,
-            Failure::Compaction(_) => self.plan.top + 1,
+            Failure::Mismatch { revision, .. } | Failure::NoWriter { revision } => *revision,
+            Failure::Compaction(_) => self.history.max_revision + 1,
         };
         if self.furthest.as_ref().is_some_and(|(furthest, _)| *furthest >= revision) {
             return;
@@ -496,13 +507,13 @@ impl<'p, 'a> Filling<'p, 'a> {
             Failure::Mismatch { item, revision, mismatch } => {
                 Finding::Mismatch(self.wrong_answer(item, revision, mismatch.difference)).into()
             }
-            Failure::NoOwner { revision } => {
-                let after = self.plan.items.get(self.timeline.deadline(revision).item);
-                Finding::Revisions(RevisionFault::NoOwner {
+            Failure::NoWriter { revision } => {
+                let after = self.history.items.get(self.real_time.deadline(revision).item);
+                Finding::Revisions(RevisionFault::NoWriter {
                     revision,
-                    has_leases: !self.plan.leases.is_empty(),
+                    has_leases: !self.history.leases.is_empty(),
                     shown: None,
-                    after: after.map(Item::named),
+                    after: after.map(Item::op_ref),
                 })
                 .into()
             }
@@ -516,7 +527,7 @@ impl<'p, 'a> Filling<'p, 'a> {
     fn take_furthest(&mut self) -> Option<Box<Finding<'a>>> {
         let (_, mut finding) = self.furthest.take()?;
         if let Finding::Revisions(fault) = &mut *finding {
-            self.show_unowned(fault);
+            self.add_answers_about_gap(fault);
         }
         Some(finding)
     }
@@ -527,21 +538,25 @@ impl<'p, 'a> Filling<'p, 'a> {
         revision: u64,
         difference: Difference<'a>,
     ) -> WrongAnswer<'a> {
-        let items = &self.plan.items;
-        let maker = |revision: u64| self.chain.get(revision).copied().flatten();
+        let items = &self.history.items;
+        let writer = |revision: u64| self.chain.get(revision).copied().flatten();
         WrongAnswer {
-            answered: items[item].named(),
+            answered: items[item].op_ref(),
             serializable: items[item].serializable,
             revision,
             difference,
-            writer: difference.written().and_then(maker).map(|maker| items[maker].named()),
+            writer: difference.written().and_then(writer).map(|writer| items[writer].op_ref()),
             is_ambiguous: !self.choices.is_empty(),
         }
     }
 
     /// The search ended with a limit.
-    fn exhausted(&mut self, limit: Exhausted) -> Stop<'a> {
+    fn exhausted(&mut self, limit: Exhausted) -> CheckError<'a> {
         let furthest = self.take_furthest();
-        Stop::Unknown(Obstacle::Makers { limit, explained: self.chain.next() - 1, furthest })
+        CheckError::Unknown(UnknownReason::Writers {
+            limit,
+            explained: self.chain.next() - 1,
+            furthest,
+        })
     }
 }

@@ -10,24 +10,24 @@ use crate::verdict::Guarantee;
 
 /// Why a history is not called valid.
 #[derive(Debug)]
-pub(crate) enum Stop<'a> {
+pub(crate) enum CheckError<'a> {
     Invalid(Box<Finding<'a>>),
-    Unknown(Obstacle<'a>),
+    Unknown(UnknownReason<'a>),
 }
 
 /// What keeps a check from a verdict.
 #[derive(Debug)]
-pub(crate) enum Obstacle<'a> {
+pub(crate) enum UnknownReason<'a> {
     Limit(Exhausted),
     /// An answer has no revision, by which this model places operations.
-    NoRevision(Named<'a>),
+    NoRevision(OpRef<'a>),
     /// A transaction holds an operation that etcd does not take there.
     NotForTransactions {
         id: OperationId,
         op: &'a EtcdOp,
     },
     /// A limit was reached while searching the makers of the revisions without an acknowledged write.
-    Makers {
+    Writers {
         limit: Exhausted,
         /// All answers up to it are explained.
         explained: u64,
@@ -38,19 +38,19 @@ pub(crate) enum Obstacle<'a> {
     Compactions(Exhausted),
 }
 
-impl From<Exhausted> for Stop<'_> {
+impl From<Exhausted> for CheckError<'_> {
     fn from(limit: Exhausted) -> Self {
-        Self::Unknown(Obstacle::Limit(limit))
+        Self::Unknown(UnknownReason::Limit(limit))
     }
 }
 
-impl<'a> From<Box<Finding<'a>>> for Stop<'a> {
+impl<'a> From<Box<Finding<'a>>> for CheckError<'a> {
     fn from(finding: Box<Finding<'a>>) -> Self {
         Self::Invalid(finding)
     }
 }
 
-impl<'a> From<Finding<'a>> for Stop<'a> {
+impl<'a> From<Finding<'a>> for CheckError<'a> {
     fn from(finding: Finding<'a>) -> Self {
         Self::Invalid(Box::new(finding))
     }
@@ -58,7 +58,7 @@ impl<'a> From<Finding<'a>> for Stop<'a> {
 
 /// An operation, as findings name it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Named<'a> {
+pub(crate) struct OpRef<'a> {
     pub(crate) id: OperationId,
     pub(crate) op: &'a EtcdOp,
     /// The revision at which it was answered, or that it made; 0 if that is not known.
@@ -68,7 +68,7 @@ pub(crate) struct Named<'a> {
     pub(crate) expired: Option<LeaseId>,
 }
 
-impl<'a> Named<'a> {
+impl<'a> OpRef<'a> {
     pub(crate) const fn new(id: OperationId, op: &'a EtcdOp, revision: u64) -> Self {
         Self { id, op, revision, expired: None }
     }
@@ -76,17 +76,17 @@ impl<'a> Named<'a> {
 
 /// An operation in the order of revisions.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Placed<'a> {
-    pub(crate) operation: Named<'a>,
+pub(crate) struct OrderedOp<'a> {
+    pub(crate) operation: OpRef<'a>,
     /// Whether it made its revision, as an acknowledged write does.
-    pub(crate) is_maker: bool,
+    pub(crate) is_writer: bool,
     pub(crate) has_response: bool,
     pub(crate) serializable: bool,
 }
 
 /// An operation of a client, and an earlier one of the same client that was answered at a later revision.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Earlier<'a> {
+pub(crate) struct EarlierOp<'a> {
     pub(crate) id: OperationId,
     pub(crate) revision: u64,
     /// `None` if it is not kept.
@@ -99,24 +99,24 @@ pub(crate) enum Finding<'a> {
     Revisions(RevisionFault<'a>),
     /// `earlier` stands before `later` by its revision, but was invoked after `later` had completed.
     AgainstRealTime {
-        earlier: Placed<'a>,
-        later: Placed<'a>,
+        earlier: OrderedOp<'a>,
+        later: OrderedOp<'a>,
     },
     /// A read was answered at a revision below one that had been answered before it was invoked.
     StaleRead {
-        read: Named<'a>,
+        read: OpRef<'a>,
         newest: u64,
         by: OperationId,
     },
     Mismatch(WrongAnswer<'a>),
     /// An answer shows something else than an acknowledged write says that it did.
     AgainstWrite {
-        answered: Named<'a>,
-        write: Named<'a>,
-        shown: Shown<'a>,
+        answered: OpRef<'a>,
+        write: OpRef<'a>,
+        shown: WriteMismatch<'a>,
     },
     /// A lease did not end as leases do.
-    LeaseEnd(LeaseEnd<'a>),
+    WrongExpiry(WrongExpiry<'a>),
     /// The responses of a watch contradict each other, or what it asked for.
     Watch {
         id: OperationId,
@@ -130,20 +130,20 @@ pub(crate) enum Finding<'a> {
     },
     /// `later` was told to hold a name while `earlier` still did, for certain until a time.
     HeldTwice {
-        earlier: Named<'a>,
+        earlier: OpRef<'a>,
         until: u64,
-        later: Named<'a>,
+        later: OpRef<'a>,
         answered_at: u64,
     },
     Compaction(CompactionFault<'a>),
     /// A client's operation was answered as if an earlier one of it had not been.
     Session {
         guarantee: Guarantee,
-        operation: Named<'a>,
-        earlier: Earlier<'a>,
+        operation: OpRef<'a>,
+        earlier: EarlierOp<'a>,
     },
     Permission {
-        operation: Named<'a>,
+        operation: OpRef<'a>,
         /// `None` for a client that has not logged in.
         user: Option<&'a str>,
         fault: PermissionFault,
@@ -154,68 +154,68 @@ pub(crate) enum Finding<'a> {
 #[derive(Debug)]
 pub(crate) enum RevisionFault<'a> {
     /// An answer has a revision that no store has after such an operation.
-    Impossible(Named<'a>),
+    Impossible(OpRef<'a>),
     /// An answer has a revision that all writes together cannot have reached.
-    BeyondAllWrites { answered: Named<'a>, reachable: u64 },
+    BeyondAllWrites { answered: OpRef<'a>, reachable: u64 },
     /// Two acknowledged writes have the same revision.
-    TwoOwners { first: Named<'a>, second: Named<'a> },
+    TwoWriters { first: OpRef<'a>, second: OpRef<'a> },
     /// A transaction succeeded that writes a key twice.
-    WrittenTwice { txn: Named<'a>, key: &'a Data },
+    WrittenTwice { txn: OpRef<'a>, key: &'a Data },
     /// A revision was refused as a future one that every store has.
-    RefusedAlthoughThere { refused: Named<'a>, revision: u64 },
+    InitialRevisionRefused { refused: OpRef<'a>, revision: u64 },
     /// No operation can have made a revision.
-    NoOwner {
+    NoWriter {
         revision: u64,
         /// Whether a lease might have made it by its end.
         has_leases: bool,
         /// An answer that shows a key as written there.
-        shown: Option<(Named<'a>, &'a KeyValue)>,
+        shown: Option<(OpRef<'a>, &'a KeyValue)>,
         /// The first answer at this revision or at a later one.
-        after: Option<Named<'a>>,
+        after: Option<OpRef<'a>>,
     },
     /// Answers show the changes of one revision differently, each of which some operation can have made.
-    ShownDifferently { revision: u64, shown: Vec<(Named<'a>, &'a KeyValue)> },
+    ShownDifferently { revision: u64, shown: Vec<(OpRef<'a>, &'a KeyValue)> },
 }
 
 /// An answer that differs from that of the model.
 #[derive(Debug)]
 pub(crate) struct WrongAnswer<'a> {
-    pub(crate) answered: Named<'a>,
+    pub(crate) answered: OpRef<'a>,
     pub(crate) serializable: bool,
     /// The revision with which the answer was compared.
     pub(crate) revision: u64,
     pub(crate) difference: Difference<'a>,
     /// The operation that made the revision of [`Difference::written`].
-    pub(crate) writer: Option<Named<'a>>,
+    pub(crate) writer: Option<OpRef<'a>>,
     /// Whether operations of unknown outcome were chosen as makers of earlier revisions.
     pub(crate) is_ambiguous: bool,
 }
 
 /// What an answer shows instead of what a write did.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Shown<'a> {
+pub(crate) enum WriteMismatch<'a> {
     /// The key as it was before.
     Older(&'a KeyValue),
     /// The key as written at the same revision, but otherwise.
-    Otherwise(&'a KeyValue),
+    Different(&'a KeyValue),
     /// A range leaves out the key, which was there.
     LeftOut(&'a Data),
     /// A watch was not told of the write.
-    NotTold(&'a Data),
+    MissingEvent(&'a Data),
 }
 
 /// How an answer about a lease contradicts others.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum LeaseFault {
     /// The operation succeeded, and the lease had not been asked for yet.
-    OfNobody,
+    NeverGranted,
     /// The operation succeeded after the revocation of the lease had been acknowledged.
-    AfterItsEnd,
+    UsedAfterRevoke,
     /// The operation renewed the lease for another time than it was granted for, both in seconds.
-    OfAnotherTime { granted: i64, answered: i64 },
+    WrongTtl { granted: i64, answered: i64 },
     /// The operation was told that the lease is gone, which still had time left.
     EndedEarly {
-        told_at: u64,
+        answered_at: u64,
         lives_until: u64,
         /// The first operation that is about the lease.
         first: OperationId,
@@ -224,41 +224,41 @@ pub(crate) enum LeaseFault {
 
 /// How a lease ended otherwise than leases do: a key that was attached to it was gone.
 #[derive(Debug)]
-pub(crate) struct LeaseEnd<'a> {
+pub(crate) struct WrongExpiry<'a> {
     pub(crate) lease: LeaseId,
     /// The key that was gone.
     pub(crate) gone: &'a Data,
     /// The answer that shows it, and when that was given.
-    pub(crate) seen: Named<'a>,
+    pub(crate) seen: OpRef<'a>,
     pub(crate) seen_at: u64,
     pub(crate) granted: Option<OperationId>,
     /// The last renewal, and when it was asked for.
     pub(crate) renewed: Option<(OperationId, u64)>,
-    pub(crate) fault: EndFault<'a>,
+    pub(crate) fault: ExpiryFault<'a>,
 }
 
 /// What is wrong with the end of a lease.
 #[derive(Debug)]
-pub(crate) enum EndFault<'a> {
+pub(crate) enum ExpiryFault<'a> {
     /// Its time was not over.
     TooEarly { lives_until: u64 },
     /// This answer still shows another key that was attached to it.
-    InPart { left: &'a Data, shown: Named<'a>, revoked: Option<OperationId> },
+    Partial { left: &'a Data, shown: OpRef<'a>, revoked: Option<OperationId> },
 }
 
 /// How compactions contradict other answers.
 #[derive(Debug)]
 pub(crate) enum CompactionFault<'a> {
     /// Two compactions at the same revision succeeded.
-    Twice { first: Named<'a>, second: Named<'a> },
+    Twice { first: OpRef<'a>, second: OpRef<'a> },
     /// A compaction succeeded at a revision that was not there yet.
-    OfTheFuture(Named<'a>),
+    FutureRevision(OpRef<'a>),
     /// An operation was refused as compacted, which no compaction explains.
-    RefusedWithoutOne { refused: Named<'a>, needed: u64 },
+    UnexplainedRefusal { refused: OpRef<'a>, needed: u64 },
     /// `second` must come after `first`, which is not possible in time.
-    Order { first: Named<'a>, second: Named<'a> },
+    Order { first: OpRef<'a>, second: OpRef<'a> },
     /// An operation read a revision that a compaction had given up.
-    ReadOfCompacted { read: Named<'a>, compaction: Named<'a> },
+    ReadOfCompacted { read: OpRef<'a>, compaction: OpRef<'a> },
 }
 
 /// How an answer contradicts the permissions.
@@ -274,7 +274,7 @@ pub(crate) enum PermissionFault {
 #[derive(Clone, Debug)]
 pub(crate) enum WatchFault {
     /// It was canceled for a compaction that took nothing away that it needed.
-    CanceledInVain {
+    SpuriousCancel {
         oldest: Revision,
     },
     /// A progress notification names a lower revision than the watch had reached.
@@ -283,7 +283,7 @@ pub(crate) enum WatchFault {
         reached: u64,
     },
     /// It was told of a revision before `next`, the first one that it was due.
-    ToldBefore {
+    StaleEvent {
         key: Data,
         revision: u64,
         next: u64,
@@ -299,7 +299,7 @@ pub(crate) enum WatchFault {
         key: Data,
         revision: u64,
     },
-    ToldTwice {
+    DuplicateEvent {
         key: Data,
         revision: u64,
     },
@@ -338,12 +338,12 @@ pub(crate) enum Difference<'a> {
         written: u64,
     },
     /// A watch was not told of a change.
-    Untold {
+    MissingEvent {
         key: &'a Data,
         written: u64,
     },
     /// A watch was told of a change that was none, or not of a key that it asked for.
-    Unhappened {
+    SpuriousEvent {
         key: &'a Data,
     },
     /// A watch was told that a put changed a key, and the put created it.
@@ -388,11 +388,11 @@ impl Difference<'_> {
             | Self::Value { written, .. }
             | Self::Lease { written, .. }
             | Self::Missing { written, .. }
-            | Self::Untold { written, .. } => Some(written),
+            | Self::MissingEvent { written, .. } => Some(written),
             Self::Compared { written, .. } => Some(written).filter(|written| *written > 0),
             Self::Holder { holder, .. } => holder.map(|(_, created)| created),
             Self::Surplus { .. }
-            | Self::Unhappened { .. }
+            | Self::SpuriousEvent { .. }
             | Self::CreationNotFlagged { .. }
             | Self::Order { .. }
             | Self::Count { .. }

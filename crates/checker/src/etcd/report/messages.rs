@@ -9,32 +9,33 @@ use quorate_history::{
 };
 
 use super::findings::{
-    CompactionFault, Difference, Earlier, EndFault, Finding, LeaseEnd, LeaseFault, Named, Obstacle,
-    PermissionFault, Placed, RevisionFault, Shown, Stop, WatchFault, WrongAnswer,
+    CheckError, CompactionFault, Difference, EarlierOp, ExpiryFault, Finding, LeaseFault, OpRef,
+    OrderedOp, PermissionFault, RevisionFault, UnknownReason, WatchFault, WriteMismatch,
+    WrongAnswer, WrongExpiry,
 };
 use crate::verdict::{Guarantee, Verdict, Violation};
 
-pub(crate) fn verdict(judged: Result<(), Stop<'_>>) -> Verdict {
+pub(crate) fn verdict(judged: Result<(), CheckError<'_>>) -> Verdict {
     match judged {
         Ok(()) => Verdict::Valid,
-        Err(Stop::Unknown(obstacle)) => Verdict::Unknown { reason: reason(&obstacle) },
-        Err(Stop::Invalid(finding)) => Verdict::Invalid(violation(&finding)),
+        Err(CheckError::Unknown(unknown)) => Verdict::Unknown { reason: reason(&unknown) },
+        Err(CheckError::Invalid(finding)) => Verdict::Invalid(violation(&finding)),
     }
 }
 
-fn reason(obstacle: &Obstacle<'_>) -> String {
-    match obstacle {
-        Obstacle::Limit(limit) => limit.to_string(),
-        Obstacle::NoRevision(Named { id, op, .. }) => format!(
+fn reason(unknown: &UnknownReason<'_>) -> String {
+    match unknown {
+        UnknownReason::Limit(limit) => limit.to_string(),
+        UnknownReason::NoRevision(OpRef { id, op, .. }) => format!(
             "operation {id} ({}) was answered without a revision, by which this model places it: record \
              the header's revision",
             op.name()
         ),
-        Obstacle::NotForTransactions { id, op } => format!(
+        UnknownReason::NotForTransactions { id, op } => format!(
             "operation {id} (txn) holds an operation of kind {}, which is no part of an etcd transaction",
             op.name()
         ),
-        Obstacle::Makers { limit, explained, furthest } => {
+        UnknownReason::Writers { limit, explained, furthest } => {
             let furthest = furthest.as_ref().map_or_else(String::new, |finding| {
                 format!("; what stood in the way: {}", violation(finding).message)
             });
@@ -43,7 +44,7 @@ fn reason(obstacle: &Obstacle<'_>) -> String {
                  nobody acknowledged; all answers up to revision {explained} are explained{furthest}"
             )
         }
-        Obstacle::Compactions(limit) => format!(
+        UnknownReason::Compactions(limit) => format!(
             "{limit} while searching which compactions of unknown outcome took effect; everything else \
              fits"
         ),
@@ -72,7 +73,7 @@ pub(crate) fn violation(finding: &Finding<'_>) -> Violation {
             about(Guarantee::Watches, message, [*id])
         }
         Finding::Lease { id, lease, fault } => of_lease(*id, *lease, *fault),
-        Finding::LeaseEnd(end) => of_lease_end(end),
+        Finding::WrongExpiry(end) => of_wrong_expiry(end),
         Finding::HeldTwice { earlier, until, later, answered_at } => {
             let message = format!(
                 "{} was answered at {}, while {} had the name: nobody was asked to delete its key, and its \
@@ -121,8 +122,8 @@ fn about(
 }
 
 /// The operation with its number, kind and keys.
-fn name(operation: &Named<'_>) -> String {
-    let Named { id, op, expired, .. } = operation;
+fn name(operation: &OpRef<'_>) -> String {
+    let OpRef { id, op, expired, .. } = operation;
     match expired {
         Some(lease) => format!("the end of lease {lease} (of operation {id})"),
         None => format!("operation {id} ({})", describe(op)),
@@ -216,7 +217,7 @@ fn of_revisions(fault: &RevisionFault<'_>) -> Violation {
             );
             (message, vec![answered.id])
         }
-        RevisionFault::TwoOwners { first, second } => {
+        RevisionFault::TwoWriters { first, second } => {
             let message = format!(
                 "{} made revision {}, which {} had made as well",
                 name(second),
@@ -232,7 +233,7 @@ fn of_revisions(fault: &RevisionFault<'_>) -> Violation {
             );
             (message, vec![txn.id])
         }
-        RevisionFault::RefusedAlthoughThere { refused, revision } => {
+        RevisionFault::InitialRevisionRefused { refused, revision } => {
             let message = format!(
                 "{} was refused since revision {revision} is a future one, but every store is at revision \
                  1 at least",
@@ -240,19 +241,19 @@ fn of_revisions(fault: &RevisionFault<'_>) -> Violation {
             );
             (message, vec![refused.id])
         }
-        RevisionFault::NoOwner { revision, has_leases, shown, after } => {
-            no_owner(*revision, *has_leases, shown.as_ref(), after.as_ref())
+        RevisionFault::NoWriter { revision, has_leases, shown, after } => {
+            no_writer(*revision, *has_leases, shown.as_ref(), after.as_ref())
         }
         RevisionFault::ShownDifferently { revision, shown } => shown_differently(*revision, shown),
     };
     about(Guarantee::Revisions, message, operations)
 }
 
-fn no_owner(
+fn no_writer(
     revision: u64,
     has_leases: bool,
-    shown: Option<&(Named<'_>, &KeyValue)>,
-    after: Option<&Named<'_>>,
+    shown: Option<&(OpRef<'_>, &KeyValue)>,
+    after: Option<&OpRef<'_>>,
 ) -> (String, Vec<OperationId>) {
     let nobody = if has_leases {
         "no operation that had begun by then, and no lease whose time was over,"
@@ -276,9 +277,9 @@ fn no_owner(
 
 fn shown_differently(
     revision: u64,
-    shown: &[(Named<'_>, &KeyValue)],
+    shown: &[(OpRef<'_>, &KeyValue)],
 ) -> (String, Vec<OperationId>) {
-    let told = shown.iter().map(|(answered, kv)| {
+    let descriptions = shown.iter().map(|(answered, kv)| {
         let mut text = format!("{} shows key {}", name(answered), kv.key);
         let value = kv.value.as_ref().filter(|value| !value.is_empty());
         let facts = [
@@ -293,24 +294,24 @@ fn shown_differently(
         }
         text
     });
-    let told: Vec<String> = told.collect();
+    let descriptions: Vec<String> = descriptions.collect();
     let message = format!(
         "answers contradict each other about what revision {revision} wrote: {}",
-        told.join("; ")
+        descriptions.join("; ")
     );
     (message, shown.iter().map(|(answered, _)| answered.id).collect())
 }
 
-fn against_real_time(earlier: &Placed<'_>, later: &Placed<'_>) -> Violation {
+fn against_real_time(earlier: &OrderedOp<'_>, later: &OrderedOp<'_>) -> Violation {
     let (early, late) = (&earlier.operation, &later.operation);
     let did = if !earlier.has_response {
         "was refused since it asked for a future revision".to_owned()
-    } else if earlier.is_maker {
+    } else if earlier.is_writer {
         format!("made revision {}", early.revision)
     } else {
         format!("answered at revision {}", early.revision)
     };
-    let how = if later.is_maker { "acknowledged" } else { "answered" };
+    let how = if later.is_writer { "acknowledged" } else { "answered" };
     let (guarantee, message) = if matches!(late.op, EtcdOp::Watch(_)) {
         let message = format!(
             "{} was told of revision {}, which is from the future: {} {did} and was invoked only \
@@ -393,10 +394,10 @@ fn differs(difference: &Difference<'_>, by: impl Fn(&u64) -> String) -> String {
         Difference::Missing { key, written } => {
             format!("left out key {key}, which existed ({})", by(written))
         }
-        Difference::Untold { key, written } => {
+        Difference::MissingEvent { key, written } => {
             format!("was not told of key {key} ({})", by(written))
         }
-        Difference::Unhappened { key } => {
+        Difference::SpuriousEvent { key } => {
             format!("was told of a change of key {key} that was none, or that it had not asked for")
         }
         Difference::CreationNotFlagged { key } => format!(
@@ -431,18 +432,18 @@ fn differs(difference: &Difference<'_>, by: impl Fn(&u64) -> String) -> String {
     }
 }
 
-fn against_write(answered: &Named<'_>, write: &Named<'_>, shown: Shown<'_>) -> Violation {
+fn against_write(answered: &OpRef<'_>, write: &OpRef<'_>, shown: WriteMismatch<'_>) -> Violation {
     let at = format!("{} at revision {}", name(answered), answered.revision);
     let written = format!("written at revision {} by {}", write.revision, name(write));
     let message = match shown {
-        Shown::Older(kv) => {
+        WriteMismatch::Older(kv) => {
             let (shown, last) = (kv.modified.unwrap_or_default(), write.revision);
             let key = &kv.key;
             format!(
                 "{at} answered mod revision {shown} for key {key}, but it was {last} ({written})"
             )
         }
-        Shown::Otherwise(kv) => {
+        WriteMismatch::Different(kv) => {
             let value = kv.value.as_ref();
             let value = value.map_or_else(String::new, |value| format!(" with value {value}"));
             format!(
@@ -452,8 +453,10 @@ fn against_write(answered: &Named<'_>, write: &Named<'_>, shown: Shown<'_>) -> V
                 name(write)
             )
         }
-        Shown::LeftOut(key) => format!("{at} left out key {key}, which existed ({written})"),
-        Shown::NotTold(key) => format!("{at} was not told of key {key} ({written})"),
+        WriteMismatch::LeftOut(key) => {
+            format!("{at} left out key {key}, which existed ({written})")
+        }
+        WriteMismatch::MissingEvent(key) => format!("{at} was not told of key {key} ({written})"),
     };
     let guarantee = match answered.op {
         EtcdOp::Watch(_) => Guarantee::Watches,
@@ -466,13 +469,13 @@ fn against_write(answered: &Named<'_>, write: &Named<'_>, shown: Shown<'_>) -> V
 /// How the responses of a watch are wrong, whatever the store did.
 fn describe_fault(fault: &WatchFault) -> String {
     match fault {
-        WatchFault::CanceledInVain { oldest } => format!(
+        WatchFault::SpuriousCancel { oldest } => format!(
             "was canceled since everything before revision {oldest} is gone, but it needed nothing of that"
         ),
         WatchFault::ProgressWentBack { through, reached } => {
             format!("was told that it is at revision {through}, after it had been at {reached}")
         }
-        WatchFault::ToldBefore { key, revision, next } => format!(
+        WatchFault::StaleEvent { key, revision, next } => format!(
             "was told of key {key} at revision {revision}, when it had been told everything before \
              revision {next}, or had not asked for it"
         ),
@@ -487,7 +490,7 @@ fn describe_fault(fault: &WatchFault) -> String {
         WatchFault::FilteredOut { key, revision } => {
             format!("was told of key {key} at revision {revision}, which it had filtered out")
         }
-        WatchFault::ToldTwice { key, revision } => {
+        WatchFault::DuplicateEvent { key, revision } => {
             format!("was told twice of key {key} at revision {revision}")
         }
     }
@@ -496,21 +499,21 @@ fn describe_fault(fault: &WatchFault) -> String {
 fn of_lease(id: OperationId, lease: LeaseId, fault: LeaseFault) -> Violation {
     let mut operations = vec![id];
     let what = match fault {
-        LeaseFault::OfNobody => {
+        LeaseFault::NeverGranted => {
             format!("succeeded with lease {lease}, which nobody had asked for by then")
         }
-        LeaseFault::AfterItsEnd => {
+        LeaseFault::UsedAfterRevoke => {
             format!("succeeded with lease {lease}, which had been revoked before it was invoked")
         }
-        LeaseFault::OfAnotherTime { granted, answered } => {
+        LeaseFault::WrongTtl { granted, answered } => {
             format!("renewed lease {lease} for {answered} s, but it was granted for {granted} s")
         }
-        LeaseFault::EndedEarly { told_at, lives_until, first } => {
+        LeaseFault::EndedEarly { answered_at, lives_until, first } => {
             operations.push(first);
             format!(
                 "was told at {} that lease {lease} is gone, which nobody had revoked and which was to live \
                  until {} at least",
-                moment(told_at),
+                moment(answered_at),
                 moment(lives_until)
             )
         }
@@ -518,12 +521,12 @@ fn of_lease(id: OperationId, lease: LeaseId, fault: LeaseFault) -> Violation {
     about(Guarantee::Leases, format!("operation {id} {what}"), operations)
 }
 
-fn of_lease_end(end: &LeaseEnd<'_>) -> Violation {
-    let LeaseEnd { lease, gone, seen, seen_at, granted, renewed, fault } = end;
+fn of_wrong_expiry(end: &WrongExpiry<'_>) -> Violation {
+    let WrongExpiry { lease, gone, seen, seen_at, granted, renewed, fault } = end;
     let attached = format!("key {gone}, which was attached to it,");
     let mut operations = vec![seen.id];
     let message = match fault {
-        EndFault::TooEarly { lives_until } => {
+        ExpiryFault::TooEarly { lives_until } => {
             let mut message = format!(
                 "lease {lease} ended early: {attached} was gone when {} was answered at {}, but nobody had \
                  revoked the lease, which was to live until {} at least",
@@ -538,7 +541,7 @@ fn of_lease_end(end: &LeaseEnd<'_>) -> Violation {
             }
             message
         }
-        EndFault::InPart { left, shown, revoked } => {
+        ExpiryFault::Partial { left, shown, revoked } => {
             operations.push(shown.id);
             operations.extend(*revoked);
             let ended =
@@ -564,18 +567,18 @@ fn of_lease_end(end: &LeaseEnd<'_>) -> Violation {
 }
 
 /// The violation, with all suspects: answers without any one of which all others would fit.
-pub(crate) fn with_suspects(violation: Violation, suspects: &[Named<'_>]) -> Violation {
+pub(crate) fn with_suspects(violation: Violation, suspects: &[OpRef<'_>]) -> Violation {
     let Violation { guarantee, mut message, operations } = violation;
-    let told = suspects.iter().map(|suspect| match suspect.revision {
+    let descriptions = suspects.iter().map(|suspect| match suspect.revision {
         _ if operations.contains(&suspect.id) => format!("operation {}", suspect.id),
         0 => name(suspect),
         revision => format!("{}, revision {revision}", name(suspect)),
     });
-    let told: Vec<String> = told.collect();
+    let descriptions: Vec<String> = descriptions.collect();
     let _ = write!(
         message,
         "; the rest fits without the answer of {}",
-        told.join(", or without that of ")
+        descriptions.join(", or without that of ")
     );
     about(guarantee, message, operations.into_iter().chain(suspects.iter().map(|it| it.id)))
 }
@@ -602,7 +605,7 @@ fn of_compactions(fault: &CompactionFault<'_>) -> Violation {
             );
             (message, vec![second.id, first.id])
         }
-        CompactionFault::OfTheFuture(compaction) => {
+        CompactionFault::FutureRevision(compaction) => {
             let message = format!(
                 "{} succeeded when the store was at revision {} only",
                 name(compaction),
@@ -610,7 +613,7 @@ fn of_compactions(fault: &CompactionFault<'_>) -> Violation {
             );
             (message, vec![compaction.id])
         }
-        CompactionFault::RefusedWithoutOne { refused, needed } => {
+        CompactionFault::UnexplainedRefusal { refused, needed } => {
             let message = format!(
                 "{} was refused as compacted, but no compaction at revision {needed} or above can have \
                  taken effect before it completed",
@@ -640,7 +643,7 @@ fn of_compactions(fault: &CompactionFault<'_>) -> Violation {
     about(Guarantee::Compaction, message, operations)
 }
 
-fn session(guarantee: Guarantee, operation: &Named<'_>, earlier: &Earlier<'_>) -> Violation {
+fn session(guarantee: Guarantee, operation: &OpRef<'_>, earlier: &EarlierOp<'_>) -> Violation {
     let op = earlier.op.map_or_else(String::new, |op| format!(" ({})", describe(op)));
     let message = format!(
         "{} was answered at revision {}, after operation {}{op} of the same client had been answered at \

@@ -14,13 +14,13 @@ use quorate_history::{
 use crate::etcd::model::key_range::in_range;
 use crate::etcd::model::writes::{Writes, writes};
 use crate::etcd::prepare::watch_events::is_filtered;
-use crate::etcd::prepare::watch_tracker::{Following, holds};
-use crate::etcd::report::findings::{Finding, Named, Shown};
+use crate::etcd::prepare::watch_tracker::{TrackedWatch, holds};
+use crate::etcd::report::findings::{Finding, OpRef, WriteMismatch};
 use crate::hash_table::Table;
-use crate::window_buffer::{Held, State};
+use crate::window_buffer::{BufferedOp, OpStatus};
 
 /// So many revisions are looked at to find out whether a key was deleted since it was put.
-const FOLLOWED: u64 = 10_000;
+const MAX_REVISIONS_SCANNED: u64 = 10_000;
 
 /// The change of a key by an acknowledged write.
 #[derive(Clone, Copy)]
@@ -33,74 +33,76 @@ struct Write<'a> {
 }
 
 impl<'a> Write<'a> {
-    const fn named(&self) -> Named<'a> {
-        Named::new(self.id, self.op, self.revision)
+    const fn op_ref(&self) -> OpRef<'a> {
+        OpRef::new(self.id, self.op, self.revision)
     }
 }
 
 /// All acknowledged writes whose answers show every change that they made.
 #[derive(Default)]
-struct Known<'a> {
+struct AckedWrites<'a> {
     by_key: BTreeMap<&'a Data, Vec<Write<'a>>>,
     /// The maker of each revision.
-    makers: Table<u64, (OperationId, &'a EtcdOp)>,
+    writers: Table<u64, (OperationId, &'a EtcdOp)>,
 }
 
 /// Everything that is contradicted among operations that are held, each time with the operation that shows
 /// something else than was written.
 pub(crate) fn find<'a>(
-    held: impl Iterator<Item = &'a Held<'a>> + Clone,
-    watches: &'a [Following<'a>],
+    buffered: impl Iterator<Item = &'a BufferedOp<'a>> + Clone,
+    watches: &'a [TrackedWatch<'a>],
 ) -> Vec<(OperationId, Finding<'a>)> {
-    let answered = held.filter_map(|held| {
-        let (Op::Etcd(op), State::Answered(answer)) = (&*held.op, &held.state) else { return None };
+    let answered = buffered.filter_map(|buffered| {
+        let (Op::Etcd(op), OpStatus::Answered(answer)) = (&*buffered.op, &buffered.state) else {
+            return None;
+        };
         let OpResult::Etcd(result) = &**answer else { return None };
-        Some((held.id, op, result.revision?.0, &result.response))
+        Some((buffered.id, op, result.revision?.0, &result.response))
     });
-    let mut known = Known::default();
+    let mut acked = AckedWrites::default();
     for (id, op, revision, response) in answered.clone() {
         if writes(op, response) == Writes::Yes {
-            known.add(id, op, revision, response);
+            acked.add(id, op, revision, response);
         }
     }
-    known.by_key.values_mut().for_each(|writes| writes.sort_by_key(|write| write.revision));
+    acked.by_key.values_mut().for_each(|writes| writes.sort_by_key(|write| write.revision));
     let mut found = Vec::new();
     for (id, op, revision, response) in answered {
         let mut shown = Vec::new();
         let wrong = match writes(op, response) {
             Writes::No => {
-                let answered = Named::new(id, op, revision);
+                let answered = OpRef::new(id, op, revision);
                 reads(op, response, &mut shown);
                 let wrong =
                     shown.iter().flat_map(|(range, kvs)| kvs.iter().map(move |kv| (*range, kv)));
-                let mut wrong = wrong.map(|(range, kv)| known.contradict(answered, range, kv));
+                let mut wrong = wrong.map(|(range, kv)| acked.contradict(answered, range, kv));
                 wrong.find_map(|wrong| wrong).or_else(|| {
-                    shown.iter().find_map(|(range, kvs)| known.left_out(answered, range, kvs))
+                    shown.iter().find_map(|(range, kvs)| acked.left_out(answered, range, kvs))
                 })
             }
             // The previous state of a key that a write answers is that of the revision before.
             Writes::Yes => {
                 let mut before = Vec::new();
                 replaced(op, response, &mut before);
-                let whole = Range::default();
-                let answered = Named::new(id, op, revision - 1);
-                before.iter().find_map(|kv| known.contradict(answered, &whole, kv))
+                let full_range = Range::default();
+                let answered = OpRef::new(id, op, revision - 1);
+                before.iter().find_map(|kv| acked.contradict(answered, &full_range, kv))
             }
             Writes::Maybe => None,
         };
         found.extend(wrong.map(|finding| (id, finding)));
     }
     for watch in watches.iter().filter(|watch| !watch.is_excused) {
-        found.extend(known.contradict_watch(watch).map(|finding| (watch.id, finding)));
+        found.extend(acked.contradict_watch(watch).map(|finding| (watch.id, finding)));
     }
     found
 }
 
-impl<'a> Known<'a> {
+impl<'a> AckedWrites<'a> {
     fn add(&mut self, id: OperationId, op: &'a EtcdOp, revision: u64, response: &'a EtcdResponse) {
         let mut wrote = Vec::new();
         if effects(op, response, &mut wrote).is_none()
-            || self.makers.insert(revision, (id, op)).is_some()
+            || self.writers.insert(revision, (id, op)).is_some()
         {
             return;
         }
@@ -112,26 +114,26 @@ impl<'a> Known<'a> {
     /// The contradiction of a key that a range answered, if there is one.
     fn contradict(
         &self,
-        answered: Named<'a>,
+        answered: OpRef<'a>,
         range: &Range,
         kv: &'a KeyValue,
     ) -> Option<Finding<'a>> {
         let against = |write: &Write<'a>, shown| {
-            Some(Finding::AgainstWrite { answered, write: write.named(), shown })
+            Some(Finding::AgainstWrite { answered, write: write.op_ref(), shown })
         };
         let modified = kv.modified?.0;
         let writes = self.by_key.get(&kv.key).map_or(&[][..], |writes| writes);
         let before = writes.partition_point(|write| write.revision <= answered.revision);
         match writes[..before].last() {
-            Some(last) if last.revision > modified => against(last, Shown::Older(kv)),
+            Some(last) if last.revision > modified => against(last, WriteMismatch::Older(kv)),
             Some(last) if last.revision == modified => {
                 let is_shown = last.put.is_some_and(|put| shows(kv, put, range.keys_only));
-                if is_shown { None } else { against(last, Shown::Otherwise(kv)) }
+                if is_shown { None } else { against(last, WriteMismatch::Different(kv)) }
             }
             _ => {
-                let (maker, made) = self.makers.get(&modified)?;
-                let made = Write { revision: modified, put: None, id: *maker, op: made };
-                against(&made, Shown::Otherwise(kv))
+                let (writer, made) = self.writers.get(&modified)?;
+                let made = Write { revision: modified, put: None, id: *writer, op: made };
+                against(&made, WriteMismatch::Different(kv))
             }
         }
     }
@@ -140,12 +142,12 @@ impl<'a> Known<'a> {
     /// and were of other keys.
     fn left_out(
         &self,
-        answered: Named<'a>,
+        answered: OpRef<'a>,
         range: &'a Range,
         shown: &[KeyValue],
     ) -> Option<Finding<'a>> {
         let revision = answered.revision;
-        let asked = Range {
+        let request = Range {
             key: range.key.clone(),
             range_end: range.range_end.clone(),
             keys_only: range.keys_only,
@@ -154,7 +156,7 @@ impl<'a> Known<'a> {
             sort: range.sort,
             ..Range::default()
         };
-        if *range != asked {
+        if *range != request {
             // A limit or a filter may have left it out.
             return None;
         }
@@ -165,27 +167,27 @@ impl<'a> Known<'a> {
         there.find_map(|(key, writes)| {
             let last =
                 writes[..writes.partition_point(|write| write.revision <= revision)].last()?;
-            let is_known = |revision| self.makers.contains_key(&revision);
+            let is_known = |revision| self.writers.contains_key(&revision);
             let is_there = last.put.is_some()
-                && revision - last.revision <= FOLLOWED
+                && revision - last.revision <= MAX_REVISIONS_SCANNED
                 && !is_shown(key)
                 && (last.revision + 1..=revision).all(is_known);
-            let (write, shown) = (last.named(), Shown::LeftOut(key));
+            let (write, shown) = (last.op_ref(), WriteMismatch::LeftOut(key));
             is_there.then_some(Finding::AgainstWrite { answered, write, shown })
         })
     }
 
-    fn contradict_watch(&self, watch: &'a Following<'a>) -> Option<Finding<'a>> {
-        let (op, asked) = watch.asked();
+    fn contradict_watch(&self, watch: &'a TrackedWatch<'a>) -> Option<Finding<'a>> {
+        let (op, request) = watch.watch_request();
         let against = |revision: u64, write, shown| {
-            let answered = Named::new(watch.id, op, revision);
+            let answered = OpRef::new(watch.id, op, revision);
             Some(Finding::AgainstWrite { answered, write, shown })
         };
-        let (first, last) = watch.reading.covers();
-        let events = &watch.reading.events;
+        let (first, last) = watch.progress.covers();
+        let events = &watch.progress.events;
         let events = &events[..events.partition_point(|(revision, _)| *revision <= last)];
         for (revision, event) in events {
-            let Some(&(id, made)) = self.makers.get(revision) else { continue };
+            let Some(&(id, made)) = self.writers.get(revision) else { continue };
             let kv = &event.kv;
             let write = self.by_key.get(&kv.key).and_then(|writes| {
                 let at = writes.binary_search_by_key(revision, |write| write.revision);
@@ -197,18 +199,23 @@ impl<'a> Known<'a> {
                 _ => false,
             });
             if !is_right {
-                let write = Named::new(id, made, *revision);
-                return against(*revision, write, Shown::Otherwise(kv));
+                let write = OpRef::new(id, made, *revision);
+                return against(*revision, write, WriteMismatch::Different(kv));
             }
         }
-        for (key, writes) in self.by_key.iter().filter(|(key, _)| holds(asked, key)) {
+        for (key, writes) in self.by_key.iter().filter(|(key, _)| holds(request, key)) {
             for write in writes.iter().filter(|write| (first..=last).contains(&write.revision)) {
                 let from = events.partition_point(|(revision, _)| *revision < write.revision);
-                let mut told = events[from..].iter().take_while(|told| told.0 == write.revision);
-                if !told.any(|(_, event)| event.kv.key == **key)
-                    && !is_filtered(asked, write.put.is_some())
+                let mut received =
+                    events[from..].iter().take_while(|received| received.0 == write.revision);
+                if !received.any(|(_, event)| event.kv.key == **key)
+                    && !is_filtered(request, write.put.is_some())
                 {
-                    return against(write.revision, write.named(), Shown::NotTold(key));
+                    return against(
+                        write.revision,
+                        write.op_ref(),
+                        WriteMismatch::MissingEvent(key),
+                    );
                 }
             }
         }
@@ -258,7 +265,7 @@ fn replaced<'a>(op: &'a EtcdOp, response: &'a EtcdResponse, before: &mut Vec<&'a
 }
 
 /// The answer without the previous state of keys.
-pub(crate) fn of_write_alone(answer: &OpResult) -> OpResult {
+pub(crate) fn without_reads(answer: &OpResult) -> OpResult {
     fn forget(response: &mut EtcdResponse) {
         match response {
             EtcdResponse::Put(answer) => answer.prev_kv = None,

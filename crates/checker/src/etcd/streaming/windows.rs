@@ -28,24 +28,25 @@ use quorate_history::{
 use super::contradictions;
 use crate::budget::{Budget, Options};
 use crate::etcd::model::calls::Call;
-use crate::etcd::model::store::{Base, EMPTY, Left};
+use crate::etcd::model::store::{Checkpoint, EMPTY, Snapshot};
 use crate::etcd::model::writes::{Writes, writes};
-use crate::etcd::pipeline::{Explained, explain_all};
-use crate::etcd::prepare::indexed_history::Before;
-use crate::etcd::prepare::lease_operations::is_concerned;
-use crate::etcd::prepare::lease_tracker::Tenures;
-use crate::etcd::prepare::watch_tracker::{Followed, Told};
-use crate::etcd::report::findings::{Earlier, Finding, Named, Stop};
+use crate::etcd::pipeline::{Linearization, linearize};
+use crate::etcd::prepare::indexed_history::InitialState;
+use crate::etcd::prepare::lease_operations::uses_leases;
+use crate::etcd::prepare::lease_tracker::LeaseTracker;
+use crate::etcd::prepare::watch_tracker::{ResponseError, WatchTracker};
+use crate::etcd::report::findings::{CheckError, EarlierOp, Finding, OpRef};
 use crate::etcd::report::messages;
 use crate::hash_table::{Set, Table};
 use crate::operations::{NEVER, Operation, Operations, Outcome, moment};
 use crate::verdict::{Guarantee, Verdict, Violation};
 use crate::window_buffer::{
-    Held, KEPT, Kept, NeedsWholeHistory, Said, State, in_windows, take_old,
+    BufferedOp, MAX_SETTLED_WINDOWS, MaybeOwned, NeedsWholeHistory, OpEvent, OpStatus,
+    take_old_unknown, window_limits,
 };
 
 /// So many times in a row. Most operations that are under way now are over soon.
-const WAITS: usize = 4;
+const MAX_DEFERRALS: usize = 4;
 
 /// No order was found that explains all answers.
 struct Unexplained {
@@ -54,9 +55,9 @@ struct Unexplained {
 }
 
 /// An order that explains all answers that are held.
-struct Order {
+struct WindowOrder {
     /// The state at the revision that was asked for.
-    left: Option<Left>,
+    checkpoint: Option<Checkpoint>,
     /// The operations of unknown outcome that made the revisions up to it.
     made: Set<OperationId>,
     /// The leases that ended by then, each with its revision and since when it may have.
@@ -64,10 +65,10 @@ struct Order {
 }
 
 /// A window that was settled.
-struct Settled<'h> {
+struct SettledWindow<'h> {
     /// The store before it.
-    base: Base,
-    held: Vec<Held<'h>>,
+    base: Snapshot,
+    buffered: Vec<BufferedOp<'h>>,
     ended: Vec<LeaseId>,
 }
 
@@ -80,7 +81,7 @@ struct Session {
 
 /// Where a history turns invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Turn {
+pub(crate) struct FirstInvalidEvent {
     /// So many events are valid.
     pub(crate) events: usize,
     /// The next one completes this operation, or tells this watch something.
@@ -91,26 +92,26 @@ pub(crate) struct Turn {
 /// A history as far as it has been read.
 pub(crate) struct Windows<'h, 'o> {
     options: Options<'o>,
-    base: Base,
+    base: Snapshot,
     /// In order of invocation.
-    held: Vec<Held<'h>>,
+    buffered: Vec<BufferedOp<'h>>,
     /// Where the open operation of each client is among them, and the highest revision that had been
     /// answered before it was invoked: it sees or makes no older one.
     open: Table<ClientId, (usize, (u64, OperationId))>,
     /// So many more are judged at a time,
     window: usize,
     /// once there are so many.
-    full: usize,
+    next_check_at: usize,
     /// Of so many revisions the last is left to the next window.
-    settles: u64,
+    holdback_divisor: u64,
     /// The last windows that were settled, each with the store before it.
-    settled: VecDeque<Settled<'h>>,
-    leases: Tenures,
-    watches: Followed<'h>,
+    settled: VecDeque<SettledWindow<'h>>,
+    leases: LeaseTracker,
+    watches: WatchTracker<'h>,
     /// So many times in a row the search was put off until later answers come.
-    waits: usize,
+    deferrals: usize,
     /// Writes of unknown outcome that have not been needed for long.
-    forgotten: Vec<Held<'h>>,
+    forgotten: Vec<BufferedOp<'h>>,
     /// The highest revision that was answered until now, and before now.
     newest: (u64, OperationId),
     before: (u64, OperationId),
@@ -118,12 +119,12 @@ pub(crate) struct Windows<'h, 'o> {
     /// So many events were read, with the present one.
     events: usize,
     sessions: Table<ClientId, Session>,
-    found: Found,
+    summary: StreamingSummary,
 }
 
 /// The findings about a history.
 #[derive(Debug, Default)]
-pub(crate) struct Found {
+pub(crate) struct StreamingSummary {
     /// How many operations it has.
     pub(crate) operations: usize,
     /// How many steps it took.
@@ -134,10 +135,10 @@ pub(crate) struct Found {
     /// Broken guarantees of sessions, each by its first violation.
     sessions: BTreeMap<Guarantee, Violation>,
     /// The contradictions, each with where it turns the history invalid, if that is known.
-    pub(crate) wrong: Vec<(Option<Turn>, Violation)>,
+    pub(crate) wrong: Vec<(Option<FirstInvalidEvent>, Violation)>,
 }
 
-impl Found {
+impl StreamingSummary {
     /// The guarantees that some answer is about, and whether each is kept.
     pub(crate) fn guarantees(&self) -> Vec<(Guarantee, Verdict)> {
         let parts = [
@@ -159,7 +160,7 @@ impl Found {
     fn follow(&mut self, session: &mut Session, id: OperationId, op: &EtcdOp, answer: &EtcdResult) {
         let revision = answer.revision.map_or(0, |revision| revision.0);
         let Session { written, read } = *session;
-        let (newest, least, broken) = if matches!(op, EtcdOp::Range(_)) {
+        let (newest, min, broken) = if matches!(op, EtcdOp::Range(_)) {
             let broken = [Guarantee::ReadYourWrites, Guarantee::MonotonicReads];
             (&mut session.read, revision + 1, broken)
         } else if writes(op, &answer.response) == Writes::Yes {
@@ -170,22 +171,22 @@ impl Found {
         };
         *newest = (*newest).max(Some((revision, id)));
         for (guarantee, before) in broken.into_iter().zip([written, read]) {
-            let Some((newer, before)) = before.filter(|before| before.0 >= least) else { continue };
+            let Some((newer, before)) = before.filter(|before| before.0 >= min) else { continue };
             self.sessions.entry(guarantee).or_insert_with(|| {
-                let operation = Named::new(id, op, revision);
-                let earlier = Earlier { id: before, revision: newer, op: None };
+                let operation = OpRef::new(id, op, revision);
+                let earlier = EarlierOp { id: before, revision: newer, op: None };
                 messages::violation(&Finding::Session { guarantee, operation, earlier })
             });
         }
     }
 
     /// Takes note of something wrong.
-    fn add(&mut self, turn: Option<Turn>, violation: Violation) {
+    fn add(&mut self, first_invalid: Option<FirstInvalidEvent>, violation: Violation) {
         // One of each kind is told: the first, as far as that is known.
         let same = |(_, other): &&mut (_, Violation)| other.guarantee == violation.guarantee;
         match self.wrong.iter_mut().find(same) {
-            None => self.wrong.push((turn, violation)),
-            Some(known) if turn < known.0 => *known = (turn, violation),
+            None => self.wrong.push((first_invalid, violation)),
+            Some(known) if first_invalid < known.0 => *known = (first_invalid, violation),
             Some(_) => {}
         }
     }
@@ -194,24 +195,24 @@ impl Found {
 impl<'h, 'o> Windows<'h, 'o> {
     pub(crate) fn new(options: &Options<'o>) -> Self {
         Self {
-            options: in_windows(options),
+            options: window_limits(options),
             base: EMPTY.clone(),
-            held: Vec::new(),
+            buffered: Vec::new(),
             open: Table::default(),
             window: options.window.max(1),
-            full: options.window.max(1),
-            settles: 16,
+            next_check_at: options.window.max(1),
+            holdback_divisor: 16,
             settled: VecDeque::new(),
-            leases: Tenures::default(),
-            watches: Followed::default(),
-            waits: 0,
+            leases: LeaseTracker::default(),
+            watches: WatchTracker::default(),
+            deferrals: 0,
             forgotten: Vec::new(),
             newest: (EMPTY.revision, OperationId(0)),
             before: (EMPTY.revision, OperationId(0)),
             now: 0,
             events: 0,
             sessions: Table::default(),
-            found: Found::default(),
+            summary: StreamingSummary::default(),
         }
     }
 
@@ -221,17 +222,17 @@ impl<'h, 'o> Windows<'h, 'o> {
         if time > self.now {
             (self.now, self.before) = (time, self.newest);
         }
-        match Said::by(event) {
+        match OpEvent::by(event) {
             None => Ok(()),
-            Some((client, id, Said::Invoked(op))) => self.invoke(id, client, op),
-            Some((client, _, Said::Told(response))) => self.receive(client, &response),
-            Some((client, _, said)) => self.complete(client, said),
+            Some((client, id, OpEvent::Invoked(op))) => self.invoke(id, client, op),
+            Some((client, _, OpEvent::WatchResponse(response))) => self.receive(client, &response),
+            Some((client, _, op_event)) => self.complete(client, op_event),
         }
     }
 
     /// With the present event the history turns invalid.
-    const fn turn(&self, id: OperationId) -> Turn {
-        Turn { events: self.events - 1, id, time: self.now }
+    const fn first_invalid(&self, id: OperationId) -> FirstInvalidEvent {
+        FirstInvalidEvent { events: self.events - 1, id, time: self.now }
     }
 
     /// A watch gets a response, which may be about revisions that were settled long ago.
@@ -242,15 +243,15 @@ impl<'h, 'o> Windows<'h, 'o> {
     ) -> Result<(), NeedsWholeHistory> {
         match self.watches.receive(client, response, self.now) {
             Ok(()) => {}
-            Err(Told::Compacted) => return Err(NeedsWholeHistory),
-            Err(Told::Wrong(id, watch, fault)) => {
+            Err(ResponseError::Compacted) => return Err(NeedsWholeHistory),
+            Err(ResponseError::Wrong(id, watch, fault)) => {
                 let violation = messages::violation(&Finding::Watch { id, watch, fault });
-                self.found.add(Some(self.turn(id)), violation);
+                self.summary.add(Some(self.first_invalid(id)), violation);
                 return Ok(());
             }
         }
         while !self.watches.has_right_events(client, self.base.revision).ok_or(NeedsWholeHistory)? {
-            self.go_back()?;
+            self.resolve_conflict()?;
         }
         Ok(())
     }
@@ -259,61 +260,65 @@ impl<'h, 'o> Windows<'h, 'o> {
         &mut self,
         id: OperationId,
         client: ClientId,
-        op: Kept<'h, Op>,
+        op: MaybeOwned<'h, Op>,
     ) -> Result<(), NeedsWholeHistory> {
-        let Op::Etcd(asked) = &*op else {
+        let Op::Etcd(request) = &*op else {
             unreachable!("a history holds operations of its model only");
         };
-        if !is_plain(asked) {
+        if !is_streamable(request) {
             return Err(NeedsWholeHistory);
         }
-        self.found.operations += 1;
-        match asked {
-            EtcdOp::Range(range) => self.found.reads_may_be_old |= range.serializable,
+        self.summary.operations += 1;
+        match request {
+            EtcdOp::Range(range) => self.summary.reads_may_be_old |= range.serializable,
             EtcdOp::LeaseGrant { .. }
             | EtcdOp::LeaseKeepAlive { .. }
-            | EtcdOp::LeaseTimeToLive { .. } => self.found.has_leases = true,
+            | EtcdOp::LeaseTimeToLive { .. } => self.summary.has_leases = true,
             EtcdOp::Watch(_) => {
-                self.found.has_watches = true;
+                self.summary.has_watches = true;
                 self.watches.open(id, client, self.now, op, self.base.revision);
                 return Ok(());
             }
             _ => {}
         }
-        self.open.insert(client, (self.held.len(), self.before));
-        self.held.push(Held::new(id, client, self.now, op));
+        self.open.insert(client, (self.buffered.len(), self.before));
+        self.buffered.push(BufferedOp::new(id, client, self.now, op));
         Ok(())
     }
 
-    fn complete(&mut self, client: ClientId, said: Said<'h>) -> Result<(), NeedsWholeHistory> {
+    fn complete(
+        &mut self,
+        client: ClientId,
+        op_event: OpEvent<'h>,
+    ) -> Result<(), NeedsWholeHistory> {
         let Some((open, since)) = self.open.remove(&client) else {
             assert!(self.watches.close(client), "a completion has an invocation");
             return Ok(());
         };
-        let held = &mut self.held[open];
-        let Op::Etcd(op) = &*held.op else {
+        let buffered = &mut self.buffered[open];
+        let Op::Etcd(op) = &*buffered.op else {
             unreachable!("a history holds operations of its model only");
         };
         let mut used = None;
-        if is_concerned(op) {
-            let (outcome, completed) = match &said {
-                Said::Answered(answer) => (Outcome::Ok(answer), self.now),
-                Said::Failed(error) => (Outcome::Failed(error), self.now),
+        if uses_leases(op) {
+            let (outcome, completed) = match &op_event {
+                OpEvent::Answered(answer) => (Outcome::Ok(answer), self.now),
+                OpEvent::Failed(error) => (Outcome::Failed(error), self.now),
                 _ => (Outcome::Unknown, NEVER),
             };
-            let Held { id, invoked, .. } = *held;
-            let (op, told) = (&*held.op, Vec::new());
-            let operation = Operation { id, client, invoked, completed, op, outcome, told };
+            let BufferedOp { id, invoked, .. } = *buffered;
+            let (op, responses) = (&*buffered.op, Vec::new());
+            let operation = Operation { id, client, invoked, completed, op, outcome, responses };
             used = self.leases.add(&operation)?;
         }
-        let answer = match said {
-            Said::Answered(answer) => answer,
-            Said::Unknown => {
-                held.state = State::Unknown;
+        let answer = match op_event {
+            OpEvent::Answered(answer) => answer,
+            OpEvent::Unknown => {
+                buffered.state = OpStatus::Unknown;
                 return Ok(());
             }
-            Said::Failed(error) => {
-                held.state = State::Failed;
+            OpEvent::Failed(error) => {
+                buffered.state = OpStatus::Failed;
                 // Such a refusal is about a compaction, or about a future revision.
                 return if error.contains("required revision") {
                     Err(NeedsWholeHistory)
@@ -321,48 +326,49 @@ impl<'h, 'o> Windows<'h, 'o> {
                     Ok(())
                 };
             }
-            Said::Invoked(_) | Said::Told(_) => unreachable!("it is no completion"),
+            OpEvent::Invoked(_) | OpEvent::WatchResponse(_) => unreachable!("it is no completion"),
         };
         let OpResult::Etcd(result) = &*answer else {
             unreachable!("a history holds results of its model only");
         };
         let revision = result.revision.ok_or(NeedsWholeHistory)?.0;
         let writes = writes(op, &result.response);
-        self.found.follow(self.sessions.entry(client).or_default(), held.id, op, result);
-        held.events = self.events - 1;
+        self.summary.follow(self.sessions.entry(client).or_default(), buffered.id, op, result);
+        buffered.events = self.events - 1;
         if revision < since.0 && matches!(op, EtcdOp::Range(range) if !range.serializable) {
-            let (read, (newest, by)) = (Named::new(held.id, op, revision), since);
+            let (read, (newest, by)) = (OpRef::new(buffered.id, op, revision), since);
             let violation = messages::violation(&Finding::StaleRead { read, newest, by });
-            let turn = Turn { events: held.events, id: held.id, time: self.now };
-            self.found.add(Some(turn), violation);
-            held.state = State::Failed;
+            let first_invalid =
+                FirstInvalidEvent { events: buffered.events, id: buffered.id, time: self.now };
+            self.summary.add(Some(first_invalid), violation);
+            buffered.state = OpStatus::Failed;
             return Ok(());
         }
         if matches!(op, EtcdOp::LeaseKeepAlive { .. } | EtcdOp::LeaseTimeToLive { .. })
             && revision <= self.base.revision
         {
             // Of a lease etcd notes the revision before it asks the leader. There was this one.
-            held.state = State::Failed;
+            buffered.state = OpStatus::Failed;
         } else {
-            self.newest = self.newest.max((revision, held.id));
-            (held.completed, held.state) = (self.now, State::Answered(answer));
+            self.newest = self.newest.max((revision, buffered.id));
+            (buffered.completed, buffered.state) = (self.now, OpStatus::Answered(answer));
             while revision < self.base.revision + u64::from(writes == Writes::Yes) {
-                self.step_back()?;
+                self.reopen_window()?;
             }
         }
         while used.is_some_and(|lease| self.leases.outlives_its_end(lease)) {
-            self.step_back()?;
+            self.reopen_window()?;
         }
-        if self.held.len() >= self.full { self.judge_held() } else { Ok(()) }
+        if self.buffered.len() >= self.next_check_at { self.judge_window() } else { Ok(()) }
     }
 
     /// Judges the held operations, and sets the settled ones aside.
-    fn judge_held(&mut self) -> Result<(), NeedsWholeHistory> {
+    fn judge_window(&mut self) -> Result<(), NeedsWholeHistory> {
         let (until, order) = loop {
             // Answers that follow a revision often show which operation made it. So the newest revisions
             // wait.
             let newest = self.newest.0;
-            let late = newest - (newest - self.base.revision) / self.settles;
+            let late = newest - (newest - self.base.revision) / self.holdback_divisor;
             let since = self.open.values().map(|(_, since)| since.0);
             let until = since.min().unwrap_or(late).min(late).max(self.base.revision);
             match self.judge(Some(until)) {
@@ -371,154 +377,161 @@ impl<'h, 'o> Windows<'h, 'o> {
                     if self.refute() {
                         continue;
                     }
-                    self.waits += 1;
-                    self.full = self.held.len() + self.window.div_ceil(8);
+                    self.deferrals += 1;
+                    self.next_check_at = self.buffered.len() + self.window.div_ceil(8);
                     return Ok(());
                 }
-                Err(_) => self.go_back()?,
+                Err(_) => self.resolve_conflict()?,
             }
         };
-        self.waits = 0;
-        let Order { left, made, ended } = order;
-        let Left { base, changes } = left.expect("it was asked for");
-        let is_settled = |held: &mut Held<'_>| match &held.state {
-            State::Open => false,
-            State::Answered(answer) => revision_of(answer) <= until,
-            State::Unknown => !may_write(&held.op) || made.contains(&held.id),
-            State::Failed => true,
+        self.deferrals = 0;
+        let WindowOrder { checkpoint, made, ended } = order;
+        let Checkpoint { base, changes } = checkpoint.expect("it was asked for");
+        let is_settled = |buffered: &mut BufferedOp<'_>| match &buffered.state {
+            OpStatus::Open => false,
+            OpStatus::Answered(answer) => revision_of(answer) <= until,
+            OpStatus::Unknown => !may_write(&buffered.op) || made.contains(&buffered.id),
+            OpStatus::Failed => true,
         };
-        let mut held = Vec::with_capacity(self.held.len());
-        held.extend(self.held.extract_if(.., is_settled));
+        let mut buffered = Vec::with_capacity(self.buffered.len());
+        buffered.extend(self.buffered.extract_if(.., is_settled));
         let base = std::mem::replace(&mut self.base, base);
         for &(lease, revision, since) in &ended {
             self.leases.end(lease, revision, since);
         }
         let ended = ended.into_iter().map(|(lease, ..)| lease).collect();
-        self.settled.push_back(Settled { base, held, ended });
-        if self.settled.len() > KEPT {
+        self.settled.push_back(SettledWindow { base, buffered, ended });
+        if self.settled.len() > MAX_SETTLED_WINDOWS {
             self.settled.pop_front();
         }
         let oldest = self.settled.front().map_or(until, |settled| settled.base.revision);
-        self.watches.set_aside(until, oldest, changes);
-        if self.forgotten.iter().any(|held| made.contains(&held.id)) {
-            self.forgotten.retain(|held| !made.contains(&held.id));
+        self.watches.settle(until, oldest, changes);
+        if self.forgotten.iter().any(|buffered| made.contains(&buffered.id)) {
+            self.forgotten.retain(|buffered| !made.contains(&buffered.id));
         }
-        self.forgotten.extend(take_old(&mut self.held, self.window / 32));
+        self.forgotten.extend(take_old_unknown(&mut self.buffered, self.window / 32));
         self.find_open();
         // At least half of the cost of the next window is for new operations, and not for the keys of the
         // store or for operations that are judged again.
-        let fresh = self.window.max(self.held.len()).max(self.base.keys.len());
-        self.full = self.held.len() + fresh;
+        let fresh = self.window.max(self.buffered.len()).max(self.base.keys.len());
+        self.next_check_at = self.buffered.len() + fresh;
         Ok(())
     }
 
     fn find_open(&mut self) {
-        for (at, held) in self.held.iter().enumerate().filter(|(_, held)| held.is_open()) {
-            self.open.get_mut(&held.client).expect("it is open").0 = at;
+        for (at, buffered) in
+            self.buffered.iter().enumerate().filter(|(_, buffered)| buffered.is_open())
+        {
+            self.open.get_mut(&buffered.client).expect("it is open").0 = at;
         }
     }
 
     /// An answer does not fit. Leaves out the answers that are certainly wrong, or takes the last window up
     /// again.
-    fn go_back(&mut self) -> Result<(), NeedsWholeHistory> {
-        if self.refute() { Ok(()) } else { self.step_back() }
+    fn resolve_conflict(&mut self) -> Result<(), NeedsWholeHistory> {
+        if self.refute() { Ok(()) } else { self.reopen_window() }
     }
 
     /// Leaves out the answers that others contradict. Says whether there are any.
     fn refute(&mut self) -> bool {
-        let settled = self.settled.iter().flat_map(|settled| &settled.held);
-        let all = settled.chain(&self.held);
+        let settled = self.settled.iter().flat_map(|settled| &settled.buffered);
+        let all = settled.chain(&self.buffered);
         let wrong = contradictions::find(all.clone(), &self.watches.watches);
         let wrong = wrong.into_iter().map(|(id, finding)| (id, messages::violation(&finding)));
-        let turn = |violation: &Violation| {
-            let named = all.clone().filter(|held| violation.operations.contains(&held.id));
-            let turn =
-                |held: &Held<'_>| Turn { events: held.events, id: held.id, time: held.completed };
-            named.map(turn).max()
+        let first_invalid = |violation: &Violation| {
+            let op_ref = all.clone().filter(|buffered| violation.operations.contains(&buffered.id));
+            let first_invalid = |buffered: &BufferedOp<'_>| FirstInvalidEvent {
+                events: buffered.events,
+                id: buffered.id,
+                time: buffered.completed,
+            };
+            op_ref.map(first_invalid).max()
         };
         let wrong: Vec<_> = wrong
             .map(|(id, violation)| {
                 // When a watch was told something is not kept.
-                let turn = if self.watches.is_watch(id) { None } else { turn(&violation) };
-                (id, turn, violation)
+                let first_invalid =
+                    if self.watches.is_watch(id) { None } else { first_invalid(&violation) };
+                (id, first_invalid, violation)
             })
             .collect();
         let is_any = !wrong.is_empty();
-        for (id, turn, violation) in wrong {
+        for (id, first_invalid, violation) in wrong {
             if !self.watches.stop_judging(id) {
-                let settled = self.settled.iter_mut().flat_map(|settled| &mut settled.held);
-                let mut all = self.held.iter_mut().chain(settled);
-                let held = all.find(|held| held.id == id).expect("it was found there");
-                held.state = match &held.state {
+                let settled = self.settled.iter_mut().flat_map(|settled| &mut settled.buffered);
+                let mut all = self.buffered.iter_mut().chain(settled);
+                let buffered = all.find(|buffered| buffered.id == id).expect("it was found there");
+                buffered.state = match &buffered.state {
                     // Its writes are there all the same.
-                    State::Answered(answer) if may_write(&held.op) => State::Answered(Kept::Owned(
-                        Box::new(contradictions::of_write_alone(answer)),
-                    )),
-                    _ => State::Failed,
+                    OpStatus::Answered(answer) if may_write(&buffered.op) => OpStatus::Answered(
+                        MaybeOwned::Owned(Box::new(contradictions::without_reads(answer))),
+                    ),
+                    _ => OpStatus::Failed,
                 };
             }
-            self.found.add(turn, violation);
+            self.summary.add(first_invalid, violation);
         }
         is_any
     }
 
     /// Takes the last window up again. From now on windows are longer.
-    fn step_back(&mut self) -> Result<(), NeedsWholeHistory> {
-        let Settled { base, held, ended } = self.settled.pop_back().ok_or(NeedsWholeHistory)?;
+    fn reopen_window(&mut self) -> Result<(), NeedsWholeHistory> {
+        let SettledWindow { base, buffered, ended } =
+            self.settled.pop_back().ok_or(NeedsWholeHistory)?;
         self.base = base;
-        self.held.extend(held);
+        self.buffered.extend(buffered);
         ended.into_iter().for_each(|lease| self.leases.withdraw_end(lease));
         self.watches.roll_back(self.base.revision);
-        self.held.sort_by_key(|held| (held.invoked, held.id));
+        self.buffered.sort_by_key(|buffered| (buffered.invoked, buffered.id));
         self.find_open();
         self.window = self.window.saturating_mul(2);
-        self.settles = (self.settles / 2).max(4);
-        self.full = self.full.max(self.held.len() + self.window / 2);
+        self.holdback_divisor = (self.holdback_divisor / 2).max(4);
+        self.next_check_at = self.next_check_at.max(self.buffered.len() + self.window / 2);
         Ok(())
     }
 
     /// Finds an order that explains all held answers, and the state that it leaves at a revision.
-    fn judge(&mut self, until: Option<u64>) -> Result<Order, Unexplained> {
-        let is_known = self.watches.is_any() || self.found.has_leases;
+    fn judge(&mut self, until: Option<u64>) -> Result<WindowOrder, Unexplained> {
+        let is_known = self.watches.is_any() || self.summary.has_leases;
         let known = is_known.then_some((&self.leases, &self.watches.watches[..]));
-        let before = Before { base: &self.base, known };
+        let before = InitialState { base: &self.base, known };
         for forgotten in [&[][..], &self.forgotten] {
-            let all = forgotten.iter().chain(&self.held);
-            let mut operations = Vec::with_capacity(forgotten.len() + self.held.len());
-            operations.extend(all.filter_map(Held::operation));
+            let all = forgotten.iter().chain(&self.buffered);
+            let mut operations = Vec::with_capacity(forgotten.len() + self.buffered.len());
+            operations.extend(all.filter_map(BufferedOp::operation));
             let operations = Operations(operations);
             let mut budget = Budget::new(&self.options, operations.0.len());
-            let explained = explain_all(&operations, before, until, &mut budget);
-            self.found.steps += budget.spent();
-            let Explained { plan, makers, left } = match explained {
+            let explained = linearize(&operations, before, until, &mut budget);
+            self.summary.steps += budget.spent();
+            let Linearization { history, writers, checkpoint } = match explained {
                 Ok(explained) => explained,
-                Err(Stop::Unknown(_)) if self.waits < WAITS => {
+                Err(CheckError::Unknown(_)) if self.deferrals < MAX_DEFERRALS => {
                     return Err(Unexplained { may_wait: true });
                 }
                 Err(_) => continue,
             };
-            let mut order = Order { left, made: Set::default(), ended: Vec::new() };
-            for (revision, maker) in makers.iter() {
-                let Some(maker) = maker.map(|maker| &plan.items[maker]) else { continue };
+            let mut order = WindowOrder { checkpoint, made: Set::default(), ended: Vec::new() };
+            for (revision, writer) in writers.iter() {
+                let Some(writer) = writer.map(|writer| &history.items[writer]) else { continue };
                 if until.is_some_and(|until| revision > until) {
                     break;
                 }
-                if maker.completed != NEVER {
+                if writer.completed != NEVER {
                     continue;
                 }
-                let is_expiry = match (&maker.call, maker.op) {
+                let is_expiry = match (&writer.call, writer.op) {
                     (Call::EndLease(lease, _), EtcdOp::LeaseRevoke { .. }) => {
                         order.ended.push((*lease, revision, NEVER));
                         false
                     }
                     (Call::EndLease(lease, _), _) => {
-                        order.ended.push((*lease, revision, maker.invoked));
+                        order.ended.push((*lease, revision, writer.invoked));
                         true
                     }
                     _ => false,
                 };
                 if !is_expiry {
-                    order.made.insert(maker.id);
+                    order.made.insert(writer.id);
                 }
             }
             return Ok(order);
@@ -527,15 +540,15 @@ impl<'h, 'o> Windows<'h, 'o> {
     }
 
     /// Judges the rest.
-    pub(crate) fn finish(mut self) -> Result<Found, NeedsWholeHistory> {
-        self.waits = WAITS;
+    pub(crate) fn finish(mut self) -> Result<StreamingSummary, NeedsWholeHistory> {
+        self.deferrals = MAX_DEFERRALS;
         while self.judge(None).is_err() {
-            self.go_back()?;
+            self.resolve_conflict()?;
         }
         if !self.leases.are_right() {
             return Err(NeedsWholeHistory);
         }
-        Ok(self.found)
+        Ok(self.summary)
     }
 }
 
@@ -548,10 +561,10 @@ fn revision_of(answer: &OpResult) -> u64 {
 }
 
 /// Whether an operation has to do with nothing but keys as they are, leases and watches.
-fn is_plain(op: &EtcdOp) -> bool {
+fn is_streamable(op: &EtcdOp) -> bool {
     match op {
         EtcdOp::Range(range) => range.at.is_none_or(|at| at.0 == 0),
-        EtcdOp::Txn(txn) => txn.then.iter().chain(&txn.or_else).all(is_plain),
+        EtcdOp::Txn(txn) => txn.then.iter().chain(&txn.or_else).all(is_streamable),
         EtcdOp::Put(_)
         | EtcdOp::DeleteRange(_)
         | EtcdOp::Watch(_)

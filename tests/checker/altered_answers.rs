@@ -1,5 +1,5 @@
-//! Whether a report names the wrong answer: in valid histories of an etcd store one field of one answer is
-//! altered. The altered answer has to be named, by itself or among those that contradict each other.
+//! Alters one field of one answer in valid etcd histories. The report has to name that answer,
+//! alone or among those that contradict each other.
 
 use std::num::NonZeroU64;
 

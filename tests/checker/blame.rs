@@ -1,4 +1,4 @@
-//! Whom a report blames: small histories of an etcd store with a wrong answer.
+//! The answers that a report blames in small invalid etcd histories.
 
 use std::fs;
 use std::path::Path;
@@ -14,8 +14,8 @@ fn onset_of(history: &History) -> ValidPrefix {
     longest_valid_prefix(history, &violation, &options).expect("it is small")
 }
 
-/// Clients ask to put some values to a key, without an answer. Then others read values there, all at revision
-/// 2. Operations are numbered from 1.
+/// Clients put values to a key, and get no answer. Then others read that key at revision 2.
+/// Operations are numbered from 1.
 fn reads_of_revision_2(asked: &[&str], read: &[&str]) -> History {
     let header = json!({"format": "quorate-history", "version": 1, "model": "etcd", "source": {}});
     let mut lines = vec![header];

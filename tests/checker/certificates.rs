@@ -44,7 +44,7 @@ fn an_order_that_lacks_an_answered_operation_or_has_one_twice_is_refused() {
         let certificate = certify(&history, &Verdict::Valid, &Options::default(), |_| true);
         let Some(Certificate::Valid { order }) = certificate else { panic!("{name}: no order") };
         let verifier = Verifier::of(&history);
-        // Compactions, and who may do what, have no part in the order.
+        // Compactions and auth operations are not in the order.
         let is_free = |op: &Op| {
             matches!(
                 op,

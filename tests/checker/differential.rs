@@ -1,8 +1,9 @@
-//! The checker against one that tries all orders, on small histories: what a store that keeps
-//! its promises answered, then one or two things of it changed. The verifier has to accept the evidence
-//! for each verdict, and to see no contradiction where there is none.
+//! Compares the checker with a brute-force search, on small valid histories with up to two
+//! mutations. The verifier has to accept the evidence for each verdict, and to confirm no false
+//! contradiction.
 //!
-//! The first seed is another one each time; `QUORATE_SEED` sets it, to the one that a failure names.
+//! Each run has a fresh first seed. To repeat a failure, set `QUORATE_SEED` to the seed that it
+//! names.
 
 use std::convert::Infallible;
 
@@ -22,7 +23,7 @@ const REGISTERS: u64 = 50_000;
 const COUNTERS: u64 = 30_000;
 const TEXTS: u64 = 50_000;
 const TRANSACTIONS: u64 = 20_000;
-/// They take the longest: each has revisions, ranges and transactions.
+/// etcd histories take the longest: each has revisions, ranges and transactions.
 const STORES: u64 = 40_000;
 
 fn nudge(random: &mut Random, number: &mut u64) {
@@ -165,7 +166,7 @@ fn small(model: Model, random: &mut Random) -> Shape {
     }
 }
 
-/// Looks at each beginning of an invalid history.
+/// Compares the reported valid prefix with a check of each prefix.
 fn check_valid_prefix(history: &History, violation: &Violation) -> Result<(), String> {
     let options = Options::default();
     let is_valid =
@@ -197,7 +198,7 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<GeneratedOp>, 
             change(&mut made, &mut random);
         }
         let expected = brute_force::is_valid(&made);
-        // With transactions all keys are judged together, when everything is there.
+        // With transactions all keys are judged together, on the whole history.
         let is_txn = |one: &GeneratedOp| matches!(one.op, Op::Kv(KvOp::Txn { .. }));
         let is_multi_key = made.iter().any(is_txn);
         let history = generate::history(model, &made);
@@ -208,7 +209,7 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<GeneratedOp>, 
              of\n{}",
             text(&history)
         );
-        // What is found a few operations at a time is so, and what is not found is judged as a whole.
+        // The streaming check has to agree wherever it decides.
         let window = 1 + random.below(2) as usize;
         let few = Options { window, ..Options::default() };
         let events = history.events().iter().cloned().map(Ok::<_, Infallible>);
@@ -219,7 +220,7 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<GeneratedOp>, 
         assert_eq!(check(&history, &few).verdict, verdict, "{}", case());
         read_at_once += u64::from(read == Some(true));
         let verifier = Verifier::of(&history);
-        // What contradicts itself within an etcd store is more than the verifier takes on.
+        // The verifier does not confirm every contradiction in an etcd history.
         if expected || model != Model::Etcd {
             let accepts = |proof: &Certificate| verifier.verify(proof).is_ok();
             let certificate = certify(&history, &verdict, &Options::default(), accepts);

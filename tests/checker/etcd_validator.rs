@@ -1,14 +1,14 @@
 //! The checker gives the same verdicts on watches as the validator in etcd's robustness tests.
 //!
-//! Most situations and their verdicts are the etcd authors' choice: they follow `TestValidateWatch` in
-//! `tests/robustness/validate/validate_test.go` of etcd 3.6.5 (Apache-2.0), and a few are added. The
-//! notation, the descriptions and the code are ours.
+//! Most situations and their verdicts are the etcd authors' choice: they follow `TestValidateWatch`
+//! in `tests/robustness/validate/validate_test.go` of etcd 3.6.5 (Apache-2.0), and a few are added.
+//! The notation, the descriptions and the code are ours.
 //!
 //! Writes are requests in their order: `a=1` puts, `-a` deletes, and a comma joins the parts of a
-//! transaction. A watch is of a key, of a prefix (`a*`) or of everything, and begins at a revision (`@2`) or
-//! at its opening. Its responses are divided by semicolons: `^4` is progress, `#4` an empty response, and
-//! `a=2@3~2<1@2` says that a put of revision 3 left the key as it was created at revision 2, and replaced
-//! the value 1 of revision 2. Nobody ever compacts.
+//! transaction. A watch is of a key, of a prefix (`a*`) or of everything, and begins at a revision
+//! (`@2`) or at its opening. Its responses are divided by semicolons: `^4` is progress, `#4` an
+//! empty response, and `a=2@3~2<1@2` says that a put of revision 3 left the key as it was created
+//! at revision 2, and replaced the value 1 of revision 2. Nobody ever compacts.
 
 use quorate_checker::{Guarantee, Options, Verdict, check, check_each};
 use quorate_history::History;
@@ -178,7 +178,7 @@ fn watches_are_judged_as_etcd_itself_judges_them() {
     }
 }
 
-/// Each watch is told something wrong, and the first one twice; the last one is not told of a revision.
+/// Each watch receives a wrong response, and the first one two; the last one misses a revision.
 #[test]
 fn one_fault_of_a_watch_hides_no_other() {
     let watches = ["*: b=2@3 a=1@2; c=3@4 c=3@4", "a: ^4; ^3", "*: a=1@2; c=3@4"];

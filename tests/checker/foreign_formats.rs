@@ -53,8 +53,8 @@ fn samples_of_every_other_format_get_their_verdicts() {
     assert!(expected.lines().count() >= 32, "only {} histories", expected.lines().count());
 }
 
-/// A report in which a key is put twice, and a watch flags these puts as creations or not. Another watch, a range and
-/// a compaction are at a negative revision.
+/// A report in which a key is put twice, and a watch flags these puts as creations or not. Another
+/// watch, a range and a compaction are at a negative revision.
 fn report_of_two_puts(flags: [bool; 2], with_prev_kv: bool) -> History {
     let refused = "etcdserver: mvcc: required revision has been compacted";
     let put = json!({ "Type": "put-operation", "Put": { "Key": "k" } });
@@ -108,10 +108,10 @@ fn a_watch_in_a_report_flags_creations_and_nothing_else() {
 #[derive(Debug)]
 struct SetOp {
     invoked: usize,
-    /// `None`: nobody knows what became of it.
+    /// `None` if the outcome is unknown.
     completed: Option<usize>,
     adds: u8,
-    /// What a read saw.
+    /// The set that a read returned.
     saw: Option<u8>,
 }
 

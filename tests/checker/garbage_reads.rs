@@ -1,4 +1,5 @@
-//! A value that nobody wrote makes a history invalid, even if its limits are too narrow to decide the rest.
+//! A value that nobody wrote makes a history invalid, even if its limits are too narrow to decide
+//! the rest.
 
 use std::num::NonZeroU64;
 
@@ -36,7 +37,7 @@ fn a_value_that_nobody_wrote_is_invalid_where_the_rest_is_undecided() {
             assert!(matches!(verdict, Verdict::Invalid(_)), "{model}, seed {seed}: {verdict:?}");
         }
         println!("{model}: {undecided} of 60 are undecided without the wrong value");
-        // Those of registers take no search.
+        // Register histories need no search.
         assert!(undecided > 0 || model == Model::Register, "{model}: every history was decided");
     }
 }

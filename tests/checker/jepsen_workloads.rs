@@ -1,5 +1,5 @@
-//! Jepsen's queues, sets, banks, ids and long forks: each check agrees with a search through all orders, or with the
-//! workload's definition, on small random histories.
+//! Jepsen's queues, sets, banks, ids and long forks: each check agrees with a search through all
+//! orders, or with the workload's definition, on small random histories.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,8 @@ impl Call {
     }
 }
 
-/// Calls of these functions with random intervals and outcomes, roughly in order of time, and without values.
+/// Calls of these functions with random intervals and outcomes, roughly in order of time, and
+/// without values.
 fn draw(random: &mut Random, functions: &[&'static str]) -> Vec<Call> {
     let (number, overlap) = (2 + random.below(7) as usize, 1 + random.below(7) as usize);
     let mut times: Vec<usize> = (0..2 * number).collect();
@@ -250,7 +251,8 @@ fn a_final_read_has_all_acknowledged_elements_and_only_added_ones() {
     });
 }
 
-/// Draws the values of each call by themselves, and expects that each two answers to `functions[0]` fit.
+/// Draws the values of each call by themselves, and expects that each two answers to `functions[0]`
+/// fit.
 fn agrees_by_pairs(
     workload: WorkloadKind,
     functions: &[&'static str],

@@ -1,5 +1,5 @@
-//! Larger histories: those of a store that keeps its promises are valid, whatever was unknown or
-//! unobserved; and each known way of breaking a promise is seen, wherever it happens.
+//! Larger histories: those of a correct store are valid, whatever was unknown or unobserved, and
+//! the checker finds each known kind of violation at any position.
 
 use std::convert::Infallible;
 use std::num::NonZeroU64;
@@ -50,8 +50,9 @@ fn valid_histories_are_valid_whatever_was_unknown() {
     }
 }
 
-/// The search leaves orders out by rules that look ahead. A wrong rule shows where an effect is needed long
-/// after its time, and the histories that can be compared with all orders are too short for that.
+/// The search leaves orders out by rules that look ahead. A wrong rule shows where an effect is
+/// needed long after its time, and the histories that can be compared with all orders are too short
+/// for that.
 #[test]
 fn the_search_leaves_out_no_order_that_a_valid_history_needs() {
     type Generate = fn(&Shape, &mut Random) -> Vec<GeneratedOp>;
@@ -108,7 +109,7 @@ fn the_writer_of_a_hidden_revision_is_found_among_many_keys() {
     }
 }
 
-/// Changes what was read, if anything was.
+/// Corrupts the value of a read. Returns whether the event has one.
 pub(crate) fn spoil(event: &mut Event) -> bool {
     let EventKind::Operation { step: Step::Ok(result), .. } = &mut event.kind else { return false };
     match result {
@@ -155,7 +156,8 @@ fn long_histories_are_judged_while_they_are_read() {
     }
 }
 
-/// A wrong answer is refuted without a search for the makers of the hundreds of revisions before it.
+/// A wrong answer is refuted without a search for the writers of the hundreds of revisions before
+/// it.
 #[test]
 fn few_answers_refute_a_store_however_much_happened_before() {
     let count = |count| NonZeroU64::new(count).expect("there are some");
@@ -183,8 +185,8 @@ fn few_answers_refute_a_store_however_much_happened_before() {
     }
 }
 
-/// A window may end where many operations are under way, so that it would take a long search to find out
-/// what they did. A little later their answers show it.
+/// A window may end where many operations are under way, so that it would take a long search to
+/// find out what they did. A little later their answers show it.
 #[test]
 fn the_check_waits_for_open_operations() {
     let count = |count| NonZeroU64::new(count).expect("there are some");
@@ -498,8 +500,8 @@ fn a_register_that_answers_an_unwritten_value_is_seen() {
 #[test]
 fn the_limits_hold_and_the_verdict_says_so() {
     // Twenty writes and compare-and-sets of unknown outcome at once, and one read that none of
-    // their orders explains, since the value that the last compare-and-set needs is never there: there is
-    // nothing to do but to try them.
+    // their orders explains, since the value that the last compare-and-set needs is never there:
+    // there is nothing to do but to try them.
     let mut made = Vec::new();
     for client in 0..20_u64 {
         let key = Data::from("x");

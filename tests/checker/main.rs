@@ -1,4 +1,4 @@
-//! What the checker says of histories: valid ones, invalid ones, others' ones, and all small ones.
+//! Tests of the checker's verdicts on valid, invalid, imported and random histories.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,

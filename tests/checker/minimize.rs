@@ -3,7 +3,7 @@
 use quorate_checker::{Counterexample, Options, Report, Verdict, check, minimize};
 use quorate_history::{History, OperationId};
 
-/// A history of a register from (client = id, interval, what was asked, what was answered).
+/// A history of a register from (client = id, interval, request, answer).
 fn register(operations: &[(u64, [u64; 2], &str, &str)]) -> History {
     let mut lines = vec![];
     for (id, [invoked, completed], op, completion) in operations {
@@ -49,7 +49,7 @@ fn reads_that_fit_and_writes_of_other_keys_are_excused() {
         (6, [11, 12], READ, IS_1),
     ]);
     let found = minimized(&history, &Options::default());
-    // That 1 was written in time is told by any of the first reads, or by the write itself.
+    // Any of the first reads, or the write itself, shows that 1 was written in time.
     assert!(found.minimal);
     assert_eq!(found.operations.len(), 3, "{found:?}");
     assert!(found.operations.contains(&OperationId(6)), "{found:?}");

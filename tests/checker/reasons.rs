@@ -1,4 +1,5 @@
-//! Whether the reasons for a wrong answer are true: the answers that were possible, and why no other was.
+//! Whether the reasons for a wrong answer are true: the answers that were possible, and why no
+//! other was.
 
 use std::collections::BTreeSet;
 
@@ -12,8 +13,8 @@ use quorate_history::{
 
 use crate::common::Random;
 
-/// Checks the reasons for an invalid history. Says whether there are any, or need not be: of sums the
-/// violation itself says more.
+/// Checks the reasons for an invalid history. Returns whether there are any, or none are needed, as
+/// for counters.
 pub(crate) fn are_true(history: &History, violation: &Violation) -> Result<bool, String> {
     let adds = |event: &Event| {
         let EventKind::Operation { step: Step::Invoke(op), .. } = &event.kind else { return false };
@@ -80,7 +81,7 @@ const fn operation(event: &Event) -> Option<OperationId> {
     }
 }
 
-/// Whether it says that its operation changed nothing.
+/// Whether the event says that its operation changed nothing.
 fn is_refusal(event: &Event) -> bool {
     let refused = OpResult::from(RegisterResult::Cas { succeeded: Some(false) });
     match &event.kind {
@@ -90,7 +91,7 @@ fn is_refusal(event: &Event) -> bool {
     }
 }
 
-/// Whatever may change a register, with the place of its invocation.
+/// The operations that may change a register, each with the index of its invocation.
 fn written(history: &History) -> impl Iterator<Item = (usize, OperationId, &Value)> {
     history.events().iter().enumerate().filter_map(|(at, event)| match &event.kind {
         EventKind::Operation { id, step: Step::Invoke(Op::Register(op)), .. } => match op {
@@ -102,7 +103,7 @@ fn written(history: &History) -> impl Iterator<Item = (usize, OperationId, &Valu
     })
 }
 
-/// A value that is said not to have been written (any more) by then was not.
+/// Checks a cause's claim that a value was not written, or not written again.
 fn nobody_else_wrote_it(
     history: &History,
     until: usize,
@@ -137,7 +138,8 @@ fn nobody_else_wrote_it(
     Ok(())
 }
 
-/// Transactions of three clients on two keys, lists or registers, of which some read what was there earlier.
+/// Transactions of three clients on two keys, lists or registers, of which some read what was there
+/// earlier.
 fn transactions(random: &mut Random, are_lists: bool) -> History {
     let keys = [Data::from("a"), Data::from("b")];
     let mut recorder = Recorder::new(Model::Kv, serde_json::Map::new());

@@ -1,5 +1,5 @@
-//! Leases and watches, judged while a history is read and as a whole: both say the same, of valid histories
-//! and of those in which something was changed.
+//! The streaming check and the check of a whole history agree on leases and watches, in valid and
+//! in mutated histories.
 
 use std::convert::Infallible;
 use std::num::NonZeroU64;
@@ -88,8 +88,8 @@ fn workload(seed: u64, operations: u64) -> Workload {
     }
 }
 
-/// Says how many histories were valid, how many of them were found to be while they were read, and the same of
-/// those that were invalid.
+/// Counts the valid histories and those of them that the streaming check decided, and then the same
+/// for invalid ones.
 fn compare(seeds: std::ops::Range<u64>) -> [u64; 4] {
     let mut counts = [0; 4];
     for seed in seeds {

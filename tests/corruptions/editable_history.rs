@@ -29,11 +29,11 @@ pub(crate) struct Call {
     pub(crate) id: OperationId,
     pub(crate) op: EtcdOp,
     pub(crate) invoked: u64,
-    /// The highest number where it never completed.
+    /// `u64::MAX` if the operation never completed.
     pub(crate) completed: u64,
     /// The event that completed it.
     pub(crate) end: Option<usize>,
-    /// The events of what a watch was told.
+    /// The events with a watch's responses.
     pub(crate) received: Vec<usize>,
 }
 
@@ -70,7 +70,7 @@ impl EditableHistory {
         EditableHistory { header, events, calls }
     }
 
-    /// The history with one mistake, at the first possible place from a random one on.
+    /// The history with one corruption, at the first suitable operation from a random one on.
     pub(crate) fn corrupted(
         &self,
         corruption: Corruption,
@@ -95,7 +95,7 @@ impl EditableHistory {
         }
     }
 
-    /// What an operation was answered.
+    /// The answer to an operation.
     pub(crate) fn answer(&self, index: usize) -> Option<&EtcdResult> {
         match &self.events[self.calls[index].end?].kind {
             EventKind::Operation { step: Step::Ok(OpResult::Etcd(result)), .. } => Some(result),
@@ -115,7 +115,7 @@ impl EditableHistory {
         Some(self.answer(index)?.revision?.0)
     }
 
-    /// Says that an operation was refused.
+    /// Replaces an operation's outcome with a failure.
     pub(crate) fn refuse(&mut self, index: usize, error: &'static str) -> Option<()> {
         let end = self.calls[index].end?;
         *self.step(end) = Step::Fail(error.into());
@@ -135,7 +135,7 @@ impl EditableHistory {
         self.range(index)?.kvs.as_mut()?.first_mut()
     }
 
-    /// What a watch was told at an event.
+    /// The watch response in an event.
     pub(crate) fn received(&mut self, event: usize) -> &mut WatchResponse {
         match self.step(event) {
             Step::Watch(response) => response,

@@ -1,9 +1,8 @@
-//! Proof that the checker bites: histories of the simulated cluster are valid, and turn invalid
-//! whichever of some forty known mistakes is put into them, wherever. One that does not has to be valid
-//! indeed: the verifier, which shares nothing with the checker, must accept the order in which everything
-//! may have happened.
+//! Histories of the simulated cluster are valid, and turn invalid when any of some forty
+//! corruptions is injected at any position. If one stays valid, the verifier, which shares no code
+//! with the checker, must accept its linearization.
 //!
-//! The first seed is another one each time, and printed; `QUORATE_SEED` sets it.
+//! Each run prints its fresh first seed; `QUORATE_SEED` sets it.
 
 mod editable_history;
 #[path = "../seed/mod.rs"]
@@ -50,7 +49,7 @@ fn valid_histories(first: Seed) -> Vec<(String, History)> {
                     assert!(refuted.is_err(), "{name}: the verifier sees a contradiction");
                     histories.push((name, history));
                 }
-                // What a limit left open proves nothing here.
+                // An undecided history proves nothing here.
                 Verdict::Unknown { .. } => {}
                 Verdict::Invalid(violation) => panic!("{name}: {violation}"),
             }
@@ -59,7 +58,7 @@ fn valid_histories(first: Seed) -> Vec<(String, History)> {
     histories
 }
 
-/// Whether a history that is found valid is so beyond doubt.
+/// Whether the verifier accepts the linearization of a history that the checker found valid.
 fn is_proved_valid(history: &History) -> bool {
     let certificate = certify(history, &Verdict::Valid, &Options::default(), |_| true);
     certificate.is_some_and(|certificate| Verifier::of(history).verify(&certificate).is_ok())

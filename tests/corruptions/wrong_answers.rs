@@ -1,5 +1,5 @@
-//! Mistakes in what operations are answered. Each makes sure that what it leaves cannot be right:
-//! by what was acknowledged, never by asking the checker.
+//! Corruptions of answers. Each uses acknowledged operations, never the checker, to make sure that
+//! its result is wrong.
 
 use quorate_history::{
     CompareTarget, Data, EtcdOp, EtcdResponse, KeyValue, LeaseId, OpResult, Range, Revision, Step,
@@ -23,7 +23,7 @@ pub(crate) const ALL: &[(&str, Corruption)] = &[
     ("stale keys at the newest revision", |it, at| {
         let earlier = earlier_answer(it, at)?;
         let (old, new) = (it.answer(earlier)?.response.clone(), it.answer(at)?.response.clone());
-        // Somebody acknowledged what is missing now.
+        // The missing write was acknowledged.
         let EtcdResponse::Range(answer) = &new else { return None };
         let newest = answer.kvs.iter().flatten().filter_map(|kv| Some(kv.modified?.0)).max()?;
         (old != new && it.is_acknowledged(newest)).then_some(())?;
@@ -31,7 +31,7 @@ pub(crate) const ALL: &[(&str, Corruption)] = &[
         Some(())
     }),
     ("a read from the future", |it, at| {
-        // What a later one was answered, which began when this one was over.
+        // Takes the answer of an equal read that was invoked after this one completed.
         let is_read = |index: &usize| it.calls[*index].op == it.calls[at].op;
         linear_range(it, at)?;
         let completed = it.calls[at].completed;
@@ -52,7 +52,7 @@ pub(crate) const ALL: &[(&str, Corruption)] = &[
         Some(())
     }),
     ("a revision that nobody made", |it, at| {
-        // Who may do what is no business of the store's revisions.
+        // Auth operations are not checked against revisions, so this takes a range.
         linear_range(it, at)?;
         let beyond = it.max_revision() + 1 + it.calls.len() as u64;
         it.answer_mut(at)?.revision = Some(Revision(beyond));
@@ -196,7 +196,7 @@ pub(crate) const ALL: &[(&str, Corruption)] = &[
         Some(())
     }),
     ("a compare that went the other way", |it, at| {
-        // What it compared with is acknowledged: a key's revision, which the answer tells.
+        // The compared mod revision is that of an acknowledged write.
         let EtcdOp::Txn(Txn { compare, .. }) = &it.calls[at].op else { return None };
         let [compare] = &compare[..] else { return None };
         let CompareTarget::Mod(asked) = compare.target else { return None };
@@ -239,7 +239,7 @@ pub(crate) const ALL: &[(&str, Corruption)] = &[
         let lease = renewal(it, at)?;
         let granted = it.grant_of(lease)?;
         (it.calls[granted].completed < it.calls[at].invoked).then_some(())?;
-        // It is renewed once more after that, so that it was there all the time.
+        // A later renewal succeeds, so the lease was alive all the time.
         let completed = it.calls[at].completed;
         (at + 1..it.calls.len()).find(|&later| {
             it.calls[later].invoked > completed && renewal(it, later) == Some(lease)
@@ -279,7 +279,7 @@ pub(crate) const ALL: &[(&str, Corruption)] = &[
         Some(())
     }),
     ("a lock held by who has given it up", |it, at| {
-        // The holder before is told to hold it still, at the same revision.
+        // The previous holder's answer gets the same revision.
         let lock =
             |it: &EditableHistory, at: usize| match (&it.calls[at].op, &it.answer(at)?.response) {
                 (EtcdOp::Lock { name, .. }, EtcdResponse::Lock(answer)) => {
@@ -312,7 +312,7 @@ fn linear_range(it: &EditableHistory, at: usize) -> Option<()> {
     it.answer(at).map(|_| ())
 }
 
-/// What the same range was answered before.
+/// An earlier answer to the same range.
 fn earlier_answer(it: &EditableHistory, at: usize) -> Option<usize> {
     linear_range(it, at)?;
     let before = (0..at).rev();

@@ -1,4 +1,4 @@
-//! Mistakes in what watches are told.
+//! Corruptions of watch responses.
 
 use quorate_history::{EtcdOp, Revision, WatchEventKind, WatchFilter};
 
@@ -7,7 +7,7 @@ use crate::editable_history::EditableHistory;
 
 pub(crate) const ALL: &[(&str, Corruption)] = &[
     ("a watch that is not told of a revision", |it, at| {
-        // A later one is told, so that nothing before it may be missing.
+        // The watch receives a later revision, so no earlier one may be missing.
         let (first, _) = two_with_events(it, at)?;
         it.received(first).events.clear();
         Some(())
@@ -68,7 +68,7 @@ pub(crate) const ALL: &[(&str, Corruption)] = &[
         Some(())
     }),
     ("a watch that is said to be further than it is", |it, at| {
-        // Progress up to what it is told of only afterwards.
+        // The notification claims a revision whose events arrive only later.
         let all = it.calls[at].received.clone();
         let progress = all.iter().position(|&event| it.received(event).progress)?;
         let later = all[progress..].iter().find(|&&event| !it.received(event).events.is_empty())?;
@@ -77,7 +77,7 @@ pub(crate) const ALL: &[(&str, Corruption)] = &[
         Some(())
     }),
     ("a watch that is told before the write was asked for", |it, at| {
-        // What comes last is told when the watch had just begun.
+        // The last response arrives just after the watch was opened.
         let last = *with_events(it, at).last()?;
         let revision = it.received(last).events.first()?.kv.modified?;
         let start = it.calls[at].invoked;
@@ -86,7 +86,7 @@ pub(crate) const ALL: &[(&str, Corruption)] = &[
         });
         let writer = writers.next()?;
         (it.calls[writer].invoked > start).then_some(())?;
-        // Every other word of it is gone, so that the order is right.
+        // All other responses are removed, so that the order stays right.
         let mut event = it.events[last].clone();
         event.time.0 = start;
         for received in it.calls[at].received.clone().into_iter().rev() {
@@ -99,7 +99,7 @@ pub(crate) const ALL: &[(&str, Corruption)] = &[
     }),
 ];
 
-/// The events at which a watch was told of changes, all of each.
+/// The events in which a watch received changes; none if any response is a fragment.
 fn with_events(it: &mut EditableHistory, at: usize) -> Vec<usize> {
     let received = it.calls[at].received.clone();
     if received.iter().any(|&event| it.received(event).fragment) {
@@ -115,7 +115,7 @@ fn two_with_events(it: &mut EditableHistory, at: usize) -> Option<(usize, usize)
     }
 }
 
-/// A put that a watch was told of, and acknowledged: which event, and which change in it.
+/// An acknowledged put that a watch received: the event, and the index of the change in it.
 fn received_put(it: &mut EditableHistory, at: usize) -> Option<(usize, usize)> {
     with_events(it, at).into_iter().find_map(|event| {
         let puts = &it.received(event).events;

@@ -1,4 +1,5 @@
-//! What a verdict costs, without reading the history: `cargo bench -p quorate-checker -- NAME` for one.
+//! Measures the time of a check, without parsing. `cargo bench -p quorate-checker -- NAME` runs one
+//! case.
 
 use std::hint::black_box;
 use std::num::NonZeroU64;

@@ -1,5 +1,5 @@
-//! How much a check may cost. Steps and memory are counted, so that the verdict is the same on
-//! every machine; a deadline, which is not, is the caller's to ask for.
+//! The limits of a check. Steps and memory are counted, so the verdict is the same on every machine
+//! unless the caller sets a deadline.
 
 use std::fmt;
 
@@ -8,21 +8,21 @@ use crate::verdict::Verdict;
 /// Limits of one check.
 #[derive(Clone, Copy)]
 pub struct Options<'a> {
-    /// How many steps of search are taken at most, beyond the two an operation that every history
-    /// has. A step is one operation tried at one place; an unambiguous history needs no more than
-    /// one an operation. The default is one million, which take about a second.
+    /// The maximum number of search steps, on top of two for each operation. A step tries one
+    /// operation at one position; an unambiguous history needs at most one for each operation. The
+    /// default is one million, which takes about a second.
     pub steps: u64,
-    /// How many bytes the search may remember at most, besides the history itself.
+    /// The maximum memory of the search, not counting the history itself.
     pub memory_bytes: u64,
-    /// A longer history of the model `etcd` is judged in windows of so many operations first, which
-    /// takes less time and memory, and finds out of most valid ones that they are.
+    /// The number of operations in a window. A long `etcd` history is first checked window by
+    /// window, which takes less time and memory, and decides most valid histories.
     pub window: usize,
-    /// Asked now and then whether time is up; the check itself reads no clock.
+    /// Polled periodically; returns whether the time is up. The check itself reads no clock.
     pub out_of_time: Option<&'a dyn Fn() -> bool>,
 }
 
 impl Options<'_> {
-    /// Asks the caller's clock, if there is one.
+    /// Polls `out_of_time`, if it is set.
     #[must_use]
     pub fn is_out_of_time(&self) -> bool {
         self.out_of_time.is_some_and(|is_over| is_over())
@@ -64,24 +64,24 @@ impl fmt::Display for Exhausted {
     }
 }
 
-/// Between two questions to the caller's clock, which costs more than a quick step. With many open
-/// operations a step may take a tenth of a millisecond.
+/// Reading the caller's clock costs more than a quick step. But with many pending operations a step
+/// may take 0.1 ms.
 const STEPS_PER_DEADLINE_CHECK: u64 = 64;
-/// The same for operations that are only passed.
+/// The polling interval for operations that are scanned without a search.
 const OPERATIONS_PER_DEADLINE_CHECK: u64 = 1024;
 
-/// All parts together get this fraction of the steps at first, and then this one.
+/// In each of the first two rounds of `in_turn`, all parts together get the limit divided by this.
 const FIRST_ROUND_DIVISOR: u64 = 16;
 const SECOND_ROUND_DIVISOR: u64 = 4;
 
-/// What is left of the limits.
+/// Counts steps and memory against the limits.
 pub(crate) struct Budget<'a> {
     options: &'a Options<'a>,
     limit: u64,
-    /// Up to where the present attempt may go.
+    /// The value of `steps` at which the current attempt ends.
     share: u64,
     steps: u64,
-    /// Operations that were looked at without a search.
+    /// The number of operations scanned without a search.
     passed: u64,
     memory_bytes: u64,
 }
@@ -107,7 +107,7 @@ impl<'a> Budget<'a> {
         self.spend(1)
     }
 
-    /// Takes so many steps at once.
+    /// Takes several steps at once.
     pub(crate) fn spend(&mut self, steps: u64) -> Result<(), Exhausted> {
         let before = self.steps;
         self.steps += steps;
@@ -118,7 +118,7 @@ impl<'a> Budget<'a> {
         if is_due { self.check_deadline() } else { Ok(()) }
     }
 
-    /// Passes one of many operations, which is no step of a search, but takes its time.
+    /// Counts a scanned operation, which costs time but no search step.
     pub(crate) fn pass(&mut self) -> Result<(), Exhausted> {
         self.passed += 1;
         let is_due = self.passed.is_multiple_of(OPERATIONS_PER_DEADLINE_CHECK);
@@ -129,8 +129,8 @@ impl<'a> Budget<'a> {
         if self.options.is_out_of_time() { Err(Exhausted::Time) } else { Ok(()) }
     }
 
-    /// Makes an attempt with so many steps at most. Also says whether it ended only for want of more,
-    /// and there are some.
+    /// Runs `attempt` with at most `steps` steps. Also returns whether it ran out of them while the
+    /// budget has more.
     pub(crate) fn attempt<T>(
         &mut self,
         steps: u64,
@@ -144,9 +144,8 @@ impl<'a> Budget<'a> {
         (result, may_go_on)
     }
 
-    /// Judges several parts, none of which can explain another: each with a small share of the steps first,
-    /// so that a hard part does not hide a plain contradiction in another one, and at last with all steps
-    /// that are left.
+    /// Judges independent parts. Each gets a small share of the steps first, so that a hard part
+    /// does not hide an obvious contradiction in another. The last round uses all remaining steps.
     pub(crate) fn in_turn<T>(
         &mut self,
         mut parts: Vec<T>,
@@ -172,7 +171,7 @@ impl<'a> Budget<'a> {
         unreachable!("the last round has no share, so that it ends with the limit")
     }
 
-    /// Remembers so many more bytes.
+    /// Charges `bytes` to the memory limit.
     pub(crate) const fn remember(&mut self, bytes: u64) -> Result<(), Exhausted> {
         self.memory_bytes += bytes;
         if self.memory_bytes > self.options.memory_bytes {
@@ -181,7 +180,7 @@ impl<'a> Budget<'a> {
         Ok(())
     }
 
-    /// Gives remembered bytes back.
+    /// Releases bytes that `remember` charged.
     pub(crate) const fn forget(&mut self, bytes: u64) {
         self.memory_bytes = self.memory_bytes.saturating_sub(bytes);
     }

@@ -1,4 +1,4 @@
-//! The checks themselves: a history as a whole, or while it is read.
+//! The entry points that check a history, in memory or while it is read.
 
 use std::borrow::Cow;
 use std::convert::Infallible;
@@ -13,14 +13,16 @@ use crate::operations::Operations;
 use crate::verdict::{Guarantee, Report, Verdict};
 use crate::window_buffer::NeedsWholeHistory;
 
-/// Says of each guarantee by itself whether a history keeps it, given what [`check`] said of the whole. So
-/// a report can say that reads were serializable but not monotonic, or that watches missed nothing while
-/// leases ended early. Only guarantees that some answer is about are listed; those of sessions always. The
-/// models `register` and `kv` promise linearizability alone, which is what their verdict says: nothing is
-/// listed. Watches are listed once for each fault, so that none hides another.
+/// Gives each guarantee its own verdict, given the overall `verdict` of [`check`]. So a report can
+/// say that reads were serializable but not monotonic, or that watches missed nothing while leases
+/// expired early.
 ///
-/// A valid history costs one pass over it; of any other, each guarantee is searched by itself, with
-/// `options` as its limits.
+/// The list has the session guarantees, and each other guarantee that some answer concerns. Watches
+/// appear once for each violation, so that none hides another. The list is empty for the models
+/// `register` and `kv`, which promise only linearizability.
+///
+/// A valid history costs one pass. For any other, each guarantee is searched separately within the
+/// limits of `options`.
 #[must_use]
 pub fn check_each(
     history: &History,
@@ -42,9 +44,9 @@ pub fn check(history: &History, options: &Options<'_>) -> Report {
     check_events(history.model(), history.events(), options)
 }
 
-/// The same of any beginning of a history.
+/// Like [`check`], for any prefix of a history.
 pub(crate) fn check_events(model: Model, events: &[Event], options: &Options<'_>) -> Report {
-    // Most operations are told in two events.
+    // Most operations have two events.
     if model == Model::Etcd && events.len() / 2 > 2 * options.window {
         let events = events.iter().map(|event| Ok::<_, Infallible>(Cow::Borrowed(event)));
         let mut windows = etcd::Windows::new(options);
@@ -62,24 +64,23 @@ pub(crate) fn check_events(model: Model, events: &[Event], options: &Options<'_>
     Report { verdict, operations: count, steps: budget.spent() }
 }
 
-/// What is found out about a history while it is read.
+/// The result of [`check_while_reading`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamingReport {
     /// The verdict: never unknown.
     pub report: Report,
-    /// What [`check_each`] would say of it.
+    /// The verdict for each guarantee, as from [`check_each`].
     pub each: Vec<(Guarantee, Verdict)>,
-    /// Of an invalid history how many events of it are valid, and the operation and the time of the next one;
-    /// `None` if that is not known.
+    /// For an invalid history, the length of the valid prefix in events, and the operation and time
+    /// of the next event; `None` if that is not known.
     pub valid_until: Option<(usize, OperationId, Time)>,
 }
 
-/// Judges a history while it is read, in memory that grows with what is in the store and not with the
-/// history.
+/// Judges a history while it is read. Its memory grows with the store, not with the history.
 ///
-/// Valid histories can mostly be judged so, and invalid ones of etcd stores if two answers in them contradict
-/// each other by themselves. `None` says nothing of a history but that it has to be read as a whole.
-/// So has a history whose header has [rules of its own](quorate_history::Header::own_rules).
+/// This decides most valid histories, and invalid etcd histories in which two answers contradict
+/// each other directly. `None` means only that the history has to be checked as a whole. So has a
+/// history whose header has [rules of its own](quorate_history::Header::own_rules).
 ///
 /// # Errors
 /// If an event cannot be read.
@@ -119,7 +120,7 @@ impl StreamingReport {
     }
 }
 
-/// Passes events on until one of them cannot be read, or taken.
+/// Passes events to `add` until one cannot be read, or `add` needs the whole history.
 fn feed<'h, E>(
     events: impl Iterator<Item = Result<Cow<'h, Event>, E>>,
     mut add: impl FnMut(Cow<'h, Event>) -> Result<(), NeedsWholeHistory>,

@@ -1,7 +1,7 @@
 //! Delta debugging, which makes counterexamples small.
 
-/// Leaves out all that a refutation does not need, first in large pieces and at last one by one, until a
-/// pass over all single ones leaves out none (delta debugging's 1-minimality; Zeller and Hildebrandt 2002).
+/// Removes everything that a refutation does not need, first in large chunks and finally one by
+/// one, until no single element can be removed (1-minimality; Zeller and Hildebrandt 2002).
 pub(crate) fn shrink<T: Clone>(kept: &mut Vec<T>, mut refutes: impl FnMut(&[T]) -> bool) {
     shrink_while(kept, |rest| Some(refutes(rest)));
 }

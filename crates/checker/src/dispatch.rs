@@ -1,4 +1,4 @@
-//! Which judge there is for which model.
+//! Chooses the check for a history's model.
 
 use quorate_history::Model;
 

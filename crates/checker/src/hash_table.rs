@@ -1,13 +1,12 @@
-//! Look-ups by hash. They are never iterated, and hash the same way each time, so that no order of
-//! theirs gets into a verdict.
+//! Hash tables with a fixed seed. They are never iterated, so their order cannot affect a verdict.
 
 use foldhash::fast::FixedState;
 
 pub(crate) type Table<K, V> = hashbrown::HashMap<K, V, FixedState>;
 pub(crate) type Set<K> = hashbrown::HashSet<K, FixedState>;
 
-/// The memory that this many entries of a table or a vector may take: it doubles when it is full, and
-/// for a moment there are both.
+/// The peak memory of a table or vector with this many entries: when it doubles, both allocations
+/// exist for a moment.
 pub(crate) const fn entry_bytes<T>(entries: usize) -> u64 {
     (3 * entries * size_of::<T>()) as u64
 }

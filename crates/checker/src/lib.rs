@@ -1,14 +1,27 @@
 //! Verdicts on client histories. This crate knows nothing of the code that produced them.
 //!
-//! [`check`] takes a history and says whether a store that keeps its promises could have answered
-//! so: `valid`, `invalid` with the reason in one sentence, or `unknown` when a limit was reached
-//! or the history holds something that is not judged. It has its own small models of what a store
-//! should answer, reads no clock and starts no thread: the same history and limits give the same
-//! verdict, always.
+//! [`check`] decides whether a correct store could have produced a history: `valid`, `invalid` with
+//! the reason in one sentence, or `unknown` if a limit was reached or the history contains
+//! something that is not judged. The crate has its own small models of a store, reads no clock and
+//! starts no thread, so the same history and limits always give the same verdict.
 //!
 //! [`isolation`] judges transactions at other consistency levels, and names their anomalies.
 //!
-//! [`Workload`] makes histories that are valid by construction, of any size.
+//! [`Workload`] generates histories of any size that are valid by construction.
+//!
+//! | modules | job |
+//! | --- | --- |
+//! | `checks`, `dispatch`, `verdict` | the entry points and their results |
+//! | `linearizability` | registers, counters and texts |
+//! | `search`, [`object`] | the linearizability search, and its interface for your own models |
+//! | `etcd` | stores with revisions, leases, watches, locks and permissions |
+//! | `transactions`, [`isolation`] | dependency graphs, anomalies and consistency levels |
+//! | `workloads` | Jepsen's queues, sets, banks, ids and long forks |
+//! | `evidence` | certificates, minimal counterexamples, the longest valid prefix |
+//! | `reasons` | why one answer is wrong, and which answers were possible |
+//! | `generate` | valid histories |
+//! | `operations`, `window_buffer` | events paired into operations, in memory or streamed |
+//! | `budget`, `delta_debugging`, `hash_table` | shared tools |
 
 mod budget;
 mod checks;

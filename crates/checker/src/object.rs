@@ -1,4 +1,4 @@
-//! Models of one's own: any object whose operations take effect one after the other.
+//! Checks linearizability against your own model of a sequential object.
 //!
 //! ```
 //! use quorate_checker::object::{Calls, Object, check};
@@ -56,18 +56,18 @@ use crate::verdict::{Guarantee, Report, Verdict, Violation};
 
 /// A sequential object: what its operations do, and which answers are right.
 pub trait Object {
-    /// All of it that matters. Equal states answer alike.
+    /// The object's state. Equal states give equal answers.
     type State: Clone + Ord;
-    /// What is asked.
+    /// A client's request.
     type Operation: Clone + Ord + Debug;
-    /// What is answered.
+    /// The object's response.
     type Answer: Clone + Ord + Debug;
 
     /// The state before all operations.
     fn initial(&self) -> Self::State;
 
-    /// The state after an operation, or `None` if it could not have been answered so. `answer` is `None` where nobody
-    /// saw one; then the operation takes effect all the same.
+    /// The state after an operation, or `None` if the answer is impossible in `state`. `answer` is
+    /// `None` if it was not observed; the operation then still takes effect.
     fn apply(
         &self,
         state: &Self::State,
@@ -75,7 +75,7 @@ pub trait Object {
         answer: Option<&Self::Answer>,
     ) -> Option<Self::State>;
 
-    /// Whether an operation never changes anything. To know it makes a check much quicker.
+    /// Whether an operation never changes the state. Declaring reads makes a check much faster.
     fn only_reads(&self, _operation: &Self::Operation) -> bool {
         false
     }
@@ -86,14 +86,14 @@ pub trait Object {
         0
     }
 
-    /// What an operation is about. Parts with different names do not touch each other, and are judged alone, each from
-    /// the initial state.
+    /// The partition that an operation belongs to, such as its key. Partitions are independent, and
+    /// each is checked by itself from the initial state.
     fn part(&self, _operation: &Self::Operation) -> String {
         String::new()
     }
 }
 
-/// What clients asked of an object, and what came of it.
+/// A history of operations on an object.
 #[derive(Clone, Debug)]
 pub struct Calls<Operation, Answer>(Vec<Call<Operation, Answer>>);
 
@@ -114,13 +114,13 @@ impl<Operation, Answer> Default for Calls<Operation, Answer> {
 }
 
 impl<Operation, Answer> Calls<Operation, Answer> {
-    /// None yet.
+    /// An empty history.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A client asks for something. Times are on one clock, in any unit; events at the same time are
+    /// Records an invocation. Times are on one clock, in any unit; events at the same time are
     /// concurrent.
     pub fn invoke(&mut self, time: u64, client: u64, operation: Operation) -> OperationId {
         let (completed, answer) = (NEVER, None);
@@ -129,7 +129,7 @@ impl<Operation, Answer> Calls<Operation, Answer> {
         OperationId(self.0.len() as u64 - 1)
     }
 
-    /// An operation was answered. One that never is may take effect at any later time, or not at all.
+    /// Records an answer. An operation without one may take effect at any later time, or never.
     ///
     /// # Panics
     /// If there is no such operation.
@@ -138,7 +138,7 @@ impl<Operation, Answer> Calls<Operation, Answer> {
         (call.completed, call.answer) = (time.clamp(call.invoked, NEVER - 1), Some(answer));
     }
 
-    /// It certainly had no effect.
+    /// Records that an operation certainly had no effect.
     ///
     /// # Panics
     /// If there is no such operation.
@@ -147,9 +147,9 @@ impl<Operation, Answer> Calls<Operation, Answer> {
     }
 }
 
-/// Judges whether an object could have answered so: whether its operations can be put in an order, each between its
-/// invocation and its answer, in which every answer is right. Of an invalid history the violation names few operations
-/// whose answers are enough to refute it.
+/// Checks whether the calls are linearizable: whether every answer is right in some order that puts
+/// each operation between its invocation and its answer. A violation names a few operations whose
+/// answers are enough to refute the history.
 #[must_use]
 pub fn check<O: Object>(
     object: &O,
@@ -183,7 +183,8 @@ enum Refuted {
     Unknown(String),
 }
 
-/// Whether the answers of `kept`, some of the calls of a part, are no object's, whatever the others were answered.
+/// Whether the answers of `kept`, a subset of `part`, refute the history with all other answers
+/// excused.
 fn refute<O: Object>(
     object: &O,
     calls: &Calls<O::Operation, O::Answer>,
@@ -213,7 +214,8 @@ fn refute<O: Object>(
     }
 }
 
-/// Few calls whose answers are enough, with as many steps as it took to refute them all, some times.
+/// Shrinks a refuted partition to a few calls. Each try gets a multiple of `steps`, the cost of the
+/// first refutation.
 fn minimal_subset<O: Object>(
     object: &O,
     calls: &Calls<O::Operation, O::Answer>,
@@ -238,7 +240,7 @@ fn minimal_subset<O: Object>(
     kept
 }
 
-/// The last answer first: until then all was well.
+/// Lists the last answer first, since the history was valid until then.
 fn explain<O: Debug, A: Debug>(calls: &Calls<O, A>, subset: &[usize]) -> Violation {
     let mut subset = subset.to_vec();
     subset.sort_by_key(|index| std::cmp::Reverse(calls.0[*index].completed));
@@ -256,7 +258,7 @@ fn explain<O: Debug, A: Debug>(calls: &Calls<O, A>, subset: &[usize]) -> Violati
     Violation { guarantee: Guarantee::Linearizability, message, operations }
 }
 
-/// The object as the search wants it, with states by number.
+/// Adapts an [`Object`] to the search, by interning its states.
 struct SearchAdapter<'a, O: Object> {
     object: &'a O,
     states: Vec<O::State>,
@@ -283,7 +285,7 @@ impl<O: Object> SearchAdapter<'_, O> {
     }
 }
 
-/// The search knows nothing of where operations lead: it tries every one that may take effect.
+/// A custom model offers no lookahead, so the search tries every operation that may take effect.
 impl<O: Object> search::Object for SearchAdapter<'_, O> {
     type Call = SearchCall<O::Operation, O::Answer>;
 
@@ -332,7 +334,7 @@ mod tests {
     use super::*;
     use crate::Random;
 
-    /// Counters by name, in which a model of this module and all orders can be compared.
+    /// Named counters, on which the check is compared with a brute-force search.
     struct Counters;
 
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

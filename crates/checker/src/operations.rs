@@ -1,4 +1,4 @@
-//! A history as whole operations: each with its interval and its outcome.
+//! Pairs the events of a history into operations, each with its interval and outcome.
 
 use quorate_history::{
     ClientId, Data, EtcdOp, Event, EventKind, History, KvOp, Op, OpResult, OperationId, Step, Time,
@@ -10,7 +10,7 @@ use crate::hash_table::Table;
 /// A completion time later than all others: that of an operation whose outcome is unknown.
 pub(crate) const NEVER: u64 = u64::MAX;
 
-/// When something happened: before [`NEVER`], which is no time.
+/// The time in nanoseconds, capped below [`NEVER`].
 pub(crate) fn moment(time: Time) -> u64 {
     time.0.min(NEVER - 1)
 }
@@ -24,14 +24,13 @@ pub(crate) fn key_of(op: &Op) -> &Data {
     }
 }
 
-/// What became of an operation.
+/// Jepsen's `:ok`, `:fail` and `:info`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Outcome<'a> {
-    /// It was answered.
     Ok(&'a OpResult),
-    /// It certainly had no effect.
+    /// The operation certainly had no effect.
     Failed(&'a str),
-    /// It may take effect at any time after its invocation, or never.
+    /// The operation may take effect at any time after its invocation, or never.
     Unknown,
 }
 
@@ -41,24 +40,24 @@ pub(crate) enum Outcome<'a> {
 pub(crate) struct Operation<'a> {
     pub(crate) id: OperationId,
     pub(crate) client: ClientId,
-    /// When it was invoked, in nanoseconds.
+    /// The invocation time in nanoseconds.
     pub(crate) invoked: u64,
-    /// When it completed, in nanoseconds; [`NEVER`] where its outcome is unknown.
+    /// The completion time in nanoseconds; [`NEVER`] if the outcome is unknown.
     pub(crate) completed: u64,
     pub(crate) op: &'a Op,
     pub(crate) outcome: Outcome<'a>,
-    /// What a watch was told, and when.
+    /// The responses of a watch, each with its time.
     pub(crate) responses: Vec<(u64, &'a WatchResponse)>,
 }
 
 impl Operation<'_> {
-    /// Forgets what was answered. The operation may still take effect whenever it really did.
+    /// Makes the outcome unknown. The operation may still take effect whenever it really did.
     pub(crate) fn excuse(&mut self) {
         (self.outcome, self.completed) = (Outcome::Unknown, NEVER);
         self.responses.clear();
     }
 
-    /// The revision of an etcd store in its answer.
+    /// The header revision of an etcd answer.
     pub(crate) fn revision(&self) -> Option<u64> {
         match self.outcome {
             Outcome::Ok(OpResult::Etcd(result)) => Some(result.revision?.0),
@@ -67,8 +66,8 @@ impl Operation<'_> {
     }
 }
 
-/// Which operation of each client was invoked last. Most clients have small numbers, which say where to
-/// look.
+/// The index of each client's latest operation. Most client ids are small, and index `dense`
+/// directly.
 #[derive(Default)]
 struct LastInvocations {
     dense: Vec<usize>,
@@ -108,7 +107,8 @@ impl<'a> Operations<'a> {
         Self::of_events(history.events())
     }
 
-    /// Those of a beginning of a history. Operations that are open at its end have no outcome yet.
+    /// The operations of a prefix of a history. Those still pending at its end have an unknown
+    /// outcome.
     pub(crate) fn of_events(events: &'a [Event]) -> Self {
         let mut operations: Vec<Operation<'a>> = Vec::with_capacity(events.len().div_ceil(2));
         let mut latest = LastInvocations::default();
@@ -150,8 +150,7 @@ impl<'a> Operations<'a> {
         Self(operations)
     }
 
-    /// Those of a store of independent keys, by key and in the order of their keys.
-    /// With transactions all keys are one.
+    /// Groups the operations by key, in key order. With transactions all keys form one group.
     pub(crate) fn by_key(&self) -> Vec<(&'a Data, Vec<&Operation<'a>>)> {
         let mut all = self.0.iter().map(|operation| operation.op);
         if let Some(txn) = all.find(|op| matches!(op, Op::Kv(KvOp::Txn { .. }))) {
@@ -179,8 +178,8 @@ impl<'a> Operations<'a> {
     }
 }
 
-/// Whether the outcome says anything, and is judged. An unknown outcome is excused as it is; of a
-/// watch, what it was told counts and not how it ended.
+/// Whether excusing the operation removes a constraint. An unknown outcome has none; for a watch,
+/// the responses count and not the outcome.
 pub(crate) fn may_be_excused(operation: &Operation<'_>) -> bool {
     match operation.op {
         Op::Etcd(EtcdOp::Watch(_)) => !operation.responses.is_empty(),

@@ -1,10 +1,10 @@
-//! What a check comes to.
+//! The results of a check: verdicts, violations and guarantees.
 
 use std::fmt;
 
 use quorate_history::OperationId;
 
-/// What was found out about a history.
+/// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
     /// The verdict.
@@ -15,16 +15,16 @@ pub struct Report {
     pub steps: u64,
 }
 
-/// Whether a store that keeps its promises could have answered so.
+/// Whether a correct store could have produced the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It could.
+    /// A correct store could have given these answers.
     Valid,
-    /// It could not.
+    /// No correct store could have given these answers.
     Invalid(Violation),
-    /// It was not found out.
+    /// The check could not decide.
     Unknown {
-        /// What stood in the way, and how far the check came.
+        /// Why the check stopped, and how far it got.
         reason: String,
     },
 }
@@ -41,10 +41,10 @@ impl Verdict {
     }
 }
 
-/// A promise that was broken.
+/// A broken guarantee, with its evidence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Which promise.
+    /// The broken guarantee.
     pub guarantee: Guarantee,
     /// One sentence that names the operations, keys and revisions.
     pub message: String,
@@ -58,17 +58,17 @@ impl fmt::Display for Violation {
     }
 }
 
-/// The operations whose answers together are no store's.
+/// Operations whose answers no correct store could give together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counterexample {
-    /// The operations, in order of invocation. Empty where not even their answers are needed:
-    /// such a history cannot be, whatever was answered.
+    /// The operations, in order of invocation. Empty if the history is impossible whatever the
+    /// answers.
     pub operations: Vec<OperationId>,
-    /// Whether every single one of them is needed: with it excused, the history is no longer
-    /// refuted in the same way. False where that was not found out, as when a limit was reached.
+    /// Whether each operation is needed: with it excused, the history is no longer refuted in the
+    /// same way. False if that is not known, as when a limit was reached.
     pub minimal: bool,
-    /// Whether it takes more than these answers: the revisions that all other writes of an etcd store
-    /// say they made.
+    /// Whether the refutation also needs the revisions that all other writes of an etcd store
+    /// returned.
     pub given_revisions: bool,
 }
 
@@ -80,7 +80,7 @@ pub enum Guarantee {
     /// sees all that took effect before. For etcd, whose revisions are that order, this is strict
     /// serializability.
     Linearizability,
-    /// The same of transactions on several keys.
+    /// Linearizability of transactions on several keys.
     StrictSerializability,
     /// Each revision is one transaction, and every answer shows some revision as it was.
     Revisions,
@@ -90,16 +90,16 @@ pub enum Guarantee {
     Compaction,
     /// Clients do only what their permissions allow, and are refused nothing that these allow.
     Permissions,
-    /// A lease is there for all of its time after its grant and each renewal, unless it is revoked, and its
-    /// end deletes all keys that are attached to it, at one revision.
+    /// A lease lives for its full TTL after its grant and each renewal, unless it is revoked. Its
+    /// end deletes all attached keys at one revision.
     Leases,
-    /// A watch gets each change that it asks for once, in order, whole revisions at a time, and all changes
-    /// up to the revision of each progress notification.
+    /// A watch gets each change that it asks for once, in order, whole revisions at a time, and all
+    /// changes up to the revision of each progress notification.
     Watches,
-    /// One client at a time holds a name: the one whose key is the oldest under it.
+    /// One client at a time holds a lock: the one whose key is the oldest under the lock's name.
     Exclusion,
-    /// A client's reads see what it wrote before. A store promises neither this one nor the three after it
-    /// to a client that sends serializable reads to several members.
+    /// A client's reads see what it wrote before. A store promises neither this one nor the three
+    /// after it to a client that sends serializable reads to several members.
     ReadYourWrites,
     /// A client's reads never go back.
     MonotonicReads,
@@ -126,7 +126,7 @@ pub enum Guarantee {
 }
 
 impl Guarantee {
-    /// What a client may expect of the order of its own operations.
+    /// The four session guarantees.
     pub(crate) const SESSIONS: [Self; 4] = [
         Self::ReadYourWrites,
         Self::MonotonicReads,

@@ -1,4 +1,4 @@
-//! Operations that are held while a history is read, since they may still matter.
+//! The operations that a streaming check buffers, because they may still matter.
 
 use std::borrow::Cow;
 use std::ops::Deref;
@@ -8,14 +8,13 @@ use quorate_history::{ClientId, Event, EventKind, Op, OpResult, OperationId, Ste
 use crate::budget::Options;
 use crate::operations::{NEVER, Operation, Outcome};
 
-/// So many settled windows are kept, to be taken up again if something does not fit.
+/// The number of settled windows that can be reopened when an answer does not fit.
 pub(crate) const MAX_SETTLED_WINDOWS: usize = 8;
 
-/// So many steps are searched in a window at most.
 const MAX_STEPS_PER_WINDOW: u64 = 20_000;
 
-/// The limits of a window. Where it takes a long search, it may be that something is wrong, and that is
-/// better found out with everything at hand.
+/// The limits for one window. A long search suggests a violation, which a check of the whole
+/// history finds more easily.
 pub(crate) fn window_limits<'o>(options: &Options<'o>) -> Options<'o> {
     Options { steps: options.steps.min(MAX_STEPS_PER_WINDOW), ..*options }
 }
@@ -24,8 +23,8 @@ pub(crate) fn window_limits<'o>(options: &Options<'o>) -> Options<'o> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NeedsWholeHistory;
 
-/// A part of a history: borrowed from one that is in memory, or owned if the history is read only once.
-/// Small, since it is moved about.
+/// Borrowed from a history in memory, or owned if the history is streamed. The box keeps it cheap
+/// to move.
 #[derive(Debug)]
 pub(crate) enum MaybeOwned<'h, T> {
     Borrowed(&'h T),
@@ -49,7 +48,7 @@ pub(crate) struct BufferedOp<'h> {
     pub(crate) client: ClientId,
     pub(crate) invoked: u64,
     pub(crate) completed: u64,
-    /// So many events came before its completion.
+    /// The number of events before the completion.
     pub(crate) events: usize,
     pub(crate) op: MaybeOwned<'h, Op>,
     pub(crate) state: OpStatus<'h>,
@@ -94,7 +93,7 @@ impl<'h> BufferedOp<'h> {
     }
 }
 
-/// Takes those of unknown outcome away, but for the last few: most of them never happened.
+/// Removes all but the last `keep` operations of unknown outcome: most of them never took effect.
 pub(crate) fn take_old_unknown<'h>(
     buffered: &mut Vec<BufferedOp<'h>>,
     keep: usize,
@@ -109,13 +108,12 @@ pub(crate) fn take_old_unknown<'h>(
     old.collect()
 }
 
-/// What an event says of an operation.
+/// An event of an operation, with borrowed or owned contents.
 pub(crate) enum OpEvent<'h> {
     Invoked(MaybeOwned<'h, Op>),
     Answered(MaybeOwned<'h, OpResult>),
     Unknown,
     Failed(Cow<'h, str>),
-    /// A watch was told something.
     WatchResponse(Cow<'h, WatchResponse>),
 }
 

@@ -14,7 +14,8 @@ use crate::timeline::{Row, WIDTH, rows};
 /// The text shows at most this many transactions of an anomaly, and as many edges.
 const MAX_ROWS: usize = 20;
 
-/// The levels that a history keeps and the anomalies that it has, with the names of the JSON's fields.
+/// The levels that a history keeps and the anomalies that it has, with the names of the JSON's
+/// fields.
 #[derive(Debug, Serialize)]
 pub(crate) struct Levels {
     #[serde(skip)]
@@ -23,7 +24,7 @@ pub(crate) struct Levels {
     strongest: Vec<Consistency>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     undecided: Vec<Consistency>,
-    /// Those that the level forbids come first.
+    /// The anomalies that the level forbids come first.
     anomalies: Vec<Anomaly>,
 }
 
@@ -64,8 +65,8 @@ impl Levels {
         }
     }
 
-    /// Whether only the search of linearizability refutes the level, as where values are written twice. The
-    /// first wrong answer then says more than the anomaly.
+    /// Whether only the search of linearizability refutes the level, as where values are written
+    /// twice. The first wrong answer then says more than the anomaly.
     pub(crate) fn lacks_example(&self) -> bool {
         self.consistency.is_strict()
             && self.report.anomalies.first().is_some_and(|it| it.kind == AnomalyKind::NoValidOrder)
@@ -76,7 +77,7 @@ impl Levels {
         self.anomalies.iter().filter(|it| !it.allowed).map(|it| it.in_words(paint)).collect()
     }
 
-    /// What is known of the levels: a label and a text for each line.
+    /// The report's lines about levels, each as a label and a text.
     pub(crate) fn summary(&self, verdict: &Verdict) -> Vec<(&'static str, String)> {
         let levels =
             |all: &[Consistency]| all.iter().map(|it| it.name()).collect::<Vec<_>>().join(", ");

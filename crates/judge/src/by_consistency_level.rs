@@ -1,5 +1,5 @@
-//! Judges a history in memory at a consistency level. One pass of the checker gives the verdict, the
-//! anomalies and the evidence.
+//! Judges a history in memory at a consistency level. One pass of the checker gives the verdict,
+//! the anomalies and the evidence.
 
 use quorate_checker::{Guarantee, Options, Verdict, isolation, longest_valid_prefix};
 use quorate_history::{Certificate, Consistency, History, WorkloadKind};
@@ -14,8 +14,8 @@ use crate::judgement::{Judgement, ValidUntil};
 use crate::limits::Limits;
 use crate::proof::Proof;
 
-/// Finding the valid beginning takes many further checks, and an anomaly is clear without it. So longer
-/// histories go without.
+/// Finding the valid prefix takes many further checks, and an anomaly is clear without it. So
+/// longer histories skip it.
 const MAX_OPERATIONS_FOR_VALID_PREFIX: usize = 2_000;
 
 /// The level at which the history `name` is judged; `None` if the guarantees of its model decide.
@@ -74,7 +74,8 @@ pub(crate) fn judge(
             levels.report.anomalies.first().map(|it| Explanation::of_anomaly(history, it));
         if matches!(&judged.verdict, Verdict::Invalid(it) if it.guarantee == Guarantee::Linearizability)
         {
-            // Of single operations, the JSON also has the values that the wrong read could have returned.
+            // For single operations, the JSON also has the values that the wrong read could have
+            // returned.
             limits.phase(|options| by_model::explain(judged, history, options));
         } else if let Verdict::Invalid(violation) = &judged.verdict
             && level.is_strict()

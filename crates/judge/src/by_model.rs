@@ -36,7 +36,8 @@ pub(crate) fn judge(
     limits.phase(|options| add_evidence(judged, history, valid_events, wanted, options));
 }
 
-/// Explains the first wrong answer, and returns the number of events before it, if that is found out.
+/// Explains the first wrong answer, and returns the number of events before it, if that is found
+/// out.
 pub(crate) fn explain(
     judged: &mut Judgement,
     history: &History,
@@ -88,8 +89,8 @@ pub(crate) fn add_evidence(
     }
 }
 
-/// The few operations that refute a history. Mostly the verifier sees a contradiction, which is
-/// much quicker than judging the history again and again.
+/// The few operations that refute a history. Usually the verifier finds a contradiction, which is
+/// much faster than repeated checks of the history.
 fn reduced(
     history: &History,
     violation: &Violation,

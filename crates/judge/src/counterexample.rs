@@ -10,10 +10,9 @@ use crate::explain::Explanation;
 use crate::text::Paint;
 use crate::timeline::{Row, draw, rows};
 
-/// At most this many operations are shown.
 const MAX_ROWS: usize = 50;
 
-/// Few operations whose answers refute a history.
+/// A few operations whose answers refute a history.
 #[derive(Debug)]
 pub(crate) struct Counterexample {
     /// The operations, in order of invocation.
@@ -29,12 +28,12 @@ enum Layout {
     /// The check of a workload with its own rules names few operations, and they are not reduced.
     AsNamed,
     Table(Vec<Row>),
-    /// One or more lines for each.
+    /// One or more lines for each operation.
     Lines(Vec<String>),
 }
 
 impl Counterexample {
-    /// Describes the operations that refute the beginning of a history that has `all` operations.
+    /// Describes the operations that refute a prefix of a history with `all` operations.
     pub(crate) fn new(
         history: &History,
         all: usize,
@@ -92,7 +91,7 @@ impl Counterexample {
 fn lines(history: &History, operations: &[OperationId]) -> Vec<String> {
     let mut lines: BTreeMap<OperationId, String> =
         operations.iter().map(|&id| (id, String::new())).collect();
-    // Mostly the last response to a watch is the wrong one.
+    // A watch's last response is usually the wrong one.
     let mut watched: BTreeMap<OperationId, (u64, String)> = BTreeMap::new();
     for event in history.events() {
         if let EventKind::Operation { client, id, step } = &event.kind

@@ -1,4 +1,4 @@
-//! What a verdict is about, and what it leaves out. No history is valid in a respect that was not judged.
+//! The scope of a verdict. A history does not count as valid in a respect that was not judged.
 
 use quorate_history::{Header, Remarks, WorkloadKind};
 

@@ -8,7 +8,6 @@ use ruzstd::decoding::StreamingDecoder;
 
 use crate::memory_budget::MemoryBudget;
 
-/// Decoded text is passed on in pieces of this many bytes.
 const BUFFER_BYTES: usize = 1 << 18;
 /// This many bytes show the encoding.
 const HEAD_BYTES: usize = 4;
@@ -16,7 +15,7 @@ const HEAD_BYTES: usize = 4;
 /// The text in UTF-8, without a byte-order mark.
 ///
 /// # Errors
-/// If the text cannot be read, contradicts its first bytes, or is longer than `room` allows.
+/// If the text cannot be read, contradicts its first bytes, or is longer than `budget` allows.
 pub(crate) fn decode<'a>(
     input: impl BufRead + 'a,
     budget: MemoryBudget,

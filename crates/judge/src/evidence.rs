@@ -10,8 +10,8 @@ use crate::memory_budget;
 
 /// The verifier holds an operation, or a part of a transaction, in about this much memory.
 const VERIFIER_BYTES_PER_OPERATION: u64 = 2048;
-/// A try at smaller evidence may take this many steps more than twice those of the last accepted one.
-/// Fewer answers can make a search hard that was easy.
+/// A try at smaller evidence may take this many steps more than twice those of the last accepted
+/// one. Fewer answers can make a search hard that was easy.
 const EXTRA_STEPS_PER_TRY: u64 = 20_000;
 /// Each try passes over the whole history, so a long one gets more steps.
 const STEPS_PER_OPERATION: u64 = 4;
@@ -23,8 +23,8 @@ pub(crate) struct Evidence {
     pub(crate) is_minimal: bool,
 }
 
-/// The evidence for a verdict on the `beginning` of a history, which the verifier accepts for the
-/// `whole` of it.
+/// The evidence for a verdict on a `prefix` of `history`, which the verifier accepts for the whole
+/// history.
 pub(crate) fn find(
     prefix: &History,
     history: &History,

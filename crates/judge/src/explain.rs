@@ -1,6 +1,6 @@
-//! Explains why a history is invalid, for a reader who has just been woken up: first the wrong
-//! answer, then what it could have been, why it was not that, and the few operations that show it.
-//! The checker chooses the reasons; this module puts them into words.
+//! Explains why a history is invalid: first the wrong answer, then the possible answers, the
+//! reason, and the few operations that show it. The checker chooses the reasons; this module puts
+//! them into words.
 
 use std::collections::BTreeSet;
 
@@ -28,8 +28,8 @@ pub(crate) struct Explanation {
     possible: Vec<Value>,
     /// The operations that the sentences are about, in order of invocation.
     pub(crate) rows: Vec<Row>,
-    /// The operation with the wrong answer. Several if their answers contradict each other, and any of them may
-    /// be the wrong one.
+    /// The operation with the wrong answer. Several if their answers contradict each other, and any
+    /// of them may be the wrong one.
     pub(crate) wrong: Vec<OperationId>,
     /// The number of earlier operations that are not shown.
     left_out: usize,
@@ -38,8 +38,8 @@ pub(crate) struct Explanation {
 }
 
 impl Explanation {
-    /// Explains a violation that the answer to `wrong` completes, if that was found out, and one of the
-    /// `suspects` is to blame for.
+    /// Explains a violation. `wrong` is the operation whose answer completes it, if that is known,
+    /// and one of the `suspects` is to blame.
     pub(crate) fn new(
         history: &History,
         violation: &Violation,
@@ -206,7 +206,7 @@ impl Explainer<'_> {
         sentences
     }
 
-    /// Explains why no store could have answered a transaction so, beside some others.
+    /// Explains why a transaction's answer is impossible together with the `others`.
     fn explain_transaction(&self, line: &str, ops: &[KvOp], others: &[OperationId]) -> Vec<String> {
         let client = self.row(self.wrong).client;
         if let Some((key, part)) = self.unwritten(ops) {
@@ -373,7 +373,7 @@ impl Explainer<'_> {
         }
     }
 
-    /// Explains that another value was there, and no longer changed.
+    /// Explains that the register had another value, which did not change again.
     fn why_replaced(&self, by: Option<OperationId>, has_late: bool) -> String {
         let value = self.value();
         let shown = match by {
@@ -474,7 +474,7 @@ impl Explainer<'_> {
         format!("{}'s {text}", self.client_of(id))
     }
 
-    /// The place of its answer in the file.
+    /// The location of the operation's answer in the file.
     fn at(&self, id: OperationId) -> String {
         let row = self.row(id);
         let line = row.answer_line.or(row.line).map(|line| format!("line {line}"));
@@ -519,7 +519,7 @@ impl Explainer<'_> {
         // Operations on an element name the element.
         let has_none = [&b"register"[..], b"set", b"lock", b"counter"].contains(&&key[..])
             || self.wording == Wording::Queues;
-        // Jepsen writes them without quotation marks.
+        // Jepsen writes keys without quotation marks.
         let name = || str::from_utf8(key).map_or_else(|_| key.to_string(), str::to_owned);
         (!has_none).then(name)
     }

@@ -30,7 +30,7 @@ fn reason(verdict: &Verdict) -> Option<&str> {
     }
 }
 
-/// The reason for a guarantee that cannot be judged because of the violation begins so.
+/// The prefix of the reason for a guarantee that another violation keeps from being judged.
 const DEPENDENT_REASON: &str = "it rests on what is wrong";
 
 /// Several lines, each after a line break: first the other guarantees that were broken, then those

@@ -16,7 +16,6 @@ use crate::encoding::decode;
 use crate::error::Error;
 use crate::memory_budget::MemoryBudget;
 
-/// Files are read in pieces of this many bytes.
 const READ_BUFFER_BYTES: usize = 1 << 18;
 
 /// Smaller files are read as a whole at once.
@@ -36,7 +35,7 @@ pub fn read(file: &Path, format: Option<FileFormat>) -> Result<History, Error> {
     read_as(file, format, None)
 }
 
-/// Does the same for a history of a workload, where the file does not tell it.
+/// Like [`read`], for a history of a workload that the file does not name.
 ///
 /// # Errors
 /// Like [`read`], and if the operations are not the workload's.
@@ -48,7 +47,7 @@ pub fn read_as(
     read_noting(file, format, workload, MemoryBudget::free(), &mut Remarks::default())
 }
 
-/// Does the same, and also returns remarks about the parts that were not read.
+/// Like [`read_as`], and adds remarks about the parts that were not read.
 pub(crate) fn read_noting(
     file: &Path,
     format: Option<FileFormat>,
@@ -77,7 +76,7 @@ pub(crate) fn read_noting(
     )
 }
 
-/// A history that is already in one of our models, as one of the workload that the caller chose.
+/// Reinterprets a parsed history as the workload that the caller chose.
 pub(crate) fn as_workload(
     name: &str,
     history: History,
@@ -132,7 +131,7 @@ pub(crate) fn read_from(
         decode(input, budget).map_err(|error| Error::unreadable(Path::new(name), &error))?;
     let history = History::read_as(input, format, workload, name, remarks);
     let history = history.map_err(|error| in_file(name, &error))?;
-    // The dequeues of a queue that never had an element are mere notes.
+    // The import turns the dequeues of a queue that never had an element into notes.
     if history.operations() > 0 || history.header().workload() == Some(WorkloadKind::Queue) {
         return Ok(history);
     }
@@ -243,7 +242,7 @@ fn report_files(folder: &Path, mut budget: MemoryBudget) -> io::Result<Vec<Repor
     Ok(files)
 }
 
-/// Reads a whole file in any encoding, and takes its share of the room.
+/// Reads a whole file in any encoding, and charges it to the budget.
 fn read_text(file: &Path, budget: &mut MemoryBudget) -> io::Result<String> {
     let mut text = String::new();
     decode(BufReader::new(File::open(file)?), *budget)?.read_to_string(&mut text)?;

@@ -15,7 +15,7 @@ impl Serialize for Judgement {
     }
 }
 
-/// `docs/formats.md` describes them.
+/// `docs/formats.md` describes these fields.
 #[derive(Serialize)]
 struct Fields<'a> {
     verdict: &'static str,

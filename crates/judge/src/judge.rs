@@ -1,4 +1,4 @@
-//! The options of judging, and the choice of the way in which a history is judged.
+//! The `Judge` builder: its options, and the choice between the streaming and the in-memory check.
 
 use std::borrow::Cow;
 use std::io::BufRead;
@@ -19,7 +19,8 @@ use crate::limits::Limits;
 use crate::memory_budget::MemoryBudget;
 use crate::streaming;
 
-/// Judges histories. Its options are those of `quorate check`; `None` stands for an option's default.
+/// Judges histories. Its options are those of `quorate check`; `None` stands for an option's
+/// default.
 #[derive(Clone, Default)]
 #[must_use]
 pub struct Judge<'a> {
@@ -38,7 +39,8 @@ impl<'a> Judge<'a> {
         Self::default()
     }
 
-    /// Judges at this level, instead of the one that the history's header names or else the strict one.
+    /// Judges at this level, instead of the one that the history's header names or else the strict
+    /// one.
     pub fn consistency(mut self, level: impl Into<Option<Consistency>>) -> Self {
         self.consistency = level.into();
         self
@@ -74,14 +76,14 @@ impl<'a> Judge<'a> {
         self
     }
 
-    /// Lets each search remember this many bytes, instead of 256 MiB.
+    /// Lets each search use this many bytes, instead of 256 MiB.
     pub fn memory(mut self, bytes: impl Into<Option<u64>>) -> Self {
         self.limits.memory_bytes = bytes.into();
         self
     }
 
-    /// Limits the search by time instead of by steps. `clock` tells the time since any fixed moment, as
-    /// `|| start.elapsed()` does. The verdict may then differ from machine to machine.
+    /// Limits the search by time instead of by steps. `clock` tells the time since any fixed
+    /// moment, as `|| start.elapsed()` does. The verdict may then differ from machine to machine.
     pub fn timeout(
         mut self,
         limit: impl Into<Option<Duration>>,
@@ -115,8 +117,9 @@ impl<'a> Judge<'a> {
         self
     }
 
-    /// Judges a file, standard input (`-`), or the folder of a report of etcd's robustness tests. The
-    /// verdict is unknown if the history has to be held as a whole, and the free memory is too small.
+    /// Judges a file, standard input (`-`), or the folder of a report of etcd's robustness tests.
+    /// The verdict is unknown if the history has to be held as a whole, and the free memory is too
+    /// small.
     ///
     /// # Errors
     /// If it is no history, or an option does not apply to it.
@@ -138,7 +141,7 @@ impl<'a> Judge<'a> {
         Ok(judged)
     }
 
-    /// Judges what a file could hold. Reports and errors call it `name`.
+    /// Judges the contents of a file from a reader. Reports and errors call it `name`.
     ///
     /// # Errors
     /// Like [`Judge::file`].
@@ -163,8 +166,8 @@ impl<'a> Judge<'a> {
         self.judge("history".to_owned(), history, remarks)
     }
 
-    /// An order names all operations, and a time limit applies to judging alone, so both need the whole
-    /// history.
+    /// An order names all operations, and a time limit applies to judging alone, so both need the
+    /// whole history.
     fn may_stream(&self) -> bool {
         !self.wanted.witness
             && !self.wanted.certificate

@@ -1,4 +1,4 @@
-//! All that was found out about a history, and its report for people.
+//! The result for one history, and its report as text.
 
 use std::fmt::{self, Display};
 
@@ -26,7 +26,7 @@ pub struct Judgement {
     pub(crate) model: Option<Model>,
     pub(crate) verdict: Verdict,
     pub(crate) operations: usize,
-    /// How much of an invalid history is valid, if that was found out.
+    /// The end of an invalid history's valid prefix, if it was found.
     pub(crate) valid_until: Option<ValidUntil>,
     /// Why an invalid history is invalid, in words.
     pub(crate) explanation: Option<Explanation>,
@@ -36,10 +36,10 @@ pub struct Judgement {
     pub(crate) witness: Option<Vec<Effect>>,
     /// The verdict for each guarantee.
     pub(crate) each: Vec<(Guarantee, Verdict)>,
-    /// Of a history that was judged at a consistency level.
+    /// Set if the history was judged at a consistency level.
     pub(crate) levels: Option<Levels>,
     pub(crate) proof: Option<Proof>,
-    /// Why there can be none, if one was asked for.
+    /// Why the requested certificate cannot exist.
     pub(crate) no_proof: Option<String>,
     pub(crate) coverage: Coverage,
     /// The parts of the file that the verdict does not cover.
@@ -108,8 +108,8 @@ impl Judgement {
         )
     }
 
-    /// The anomalies and the strongest levels: of transactions, and of anything that was judged below the
-    /// strict level. Its certificate has moved to [`Judgement::proof`].
+    /// The anomalies and the strongest levels: of transactions, and of anything that was judged
+    /// below the strict level. Its certificate has moved to [`Judgement::proof`].
     pub fn isolation(&self) -> Option<&IsolationReport> {
         self.levels.as_ref().map(|levels| &levels.report)
     }
@@ -119,7 +119,8 @@ impl Judgement {
         self.levels.as_ref().map(Levels::drawings).unwrap_or_default()
     }
 
-    /// The certificate, if one was [asked for](crate::Judge::certificate) and found within the limits.
+    /// The certificate, if one was [asked for](crate::Judge::certificate) and found within the
+    /// limits.
     pub fn proof(&self) -> Option<&Proof> {
         self.proof.as_ref()
     }
@@ -247,7 +248,7 @@ impl ValidUntil {
         Some(Self { events, operation, time: event.time, place })
     }
 
-    /// The place in the file's own terms, as far as it has them.
+    /// The location by line and time, as far as the file has them.
     fn in_words(&self) -> String {
         let events = plural(self.events as u64, "event");
         let time = match self.place {

@@ -1,5 +1,5 @@
-//! What `quorate check` does, as a library: it reads a history in any format, judges it, explains an
-//! invalid one, minimizes it, and proves the verdict.
+//! The library behind `quorate check`: it reads a history in any format, judges it, explains and
+//! minimizes an invalid one, and proves the verdict.
 //!
 //! ```
 //! use quorate_judge::Judge;
@@ -18,8 +18,17 @@
 //! # Ok::<(), quorate_judge::Error>(())
 //! ```
 //!
-//! [`Judge::file`] takes a path, and [`Judge::history`] a history in memory. The crate reads no clock
-//! and prints nothing.
+//! [`Judge::file`] takes a path, and [`Judge::history`] a history in memory. The crate reads no
+//! clock and prints nothing.
+//!
+//! | stage | modules |
+//! | --- | --- |
+//! | options | `judge`, `limits`, `memory_budget` |
+//! | reading | [`input`], `encoding`, `error` |
+//! | checking | `streaming`, `by_model`, `by_consistency_level` |
+//! | certificates | `evidence`, `proof` |
+//! | result | `judgement`, `json`, `coverage`, `notes` |
+//! | report | `explain`, `anomalies`, `guarantees`, `counterexample`, `timeline`, [`text`] |
 
 mod anomalies;
 mod by_consistency_level;

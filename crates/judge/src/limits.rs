@@ -17,8 +17,8 @@ pub(crate) struct Limits<'a> {
 }
 
 impl Limits<'_> {
-    /// Does one phase of the work. The time starts anew for each, so that a slow check leaves as much
-    /// time to minimize as a quick one.
+    /// Does one phase of the work. The time starts anew for each, so that a slow check leaves as
+    /// much time to minimize as a quick one.
     pub(crate) fn phase<T>(&self, work: impl FnOnce(&Options<'_>) -> T) -> T {
         let deadline = self.timeout.map(|(limit, clock)| (clock().saturating_add(limit), clock));
         let out_of_time =

@@ -5,11 +5,12 @@
 use std::fs;
 use std::io::{self, BufRead, ErrorKind, Read};
 
-/// A history in memory mostly takes up to this many times the space of its text, its explanation included.
+/// A history in memory, with its explanation, usually takes up to this many times the size of its
+/// text.
 const BYTES_PER_TEXT_BYTE: u64 = 8;
 /// An operation takes up to this much however short its text is, as in Jepsen's logs.
 const BYTES_PER_OPERATION: u64 = 1536;
-/// This much of a text's beginning shows how many operations it has for its size.
+/// The length of the prefix from which the number of operations per byte is estimated.
 const SAMPLE_BYTES: u64 = 64 << 10;
 
 /// The memory that a history may take, and how much of its text has been read.
@@ -27,12 +28,13 @@ impl MemoryBudget {
         Self { free_bytes, text_bytes: 0, sampled_operations: 0 }
     }
 
-    /// All that the system has left for this process.
+    /// All memory that the system has left for this process.
     pub(crate) fn free() -> Self {
         bytes_left().map_or(Self::UNLIMITED, Self::of)
     }
 
-    /// The room after this many more bytes of text; an error of kind `OutOfMemory` if they do not fit.
+    /// The budget after `text_bytes` more bytes of text; an error of kind `OutOfMemory` if they do
+    /// not fit.
     pub(crate) fn after(self, text_bytes: u64) -> io::Result<Self> {
         let text_bytes = self.text_bytes.saturating_add(text_bytes);
         let factor =
@@ -51,7 +53,8 @@ impl MemoryBudget {
         )
     }
 
-    /// Makes a text fail once it outgrows the room. Pipes and compressed files have no known size.
+    /// Wraps a reader so that it fails once it exceeds the budget. Pipes and compressed files have
+    /// no known size.
     pub(crate) fn limit(self, input: impl BufRead) -> impl BufRead {
         LimitedReader { input, budget: self }
     }
@@ -86,8 +89,8 @@ impl<R: BufRead> BufRead for LimitedReader<R> {
     }
 }
 
-/// The most that a search may remember, whatever the caller allows. Its count is an estimate, so it gets
-/// half of what is left.
+/// Caps the memory of a search, whatever the caller allows. The search only estimates its use, so
+/// it gets half of the free memory.
 pub(crate) fn for_search() -> u64 {
     bytes_left().map_or(u64::MAX, |left| left / 2)
 }
@@ -109,7 +112,7 @@ fn machine() -> Option<u64> {
     Some(number_after("/proc/meminfo", "MemAvailable:")? * 1024)
 }
 
-/// The bytes that are left to a container.
+/// The bytes that the cgroup's limit leaves.
 fn cgroup() -> Option<u64> {
     let read = |name: &str| fs::read_to_string(format!("/sys/fs/cgroup/memory.{name}")).ok();
     // Without a limit, the file holds `max`.
@@ -121,7 +124,7 @@ fn cgroup() -> Option<u64> {
     Some(limit.saturating_sub(used))
 }
 
-/// The number in the line of a file that has this beginning.
+/// The first number in the line of `file` that starts with `beginning`.
 fn number_after(file: &str, beginning: &str) -> Option<u64> {
     let text = fs::read_to_string(file).ok()?;
     first_number(text.lines().find_map(|line| line.strip_prefix(beginning))?)

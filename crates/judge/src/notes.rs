@@ -1,4 +1,4 @@
-//! Words for the parts of a file that no verdict covers, and for what was assumed about it.
+//! The notes of a report: the parts of a file that no verdict covers, and the assumptions about it.
 
 use quorate_checker::Verdict;
 use quorate_history::Remarks;

@@ -11,7 +11,7 @@ use crate::explain::Explanation;
 use crate::input::{self, name_of};
 use crate::judgement::{Judgement, ValidUntil};
 
-/// `None` if the history has to be read as a whole, or is not of the model that was `asked` for.
+/// `None` if the history has to be read as a whole, or is not of the `requested` model.
 pub(crate) fn judge(
     file: &Path,
     requested: Option<Model>,
@@ -41,7 +41,8 @@ pub(crate) fn judge(
     Ok(Some(judged))
 }
 
-/// The model and the number of operations of a file that does not fit into memory, if it can be streamed.
+/// The model and the number of operations of a file that does not fit into memory, if it can be
+/// streamed.
 pub(crate) fn measure(file: &Path) -> Result<(Option<Model>, usize), Error> {
     let remarks = RefCell::default();
     let Some((model, events)) = input::stream(file, &remarks) else { return Ok((None, 0)) };
@@ -53,8 +54,8 @@ pub(crate) fn measure(file: &Path) -> Result<(Option<Model>, usize), Error> {
     Ok((Some(model), operations))
 }
 
-/// Reads the operations of a large file again that a violation names. Of a watch's responses it
-/// keeps only the one that completes the violation.
+/// Rereads from a large file the operations that a violation names. Of a watch's responses it keeps
+/// only the one that completes the violation.
 fn read_operations(
     file: &Path,
     violation: &Violation,

@@ -1,6 +1,6 @@
-//! Draws a few operations of a history as a table: a row for each, in order of time, with its place
-//! in the file and its interval as a bar. The caller chooses the operations; [`Wording`] describes
-//! them.
+//! Draws a few operations of a history as a table: a row for each, in order of time, with its
+//! location in the file and its interval as a bar. The caller chooses the operations; [`Wording`]
+//! describes them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ pub(crate) const WIDTH: usize = 80;
 /// The smallest width in which bars are drawn.
 const MIN_BAR_WIDTH: usize = 8;
 
-/// One operation, with its places in the file.
+/// One operation, with its location in the file.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Row {
     pub(crate) operation: OperationId,
@@ -49,7 +49,7 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    /// Its client, its place in the file, and its outcome unless it succeeded.
+    /// The operation's client, its location in the file, and its outcome unless it succeeded.
     pub(crate) fn place(&self) -> String {
         if self.is_start {
             return "the initial values".to_owned();
@@ -65,7 +65,7 @@ impl Row {
     }
 }
 
-/// An operation, with the places of its first and its last event.
+/// An operation, with the indexes of its first and its last event.
 struct OperationEvents<'h> {
     start: usize,
     op: &'h Op,
@@ -213,8 +213,8 @@ fn times(rows: &[Row]) -> Vec<String> {
     rows.iter().map(format_time).collect()
 }
 
-/// Draws the intervals as bars. Only the order of beginnings and ends counts, so that a long pause
-/// takes no room.
+/// Draws the intervals as bars. Only the order of their ends counts, so a long pause takes no
+/// space.
 fn bars(rows: &[Row], width: usize) -> Vec<String> {
     let moments: BTreeSet<u64> =
         rows.iter().flat_map(|row| [Some(row.invoked), row.completed]).flatten().collect();

@@ -1,4 +1,4 @@
-//! What the verifier's search may cost. A search that reaches a limit proves nothing.
+//! The limits of the verifier's search. A search that reaches a limit proves nothing.
 
 /// The limits of one verification, and what is left of them afterwards.
 pub struct Budget<'a> {

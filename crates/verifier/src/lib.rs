@@ -1,9 +1,10 @@
 //! A second opinion on verdicts, which takes nothing from the checker but its evidence.
 //!
-//! A [`Certificate`] says why a history has its verdict: for a valid one an order in which everything
-//! may have taken effect, for an invalid one the few operations whose answers contradict each other. The
-//! [`Verifier`] carries the order out on a store of its own, or confronts the few. It takes operations and
-//! answers as the JSON that stands in a history, and is short, so that it can be believed after one reading.
+//! A [`Certificate`] justifies a verdict: with a linearization for a valid history, and with a few
+//! operations whose answers contradict each other for an invalid one. The [`Verifier`] executes the
+//! order on its own models (`store`), or confirms the contradiction (`refutation`); `isolation`
+//! does both for consistency levels. The verifier works on the JSON of operations and answers, and
+//! is short enough to audit in one reading.
 
 mod budget;
 mod isolation;
@@ -100,7 +101,7 @@ impl Verifier {
         for (id, call) in &self.calls {
             if operations.contains(id) { named.push(call) } else { others.push(call) }
         }
-        // A pass over all operations, and a comparison of each pair of the few.
+        // A pass over all operations, and a comparison of each pair of named ones.
         let steps = others.len() / 16 + named.len() * (4 + named.len() / 64);
         let is_refuted = budget.spend(steps, 0).and_then(|()| match self.model {
             Model::Etcd => Some(refutation::no_store(&named, &others)),
@@ -113,7 +114,7 @@ impl Verifier {
         }
     }
 
-    /// What a register or a text holds at first.
+    /// The initial value of a register or a text.
     fn start(&self) -> Json {
         if self.model == Model::Kv { json!("") } else { Json::Null }
     }
@@ -121,8 +122,9 @@ impl Verifier {
     /// Whether everything may have taken effect in this order.
     fn follow(&self, order: &[Effect]) -> Result<(), String> {
         let (mut store, mut placed) = (store::Store::default(), BTreeSet::new());
-        // By key, the latest invocation so far (whatever was over before that comes too late), and what
-        // a register holds. The keys of an etcd store have one order.
+        // By key, the latest invocation so far and the current value. No later operation in the
+        // order may have completed before that invocation. All keys of an etcd store share one
+        // entry.
         let mut objects = BTreeMap::new();
         for effect in order {
             let expiry;
@@ -164,9 +166,9 @@ impl Verifier {
         for (id, Call { op, answer, responses, .. }) in &self.calls {
             let is_right = match op["f"].as_str().unwrap_or_default() {
                 "watch" => store.explains_watch(op, responses, compacted),
-                // Compactions, and who may do what, have no part in the order.
+                // Compactions and auth operations are not in the order.
                 "compact" | "auth" | "authenticate" => true,
-                // Nor has a read that says nothing.
+                // Nor is a read whose value was not observed.
                 "read" | "get" if *answer == json!({}) => true,
                 _ => answer.is_null() || placed.contains(id),
             };
@@ -177,8 +179,8 @@ impl Verifier {
         Ok(())
     }
 
-    /// Until when a lease cannot have expired: its time counts from when the last renewal was asked for.
-    /// Of several leases with one id the first may be meant.
+    /// The earliest expiry of a lease: its TTL counts from the invocation of the last renewal. With
+    /// several grants of one id, the earliest expiry counts.
     fn lives_until(&self, lease: &Json) -> u64 {
         let ends = |asked: &str| {
             let calls = self.calls.values().filter(|call| call.op["f"] == asked && !call.failed);

@@ -1,6 +1,6 @@
-//! Contradictions between the answers of a few operations, whatever became of all others. The others are
-//! allowed more effects than they can have had. So the verifier misses some contradictions, but each that
-//! it sees is one.
+//! Verifies that the answers of the operations named in a certificate contradict each other,
+//! whatever the outcomes of all others. The others are allowed more effects than they can have had.
+//! So the verifier misses some contradictions, but confirms no false one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,19 +10,19 @@ use serde_json::{Value as Json, json};
 use crate::store::{Store, data, fits, list, number, only_says_key_existed, step, written};
 use crate::{Budget, Call, may_be_stale};
 
-/// Beyond so many situations, times the few, there are too many orders to try them all.
+/// The search gives up when its configurations, times the named operations, exceed this.
 const MAX_CONFIGURATIONS: usize = 1_000_000;
-/// The memory of a situation without its contents.
+/// The memory of a configuration without its contents.
 const CONFIGURATION_BYTES: usize = 200;
 /// A step of the budget copies this much of a value's JSON.
 const BYTES_PER_STEP: usize = 16;
 
-/// Where one of these is asked for, a range does not show all that is there.
+/// With one of these options, a range may omit existing keys.
 const RANGE_FILTERS: [&str; 5] = ["count_only", "min_mod", "max_mod", "min_create", "max_create"];
 
-/// Whether there is no order in which the answers of these few about a register or a text are right. Each
-/// of the others may take effect as often as it takes, from its invocation on; but additions once.
-/// `None` if a limit is reached.
+/// Whether no order explains the `named` answers about a register or a text. Each of the `others`
+/// may take effect any number of times after its invocation, but an addition only once. `None` if a
+/// limit is reached.
 pub(crate) fn no_order(
     named: &[&Call],
     others: &[&Call],
@@ -57,7 +57,7 @@ pub(crate) fn no_order(
     search(&named, &others, known(start), known, budget)
 }
 
-/// The texts that a few transactions read, by key.
+/// The texts that the named transactions read, by key.
 struct Reads(BTreeMap<String, BTreeSet<Data>>);
 
 impl Reads {
@@ -73,8 +73,8 @@ impl Reads {
         Self(reads)
     }
 
-    /// Whether a read may show what an operation writes. Any other write only makes reads wrong, so a
-    /// transaction that has no better one helps no order.
+    /// Whether a read may show what an operation writes. Any other write can only make reads wrong,
+    /// so a transaction with only such writes helps no order.
     fn may_show(&self, op: &Json) -> bool {
         let value = data(&op["value"]);
         self.0.get(&op["key"].to_string()).into_iter().flatten().any(|text| {
@@ -86,7 +86,8 @@ impl Reads {
         })
     }
 
-    /// Forgets the keys that nobody reads. All texts with which no read begins count as one.
+    /// Drops the keys that no named transaction reads. All texts that are a prefix of no read count
+    /// as one.
     fn known(&self, mut held: Json) -> Json {
         held.as_object_mut().expect("transactions leave a map").retain(|key, text| {
             let Some(reads) = self.0.get(key) else { return false };
@@ -99,8 +100,9 @@ impl Reads {
     }
 }
 
-/// Tries all orders, and says whether none places all of the few. A situation is those of the few that
-/// are left, the others that have added, and the value as far as it is `known`.
+/// Tries all orders, and returns whether none linearizes all `named` operations. A configuration
+/// has the remaining named operations, the other additions so far, and the value as `known`
+/// normalizes it.
 fn search(
     named: &[&&Call],
     others: &[&&Call],
@@ -116,7 +118,7 @@ fn search(
             return Some(false);
         };
         let held: Json = serde_json::from_str(&text).expect("it was written as JSON");
-        // The few come last, so that the search goes on with them first.
+        // The named operations are pushed last, so the search explores them first.
         let of_others = others.iter().enumerate().map(|(at, call)| (at, call, false));
         let next = of_others.chain(left.iter().rev().map(|at| (*at, &named[*at], true)));
         for (at, call, is_named) in next.filter(|(_, call, _)| call.invoked <= deadline) {
@@ -147,10 +149,11 @@ fn search(
     Some(true)
 }
 
-/// Whether some read of these few answered a number that no choice of additions reaches, neither from the
-/// first value, nor from one that another of these operations read or wrote before.
+/// Whether a named read returned a number that no subset of the additions reaches from the initial
+/// value, or from a value that another named operation read or wrote before.
 fn no_sum(named: &[&&Call], others: &[&&Call], start: &Json) -> bool {
-    // The answers of the others do not count, so that these may have taken effect at any later time.
+    // The answers of the others do not count, so that these may have taken effect at any later
+    // time.
     let named = named.iter().map(|call| (**call, call.completed));
     let all = named.clone().chain(others.iter().map(|call| (**call, u64::MAX)));
     let changes: Vec<_> = all.filter(|(call, _)| call.op["f"] != "read").collect();
@@ -197,7 +200,8 @@ fn may_put(op: &Json, kv: &Json) -> bool {
         || parts.any(|op| may_put(op, kv))
 }
 
-/// The simple operations that one came to, with their answers. `None` if nothing is answered so.
+/// The simple operations that a request executed, with their answers. `None` if the number of
+/// responses is wrong.
 fn parts<'a>(op: &'a Json, answer: &'a Json) -> Option<Vec<(&'a Json, &'a Json)>> {
     let Some(answers) = answer.get("responses").map(list) else { return Some(vec![(op, answer)]) };
     let branch = list(&op[if answer["succeeded"] == true { "then" } else { "else" }]);
@@ -206,17 +210,18 @@ fn parts<'a>(op: &'a Json, answer: &'a Json) -> Option<Vec<(&'a Json, &'a Json)>
     parts.filter(|_| branch.len() == answers.len()).map(|parts| parts.concat())
 }
 
-/// An answered operation, and its place: by revision, and the maker of a revision comes first.
+/// An answered operation with its position: by revision, and the writer of a revision comes first.
 type OrderedCall<'a> = ((u64, bool), &'a Call);
 
-/// Whether another has the earlier place, or the same revision, and cannot have it.
+/// Whether `later` has an earlier position than `call` against real time, or both made the same
+/// revision.
 fn is_late(&(position, call): &OrderedCall<'_>, &(other, later): &OrderedCall<'_>) -> bool {
     let is_after = call.completed < later.invoked && !may_be_stale(&later.op);
     other < position && is_after || other == position && !position.1 && !std::ptr::eq(call, later)
 }
 
-/// Whether no etcd store answers these few so. The changes that they show are put into one store, which
-/// then has to show the same again.
+/// Whether no etcd store gives the `named` answers. The changes that they show go into one store,
+/// which then has to reproduce the answers.
 pub(crate) fn no_store(named: &[&Call], others: &[&Call]) -> bool {
     // The changes of keys, each with the revision until which the key stayed so.
     let mut known: Vec<(&str, &Json, u64)> = Vec::new();

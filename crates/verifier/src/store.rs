@@ -1,5 +1,5 @@
-//! Stores that answer in JSON, as a history does: a register or a text, and an etcd store that keeps all
-//! that is known to have happened.
+//! The verifier's models, which answer in JSON: a register or a text, and an etcd store that keeps
+//! all known changes.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub(crate) fn fits(observed: &Json, known: &Json) -> bool {
     }
 }
 
-/// The bytes of a key or a value; none where there is no such thing.
+/// The bytes of a key or a value; empty if it is missing.
 pub(crate) fn data(json: &Json) -> Data {
     Data::deserialize(json).unwrap_or_default()
 }
@@ -30,7 +30,7 @@ pub(crate) fn number(json: &Json) -> u64 {
     json.as_u64().unwrap_or(0)
 }
 
-/// A key as a put leaves it at a revision, as far as that alone tells.
+/// The fields of a key that a put at revision `at` determines by itself.
 pub(crate) fn written(put: &Json, at: u64) -> Json {
     let mut kv = json!({ "key": put["key"], "mod": at });
     if put["ignore_value"] != true {
@@ -42,7 +42,8 @@ pub(crate) fn written(put: &Json, at: u64) -> Json {
     kv
 }
 
-/// The value of a register or a text after an operation; `None` if that cannot have been answered so.
+/// The value of a register or a text after an operation; `None` if that cannot have been answered
+/// so.
 pub(crate) fn step(held: &Json, op: &Json, answer: &Json) -> Option<Json> {
     let is_old = *held == op["old"];
     let (after, expected) = match op["f"].as_str()? {
@@ -78,12 +79,12 @@ pub(crate) fn step(held: &Json, op: &Json, answer: &Json) -> Option<Json> {
 pub(crate) struct Store {
     /// The newest revision that changed anything.
     newest: u64,
-    /// The change of each key by each revision, as a watch is told of it.
+    /// The change of each key by each revision, as a watch event.
     keys: BTreeMap<Data, BTreeMap<u64, Json>>,
 }
 
 impl Store {
-    /// The first revision is of an empty store.
+    /// An empty store is at revision 1.
     fn revision(&self) -> u64 {
         self.newest.max(1)
     }
@@ -95,8 +96,8 @@ impl Store {
         answer.is_null() || fits(answer, &expected)
     }
 
-    /// The answer of an operation that makes the `next` revision, if it changes anything. `None` where it
-    /// would have been refused.
+    /// The answer of an operation that makes the `next` revision, if it changes anything. `None`
+    /// where it would have been refused.
     fn apply(&mut self, op: &Json, next: u64) -> Option<Json> {
         Some(match op["f"].as_str()? {
             "put" => {
@@ -120,7 +121,7 @@ impl Store {
                 json!({ "deleted": gone.len(), "prev_kvs": shown })
             }
             "txn" => {
-                // Etcd compares before it writes anything, for transactions within others too.
+                // etcd evaluates comparisons before any write, in nested transactions too.
                 let holds = |compare| self.holds(compare, next - 1);
                 let succeeded = list(&op["compare"]).iter().all(holds);
                 let branch = list(&op[if succeeded { "then" } else { "else" }]);
@@ -154,7 +155,7 @@ impl Store {
         })
     }
 
-    /// Which of them are known to have been there at a revision.
+    /// The requested keys that are known to have existed at `revision`.
     pub(crate) fn at(&self, asked: &Json, revision: u64) -> Vec<Json> {
         let there = |(_, events): (_, &BTreeMap<u64, Json>)| {
             let event = events.range(..=revision).next_back()?.1;
@@ -176,8 +177,8 @@ impl Store {
         }
     }
 
-    /// Notes the state of a key from the revision that wrote it until another one. False if that
-    /// contradicts the known states, or cannot be.
+    /// Records a key's state from its mod revision up to `until`. Returns false if that state is
+    /// impossible, or contradicts the known ones.
     pub(crate) fn learn(&mut self, kind: &str, kv: &Json, until: u64) -> bool {
         let Some(written) = kv["mod"].as_u64() else { return true };
         let events = self.keys.entry(data(&kv["key"])).or_default();
@@ -191,7 +192,7 @@ impl Store {
         is_new && kv["version"].as_u64().is_none_or(|version| (1..=writes).contains(&version))
     }
 
-    /// All that is known to have been put.
+    /// The keys and values of all known puts.
     pub(crate) fn puts(&self) -> impl Iterator<Item = &Json> {
         let events = self.keys.values().flat_map(BTreeMap::values);
         events.filter(|event| event["type"] == "put").map(|event| &event["kv"])
@@ -229,7 +230,7 @@ impl Store {
         let limit = number("limit").map_or(usize::MAX, |limit| limit as usize);
         let more = found.len() > limit;
         if let Some(field) = op["sort"]["target"].as_str() {
-            // Where no order is asked for, etcd sorts no more than one key past the limit.
+            // With the sort order `none`, etcd sorts no more than one key past the limit.
             let bounds = ["min_mod", "max_mod", "min_create", "max_create"];
             let is_filtered = bounds.iter().any(|bound| number(bound).is_some());
             if op["sort"]["order"] == "none" && !is_filtered {
@@ -247,12 +248,12 @@ impl Store {
         json!({ "kvs": found, "count": count, "more": more })
     }
 
-    /// Whether a watch was told of all changes, in order, up to its last event or notification. The
+    /// Whether a watch received all changes, in order, up to its last event or notification. The
     /// previous value of a key may be missing if its revision was `compacted`.
     pub(crate) fn explains_watch(&self, watch: &Json, responses: &[Json], compacted: u64) -> bool {
         let responses: Vec<_> =
             responses.iter().take_while(|it| it.get("compact_revision").is_none()).collect();
-        // The parts of a response that was never completed say nothing.
+        // The fragments of an unfinished response prove nothing.
         let whole =
             responses.iter().rposition(|it| it["fragment"] != true).map_or(0, |last| last + 1);
         let at = |event: &Json| number(&event["kv"]["mod"]);
@@ -294,12 +295,13 @@ impl Store {
     }
 }
 
-/// Whether an event shows nothing of the previous key but its name, which it may do unasked.
+/// Whether an event's `prev_kv` has only the key, which is allowed even if the watch did not
+/// request it.
 pub(crate) fn only_says_key_existed(event: &Json) -> bool {
     event["prev_kv"].as_object().is_some_and(|before| before.len() == 1)
 }
 
-/// Numbers in their order, and bytes in theirs.
+/// A sort key that orders numbers numerically and bytes lexicographically.
 fn rank(value: &Json) -> (Option<i64>, Data) {
     (value.as_i64(), data(value))
 }

@@ -1,5 +1,4 @@
-//! Histories of a store that keeps its promises, made by carrying operations out one after
-//! another at a moment within each one's interval.
+//! Generates valid histories, by executing each operation at one moment within its interval.
 
 use quorate_history::*;
 use serde_json::Map;
@@ -24,13 +23,13 @@ pub(crate) enum Outcome {
     Info,
 }
 
-/// What to generate.
+/// The parameters of a generated history.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
     pub(crate) operations: u64,
     pub(crate) clients: u64,
     pub(crate) keys: u64,
-    /// So many of a hundred operations have an unknown outcome.
+    /// The share of operations with an unknown outcome.
     pub(crate) unknown_percent: u64,
     /// The longest pause, and the longest interval, of a client.
     pub(crate) ticks: u64,
@@ -40,7 +39,7 @@ pub(crate) struct Shape {
     pub(crate) unique_values: bool,
 }
 
-/// Puts made operations into a history. Completions of one moment come after its invocations.
+/// Builds a history from generated operations. At equal times, completions follow invocations.
 pub(crate) fn history(model: Model, made: &[GeneratedOp]) -> History {
     let mut events = Vec::new();
     for (index, one) in made.iter().enumerate() {
@@ -290,7 +289,7 @@ pub(crate) fn register(shape: &Shape, random: &mut Random) -> Vec<GeneratedOp> {
     finish(made)
 }
 
-/// A valid history of registers to which is added, and which are written now and then.
+/// A valid history of a register with additions and occasional writes.
 pub(crate) fn counter(shape: &Shape, random: &mut Random) -> Vec<GeneratedOp> {
     let mut held = Value::Null;
     let max_writes = *random.pick(&[0, 0, 10]);
@@ -329,9 +328,9 @@ pub(crate) fn counter(shape: &Shape, random: &mut Random) -> Vec<GeneratedOp> {
     finish(made)
 }
 
-/// Pieces of texts, each written once; some begin others, or are put together from them.
+/// Each element is written once; some are prefixes or concatenations of others.
 const AMBIGUOUS_ELEMENTS: [&str; 8] = ["a", "ab", "b", "c", "bc", "d", "ca", "e"];
-/// The same where each text can be read in one way.
+/// With these elements, each text has only one parse.
 const DISTINCT_ELEMENTS: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
 
 /// A valid history of texts.
@@ -371,7 +370,8 @@ pub(crate) fn kv(shape: &Shape, random: &mut Random) -> Vec<GeneratedOp> {
     finish(made)
 }
 
-/// A valid history of transactions on one or two more texts than the shape has keys: lists, registers, or both.
+/// A valid history of transactions on one or two more texts than the shape has keys: lists,
+/// registers, or both.
 pub(crate) fn transactions(shape: &Shape, random: &mut Random) -> Vec<GeneratedOp> {
     let mut texts = vec![String::new(); (shape.keys + 1 + random.below(2)) as usize];
     let put_percent = *random.pick(&[0, 100, 30]);

@@ -1,11 +1,11 @@
-//! What the checker is tested with: a reference store, a generator of histories, and a checker
-//! that tries all orders.
+//! The tools of the checker's tests: a reference store, a generator of histories, and a brute-force
+//! checker.
 
 pub(crate) mod brute_force;
 pub(crate) mod generate;
 pub(crate) mod reference_store;
 
-/// The seed in `QUORATE_SEED`, in decimal or as 0x…, else one that nobody knew before.
+/// The seed in `QUORATE_SEED`, in decimal or as 0x…, or else a fresh one.
 pub(crate) fn first_seed() -> u64 {
     let Ok(text) = std::env::var("QUORATE_SEED") else {
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
@@ -18,7 +18,7 @@ pub(crate) fn first_seed() -> u64 {
     seed.unwrap_or_else(|error| panic!("QUORATE_SEED={text}: {error}"))
 }
 
-/// SplitMix64: a small stream of numbers that one seed decides.
+/// Draws from the checker's generator of random numbers.
 #[derive(Clone, Debug)]
 pub(crate) struct Random(pub(crate) u64);
 
@@ -36,7 +36,7 @@ impl Random {
         self.next() % bound
     }
 
-    /// True in so many of a hundred cases.
+    /// True with a probability of `percent` in 100.
     pub(crate) fn percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }

@@ -105,7 +105,7 @@ impl ReferenceStore {
                 })
             }
             EtcdOp::Txn(txn) => {
-                // Before it writes anything, for transactions within others too.
+                // etcd evaluates comparisons before any write, in nested transactions too.
                 let unwritten = &self.revisions[before as usize];
                 let succeeded = txn.compare.iter().all(|compare| holds(compare, unwritten));
                 let branch = if succeeded { &txn.then } else { &txn.or_else };

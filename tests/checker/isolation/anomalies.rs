@@ -7,8 +7,9 @@ use quorate_verifier::verify_at;
 
 use crate::common::first_seed;
 
-/// The name of an anomaly, its transactions, and the strongest levels that hold in spite of it. Transactions
-/// before a `;` complete before the next ones begin, each position is a client, and a `!` marks a failure.
+/// The name of an anomaly, its transactions, and the strongest levels that hold in spite of it.
+/// Transactions before a `;` complete before the next ones begin, each position is a client, and a
+/// `!` marks a failure.
 const LISTS: &[(&str, &str, &str)] = &[
     ("garbage-read", "a x 1 | r x [7]", ""),
     ("duplicate-elements", "a x 1 | r x [1 1]", ""),

@@ -8,7 +8,7 @@ use super::oracle;
 use super::random_histories::{Case, Shape};
 use crate::common::{Random, first_seed};
 
-/// Of each shape, unless `QUORATE_HISTORIES` says how many.
+/// The number of histories of each shape, unless `QUORATE_HISTORIES` sets it.
 const HISTORIES: u64 = 500;
 const MAX_TRANSACTIONS: u64 = 6;
 

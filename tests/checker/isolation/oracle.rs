@@ -1,5 +1,6 @@
-//! The levels by their definitions: tries every order of commits, every outcome of the unknown transactions,
-//! every snapshot and every set of visible transactions. It knows no dependencies and no cycles.
+//! The levels by their definitions: tries every order of commits, every outcome of the unknown
+//! transactions, every snapshot and every set of visible transactions. It knows no dependencies and
+//! no cycles.
 
 use quorate_history::{Consistency, Isolation, Precedence};
 
@@ -74,7 +75,8 @@ impl Search<'_> {
             }
     }
 
-    /// The reads of an unanswered transaction are not known, but the comparison of a compare-and-set is.
+    /// The reads of an unanswered transaction are not known, but the comparison of a
+    /// compare-and-set is.
     fn is_observed(&self, txn: &Txn) -> bool {
         txn.outcome == Outcome::Ok || self.case.shape == Shape::SingleOperations
     }
@@ -141,7 +143,8 @@ impl Search<'_> {
             })
     }
 
-    /// Read uncommitted: elements were written, appear once, and the committed ones begin the final list.
+    /// Read uncommitted: elements were written, appear once, and the committed ones begin the final
+    /// list.
     fn reads_only_what_was_written(&self) -> bool {
         let txns = &self.case.txns;
         txns.iter().filter(|txn| txn.outcome == Outcome::Ok).flat_map(|txn| &txn.ops).all(

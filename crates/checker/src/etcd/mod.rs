@@ -1,23 +1,19 @@
-//! The model `etcd`: a store whose revisions are its order.
+//! Checks histories of the model `etcd`, whose answers carry revisions.
 //!
-//! A successful write answers a revision that is its own, so that the order of acknowledged writes
-//! need not be searched: they are placed by revision, and every other answer by the revision of
-//! its header. Three questions remain:
-//! 1. [`timeline`]: does that order agree with real time?
-//! 2. [`fill`]: replayed on a small store, does every field of every answer fit? A revision that
-//!    no acknowledged write owns must be the work of a write with an unknown outcome.
-//!    The end of a lease is such a write, which no client asks for: [`leases`] says from when on it may
-//!    have come.
-//! 3. [`compaction`]: can the compactions be placed so that every refusal was due, and every answer
-//!    still possible?
+//! Each successful write returns a revision of its own, so acknowledged writes are already in
+//! order, and the header revision orders every other answer. A revision that no acknowledged write
+//! made is a *gap*. Its writer must be an operation of unknown outcome, or the expiry of a lease.
+//! [`pipeline`] runs these stages:
+//! 1. [`prepare`] indexes the operations by key and revision, and reads leases and watches.
+//! 2. [`constraints`] checks real time, locks, permissions and, after the replay, compactions.
+//! 3. [`inference`] narrows down the possible writers of each gap.
+//! 4. [`replay`] executes the revisions on the [`model`] store, compares every answer and watch
+//!    event, and searches for the writers of the gaps.
 //!
-//! A contradiction is a value ([`findings`]), of which [`explain`] makes a sentence at the end. Where the
-//! history turns invalid, [`blame`](mod@blame) finds out which answers are to blame, and [`lease_end`] whether a
-//! lease is.
+//! A stage returns a contradiction as a value, which [`report`] turns into a message.
 //!
-//! The same replay compares the events of watches ([`watches`]) and the holders of locks; that no two
-//! clients hold a lock at once is judged by time as well ([`locks`]). [`permissions`] judges by itself what
-//! each user may do, and [`sessions`] the order in which each client sees its own operations.
+//! [`streaming`] runs the pipeline on one window of a long history at a time. [`diagnosis`] reruns
+//! it to find the wrong answers, and a verdict for each guarantee.
 
 mod constraints;
 mod diagnosis;

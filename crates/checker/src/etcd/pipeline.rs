@@ -1,4 +1,4 @@
-//! Finds an order that explains all answers of a history, or of a part of one; or a contradiction.
+//! Runs the stages of the check on a history or a window, and returns a linearization or a finding.
 
 use quorate_history::{Effect, EtcdOp};
 
@@ -31,7 +31,7 @@ pub(crate) fn order(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Opt
         for item in writer.into_iter().chain(observers.filter(|item| Some(*item) != writer)) {
             let item = &history.items[item];
             match (&item.call, item.op) {
-                // A watch does not take effect, but is told of the changes of others.
+                // A watch has no effect of its own.
                 (_, EtcdOp::Watch(_)) => {}
                 (Call::EndLease(..), EtcdOp::LeaseRevoke { .. }) => {
                     order.push(Effect::Operation(item.id));
@@ -52,16 +52,16 @@ pub(super) fn judge<'a>(
     linearize(operations, InitialState::EMPTY, None, budget).map(|_| ())
 }
 
-/// An explanation of all answers.
+/// An order that explains all answers.
 pub(super) struct Linearization<'a> {
     pub(super) history: IndexedHistory<'a>,
-    /// The maker of each revision but the first.
+    /// The writer of each revision but the first.
     pub(super) writers: ByRevision<Option<usize>>,
-    /// The state at the revision that was asked for.
+    /// The state at the revision `checkpoint_at`.
     pub(super) checkpoint: Option<Checkpoint>,
 }
 
-/// Finds a maker for each revision, so that every answer is right.
+/// Finds a writer for each revision, so that every answer is right.
 pub(super) fn linearize<'a>(
     operations: &Operations<'a>,
     initial: InitialState<'a>,

@@ -1,7 +1,7 @@
-//! The evidence for a verdict: of a valid history an order in which everything may have taken effect, of
-//! an invalid one a few operations whose answers contradict each other.
+//! Builds certificates: a linearization for a valid history, and a few operations whose answers
+//! contradict each other for an invalid one.
 //!
-//! It is found in a pass of its own, so that a verdict need not pay for it.
+//! This is a separate pass, so a plain verdict does not pay for it.
 
 use quorate_history::{
     Certificate, Effect, History, KvOp, KvResult, Model, Op, OpResult, OperationId, RegisterOp,
@@ -18,14 +18,15 @@ use crate::linearizability::witness::order_by_key;
 use crate::operations::{Operation, Operations, Outcome};
 use crate::verdict::Verdict;
 
-/// Among so many operations contradictions are sought where those that a violation names are not enough.
+/// Limits the neighboring operations that are tried when those of the violation are not enough.
 const MAX_RELATED_OPERATIONS: usize = 2_000;
 
-/// The evidence for a verdict of [`check`](crate::check), for others to check. `None` where the history
-/// was not decided, or is not decided again with these limits.
+/// The evidence for a verdict of [`check`](crate::check), for others to check. `None` where the
+/// history was not decided, or is not decided again with these limits.
 ///
-/// The evidence against an invalid history is a set of operations that `accepts` takes for a contradiction,
-/// shrunk until each of them is needed or the time is up; `None` if it takes none of the tried sets.
+/// The evidence against an invalid history is a set of operations that `accepts` confirms as a
+/// contradiction, shrunk until each is needed or the time is up. `None` if it confirms none of the
+/// tried sets.
 #[must_use]
 pub fn certify(
     history: &History,
@@ -60,7 +61,7 @@ pub fn certify(
     Some(Certificate::Invalid { operations: in_order.filter(|id| subset.contains(id)).collect() })
 }
 
-/// The operations around some of them: of registers and texts, those on the same key.
+/// The operations around the `named` ones; for registers and texts, only those on the same key.
 fn around(history: &History, named: &[OperationId]) -> Vec<OperationId> {
     let operations = Operations::of(history);
     let named: Set<_> = named.iter().copied().collect();
@@ -78,8 +79,8 @@ fn around(history: &History, named: &[OperationId]) -> Vec<OperationId> {
     all.iter().skip(from).take(MAX_RELATED_OPERATIONS).map(|operation| operation.id).collect()
 }
 
-/// A few operations on a register or a text, and all that may have written the values that these read. A
-/// verifier may let an operation that is not named take effect several times, so the writers are named.
+/// Adds to `subset` all operations that may have written the values that it read. A verifier may
+/// let an unnamed operation take effect several times, so the certificate names the writers.
 fn with_writers(history: &History, subset: Vec<OperationId>) -> Vec<OperationId> {
     if subset.len() > MAX_RELATED_OPERATIONS {
         return subset;

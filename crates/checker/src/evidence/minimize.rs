@@ -1,15 +1,14 @@
-//! Which answers of an invalid history are enough to refute it.
+//! Reduces an invalid history to a few answers that refute it.
 //!
-//! Leaving whole operations out would be wrong: without the write that they saw, good reads look
-//! bad. So an operation is never left out but *excused*: whatever it answered, its outcome counts
-//! as unknown. An excused operation may still take effect at any moment at which it really did,
-//! and an answer that is not looked at forbids nothing, so that every order that explains a
-//! history also explains it with any operations excused. A history that is still invalid then was
-//! invalid before, by the remaining answers alone. For the model `etcd` this also keeps the
-//! revisions: an excused write leaves no gap, but may be what fills it.
+//! Deleting operations would be wrong: a correct read looks wrong without its write. So an
+//! operation is *excused* instead: its outcome counts as unknown. An excused operation may still
+//! take effect whenever it really did, and its answer constrains nothing. So every order that
+//! explains a history also explains it with any operations excused, and a history that stays
+//! invalid is refuted by the remaining answers alone. For the model `etcd` this also preserves the
+//! revisions: an excused write can still be the writer of its revision.
 //!
-//! A search for other makers of all the revisions before a wrong answer can take long. Where it does,
-//! excused writes keep the revisions that they say they made, and nothing else of their answers.
+//! The search for the writers of all revisions before a wrong answer can take long. If it does,
+//! excused writes keep the revisions of their answers, and nothing else.
 //!
 //! This module owns the choice of operations to excuse; it judges nothing itself.
 
@@ -26,14 +25,14 @@ use crate::dispatch::judge;
 use crate::operations::{Operation, Operations, Outcome, may_be_excused};
 use crate::verdict::{Counterexample, Guarantee, Verdict, Violation};
 
-/// Finds few operations of an invalid history whose answers break the same guarantee as
-/// `violation`, whatever became of all other operations; or the answer that the violation names first, if
-/// no store gives it, whichever guarantee that breaks.
+/// Finds a few operations of an invalid history whose answers break the same guarantee as
+/// `violation`, whatever the outcomes of all others. If the violation's first answer is impossible
+/// by itself, the result may be that answer alone, whichever guarantee it breaks.
 ///
-/// All tries together take at most as many steps as `options` allows for one check (and stop when
-/// it is out of time); what was found by then is a counterexample still, only not a minimal one.
-/// A single try may take no more than some times the steps that the whole history took, and
-/// counts as not refuted beyond that: excusing operations can make a search hard that was easy.
+/// All tries together stay within the steps and the time that `options` allows for one check. At a
+/// limit the result is still a counterexample, but not a minimal one. A single try gets a small
+/// multiple of the steps that the whole history took, and counts as not refuted beyond that:
+/// excusing operations can make an easy search hard.
 ///
 /// # Panics
 /// If [`crate::check`] with these limits finds this history valid, or another guarantee broken.
@@ -83,7 +82,7 @@ pub fn minimize(history: &History, violation: &Violation, options: &Options<'_>)
     }
 }
 
-/// The answer to a write of an etcd store without all but its revision.
+/// The answer to an etcd write, reduced to its revision.
 fn revision_alone(operation: &Operation<'_>) -> Option<OpResult> {
     let Outcome::Ok(OpResult::Etcd(EtcdResult { revision, .. })) = operation.outcome else {
         return None;
@@ -100,13 +99,13 @@ fn revision_alone(operation: &Operation<'_>) -> Option<OpResult> {
     Some(OpResult::Etcd(EtcdResult { revision: *revision, member: None, term: None, response }))
 }
 
-/// The tries, and what they may still cost.
+/// The state and the budget of a minimization.
 struct Minimizer<'h, 'o> {
     history: &'h History,
     operations: Operations<'h>,
     violation: &'o Violation,
-    /// The guarantee that the judge finds broken, once it has judged the whole history. That a lease ended
-    /// otherwise than leases do is found out only after that, of a revision that nobody can have made.
+    /// The guarantee that the check of the whole history finds broken. It may differ from that of
+    /// `violation`: the check sees a wrong expiry only as a revision without a writer.
     guarantee: Option<Guarantee>,
     options: &'o Options<'o>,
     /// Steps that all tries together may still take.
@@ -124,7 +123,7 @@ impl Minimizer<'_, '_> {
         kept.iter().map(|&index| self.operations.0[index].id).collect()
     }
 
-    /// The operations that the violation names: mostly they are enough.
+    /// The operations that the violation names, which are usually enough.
     fn named(&self) -> Vec<usize> {
         let named: BTreeSet<_> = self.violation.operations.iter().collect();
         let operations = self.operations.0.iter().enumerate();
@@ -132,8 +131,8 @@ impl Minimizer<'_, '_> {
         named.filter(|(_, operation)| may_be_excused(operation)).map(|(index, _)| index).collect()
     }
 
-    /// Whether a trial found the violation again: the same guarantee is broken, or the wrong answer is refuted by
-    /// itself, as one with a value that nobody wrote.
+    /// Whether a try found the violation again: the same guarantee is broken, or the wrong answer
+    /// is refuted by itself, like a garbage read.
     fn is_same(&self, found: &Violation) -> bool {
         let Violation { guarantee: asked, operations: named, .. } = self.violation;
         let is_broken = match self.guarantee {
@@ -149,8 +148,8 @@ impl Minimizer<'_, '_> {
         !is_spent
     }
 
-    /// The steps that it took to refute the history by the answers of `kept`, which are in
-    /// ascending order, all others excused; nothing if that does not refute it.
+    /// Checks the history with all answers excused but `kept`, which is sorted. Returns the steps
+    /// spent if that refutes it.
     fn refutes(&mut self, kept: &[usize]) -> Option<u64> {
         if !self.may_go_on() {
             return None;

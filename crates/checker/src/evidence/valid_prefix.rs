@@ -1,9 +1,9 @@
-//! Where an invalid history turns invalid: its longest valid beginning, and what is wrong with the event
-//! after that.
+//! Finds the longest valid prefix of an invalid history, and the violation that the next event
+//! completes.
 //!
-//! An order that explains a whole history also explains each beginning of it, in which an open operation
-//! has no answer to explain. So a single event turns the history invalid, and a binary search finds it.
-//! Mostly this event is the last answer that the violation names, which two checks confirm.
+//! An order that explains a history also explains each prefix, where pending operations have no
+//! answer to explain. So a single event turns the history invalid, and a binary search finds it.
+//! Usually it is the last answer that the violation names, which two checks confirm.
 
 use std::borrow::Cow;
 
@@ -15,35 +15,36 @@ use crate::etcd::blame;
 use crate::operations::Operations;
 use crate::verdict::{Verdict, Violation};
 
-/// After so many violations whose last answer was not that event, a binary search is quicker.
+/// After this many probes at a violation's last answer, a binary search is faster.
 const MAX_GUIDED_PROBES: usize = 4;
-/// All checks together read so many events at most: ten times those of a million operations.
+/// Limits the events that all probes read together: ten times those of a million operations.
 const MAX_TOTAL_EVENTS: usize = 20_000_000;
-/// All checks together search as many steps as this many checks may.
+/// All probes together get the steps of this many checks.
 const MAX_FULL_SEARCHES: u64 = 4;
 
-/// Where a history turns invalid.
+/// The longest valid prefix of an invalid history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ValidPrefix {
-    /// So many events are valid, from the beginning, and no more. The next one completes the violation.
+    /// The length of the prefix in events. The next event completes the violation.
     pub valid_events: usize,
-    /// Which promise is broken then, and how.
+    /// The violation that the next event completes.
     pub violation: Violation,
-    /// Of an etcd store the operations without the answer of any one of which all others would fit: one is the
-    /// wrong answer, several contradict each other. Empty if that was not found out.
+    /// For an etcd history, the operations of which any one can be excused to remove the violation.
+    /// A single suspect is the wrong answer; several contradict each other. Empty if none was
+    /// found.
     pub suspects: Vec<OperationId>,
 }
 
-/// Finds the longest valid beginning of an invalid history. `None` if a limit was reached: each check of a
-/// beginning has those of `options`, and no more than the usual number of steps; all together have four
-/// times as many.
+/// Finds the longest valid prefix of an invalid history. `None` if a limit was reached: each check
+/// of a prefix has the limits of `options`, with at most the default number of steps, and all
+/// checks together have four times as many steps.
 #[must_use]
 pub fn longest_valid_prefix(
     history: &History,
     violation: &Violation,
     options: &Options<'_>,
 ) -> Option<ValidPrefix> {
-    // A beginning of such a history may be invalid though the whole is not, as with a stale read.
+    // Under such rules a valid history may have an invalid prefix, as with a stale read.
     if history.header().own_rules().is_some() {
         return None;
     }
@@ -86,9 +87,9 @@ pub fn longest_valid_prefix(
     Some(ValidPrefix { valid_events: valid, violation, suspects })
 }
 
-/// The first events of a history, and all invocations at the time of the last one: these are concurrent,
-/// whichever line comes first. They can only explain an answer of a register or a text, since those of etcd
-/// have revisions.
+/// The first `events` events, and all invocations at the time of the last one, which are concurrent
+/// with it whatever the order of the lines. These matter only for registers and texts, since etcd's
+/// answers have revisions.
 fn prefix(history: &History, events: usize) -> Cow<'_, [Event]> {
     let (before, after) = history.events().split_at(events);
     let begins =
@@ -101,8 +102,8 @@ fn prefix(history: &History, events: usize) -> Cow<'_, [Event]> {
     before.iter().chain(begun).cloned().collect()
 }
 
-/// How many events there are until these operations have been told all that they are told; 0 if that is
-/// nothing.
+/// The number of events up to and including the last answer to any of `operations`; 0 if there is
+/// none.
 fn until_last_answer(events: &[Event], operations: &[OperationId]) -> usize {
     let is_answer = |event: &Event| match &event.kind {
         EventKind::Operation { id, step, .. } => {

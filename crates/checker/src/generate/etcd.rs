@@ -1,6 +1,5 @@
-//! An etcd store that keeps its promises, and what its clients ask for: puts, ranges of one and of several
-//! keys, deletes, and transactions that write only keys that no other client has written since; and leases,
-//! if they are wanted.
+//! A correct etcd store and its workload: puts, ranges of one or several keys, deletes,
+//! compare-and-swap transactions, and optionally leases.
 
 use std::collections::BTreeMap;
 
@@ -13,13 +12,13 @@ use quorate_history::{
 use super::random::Random;
 use super::{Store, Values};
 
-/// So many keys are asked for together. No limit cuts answers off: it would leave a count of keys
-/// that nobody names, and so no way but search to tell which unknown operation was at work.
+/// Ranges have no limit: a truncated answer would count keys without naming them, and only a search
+/// could then find the operations of unknown outcome that took effect.
 const KEYS_PER_RANGE: usize = 10;
 
 pub(super) struct EtcdStore {
     keys: Vec<Data>,
-    /// What each key holds.
+    /// The value of each of `keys`.
     stored: Vec<Option<StoredValue>>,
     revision: u64,
     leases: Option<Leases>,
@@ -161,31 +160,30 @@ impl EtcdStore {
     }
 }
 
-/// So many seconds a lease lives if it is not renewed.
 const LEASE_TTL_S: i64 = 1;
 
-/// The leases that there are.
+/// The live leases.
 #[derive(Default)]
 struct Leases {
     now: u64,
-    /// None is over before.
+    /// No lease expires before this time.
     next: u64,
-    /// When each is over.
+    /// The expiry time of each lease.
     ends: BTreeMap<LeaseId, u64>,
-    /// Those that clients know of.
+    /// The leases that clients know of.
     known: Vec<LeaseId>,
 }
 
 impl Leases {
     fn remove(&mut self, id: LeaseId) {
         self.ends.remove(&id);
-        // Some clients hear of it later.
+        // Clients keep using some leases after their end.
         if id.0 % 8 != 0 {
             self.known.retain(|known| *known != id);
         }
     }
 
-    /// Something to do with leases, now and then.
+    /// Draws a lease operation in a tenth of all calls.
     fn draw_request(&self, random: &mut Random, key: &Data, value: &Data) -> Option<EtcdOp> {
         if !random.percent(10) {
             return None;

@@ -1,5 +1,4 @@
-//! Texts that keep their promises: half of what is asked are gets, four in ten appends, the rest
-//! begins anew.
+//! A correct store of texts and its workload: 50 % gets, 40 % appends and 10 % puts.
 
 use quorate_history::{Data, KvOp, KvResult, Op, OpResult};
 

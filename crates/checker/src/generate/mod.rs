@@ -1,8 +1,8 @@
-//! Histories that are valid by construction, as long as one likes: clients ask a store that keeps
-//! its promises, and every operation takes effect at one moment of its interval.
+//! Generates histories of any length that are valid by construction: clients call a correct store,
+//! and every operation takes effect at one moment of its interval.
 //!
-//! They come event by event. A generator keeps the store and the open operations, and no past events. The
-//! stores here share nothing with the models that judge.
+//! The generator yields event by event, and keeps only the store and the pending operations. Its
+//! stores share no code with the checker's models.
 
 mod etcd;
 mod kv;
@@ -26,66 +26,67 @@ pub use transactions::TransactionKind;
 
 use watch::Watcher;
 
-/// From a request to its effect, and from there to its answer, in nanoseconds at most.
+/// The longest delay from a request to its effect, and from the effect to the answer.
 const MAX_DELAY_NS: u64 = 1_000_000;
-/// Between an answer and the client's next request, in nanoseconds at most: they are busy.
+/// The longest pause between an answer and the client's next request. It is short, to keep clients
+/// busy.
 const MAX_PAUSE_NS: u64 = 100_000;
-/// After so long a client gives up, in nanoseconds. Its request may take effect for twice as long, or
-/// never.
+/// A request that timed out may take effect within twice this time, or never.
 const CLIENT_TIMEOUT_NS: u64 = 4 * MAX_DELAY_NS;
-/// Where there are leases, nothing happens for so long at most, once in so many events: else none would
-/// ever end by time.
+/// With leases, everything stalls for up to this long, once in `EVENTS_PER_STALL` events. Otherwise
+/// no lease would expire.
 const MAX_STALL_NS: u64 = 1_000_000_000;
 const EVENTS_PER_STALL: u64 = 500;
 
-/// What a generated history is like. The same workload always gives the same history.
+/// The parameters of a generated history. The same workload always gives the same history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Workload {
-    /// What kind of store is asked.
+    /// The kind of store.
     pub model: Model,
     /// How many operations are invoked.
     pub operations: u64,
-    /// How many clients ask, each for one thing after the other.
+    /// The number of clients, each with one request at a time.
     pub clients: NonZeroU64,
     /// How many keys there are.
     pub keys: NonZeroU64,
-    /// Of a million operations so many have an unknown outcome: half of them take effect.
+    /// The share of operations with an unknown outcome, in parts per million. Half of them take
+    /// effect.
     pub unknown_ppm: u32,
     /// How many different values are written; `None` if every write has a value of its own.
     pub values: Option<NonZeroU64>,
     /// Whether clients also attach keys to leases, if it is an etcd store.
     pub leases: bool,
-    /// How many more clients watch what changes, if it is an etcd store.
+    /// The number of additional clients that watch, if it is an etcd store.
     pub watches: u64,
     /// The seed of all random choices.
     pub seed: u64,
 }
 
-/// A store that keeps its promises, and what its clients ask for.
+/// A correct store and its workload.
 trait Store {
-    /// Something that a client may ask for now.
+    /// Draws a client's next request.
     fn draw_request(&mut self, random: &mut Random, values: &mut Values) -> Op;
 
-    /// Carries out what was asked, and answers.
+    /// Applies a request and returns its answer.
     fn answer(&mut self, op: &Op) -> OpResult;
 
-    /// Carries out what was asked at the time `invoked`, or refuses it.
+    /// Applies or refuses a request that was sent at the time `invoked`.
     fn execute(&mut self, op: &Op, _invoked: u64, _random: &mut Random) -> Step {
         self.refuse(op).map_or_else(|| Step::Ok(self.answer(op)), |error| Step::Fail(error.into()))
     }
 
-    /// Time has passed, by which something may change.
+    /// Advances the store's clock, which may change its state.
     fn advance_time(&mut self, _now: u64) {}
 
-    /// Why it refuses what was asked, if it does.
+    /// The error with which the store refuses a request, if it does.
     fn refuse(&self, _op: &Op) -> Option<&'static str> {
         None
     }
 
-    /// A client got this answer, so that others may know of it.
+    /// Records that a client got this answer, so later requests may use it.
     fn learn(&mut self, _answer: &OpResult) {}
 
-    /// What has changed since this was asked last.
+    /// The changes since the last call.
     fn changes(&mut self) -> Vec<WatchEvent> {
         Vec::new()
     }
@@ -113,15 +114,15 @@ fn keys(count: NonZeroU64) -> Vec<Data> {
 /// The next event of an operation or a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ScheduledEvent {
-    /// The client asks for something.
+    /// The client sends a request.
     Request(ClientId),
-    /// The operation takes effect, and its client hears of it or not.
+    /// The operation takes effect. The flag says whether its client gets the answer.
     Effect(OperationId, bool),
-    /// The client hears of it.
+    /// The client receives the answer.
     Answer(ClientId, OperationId),
-    /// The client waits no longer.
+    /// The client times out.
     GiveUp(ClientId, OperationId),
-    /// The watch of this number begins, or is told something.
+    /// The watch with this index opens. `Notify` sends it a response.
     Watch(usize),
     Notify(usize),
 }
@@ -132,10 +133,10 @@ pub struct Generated {
     random: Random,
     values: Values,
     store: Box<dyn Store>,
-    /// By time; of one moment, in the order in which they were decided.
+    /// Ordered by time, and then by the order of scheduling.
     due: BinaryHeap<Reverse<(u64, u64, ScheduledEvent)>>,
     scheduled: u64,
-    /// For so long nothing happened; due times do not count it.
+    /// The total duration of all stalls, which the times in `due` exclude.
     stalled_ns: u64,
     invoked: u64,
     requests: BTreeMap<OperationId, (Op, u64)>,
@@ -169,9 +170,10 @@ impl Workload {
         Header { model: self.model, source: Map::from_iter([("generated".to_owned(), workload)]) }
     }
 
-    /// The header and the events of a history of transactions, whose model is `kv` whatever `self.model` says.
-    /// Its database keeps `level`: it is serializable, or has snapshot isolation, or reads committed versions.
-    /// Unless the level orders sessions, it also reads stale snapshots. `keys` are in use at a time.
+    /// The header and the events of a history of transactions, whose model is `kv` whatever
+    /// `self.model` says. Its database keeps `level`: it is serializable, or has snapshot
+    /// isolation, or reads committed versions. Unless the level orders sessions, it also reads
+    /// stale snapshots. `keys` are in use at a time.
     #[must_use]
     pub fn transactions(&self, kind: TransactionKind, level: Consistency) -> (Header, Generated) {
         let workload = Self { model: Model::Kv, leases: false, ..*self };
@@ -231,7 +233,7 @@ impl Generated {
         self.schedule(now + pause, ScheduledEvent::Request(client));
     }
 
-    /// Watches are told what has changed, each a little later.
+    /// Schedules a delayed notification for each watch that has new events.
     fn notify_watchers(&mut self, now: u64) {
         let changes = self.store.changes();
         for watch in 0..self.watchers.len() {

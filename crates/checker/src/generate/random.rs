@@ -1,5 +1,5 @@
-//! Where a generated history's chance comes from. Own code, since a seed has to give the same
-//! history in every version.
+//! The random numbers of generated histories. The code is our own, since a seed has to give the
+//! same history in every version.
 
 /// `SplitMix64` (Steele, Lea and Flood, 'Fast splittable pseudorandom number generators', 2014).
 #[derive(Clone, Debug)]
@@ -26,12 +26,12 @@ impl Random {
         ((u128::from(self.next()) * u128::from(bound)) >> 64) as u64
     }
 
-    /// True in so many of a hundred cases.
+    /// True with a probability of `percent` in 100.
     pub(super) fn percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }
 
-    /// One of some, of which there must be one.
+    /// A random index into a slice that is not empty.
     pub(super) fn index<T>(&mut self, of: &[T]) -> usize {
         self.below(of.len() as u64) as usize
     }

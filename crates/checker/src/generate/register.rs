@@ -1,5 +1,5 @@
-//! Registers that keep their promises: half of what is asked are reads, the rest writes. Where values
-//! come again, a third of those replace what the client believes to be there.
+//! Correct registers and their workload: half reads, half writes. If values repeat, a third of the
+//! writes are compare-and-sets on the current value.
 
 use quorate_history::{Data, Op, OpResult, RegisterOp, RegisterResult, Value};
 

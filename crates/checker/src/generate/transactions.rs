@@ -1,5 +1,5 @@
-//! A multi-version database under Elle's workloads: transactions of one to four reads and writes on a few keys,
-//! each of which is retired after some writes, so that lists stay short.
+//! A multi-version database under Elle's workloads: transactions of one to four reads and writes on
+//! a few keys, each of which is retired after some writes, so that lists stay short.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,7 +12,8 @@ use super::{CLIENT_TIMEOUT_NS, MAX_DELAY_NS, Store, Values};
 
 const MAX_OPERATIONS: u64 = 4;
 const WRITES_PER_KEY: u64 = 32;
-/// Where neither sessions nor real time count, a snapshot may be so much older than its transaction.
+/// Where neither sessions nor real time count, a snapshot may be this much older than its
+/// transaction.
 const MAX_STALENESS_NS: u64 = 2 * MAX_DELAY_NS;
 
 /// Elle's workloads of transactions.

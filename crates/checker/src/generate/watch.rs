@@ -1,4 +1,4 @@
-//! Clients that watch a store: each is told what changes, a little later and all in order.
+//! Watching clients, which receive all changes in order after a short delay.
 
 use quorate_history::{
     ClientId, Data, EtcdOp, Event, EventKind, OperationId, Revision, Step, Time, Watch, WatchEvent,
@@ -11,16 +11,16 @@ pub(super) struct Watcher {
     client: ClientId,
     id: OperationId,
     request: Watch,
-    /// The events that it was not told of yet.
+    /// The events that the watch has not received yet.
     pending: Vec<WatchEvent>,
-    /// The revision up to which it was told everything, if it was not told that.
+    /// The revision of a progress notification that is still to be sent.
     through: Option<u64>,
     pub(super) is_due: bool,
 }
 
 impl Watcher {
-    /// The watch of this number. Every other one watches part of the keys, and asks for their previous
-    /// values.
+    /// The watch of this number. Every other one watches part of the keys, and asks for their
+    /// previous values.
     pub(super) fn new(number: u64, client: ClientId, id: OperationId, keys: &[Data]) -> Self {
         let is_partial = number % 2 == 1;
         let from = if is_partial { number as usize / 2 % keys.len() } else { 0 };
@@ -39,7 +39,7 @@ impl Watcher {
         Event { time: Time(now), kind }
     }
 
-    /// Takes note of changes. Says whether there is something to tell.
+    /// Queues the changes in the watched range. Returns whether any event is pending.
     pub(super) fn note(&mut self, changes: &[WatchEvent]) -> bool {
         let own = changes.iter().filter(|event| event.kv.key >= self.request.key);
         self.pending.extend(own.cloned().map(|mut event| {

@@ -1,5 +1,5 @@
-//! Decides many levels with few searches. It goes from the strongest to the weakest, since a stronger level
-//! leaves the search fewer choices, and its order proves all that it implies.
+//! Decides many levels with few searches. It goes from the strongest to the weakest, since a
+//! stronger level leaves the search fewer choices, and its order proves all that it implies.
 
 use quorate_history::{Consistency, Effect, History};
 
@@ -107,7 +107,8 @@ impl Levels {
     /// One anomaly of each name: those that a level forbids, and the others.
     pub(super) fn anomalies(&self, level: Consistency) -> (Vec<Anomaly>, Vec<Anomaly>) {
         let is_forbidden = |anomaly: &Anomaly| self.hierarchy.implies(level, anomaly.violates);
-        // An anomaly that needs sessions or real time adds nothing if its level is ruled out without them.
+        // An anomaly that needs sessions or real time adds nothing if its level is ruled out
+        // without them.
         let is_implied = |anomaly: &Anomaly| {
             self.known_anomalies().any(|other| {
                 other.violates.precedence() < anomaly.violates.precedence()

@@ -1,5 +1,5 @@
-//! Judges transactions, and single reads and writes, at a [`Consistency`] level. `docs/checking/transactions.md` defines
-//! the levels and the anomalies.
+//! Judges transactions, and single reads and writes, at a [`Consistency`] level.
+//! `docs/checking/transactions.md` defines the levels and the anomalies.
 //!
 //! ```
 //! use quorate_checker::{Options, Verdict, isolation};
@@ -34,12 +34,14 @@ use levels::Levels;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct IsolationReport {
-    /// The level that was asked for; its session form if it needs real time and the history has none.
+    /// The level that was asked for; its session form if it needs real time and the history has
+    /// none.
     pub level: Consistency,
-    /// The verdict at that level. `Valid` is proved by an order. If no anomaly was found and no order either, it
-    /// is `Unknown`.
+    /// The verdict at that level. `Valid` is proved by an order. If no anomaly was found and no
+    /// order either, it is `Unknown`.
     pub report: Report,
-    /// Of each kind of anomaly that the level forbids, the smallest example that was found; the gravest first.
+    /// Of each kind of anomaly that the level forbids, the smallest example that was found; the
+    /// gravest first.
     pub anomalies: Vec<Anomaly>,
     /// The same for the other kinds, which rule out only other levels.
     pub allowed: Vec<Anomaly>,
@@ -47,19 +49,21 @@ pub struct IsolationReport {
     pub strongest: Vec<Consistency>,
     /// The strongest of the levels that were neither proved nor refuted.
     pub undecided: Vec<Consistency>,
-    /// The evidence for the verdict, for `quorate_verifier::verify_at`: an order of commits, or the transactions
-    /// of the first anomaly.
+    /// The evidence for the verdict, for `quorate_verifier::verify_at`: an order of commits, or the
+    /// transactions of the first anomaly.
     pub certificate: Option<Certificate>,
 }
 
-/// Whether levels mean anything for a history: it has registers, texts or lists, and these stand for nothing else.
+/// Whether levels mean anything for a history: it has registers, texts or lists, and these stand
+/// for nothing else.
 #[must_use]
 pub fn applies_to(history: &History) -> bool {
     history.model() != Model::Etcd
         && matches!(history.header().workload(), None | Some(CasRegister | ListAppend | RwRegister))
 }
 
-/// Whether a history is one of transactions, whose report should name anomalies at the default level too.
+/// Whether a history is one of transactions, whose report should name anomalies at the default
+/// level too.
 #[must_use]
 pub fn has_transactions(history: &History) -> bool {
     applies_to(history)
@@ -76,8 +80,9 @@ fn has_txn_operation(history: &History) -> bool {
     })
 }
 
-/// Judges a history at a level, and finds the strongest levels that it keeps. The level has the limits of
-/// `options`; all others together have them once more, and at most the usual number of steps.
+/// Judges a history at a level, and finds the strongest levels that it keeps. The level has the
+/// limits of `options`; all others together have them once more, and at most the usual number of
+/// steps.
 #[must_use]
 pub fn check(history: &History, level: Consistency, options: &Options<'_>) -> IsolationReport {
     let is_judged = |level: &Consistency| {

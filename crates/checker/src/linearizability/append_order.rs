@@ -1,13 +1,13 @@
-//! Linearizability of one text without search, where nearly each piece of it was written once: then the
-//! texts that were read tell their order.
+//! Checks linearizability of one text without a search. If nearly every element was written once,
+//! the reads show the order of the appends, as in Elle's list-append.
 //!
-//! A put begins an era. All texts that are read in one are beginnings of the longest, whose pieces stand in
-//! the order in which they were written. Nothing of another era comes between them, so that eras can be put
-//! in an order like the values of a register ([`zones`](crate::zones)). Writes that no read shows fit
-//! between two eras, where the next put hides them, or come last.
+//! A *chain* is a put with the appends and reads up to the next put. Every read in a chain is a
+//! prefix of its longest read, whose elements are in write order. Chains do not interleave, so they
+//! can be ordered like the values of a register ([`zones`]). A write that no read shows fits
+//! between two chains, where the next put hides it, or comes last.
 //!
-//! If each piece was written once indeed, and none begins another, there is no other way to read the texts:
-//! a text that does not fit then is a contradiction.
+//! If each element was written exactly once, and none is a prefix of another, every read has only
+//! one parse. A read that does not fit is then a contradiction.
 
 use quorate_history::{KvOp, KvResult, Op, OpResult, OperationId};
 use smallvec::SmallVec;
@@ -18,14 +18,14 @@ use crate::operations::{NEVER, Operation, Outcome};
 
 #[derive(Debug)]
 struct Write<'a> {
-    /// Which operation.
+    /// The index of the operation.
     index: usize,
     value: &'a [u8],
     is_put: bool,
     span: TimeBounds,
-    /// The era in which its piece stands, and the end of the piece there, if a read shows it.
+    /// The element's chain and its end offset there, if a read shows it.
     position: Option<(usize, usize)>,
-    /// The next one that wrote the same.
+    /// The next write of the same value.
     same_value: Option<usize>,
 }
 
@@ -37,7 +37,7 @@ struct Read<'a> {
     chain: usize,
 }
 
-/// When the last of some operations begins, and the first ends.
+/// The latest invocation and the earliest completion of some operations.
 #[derive(Clone, Copy, Debug)]
 struct TimeBounds {
     begins: u64,
@@ -52,7 +52,8 @@ impl TimeBounds {
         self.ends = self.ends.min(other.ends);
     }
 
-    /// Whether these may take effect after all that began by then. If so, that counts them in.
+    /// Whether these operations may take effect after the time `latest`. Raises `latest` to their
+    /// last invocation.
     fn may_follow(self, latest: &mut u64) -> bool {
         let may_follow = self.ends >= *latest;
         *latest = self.begins.max(*latest);
@@ -62,17 +63,17 @@ impl TimeBounds {
 
 #[derive(Debug)]
 struct Chain<'a> {
-    /// The longest text of it that was read, and by which read.
+    /// The longest text that was read in the chain; `longest` is the index of that read.
     text: &'a [u8],
     longest: usize,
-    /// Where its pieces begin among those of all eras.
+    /// The index of the chain's first element in `AppendOrder::elements`.
     elements: usize,
     span: TimeBounds,
-    /// Its place in the order of eras.
+    /// The chain's position in the order of chains.
     rank: usize,
 }
 
-/// A piece that a read shows, and the texts that end with it.
+/// An element that a read shows, with the times of its write and of the reads that end with it.
 #[derive(Debug)]
 struct Element {
     end: usize,
@@ -80,22 +81,22 @@ struct Element {
     read: TimeBounds,
 }
 
-/// Why no order was found that explains all answers. Operations are named by their place among all.
+/// Why no order was found that explains all answers. Operations are given by index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OrderError {
-    /// It takes a search to find out.
+    /// Only a search can decide.
     Ambiguous,
     /// The writes cannot have made the text of this read.
     GarbageRead(usize),
-    /// Two read texts that begin with the same write, and neither can have become the other.
+    /// Two reads begin with the same write, and neither is a prefix of the other.
     IncompatibleOrder(usize, usize),
-    /// The first was asked for after the second was over, and has its place before it.
+    /// The first operation has to precede the second, but was invoked after the second completed.
     RealTimeInversion(usize, usize),
-    /// Two texts, each of which was there before the other.
+    /// Each of two chains has to precede the other.
     ZoneConflict(Contradiction),
 }
 
-/// Explains one text after another, in the same memory.
+/// Infers the order for one key at a time, and reuses its buffers for the next.
 #[derive(Debug, Default)]
 pub(crate) struct AppendOrder<'a> {
     /// In order of invocation.
@@ -103,12 +104,12 @@ pub(crate) struct AppendOrder<'a> {
     reads: Vec<Read<'a>>,
     /// The first and the last write of each value.
     by_value: Table<&'a [u8], (usize, usize)>,
-    /// Of these values; mostly they are all about as long.
+    /// The distinct lengths of these values. Usually there are few.
     lengths: SmallVec<[usize; 8]>,
     chains: Vec<Chain<'a>>,
     elements: Vec<Element>,
-    /// By rank, the first moment at which something of this era or a later one has ended, and the last
-    /// at which something of this era or an earlier one began.
+    /// By rank, the earliest completion in this or a later chain, and the latest invocation in this
+    /// or an earlier chain.
     bounds: Vec<TimeBounds>,
 }
 
@@ -126,7 +127,7 @@ impl<'a> AppendOrder<'a> {
             .map_err(|result| if self.is_unambiguous() { result } else { OrderError::Ambiguous })
     }
 
-    /// Whether each text can be read in one way only.
+    /// Whether each text has only one parse.
     fn is_unambiguous(&self) -> bool {
         let begins_with_another = |value: &[u8]| {
             let shorter = self.lengths.iter().filter(|length| **length < value.len());
@@ -150,7 +151,7 @@ impl<'a> AppendOrder<'a> {
         self.lengths.clear();
         self.elements.clear();
         self.chains.clear();
-        // The first era begins with nothing.
+        // The first chain begins with the empty text.
         self.chains.push(Chain {
             text: &[],
             longest: 0,
@@ -189,7 +190,7 @@ impl<'a> AppendOrder<'a> {
         if value.is_empty() { Err(OrderError::Ambiguous) } else { Ok(()) }
     }
 
-    /// The first write of the only value that a text of this read may begin with.
+    /// The first write of the only value that is a prefix of `text`.
     fn first_of(&self, read: usize, text: &[u8]) -> Result<usize, OrderError> {
         let beginnings = self.lengths.iter().filter_map(|length| text.get(..*length));
         let mut found = beginnings.filter_map(|element| self.by_value.get(element));
@@ -201,16 +202,16 @@ impl<'a> AppendOrder<'a> {
         OrderError::GarbageRead(self.reads[read].index)
     }
 
-    /// The first of those alike for which it is so.
+    /// The first write with the value of `first` that satisfies the predicate.
     fn find(&self, first: usize, is_it: impl Fn(&Write<'_>) -> bool) -> Option<usize> {
         let mut same_value = std::iter::successors(Some(first), |&at| self.writes[at].same_value);
         same_value.find(|&at| is_it(&self.writes[at]))
     }
 
-    /// Finds out by its beginning when a text was read.
+    /// Assigns a read to a chain by its first element.
     fn find_chain(&mut self, read: usize) -> Result<(), OrderError> {
         let text = self.reads[read].text;
-        // Mostly it is the same era as that of the read before.
+        // Most reads are in the same chain as the previous one.
         let mut chain = read.checked_sub(1).map_or(0, |before| self.reads[before].chain);
         let is_of =
             |chain: &Chain<'_>| chain.text.starts_with(text) || text.starts_with(chain.text);
@@ -242,7 +243,7 @@ impl<'a> AppendOrder<'a> {
         Ok(())
     }
 
-    /// Finds the writes of an era's longest text.
+    /// Finds the writes of a chain's longest text.
     fn split_into_elements(&mut self, chain: usize) -> Result<(), OrderError> {
         let Chain { text, longest, .. } = self.chains[chain];
         self.chains[chain].elements = self.elements.len();
@@ -270,7 +271,7 @@ impl<'a> AppendOrder<'a> {
         Ok(())
     }
 
-    /// Finds the last piece of a text that was read.
+    /// Finds the last element of a read.
     fn find_element(&mut self, read: usize) -> Result<(), OrderError> {
         let Read { text, span, chain, .. } = self.reads[read];
         let until = self.chains.get(chain + 1).map_or(self.elements.len(), |next| next.elements);
@@ -282,7 +283,7 @@ impl<'a> AppendOrder<'a> {
         Ok(())
     }
 
-    /// Whether time allows the order of the pieces, and some order of the eras.
+    /// Whether real time allows the order of the elements, and some order of the chains.
     fn is_in_time(&mut self) -> bool {
         for (at, chain) in self.chains.iter().enumerate() {
             let until = self.chains.get(at + 1).map_or(self.elements.len(), |next| next.elements);
@@ -318,14 +319,14 @@ impl<'a> AppendOrder<'a> {
         unseen.all(|Write { span, .. }| span.ends >= self.bounds[self.gap(*span)].begins)
     }
 
-    /// The rank of the era after which an unseen write fits: when the write began, no operation of a later
-    /// era was over.
+    /// The rank of the chain after which an unobserved write fits: no operation of a later chain
+    /// had completed when the write was invoked.
     fn gap(&self, write: TimeBounds) -> usize {
         self.bounds[1..].partition_point(|bounds| bounds.ends < write.begins)
     }
 
-    /// Everything that took effect, in order: the rank of its era, where its piece ends, whether it is a
-    /// read, its time, and which operation it is.
+    /// All operations that took effect, in order. Each has the rank of its chain, the end offset of
+    /// its element, whether it is a read, its interval and its index.
     fn in_order(&self) -> Vec<(usize, usize, bool, TimeBounds, usize)> {
         let reads = self.reads.iter().map(|read| {
             (self.chains[read.chain].rank, read.text.len(), true, read.span, read.index)
@@ -346,12 +347,12 @@ impl<'a> AppendOrder<'a> {
         order
     }
 
-    /// The order that explains the answers of the last text, if they are explained.
+    /// The order that the last call of `explain` found, if it succeeded.
     pub(crate) fn order(&self, operations: &[&Operation<'_>]) -> Vec<OperationId> {
         self.in_order().into_iter().map(|(.., index)| operations[index].id).collect()
     }
 
-    /// The reads that show where these operations belong, but for themselves.
+    /// The other reads that show the positions of the `named` operations.
     pub(crate) fn shown_by(&self, named: &[usize]) -> Vec<usize> {
         let reads = self.reads.iter().map(|read| (read.index, Some(read.chain)));
         let writes = self
@@ -369,9 +370,9 @@ impl<'a> AppendOrder<'a> {
         shown
     }
 
-    /// The contradiction between the order of the texts and that of time.
+    /// Finds the contradiction between the append order and real time.
     fn contradiction(&mut self) -> OrderError {
-        // Each era by itself first.
+        // Look within each chain first.
         self.bounds.clear();
         self.bounds.resize(self.chains.len(), TimeBounds::EMPTY);
         for (rank, chain) in self.chains.iter_mut().enumerate() {
@@ -413,7 +414,7 @@ mod tests {
     use super::*;
     use crate::operations::Operations;
 
-    /// A text from (interval, what was asked, what was read).
+    /// Checks one text, whose operations are (interval, request, value read).
     fn infer_order(operations: &[([u64; 2], &str, &str)]) -> Result<(), OrderError> {
         let mut lines = Vec::new();
         for (id, ([invoked, completed], asked, read)) in operations.iter().enumerate() {
@@ -438,7 +439,7 @@ mod tests {
         let operations: Vec<_> = operations.0.iter().collect();
         let mut chains = AppendOrder::default();
         let explained = chains.explain(&operations);
-        // In the memory of another text it comes to the same.
+        // Reused buffers give the same result.
         assert_eq!(chains.explain(&operations), explained);
         explained
     }

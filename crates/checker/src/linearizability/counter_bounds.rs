@@ -1,6 +1,6 @@
-//! Bounds for each read of a register with additions, taken before any search, as Jepsen's checker of
-//! counters does. Additions have the same sum in every order, so each read lies between the least and the
-//! greatest sum of those that may have taken effect by then.
+//! Bounds each read of a register with additions before any search, like Jepsen's counter checker.
+//! Additions commute, so each read lies between the minimum and the maximum sum of those that may
+//! have taken effect by then.
 
 use quorate_history::Value;
 
@@ -9,10 +9,10 @@ use crate::search::Entry;
 /// The range of the sums that some of the additions to a register can have.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Additions {
-    /// The sum of those that take away, and that of the others.
+    /// The sum of the negative additions; `max` is that of the positive ones.
     min: i128,
     max: i128,
-    /// All of them are multiples of this.
+    /// The greatest common divisor of all additions.
     step: u64,
 }
 
@@ -27,8 +27,8 @@ impl Additions {
         self.step = one;
     }
 
-    /// Whether some of the additions may lead from one value to the other. It is never false where they
-    /// may. A value out of reach of all additions stays so after one of them.
+    /// Whether some of the additions may lead from `held` to `wanted`. There are no false
+    /// negatives. A value that is unreachable stays so after any of the additions.
     pub(crate) fn may_lead(&self, held: &Value, wanted: &Value) -> bool {
         let Value::Integer(wanted) = wanted else { return held == wanted };
         let held = number(held);
@@ -40,12 +40,12 @@ impl Additions {
     }
 }
 
-/// The number to which is added: 0 for a value that is no number.
+/// The value as a number: 0 unless it is an integer.
 fn number(value: &Value) -> i128 {
     i128::from(if let Value::Integer(number) = value { *number } else { 0 })
 }
 
-/// A sum of additions by the time at which each was invoked, or completed.
+/// Prefix sums of additions, by invocation or completion time.
 struct Sums(Vec<(u64, i128)>);
 
 impl Sums {
@@ -66,7 +66,7 @@ impl Sums {
     }
 }
 
-/// An operation, as far as it matters to sums.
+/// An operation on a counter.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum CounterOp<'v> {
     Read(Option<&'v Value>),
@@ -74,24 +74,25 @@ pub(crate) enum CounterOp<'v> {
     Add(i64),
 }
 
-/// A read that no choice of additions explains. Operations are named by their place among the entries.
+/// A read that no subset of the additions explains. Operations are indexes into the entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OutOfBounds {
     pub(crate) read: usize,
     pub(crate) bound: Bound,
-    /// The writes that show it.
+    /// The writes that prove the bound.
     pub(crate) writes: Vec<usize>,
 }
 
-/// The sum that a read had to answer, as far as additions tell it.
+/// The bound that a read violates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bound {
     AtLeast(i128),
     AtMost(i128),
 }
 
-/// Finds a read that no choice of additions explains. Only for registers to which is added from the start, or
-/// from a single write on that was over before all else; `count` is `None` for what does neither.
+/// Finds a read that no subset of the additions explains. This applies only if all operations are
+/// reads and additions, except for one write that precedes them all. `count` returns `None` for
+/// other kinds of operations.
 pub(crate) fn refute<'v, C>(
     entries: &[Entry<C>],
     count: impl Fn(&C) -> Option<CounterOp<'v>>,
@@ -140,7 +141,7 @@ pub(crate) fn refute<'v, C>(
     })
 }
 
-/// As few of some additions as it takes if their sum may miss so much, the largest of them.
+/// Drops the smallest additions, up to a total of `spare`, and returns the rest.
 fn needed(mut additions: Vec<(usize, i64)>, mut spare: i128) -> Vec<usize> {
     additions.sort_by_key(|(_, delta)| std::cmp::Reverse(delta.unsigned_abs()));
     let needed = additions.into_iter().rev().filter(|(_, delta)| {

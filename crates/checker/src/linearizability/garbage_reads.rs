@@ -1,7 +1,8 @@
-//! Texts that nobody can have written, whatever the order of the operations: they do not consist of pieces that
-//! somebody had begun to write by then.
+//! Finds garbage reads of a text: those that are no concatenation of values whose writes had been
+//! invoked by then.
 //!
-//! This refutes an answer where a search for an order came to its limit.
+//! Such a read is wrong in any order, so it refutes a history on which the search reached its
+//! limit.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +11,10 @@ use quorate_history::{KvOp, KvResult, Op, OpResult};
 use crate::hash_table::Table;
 use crate::operations::{NEVER, Operation, Outcome};
 
-/// So many pieces are compared at most, for all texts together.
+/// Limits the table look-ups for all reads together.
 const MAX_LOOKUPS: usize = 50_000_000;
 
-/// The pieces of one kind, each with the time at which somebody began to write it first.
+/// The values of the puts, or of the appends, each with its earliest invocation.
 #[derive(Default)]
 struct WrittenValues<'a> {
     begun: Table<&'a [u8], u64>,
@@ -27,7 +28,7 @@ impl<'a> WrittenValues<'a> {
         self.lengths.insert(value.len());
     }
 
-    /// The lengths of the pieces with which a text may begin.
+    /// The lengths of the values, invoked by `until`, that are a prefix of `text`.
     fn prefix_lengths(&self, text: &[u8], until: u64) -> impl Iterator<Item = usize> {
         let lengths = self.lengths.iter().copied().take_while(|length| *length <= text.len());
         lengths.filter(move |length| {
@@ -36,8 +37,8 @@ impl<'a> WrittenValues<'a> {
     }
 }
 
-/// Finds a text that was read from a key and cannot consist of what was written to it by then. All operations
-/// are about this key, and none is a transaction.
+/// Finds a text that was read from a key and cannot consist of what was written to it by then. All
+/// operations are about this key, and none is a transaction.
 pub(crate) fn find_garbage_read(operations: &[&Operation<'_>]) -> Option<usize> {
     let (mut puts, mut appends) = (WrittenValues::default(), WrittenValues::default());
     for operation in operations.iter().filter(|it| !matches!(it.outcome, Outcome::Failed(_))) {
@@ -58,7 +59,7 @@ pub(crate) fn find_garbage_read(operations: &[&Operation<'_>]) -> Option<usize> 
     })
 }
 
-/// Whether a text may consist of a put, or of nothing, and of appends after that.
+/// Whether a text may consist of an optional put, followed by appends.
 fn may_consist(
     text: &[u8],
     puts: &WrittenValues<'_>,

@@ -1,6 +1,6 @@
-//! The model `kv`: keys that each hold text, which starts empty and can be replaced or added to.
-//! Keys are independent, so each is judged by itself: by [`eras`](crate::eras) if that is enough, else by
-//! search.
+//! The model `kv`: each key holds a text, which starts empty and can be replaced or appended to.
+//! Keys are independent, so each is judged by itself: by [`AppendOrder`] if that decides, and
+//! otherwise by search.
 
 use foldhash::fast::FixedState;
 use quorate_history::{Data, KvOp, KvResult, Op, OpResult};
@@ -13,7 +13,7 @@ use crate::operations::{Operation, Operations, Outcome};
 use crate::search::{Object, SearchResult, State, entries, search, undecided};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
-/// A call on one key, with texts by number. `None` was not observed.
+/// A call on one key, with interned texts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Call {
     Get(State),
@@ -33,7 +33,7 @@ pub(crate) struct Text {
 }
 
 impl Text {
-    /// With room for the texts that so many operations make.
+    /// Reserves capacity for the texts of `operations` operations.
     fn with_capacity(operations: usize) -> Self {
         Self {
             texts: Vec::with_capacity(2 * operations),
@@ -245,7 +245,7 @@ fn explain(text: &Text, key: &Data, operation: &Operation<'_>, states: &[State])
             held.collect::<Vec<_>>().join(" or "),
         )
     } else {
-        // It has answered nothing that could be wrong.
+        // A write has no answer that could be wrong.
         format!(
             "no order of the operations on {key} explains all answers: none gets further than to when \
              {what}"

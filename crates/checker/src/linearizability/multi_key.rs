@@ -1,10 +1,9 @@
-//! Texts of the model `kv` that change together, by transactions: all of them are one object, and this is
-//! strict serializability. This search takes the histories that `transactions` leaves open: those whose values
-//! are not unique, or whose keys are both replaced and appended to.
+//! Checks transactions of the model `kv` by treating all keys as one object, whose linearizability
+//! is strict serializability. This search takes the histories that `transactions` leaves open:
+//! those whose values are not unique, or whose keys are both replaced and appended to.
 //!
-//! Lists, which change by appends alone, keep the search small: the longest text that was read of a list
-//! tells the order of all appends before it. So each state of the list is a beginning of that text, or
-//! begins with it.
+//! Append-only lists keep the search small: the longest read of a list shows the order of all
+//! earlier appends. So each state of the list is a prefix of that read, or extends it.
 
 use quorate_history::{Data, KvOp, KvResult, Op, OpResult, OperationId};
 
@@ -19,16 +18,17 @@ use crate::search::{Object, SearchResult, State, entries, search};
 use crate::transactions::{Decision, decide_strict};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
-/// The simple operations of a transaction, each with its key, in order. Unobserved reads are left out.
+/// The micro-operations of a transaction, each with its key, in order. Unobserved reads are left
+/// out.
 type Call = Vec<(usize, MicroOp)>;
 
-/// All texts. A state is the number of one that each key has.
+/// All texts as one object. Its state is a vector with the state of each key.
 #[derive(Debug, Default)]
 pub(crate) struct Texts<'a> {
     texts: Text,
     keys: Table<&'a Data, usize>,
     uses: Vec<KeyUsage<'a>>,
-    /// Of each key the longest text that was read, if it is one to which is only appended.
+    /// For each append-only key, the longest text that was read.
     longest: Vec<Option<State>>,
     states: StateVectors,
 }
@@ -43,12 +43,12 @@ struct KeyUsage<'a> {
 }
 
 impl KeyUsage<'_> {
-    /// Whether a read may show a piece of text.
+    /// Whether some read may contain this written value.
     fn may_show(&self, piece: &Data) -> bool {
         match (self.is_put, self.is_appended) {
             (true, true) => true,
             (true, false) => self.read.contains(piece),
-            // Each other list is how the longest begins, or there is no order at all.
+            // Every other read is a prefix of the longest, or there is no order at all.
             _ => self.longest.is_some_and(|longest| {
                 piece.is_empty() || longest.windows(piece.len()).any(|part| part == &piece[..])
             }),
@@ -60,12 +60,12 @@ pub(crate) const fn is_txn(operation: &Operation<'_>) -> bool {
     matches!(operation.op, Op::Kv(KvOp::Txn { .. }))
 }
 
-/// Whether keys cannot be judged one by one.
+/// With transactions, keys cannot be judged one by one.
 pub(crate) fn has_transactions(operations: &[Operation<'_>]) -> bool {
     operations.iter().any(is_txn)
 }
 
-/// The simple operations of one, each with its answer.
+/// The micro-operations of an operation, each with its answer.
 pub(crate) fn parts<'a>(operation: &Operation<'a>) -> Vec<(&'a KvOp, Option<&'a KvResult>)> {
     let Op::Kv(op) = operation.op else {
         unreachable!("a history holds operations of its model only");
@@ -112,7 +112,8 @@ impl<'a> Texts<'a> {
         this
     }
 
-    /// Whether an operation of unknown outcome need not have happened, since no read shows any of it.
+    /// Whether an operation of unknown outcome need not have happened, since no read shows any of
+    /// it.
     fn is_idle(&self, operation: &Operation<'a>) -> bool {
         let is_unseen = |(op, _): &(&KvOp, _)| match op {
             KvOp::Put { value, .. } | KvOp::Append { value, .. } => {
@@ -141,7 +142,8 @@ impl<'a> Texts<'a> {
         Some(parts.collect())
     }
 
-    /// The state of a key after one part of a call; `None` if the part cannot have been answered so.
+    /// The state of a key after one part of a call; `None` if the part cannot have been answered
+    /// so.
     fn step(&mut self, key: usize, held: State, part: &MicroOp) -> Option<State> {
         let after = self.texts.apply(held, part)?;
         if matches!(part, MicroOp::Append(_))
@@ -205,7 +207,7 @@ impl Object for Texts<'_> {
         !call.iter().all(|(_, part)| matches!(part, MicroOp::Put(_)))
     }
 
-    /// An append fits only where the order of its list has it.
+    /// An append fits only at its position in the list's order.
     fn expects(call: &Call) -> bool {
         Self::observes(call)
     }
@@ -219,7 +221,7 @@ impl Object for Texts<'_> {
                 (Some((_, change)), None) => {
                     self.texts.leads(self.states.get(state, key), change, read)
                 }
-                // Nothing of it is changed, or it takes more to tell.
+                // The call does not change the key, or changes it several times.
                 _ => true,
             }
         })
@@ -308,7 +310,7 @@ fn by_keys(
         op,
         outcome: match (operation.outcome, answer) {
             (Outcome::Ok(_), Some(answer)) => Outcome::Ok(answer),
-            // It took effect by then, and what it answered was not observed.
+            // The operation took effect in its interval, but this answer was not observed.
             (outcome, _) => outcome,
         },
         ..(*operation).clone()
@@ -321,7 +323,7 @@ fn by_keys(
     Some(violation)
 }
 
-/// The message names no states of the keys, since each order leaves them at others.
+/// The message names no states of the keys, since they differ from order to order.
 fn explain(id: OperationId) -> Violation {
     let message = format!(
         "no order of all transactions explains all answers: none gets further than to when operation {id} \

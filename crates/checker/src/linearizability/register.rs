@@ -1,6 +1,6 @@
-//! The model `register`: keys that each hold one value, which starts as null. Keys are independent, so each
-//! is judged by itself: by [zones](crate::zones) if no value is written twice, else by search. Of registers
-//! with additions, [sums](crate::counter) refute most wrong reads before any search.
+//! The model `register`: each key holds one value, which starts as null. Keys are independent, so
+//! each is judged by itself: by [`zones`] if no value is written twice, and otherwise by search.
+//! With additions, [`counter_bounds`] refutes most wrong reads before any search.
 
 use std::borrow::Cow;
 
@@ -14,7 +14,7 @@ use crate::operations::{NEVER, Operation, Operations, Outcome};
 use crate::search::{Entry, Object, SearchResult, State, entries, search, undecided};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
-/// A call on one register, with values by number. `None` was not observed.
+/// A call on one register, with interned values. `None` means that the answer was not observed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Call {
     Read(Option<State>),
@@ -24,7 +24,7 @@ pub(crate) enum Call {
         new: State,
         succeeded: Option<bool>,
     },
-    /// With what there was afterwards.
+    /// `observed` is the value after the addition.
     Add {
         delta: i64,
         observed: Option<State>,
@@ -59,8 +59,7 @@ impl<'a> Register<'a> {
         &self.values[state as usize]
     }
 
-    /// Whether a call may be answered as it was once a register holds this value, or after some of the
-    /// additions.
+    /// Whether the answer of `next` fits the value `held`, directly or after some of the additions.
     fn is_near(&self, additions: &Additions, held: &Value, next: &Call) -> bool {
         match *next {
             Call::Read(Some(wanted)) | Call::Cas { old: wanted, succeeded: Some(true), .. } => {
@@ -110,7 +109,7 @@ impl<'a> Register<'a> {
         }
     }
 
-    /// The call as one that has to do with sums; `None` if it may do either of two things.
+    /// The call as an operation on a counter; `None` for a compare-and-set.
     fn count(&self, call: &Call) -> Option<CounterOp<'_>> {
         match *call {
             Call::Read(value) => Some(CounterOp::Read(value.map(|value| self.value(value)))),
@@ -120,15 +119,15 @@ impl<'a> Register<'a> {
         }
     }
 
-    /// An answer that shows a value which nobody had begun to write by then. Such an answer is wrong whatever
-    /// the order of the operations, so that no search is needed to see it.
+    /// Finds an answer with a value that no operation had begun to write. Such an answer is wrong
+    /// in any order, so this needs no search.
     fn find_garbage_read(&mut self, entries: &[Entry<Call>]) -> Option<usize> {
         let initial = self.initial();
         let mut written_from = vec![NEVER; self.values.len()];
         written_from[initial as usize] = 0;
         for entry in entries {
             let (Call::Write(value) | Call::Cas { new: value, .. }) = entry.call else { continue };
-            // A compare-and-set that leaves the value as it is does not bring it about.
+            // A compare-and-set that leaves the value unchanged does not write it.
             if !Self::only_observes(&entry.call) {
                 let from = &mut written_from[value as usize];
                 *from = entry.invoked.min(*from);
@@ -289,7 +288,7 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
                 if let Some(wrong) = counter_bounds::refute(&entries, |call| register.count(call)) {
                     return Verdict::Invalid(out_of_bounds(&register, key, &entries, &wrong));
                 }
-                // With additions it takes longer to tell which values nobody wrote.
+                // With additions this test is slow, so it runs only if the search reaches a limit.
                 if register.additions.is_none()
                     && let Some(read) = register.find_garbage_read(&entries)
                 {
@@ -342,7 +341,7 @@ fn garbage_read(
     violation
 }
 
-/// The call as one that leaves or finds a value; `None` if it may do either.
+/// The call as a plain write or an observed read; `None` for any other.
 pub(crate) const fn access(call: &Call) -> Option<Access> {
     match *call {
         Call::Write(value) => Some(Access::Write(value)),
@@ -351,7 +350,7 @@ pub(crate) const fn access(call: &Call) -> Option<Access> {
     }
 }
 
-/// The violation of a read whose value only a failed operation was to write, if there is one.
+/// The violation of a read whose value only a failed operation tried to write, if there is one.
 fn of_a_failed_write(
     what: &str,
     read: OperationId,
@@ -425,7 +424,7 @@ fn explain(
         entries[entry].call,
         Call::Write(_) | Call::Add { observed: None, .. }
     ) {
-        // It has answered nothing that could be wrong.
+        // A write has no answer that could be wrong.
         format!(
             "no order of the operations on {key} explains all answers: none gets further than to when \
              {what}"

@@ -1,5 +1,5 @@
-//! Numbers for vectors of states, equal for equal vectors. A vector is a tree whose nodes are shared
-//! (hash consing), so a change of one key costs time and memory by the logarithm of the number of keys.
+//! Interns vectors of states. A vector is a tree with shared nodes (hash consing), so a change of
+//! one key costs time and memory logarithmic in the number of keys.
 
 use crate::hash_table::{Table, entry_bytes};
 use crate::search::State;

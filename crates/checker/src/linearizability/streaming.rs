@@ -1,10 +1,10 @@
-//! Judges long histories of registers and texts while they are read, a window of each key at a time: as
-//! [`etcd::Windows`](crate::etcd::Windows) does with stores.
+//! Checks long histories of registers and texts while they are read, one window of each key at a
+//! time, like [`etcd::Windows`](crate::etcd::Windows).
 //!
-//! The beginning of an order that explains all answers so far is settled: it is taken to come before all
-//! later operations. The next window only needs the value that it leaves. If a later answer contradicts
-//! that, the last windows are judged again together with it, and if that does not help, the history has to
-//! be judged as a whole.
+//! The check finds an order for the answers so far, and *settles* a prefix of it: it assumes that
+//! this prefix precedes all later operations. The next window needs only the resulting value. If a
+//! later answer contradicts that, the check reopens the last windows. If that fails too, the
+//! history has to be checked as a whole.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -23,27 +23,27 @@ use crate::window_buffer::{
 /// No window of a key is shorter, however many keys there are.
 const MIN_WINDOW_OPERATIONS: usize = 64;
 
-/// One register or text.
+/// The current window of one register or text.
 struct KeyWindow<'h> {
-    /// What it holds at first.
+    /// The key's value before the window.
     start: Value,
     /// In order of invocation.
     buffered: Vec<BufferedOp<'h>>,
-    /// It is judged once so many are held.
+    /// The length of `buffered` at which the window is checked.
     next_check_at: usize,
-    /// By so many times is a window longer than it would be at first.
+    /// Multiplies the window size, and doubles whenever a window is reopened.
     window_factor: usize,
     /// The last windows that were settled, each with the value before it.
     settled: VecDeque<(Value, Vec<BufferedOp<'h>>)>,
 }
 
-/// A history as far as it has been read.
+/// The state of the streaming check.
 pub(crate) struct Windows<'h, 'o> {
     options: Options<'o>,
     model: Model,
     keys: Vec<KeyWindow<'h>>,
     positions: Table<Data, usize>,
-    /// The key of each client's open operation, and where it is among those held.
+    /// For each client's pending operation, its key and its index in `buffered`.
     open: Table<ClientId, (usize, usize)>,
     operations: usize,
     steps: u64,
@@ -61,7 +61,7 @@ impl<'h, 'o> Windows<'h, 'o> {
         let Some((client, id, op_event)) = OpEvent::by(event) else { return Ok(()) };
         let op = match op_event {
             OpEvent::Invoked(_) if id == INITIAL_WRITE_ID => return Err(NeedsWholeHistory),
-            // Keys are not apart any more.
+            // With transactions, keys are no longer independent.
             OpEvent::Invoked(op) if matches!(*op, Op::Kv(KvOp::Txn { .. })) => {
                 return Err(NeedsWholeHistory);
             }
@@ -91,7 +91,7 @@ impl<'h, 'o> Windows<'h, 'o> {
         Ok(())
     }
 
-    /// The more keys, the less is held of each.
+    /// The window size of each key, which shrinks as keys are added.
     fn window(&self) -> usize {
         (self.options.window / self.keys.len().max(1))
             .max(MIN_WINDOW_OPERATIONS.min(self.options.window))
@@ -118,7 +118,7 @@ impl<'h, 'o> Windows<'h, 'o> {
         }
     }
 
-    /// Judges the held operations on a key, and sets the settled ones aside.
+    /// Checks the buffered operations on a key, and settles as many as possible.
     fn judge_window(&mut self, at: usize) -> Result<(), NeedsWholeHistory> {
         let order = self.explain(at)?;
         let window = self.window();
@@ -126,10 +126,11 @@ impl<'h, 'o> Windows<'h, 'o> {
         let positions =
             key.buffered.iter().enumerate().map(|(position, buffered)| (buffered.id, position));
         let positions: Table<OperationId, usize> = positions.collect();
-        // Later reads will show most of the writes that none has shown yet. So the newest operations wait.
+        // Later reads will show most of the unobserved writes. So the newest operations stay
+        // unsettled.
         let early = &order[..order.len() - order.len() / 8];
         let early = early.iter().map(|id| positions[id]);
-        // An answered operation without a place in the order explains nothing.
+        // An answered operation that is not in the order explains nothing.
         let is_answered = |buffered: &BufferedOp<'_>| !buffered.is_open() && !buffered.is_unknown();
         let mut is_settled: Vec<bool> = key.buffered.iter().map(is_answered).collect();
         order.iter().for_each(|id| is_settled[positions[id]] = false);
@@ -160,8 +161,8 @@ impl<'h, 'o> Windows<'h, 'o> {
         }
     }
 
-    /// An order of the held operations on a key that explains all answers. Takes up earlier windows again
-    /// where there is none.
+    /// An order of the buffered operations on a key that explains all answers. Reopens earlier
+    /// windows until there is one.
     fn explain(&mut self, at: usize) -> Result<Vec<OperationId>, NeedsWholeHistory> {
         loop {
             let key = &mut self.keys[at];
@@ -184,7 +185,7 @@ impl<'h, 'o> Windows<'h, 'o> {
         }
     }
 
-    /// Judges the rest. Says how many operations there are, and how many steps it took.
+    /// Checks the last windows. Returns the numbers of operations and of search steps.
     pub(crate) fn finish(mut self) -> Result<(usize, u64), NeedsWholeHistory> {
         for at in 0..self.keys.len() {
             self.explain(at)?;
@@ -193,11 +194,12 @@ impl<'h, 'o> Windows<'h, 'o> {
     }
 }
 
-/// The id of the write that stands for the first value of a key. No held operation has it.
+/// The id of the write that stands for a key's value before its window. No buffered operation has
+/// this id.
 const INITIAL_WRITE_ID: OperationId = OperationId(u64::MAX);
 
 impl KeyWindow<'_> {
-    /// The write that stands for the first value of the key; `None` if that is the usual one.
+    /// The write that stands for `start`; `None` if that is the model's initial value.
     fn write_start(&self, model: Model) -> Option<Op> {
         let key = Data::default();
         match (model, self.start.clone()) {
@@ -209,7 +211,7 @@ impl KeyWindow<'_> {
         }
     }
 
-    /// The held operations, after the write of the first value. Times count from 1, so that this write
+    /// The buffered operations, after the write of `start`. Times count from 1, so that this write
     /// comes first.
     fn operations<'k>(&'k self, start: Option<&'k Op>) -> impl Iterator<Item = Operation<'k>> {
         let start = start.map(|op| Operation {
@@ -231,7 +233,7 @@ impl KeyWindow<'_> {
     }
 }
 
-/// What a key holds while it changes.
+/// A key's value while operations are applied to it.
 enum Contents {
     Text(Vec<u8>),
     Register(Value),

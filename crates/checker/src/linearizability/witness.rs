@@ -14,7 +14,7 @@ use crate::operations::{NEVER, Operation, Operations};
 use crate::search::{Entry, Object, SearchResult, State, entries, search};
 use crate::transactions::{Decision, decide_strict};
 
-/// The same of registers or texts: the orders of their keys, one after another.
+/// The witnesses of all keys of a valid history, one after another.
 pub(crate) fn order_by_key(history: &History, options: &Options<'_>) -> Option<Vec<OperationId>> {
     let operations = Operations::of(history);
     let mut budget = Budget::new(options, history.operations());
@@ -25,7 +25,7 @@ pub(crate) fn order_by_key(history: &History, options: &Options<'_>) -> Option<V
     Some(order)
 }
 
-/// The same of the operations on one register or text.
+/// A witness for the operations on one register or text.
 pub(crate) fn order_of(
     model: Model,
     operations: &[&Operation<'_>],
@@ -74,9 +74,9 @@ fn searched<O: Object>(
     }
 }
 
-/// An order of operations that [zones] found to have one: value after value, the initial one first. Of
-/// two others the one comes first of which an operation has ended, or all have begun, first: then no
-/// operation of a later value has ended before one of an earlier value began.
+/// The witness for a register that [zones] found linearizable: value after value, the initial one
+/// first. The others are sorted by the start of their zones, so no operation of a later value
+/// completes before one of an earlier value is invoked.
 fn by_zones(entries: &[Entry<register::Call>], initial: State) -> Vec<OperationId> {
     let value = |entry: &Entry<_>| match register::access(&entry.call) {
         Some(Access::Write(value) | Access::Read(value)) => value,

@@ -1,37 +1,35 @@
 //! Linearizability of one register whose values are written once each, in O(n log n): by zones
 //! (Gibbons and Korach, 'Testing shared memories', 1997).
 //!
-//! A value's write and its reads have to follow each other, with nothing of another value between
-//! them. So the values are in an order, and the order of time may forbid both orders of two values: if
-//! an operation of the first ends before one of the second begins, and one of the second ends before
-//! one of the first begins. If no two values stand in each other's way like that, there is an order of
-//! all of them.
+//! A write and the reads of its value have to be adjacent in the order, so the values themselves
+//! are ordered. Two values conflict if each has an operation that completes before an operation of
+//! the other is invoked. If no two values conflict, all of them have an order.
 
 use std::collections::BTreeSet;
 
 use crate::operations::NEVER;
 use crate::search::{Entry, State};
 
-/// An operation that leaves a register at a value, or finds it there.
+/// A write or a read of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
     Write(State),
     Read(State),
 }
 
-/// Why no order explains all answers. Operations are named by their place among the entries.
+/// Why no order explains all answers. Operations are indexes into the entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Contradiction {
     /// A value was read before any operation had begun to write it.
     GarbageRead { read: usize },
-    /// Each of two values came before the other one: an operation of the first ended before one of
-    /// the second began, and one of the second before one of the first. What ended first is `None` of
-    /// the initial value, which was there before everything.
+    /// Each of two values has to precede the other. In each pair, the first operation completed
+    /// before the second was invoked. `None` stands for the write of the initial value, which
+    /// precedes everything.
     ZoneConflict([(Option<usize>, usize); 2]),
 }
 
 impl Contradiction {
-    /// In words, given what each operation did; and which operations it is about, each of them once.
+    /// The message, and the distinct operations that it names. `words` describes one operation.
     pub(crate) fn explain(self, words: impl Fn(usize) -> String) -> (String, Vec<usize>) {
         let (message, mut operations) = match self {
             Self::GarbageRead { read } => {
@@ -59,14 +57,14 @@ impl Contradiction {
     }
 }
 
-/// Judges a register that begins with the value `initial`. `None` if a value is written twice, which
-/// this cannot judge.
+/// Judges a register that begins with the value `initial`. `None` if a value is written twice,
+/// which this cannot judge.
 pub(crate) fn judge<C>(
     entries: &[Entry<C>],
     access: impl Fn(&C) -> Option<Access>,
     initial: State,
 ) -> Option<Result<(), Contradiction>> {
-    // By value: they are numbered.
+    // Indexed by interned value.
     let mut zones = vec![None; initial as usize + 1];
     zones[initial as usize] = Some(Zone::default());
     let all = || entries.iter().enumerate().map(|(at, entry)| (at, entry, access(&entry.call)));
@@ -97,12 +95,12 @@ pub(crate) fn judge<C>(
 /// there before all of them.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Zone {
-    /// When its write was invoked.
+    /// The invocation time of the write.
     written_from: u64,
-    /// When the first of its operations ends, and which that is.
+    /// The earliest completion; `first` is that operation.
     ends: u64,
     first: Option<usize>,
-    /// When the last of its operations begins, and which that is.
+    /// The latest invocation; `last` is that operation.
     begins: u64,
     last: usize,
 }
@@ -113,7 +111,7 @@ const fn from_one(time: u64) -> u64 {
 }
 
 impl Zone {
-    /// Of no operation yet.
+    /// A zone without operations.
     pub(crate) const NONE: Self =
         Self { written_from: 0, ends: NEVER, first: None, begins: 0, last: 0 };
 
@@ -123,7 +121,7 @@ impl Zone {
         zone
     }
 
-    /// An operation that leaves the value there, or finds it.
+    /// Adds a write or a read of the value.
     pub(crate) const fn add(&mut self, at: usize, invoked: u64, completed: u64) {
         let (invoked, completed) = (from_one(invoked), from_one(completed));
         if completed < self.ends {
@@ -134,26 +132,26 @@ impl Zone {
         }
     }
 
-    /// Whether time alone forbids each of them to come first.
+    /// Whether real time forbids both orders of the two zones.
     const fn contradicts(&self, other: &Zone) -> bool {
         self.ends < other.begins && other.ends < self.begins
     }
 }
 
-/// Whether there is an order of values, each of which has its operations to itself.
+/// Checks that the zones can be ordered without interleaving their operations.
 pub(crate) fn in_order(zones: Vec<Zone>) -> Result<(), Contradiction> {
     let zone_conflict = |one: &Zone, other: &Zone| {
         Err(Contradiction::ZoneConflict([(one.first, other.last), (other.first, one.last)]))
     };
-    // Those that last: from the end of their first operation to the beginning of their last one the
-    // register holds their value.
+    // In a forward zone, the register has to hold the value from the first completion to the last
+    // invocation.
     let (mut forward, backward): (Vec<Zone>, Vec<Zone>) =
         zones.into_iter().partition(|zone| zone.ends < zone.begins);
     forward.sort_unstable_by_key(|zone| zone.ends);
     if let Some(pair) = forward.windows(2).find(|pair| pair[0].contradicts(&pair[1])) {
         return zone_conflict(&pair[0], &pair[1]);
     }
-    // They follow each other now. The others have to find a moment outside of them.
+    // The forward zones are disjoint. Each backward zone needs a moment outside of them.
     for zone in backward {
         let before = forward.partition_point(|forward| forward.ends < zone.begins);
         if let Some(around) = before.checked_sub(1).map(|at| &forward[at])

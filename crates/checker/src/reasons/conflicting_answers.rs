@@ -1,8 +1,8 @@
-//! A few answers of a register that together exclude another one.
+//! Finds a few answers of a register that together rule out another one.
 //!
-//! Everything that is not among them may have taken effect between its call and its answer, or not at all.
-//! So fewer are left than [`minimize`](crate::minimize) leaves, which must not take that for granted. And
-//! old operations do not matter: the register may have held anything before the last operations.
+//! Every other operation may take effect within its interval, or not at all. That leaves fewer
+//! answers than [`minimize`](crate::minimize), which cannot assume the intervals. Old operations do
+//! not matter: the register may hold any value before the window.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -14,21 +14,21 @@ use crate::delta_debugging::shrink;
 use crate::hash_table::entry_bytes;
 use crate::operations::{NEVER, Operation};
 
-/// So many of the last operations are looked at, until they are enough.
+/// The numbers of most recent operations that are tried, until one window has a conflict.
 const WINDOW_SIZES: [usize; 4] = [8, 24, 96, 384];
 /// A step here is one comparison, and this many of them count as one step of a search.
 const COMPARISONS_PER_STEP: u64 = 10;
 
-/// Something that the register may hold, and which of the open operations have led there.
+/// A possible value of the register, and the bit set of pending operations that have taken effect.
 type Configuration<'a> = (Option<&'a Value>, u64);
 
-/// Few operations whose answers leave the one of `wrong` no possibility, in order of invocation.
+/// A few operations whose answers rule out that of `wrong`, in order of invocation.
 pub(super) fn reasons(
     operations: &[Operation<'_>],
     wrong: usize,
     options: &Options<'_>,
 ) -> Option<Vec<usize>> {
-    // Each comparison may add one possibility.
+    // Each comparison may add one configuration.
     let max_configurations = options.memory_bytes / entry_bytes::<Configuration<'_>>(1);
     let mut steps =
         options.steps.saturating_mul(COMPARISONS_PER_STEP).min(max_configurations) as usize;
@@ -40,7 +40,7 @@ pub(super) fn reasons(
             .collect();
         let mut forbid = |kept: &[usize]| window.forbid(kept, wrong, &mut steps) == Some(true);
         if forbid(&kept) {
-            // Refused operations say least.
+            // Operations without effect are the least informative, so try without them.
             let seen = kept.iter().copied().filter(|&at| !is_without_effect(&operations[at]));
             let seen: Vec<usize> = seen.collect();
             if forbid(&seen) {
@@ -64,14 +64,15 @@ fn needs_or_writes(operation: &Operation<'_>) -> bool {
 /// The last operations on a register.
 struct Window<'o, 'a> {
     operations: &'o [Operation<'a>],
-    /// The values that the register may hold at first; `None` stands for all values that make no difference
-    /// to any operation.
+    /// The values that the register may hold at first; `None` stands for all values that make no
+    /// difference to any operation.
     start: Vec<Option<&'a Value>>,
-    /// Beginnings and ends, in order of time: of the same time, beginnings come first.
+    /// The events as (time, is completion, operation), sorted: at equal times invocations come
+    /// first.
     steps: Vec<(u64, bool, usize)>,
-    /// Which of them began before.
+    /// The operations before this index were invoked before the window.
     from: usize,
-    /// Whether an operation of unknown outcome may have written such a value at any time.
+    /// Whether an operation of unknown outcome may write an irrelevant value at any time.
     has_unobserved_write: bool,
 }
 
@@ -114,10 +115,11 @@ impl<'o, 'a> Window<'o, 'a> {
         Self { operations, start, steps, from, has_unobserved_write }
     }
 
-    /// Whether these answers and the `wrong` one leave no possibility. `None` if that takes too long.
+    /// Whether the `kept` answers and the `wrong` one have no valid order; `None` if a limit is
+    /// reached.
     fn forbid(&self, kept: &[usize], wrong: usize, steps: &mut usize) -> Option<bool> {
         let is_kept = |at: usize| at == wrong || kept.binary_search(&at).is_ok();
-        // By place, of which there are few.
+        // The pending operations by slot. Each slot is a bit of a configuration.
         let mut open: Vec<Option<usize>> = Vec::new();
         let mut possible: BTreeSet<Configuration<'a>> =
             self.start.iter().map(|value| (*value, 0)).collect();
@@ -159,8 +161,9 @@ impl<'o, 'a> Window<'o, 'a> {
         Some(false)
     }
 
-    /// Adds everything that the open operations can make of it. Of two ways to a value the one is enough that
-    /// takes fewer, unless more of those that are `told` have taken effect on the other.
+    /// Adds every configuration that the pending operations can reach. A configuration is redundant
+    /// if another reaches the same value with a subset of its operations, and the same ones of
+    /// `kept`.
     fn expand(
         &self,
         possible: &mut BTreeSet<Configuration<'a>>,
@@ -198,7 +201,7 @@ impl<'o, 'a> Window<'o, 'a> {
     }
 }
 
-/// Which value makes a difference to an operation.
+/// The value that an operation reads or compares with.
 fn relevant_value<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
     match (operation.op, precondition(operation)) {
         (Op::Register(RegisterOp::Cas { old, .. }), _) => Some(old),

@@ -1,9 +1,10 @@
-//! Transactions that each have to come before the next, and the last before the first: a cycle of
-//! dependencies, as Adya (1999) and Elle (Kingsbury and Alvaro 2020) look for.
+//! Finds a dependency cycle near one wrong answer, after Adya (1999) and Elle (Kingsbury and Alvaro
+//! 2020). Unlike `transactions::cycles`, which classifies the cycles of a whole graph, it derives
+//! edges on demand, and also uses the unique elements of a list that has repeated ones.
 //!
-//! Real time and reads tell the dependencies: reads of a list to which each element is appended once, and
-//! reads of a register value that only one transaction writes. Other reads tell none. So a cycle is always
-//! a contradiction, and not every contradiction has a cycle.
+//! Dependencies follow from real time, from reads of list elements that were appended once, and
+//! from reads of register values that only one transaction writes. Other reads give none. So a
+//! cycle is always a contradiction, but not every contradiction has a cycle.
 
 use std::collections::VecDeque;
 
@@ -13,8 +14,8 @@ use crate::hash_table::Table;
 use crate::linearizability::multi_key::parts;
 use crate::operations::{NEVER, Operation, Outcome};
 
-/// A shortest cycle that the reads of `wrong` bring about, without `wrong` itself; `None` if there is none,
-/// or some text is neither a register nor a list whose elements end with a space.
+/// A shortest cycle that the reads of `wrong` bring about, without `wrong` itself; `None` if there
+/// is none, or some text is neither a register nor a list whose elements end with a space.
 pub(super) fn around(operations: &[Operation<'_>], wrong: usize) -> Option<Vec<usize>> {
     let order = Dependencies::of(operations)?;
     let shown = order.all[wrong].reads.iter().flat_map(|(key, read)| order.writers(key, read));
@@ -27,12 +28,12 @@ pub(super) fn around(operations: &[Operation<'_>], wrong: usize) -> Option<Vec<u
 
 /// A transaction, by its effect on keys.
 struct Call<'a> {
-    /// When it took effect at the latest; `NEVER` if it may not have.
+    /// The latest time at which the transaction took effect; `NEVER` if it may not have.
     completed: u64,
     invoked: u64,
-    /// The texts that other transactions had left, as far as it read them.
+    /// The keys and texts that the transaction read before it wrote these keys.
     reads: Vec<(&'a Data, &'a Data)>,
-    /// The values and elements, and whether they are elements.
+    /// Each write's key and value, and whether it is an append.
     writes: Vec<(&'a Data, &'a Data, bool)>,
 }
 
@@ -40,7 +41,7 @@ struct Dependencies<'a> {
     all: Vec<Call<'a>>,
     /// By key and element or value the transaction that writes it; `None` if there are several.
     by: Table<(&'a Data, &'a [u8]), Option<usize>>,
-    /// Of each key the longest text that was read, and by whom.
+    /// For each key, the longest text that was read, and its reader.
     longest: Table<&'a Data, (&'a Data, usize)>,
 }
 
@@ -100,7 +101,7 @@ impl<'a> Dependencies<'a> {
         self.by.get(&(key, &part[..])) == Some(&Some(by))
     }
 
-    /// A shortest way from one transaction back to itself, with the others that show it.
+    /// A shortest cycle through `start`, with the transactions that prove its edges.
     fn cycle(&self, start: usize) -> Option<Vec<usize>> {
         let mut came_from: Table<usize, (usize, Option<usize>)> = Table::default();
         let mut next = VecDeque::from([start]);
@@ -130,8 +131,8 @@ impl<'a> Dependencies<'a> {
         None
     }
 
-    /// Whether one transaction has to come before another if both took effect, and which third one shows
-    /// that.
+    /// Whether one transaction has to come before another if both took effect, and which third one
+    /// shows that.
     fn precedes(&self, one: usize, other: usize) -> Option<Option<usize>> {
         let (before, after) = (&self.all[one], &self.all[other]);
         if before.completed != NEVER && before.completed < after.invoked {
@@ -173,8 +174,9 @@ impl<'a> Dependencies<'a> {
         })
     }
 
-    /// Whether a register had a value before `writer` wrote to it, and which transaction shows that: the
-    /// value is the initial one, or its own writer was over before, or `writer` read it.
+    /// Whether a register had `value` before `writer` wrote to it, and which transaction shows
+    /// that. It had if the value is the initial one, if its write completed earlier, or if `writer`
+    /// read it.
     fn is_older(&self, key: &'a Data, value: &'a Data, writer: usize) -> Option<Option<usize>> {
         let writer = &self.all[writer];
         match self.by.get(&(key, &value[..])) {

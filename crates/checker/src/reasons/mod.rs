@@ -1,12 +1,13 @@
-//! Why an answer of a register or a text is wrong, as people see it: the answers that were possible, and
-//! the one fact, or the few answers, that exclude all others.
+//! Explains a wrong answer of a register or a text: the answers that were possible, and the one
+//! fact, or the few answers, that exclude all others.
 //!
-//! [`minimize`](crate::minimize) takes nothing for granted, so that it names every write that might have
-//! come late. People do know that a write takes effect between its call and its answer, if at all, and that
-//! a refused compare-and-set changes nothing. Mostly a single operation is then left to be named.
+//! [`minimize`](crate::minimize) assumes nothing about excused operations, so it names every write
+//! that might have come late. A reader knows that a write takes effect within its interval, if at
+//! all, and that a failed compare-and-set changes nothing. That usually leaves a single operation
+//! to name.
 //!
-//! This module chooses the reasons to show, and judges nothing: its caller knows that the answer is wrong,
-//! and gets `None` if there is no simple reason.
+//! This module chooses the reasons to show, and judges nothing: its caller knows that the answer is
+//! wrong, and gets `None` if there is no simple reason.
 
 mod conflicting_answers;
 mod dependency_cycle;
@@ -24,99 +25,101 @@ use crate::linearizability::multi_key::has_transactions;
 use crate::operations::{NEVER, Operation, Operations, Outcome, key_of};
 use crate::verdict::Verdict;
 
-/// So many steps are searched at most, in all, for answers that would be valid.
+/// Limits all searches for alternative answers together.
 const MAX_SEARCH_STEPS: u64 = 50_000;
-/// Among so many operations on a key a few are sought that leave no possibility, if nothing simpler is found.
+/// If there is no simple reason, a minimal conflict is sought only on keys with at most this many
+/// operations.
 const MAX_RELATED_OPERATIONS: usize = 200;
-/// So many other answers are tried at most, and only if there are no more operations on the key.
+/// Alternative answers are tried only on keys with at most `MAX_OPERATIONS_ON_KEY` operations.
 const MAX_ALTERNATIVE_ANSWERS: usize = 6;
 const MAX_OPERATIONS_ON_KEY: usize = 20_000;
 
 /// Why an answer is wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reasons {
-    /// Why it cannot be.
+    /// The fact that rules the answer out.
     pub cause: Cause,
-    /// The values that could have been there instead; empty if that was not found out.
+    /// The values that would have been right; empty if they are not known.
     pub possible: Vec<Value>,
-    /// The same, but only if an operation without an answer took effect late.
+    /// The values that would have been right only if an unanswered operation took effect late.
     pub possible_late: Vec<Value>,
-    /// Whether no other value could.
+    /// Whether these two lists are complete.
     pub is_all: bool,
 }
 
 /// An operation that could have written a value late, and did not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Late {
-    /// Which operation.
+    /// The write.
     pub write: OperationId,
-    /// The operation that had seen its effect before; `None` if it is a compare-and-set whose old value was
-    /// not there.
+    /// The operation that had already observed the write; `None` if the write is a compare-and-set
+    /// whose old value did not match.
     pub seen_by: Option<OperationId>,
 }
 
-/// What forbids an answer.
+/// The fact that rules an answer out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// No operation had begun to write the value, or this part of the text.
     Unwritten {
-        /// The part; of a register, the value.
+        /// The unwritten part of a text, or the value of a register.
         part: Value,
-        /// The operation that was to write it, and failed.
+        /// The failed operation that tried to write it.
         failed: Option<OperationId>,
     },
-    /// Another value was there before, and this one was not written after that. If a compare-and-set was
-    /// refused: its old value was there, and no other was written.
+    /// The register had another value earlier, and the answered value was not written after that.
+    /// For a failed compare-and-set: the register had its old value, and no other was written.
     Replaced {
-        /// The operation that left or found the other value; `None` if it was there from the beginning.
+        /// The operation that wrote or read the other value; `None` if that is the initial value.
         by: Option<OperationId>,
         /// The last operation that had written the value.
         last: Option<OperationId>,
-        /// The operation that was to write it after that, and failed.
+        /// A failed operation that tried to write the value later.
         failed: Option<OperationId>,
-        /// The operations that could have written it after that, but for other answers.
+        /// The operations that could have written the value later, if other answers did not rule
+        /// that out.
         late: Vec<Late>,
-        /// Other answers without which that would not be certain.
+        /// Further answers that the argument needs.
         besides: Vec<OperationId>,
     },
     /// Another operation got the same answer, which can be right for one of them only.
     Both(OperationId),
-    /// Another text was read, and neither can have become the other.
+    /// Another text was read, and neither is a prefix of the other.
     Apart(OperationId),
-    /// These answers leave no possibility together, nor with the wrong one.
+    /// These answers and the wrong one have no valid order.
     Together(Vec<OperationId>),
-    /// A text lacks a piece that was written to it before, and no put had replaced the text since.
+    /// A text lacks an element that was written earlier, and no put had replaced the text since.
     Lost {
-        /// The operation that had written the piece, or found it there.
+        /// The operation that had written or read the element.
         by: OperationId,
-        /// The piece.
+        /// The lost element.
         part: Value,
     },
-    /// A text has a piece that was there before another one was written, and lacks the other.
+    /// A text has an older element, and lacks one that was written after it.
     Outdated {
-        /// The operation that wrote the piece that the text has, or found it there.
+        /// The operation that wrote or read the older element.
         since: OperationId,
-        /// The operation that wrote the other piece.
+        /// The operation that wrote the missing element.
         by: OperationId,
     },
-    /// A text has a piece more often than it was written.
+    /// A text has an element more often than it was written.
     Repeated {
-        /// The piece.
+        /// The duplicated element.
         part: Value,
         /// The operations that wrote it, in order of invocation.
         by: Vec<OperationId>,
     },
-    /// Two parts of a text stand in the wrong order.
+    /// Two elements of a text are in the wrong order.
     Reordered {
-        /// The write that was over before the other began, and stands behind it.
+        /// The write that completed before `second` was invoked, but follows it in the text.
         first: OperationId,
-        /// The other.
+        /// The later write.
         second: OperationId,
     },
 }
 
 impl Cause {
-    /// The operations that it is about, besides the one that was answered wrongly.
+    /// The operations that the cause names, besides the one with the wrong answer.
     #[must_use]
     pub fn operations(&self) -> Vec<OperationId> {
         match self {
@@ -136,8 +139,8 @@ impl Cause {
     }
 }
 
-/// Why the answer of the operation `wrong` cannot be, after all that happened before it. `None` for a store
-/// of etcd, whose violations say it, and where no simple reason is found.
+/// Explains why the answer of `wrong` is impossible after the events before it. `None` for etcd
+/// histories, whose violations explain themselves, and if there is no simple reason.
 #[must_use]
 pub fn reasons(history: &History, wrong: OperationId, options: &Options<'_>) -> Option<Reasons> {
     if history.model() == Model::Etcd || history.header().own_rules().is_some() {
@@ -183,7 +186,7 @@ pub fn reasons(history: &History, wrong: OperationId, options: &Options<'_>) -> 
     }
 }
 
-/// The operations on one key, and what it may still cost to judge them with other answers.
+/// The operations on one key, and the budget for rechecking them with other answers.
 struct Recheck<'t, 'a> {
     model: Model,
     /// In order of invocation, as they were when the wrong one was answered.
@@ -193,7 +196,7 @@ struct Recheck<'t, 'a> {
 }
 
 impl Recheck<'_, '_> {
-    /// Whether operations can all have been answered so. `None` if that takes too long.
+    /// Whether the operations are valid; `None` if a limit is reached.
     fn is_valid(&mut self, operations: Vec<Operation<'_>>) -> Option<bool> {
         let every = operations.len() as u64;
         let mut budget = Budget::new(&self.options, operations.len());
@@ -207,7 +210,7 @@ impl Recheck<'_, '_> {
         }
     }
 
-    /// Few operations whose answers leave the wrong one no possibility, whatever became of all others.
+    /// A few operations whose answers rule out the wrong one, whatever the outcomes of all others.
     fn minimal_conflict(&mut self) -> Option<Cause> {
         let (all, wrong) = (self.operations, self.wrong);
         let is_answered = |at: &usize| *at != wrong && all[*at].completed != NEVER;

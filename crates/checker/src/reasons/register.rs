@@ -1,5 +1,5 @@
-//! Why an answer of a register is wrong: mostly some operation shows that another value was there, and the
-//! answered one was not written after that.
+//! Explains a wrong answer of a register. Usually an operation shows another value, and the
+//! answered value was not written after it.
 
 use quorate_history::{Op, OpResult, OperationId, RegisterOp, RegisterResult, Value};
 
@@ -10,13 +10,13 @@ use super::{
 };
 use crate::operations::{NEVER, Operation, Outcome};
 
-/// So many operations that might have been late are told by themselves.
+/// Limits the possibly late writes that are explained one by one.
 const MAX_LATE_WRITES: usize = 3;
 
 pub(super) fn reasons(recheck: &mut Recheck<'_, '_>) -> Option<Reasons> {
     let (operations, wrong) = (recheck.operations, recheck.wrong);
     let adds = |it: &Operation<'_>| matches!(it.op, Op::Register(RegisterOp::Add { .. }));
-    // Of sums the violation says more.
+    // For counters, the violation's own message says more.
     if operations.iter().any(adds) {
         return None;
     }
@@ -27,7 +27,7 @@ pub(super) fn reasons(recheck: &mut Recheck<'_, '_>) -> Option<Reasons> {
     Some(possible(recheck, cause))
 }
 
-/// One operation that shows that another value was there, after which the needed one was not written.
+/// Finds one operation that shows another value, after which the required value was not written.
 fn simple(
     operations: &[Operation<'_>],
     wrong: usize,
@@ -41,13 +41,13 @@ fn simple(
         let failed = failed.last().map(|it| it.id);
         return Some(Cause::Unwritten { part: value.clone(), failed });
     }
-    // After that the needed value is not written any more.
+    // No write of the required value takes effect after this time.
     let until = writers.iter().map(|it| it.completed).max();
     let is_after = |it: &Operation<'_>| until.is_none_or(|until| it.invoked > until);
     let before = operations.iter().filter(|it| it.completed < wrong_op.invoked);
     let shown = before.filter(|it| is_after(it) && precondition.is_refuted_by(it));
-    // An operation that found the other value says more than a refused one, and the last says more than
-    // those before.
+    // Prefer an operation that shows the other value to a failed compare-and-set, and then the
+    // latest one.
     let by = shown.max_by_key(|it| (value_after(it).is_some(), it.invoked));
     if by.is_none() && (was_there || until.is_some()) {
         return None;
@@ -55,7 +55,8 @@ fn simple(
     Some(replaced(by, &failed, &writers, Vec::new(), Vec::new()))
 }
 
-/// The operations that were to write the needed value: those that certainly had no effect, and all others.
+/// The operations that tried to write the required value: those that certainly had no effect, and
+/// all others.
 fn writers<'o, 'a>(
     operations: &'o [Operation<'a>],
     wrong: usize,
@@ -69,7 +70,7 @@ fn writers<'o, 'a>(
     let writers =
         others.filter(|it| written(it).is_some_and(|value| precondition.has(value)) && changes(it));
     let (mut failed, writers): (Vec<_>, _) = writers.partition(|it| is_without_effect(it));
-    // Of those that would have written anything else, none matters more than others.
+    // If any other value would do, no failed write matters more than the rest.
     failed.retain(|_| matches!(precondition, Precondition::This(_)));
     (failed, writers)
 }
@@ -88,8 +89,8 @@ fn replaced(
     Cause::Replaced { by, last, failed, late, besides }
 }
 
-/// Several answers that forbid one together: mostly, an operation could have written the value late, but
-/// was seen before, or needed another value.
+/// Finds several answers that together rule out the wrong one. Usually a write could have come
+/// late, but was observed earlier or required another old value.
 fn several(recheck: &Recheck<'_, '_>, precondition: Precondition<'_>) -> Option<Cause> {
     let (operations, wrong) = (recheck.operations, recheck.wrong);
     let wrong_op = &operations[wrong];
@@ -105,7 +106,7 @@ fn several(recheck: &Recheck<'_, '_>, precondition: Precondition<'_>) -> Option<
     }
     let since = by.map_or(0, |by| by.invoked);
     let open: Vec<_> = writers.iter().filter(|it| it.completed >= since).collect();
-    // That may be the one that then changed it.
+    // The operation that observed the value may be the one that replaced it.
     let sees = |it: &&Operation<'_>| {
         (it.completed < since || by.is_some_and(|by| by.id == it.id))
             && matches!(self::precondition(it), Some(Precondition::This(it)) if precondition.has(it))
@@ -148,9 +149,9 @@ fn possible(recheck: &mut Recheck<'_, '_>, cause: Cause) -> Reasons {
     reasons
 }
 
-/// The values that the register may have held: the one that the last completed operation left, and those of
-/// writes that may have taken effect after it. Each with whether only an operation without an answer writes
-/// it.
+/// The values that the register may have held: the one that the last completed operation left, and
+/// those of writes that may have taken effect after it. Each with whether only an operation without
+/// an answer writes it.
 fn candidates<'a>(operations: &[Operation<'a>], wrong: usize) -> Vec<(&'a Value, bool)> {
     let wrong_op = &operations[wrong];
     let others = || operations.iter().enumerate().filter(|(at, _)| *at != wrong).map(|(_, it)| it);
@@ -169,8 +170,8 @@ fn candidates<'a>(operations: &[Operation<'a>], wrong: usize) -> Vec<(&'a Value,
     candidates
 }
 
-/// Whether the history would be valid if the wrong answer had found this value. `None` if that takes too
-/// long.
+/// Whether the history would be valid if the wrong answer had found this value. `None` if that
+/// takes too long.
 fn would_be_valid(recheck: &mut Recheck<'_, '_>, value: &Value) -> Option<bool> {
     let wrong_op = &recheck.operations[recheck.wrong];
     let Op::Register(op) = wrong_op.op else { return None };

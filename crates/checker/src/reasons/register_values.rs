@@ -1,10 +1,10 @@
-//! The values that an operation on a register found, left, or wanted to write.
+//! The value of a register before and after an operation, as far as its answer shows it.
 
 use quorate_history::{Op, OpResult, RegisterOp, RegisterResult, Value};
 
 use crate::operations::{Operation, Outcome};
 
-/// The value that an answer shows in the register.
+/// The value that the register must have held for an answer to be right.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Precondition<'a> {
     This(&'a Value),
@@ -12,7 +12,7 @@ pub(super) enum Precondition<'a> {
 }
 
 impl Precondition<'_> {
-    /// Whether an operation shows that something else was there.
+    /// Whether an operation shows a value that does not meet this precondition.
     pub(super) fn is_refuted_by(self, operation: &Operation<'_>) -> bool {
         match (self, value_after(operation), precondition(operation)) {
             (_, Some(value), _) => !self.has(value),

@@ -1,5 +1,5 @@
-//! Why a read of a text is wrong: the text lacks a piece that was there, has one that was never written, or
-//! has one in the wrong place.
+//! Explains a wrong read of a text, which has lost an element, has one that was never written, or
+//! has one in the wrong position.
 
 use quorate_history::{Data, KvOp, KvResult, Model, Op, OpResult, OperationId, Value};
 
@@ -9,10 +9,10 @@ use crate::hash_table::{Set, Table};
 use crate::linearizability::witness::order_of;
 use crate::operations::{Operation, Outcome};
 
-/// Longer texts, times the operations on them, are not looked through.
+/// Limits the length of the text times the number of operations on it.
 const MAX_SCANNED_BYTES: usize = 10_000_000;
 
-/// An operation that wrote, or wanted to.
+/// A put or an append, which may have failed.
 #[derive(Clone, Copy, Debug)]
 struct Write<'a> {
     id: OperationId,
@@ -69,15 +69,15 @@ fn write<'a>(operation: &Operation<'a>) -> Option<Write<'a>> {
     Some(Write { id, invoked, completed, value, is_put, has_failed })
 }
 
-/// The written pieces of which the text consists; `None` if there are several ways to divide it, and an
-/// error with the place up to which it can be divided at all.
+/// Splits a text into written elements. `None` if there are several parses; without any, the error
+/// is the offset up to which the text can be parsed.
 fn elements<'t>(text: &'t [u8], writes: &[Write<'_>]) -> Result<Option<Vec<&'t [u8]>>, usize> {
     let values: Set<&[u8]> = writes.iter().map(|it| &it.value[..]).collect();
     let mut lengths: Vec<usize> = writes.iter().map(|it| it.value.len()).collect();
     lengths.sort_unstable();
     lengths.dedup();
     lengths.retain(|length| *length > 0);
-    // By place, the length of the piece that ends there; and whether there is only one way.
+    // For each offset, the length of the element that ends there.
     let mut last = vec![0; text.len() + 1];
     let mut is_clear = true;
     let mut furthest = 0;
@@ -113,7 +113,7 @@ fn unwritten(text: &[u8], from: usize, failed: &[Write<'_>]) -> Cause {
     Cause::Unwritten { part: Value::Data(part), failed: failed.map(|it| it.id) }
 }
 
-/// A piece that was there before and is gone, though no put can have replaced the text since.
+/// Finds an element that has disappeared, though no put can have replaced the text.
 fn lost(
     text: &[u8],
     operations: &[Operation<'_>],
@@ -143,7 +143,7 @@ fn lost(
     })
 }
 
-/// A piece that is there more often than it was written, or before one that was there first.
+/// Finds an element that appears more often than it was written, or before an older one.
 fn misplaced(elements: &[&[u8]], writes: &[Write<'_>]) -> Option<Cause> {
     let mut writers: Table<&[u8], Vec<&Write<'_>>> = Table::default();
     writes.iter().for_each(|it| writers.entry(&it.value[..]).or_default().push(it));
@@ -167,8 +167,9 @@ fn misplaced(elements: &[&[u8]], writes: &[Write<'_>]) -> Option<Cause> {
     None
 }
 
-/// A write after something that the text has, and before it was read: a put since then would have replaced
-/// all of the text. Only where each piece was written once.
+/// Finds a missing write that came after an element of the text, and before the read. A put cannot
+/// explain that, since it would have replaced the whole text. Applies only if each element was
+/// written once.
 fn outdated(
     elements: &[&[u8]],
     operations: &[Operation<'_>],
@@ -194,7 +195,7 @@ fn outdated(
     Some(Cause::Outdated { since: since.id, by: by.id })
 }
 
-/// Another text that was read at about the same time, without a put in between.
+/// Finds an incompatible read, with no put between it and the wrong one.
 fn apart(
     text: &[u8],
     operations: &[Operation<'_>],

@@ -1,21 +1,22 @@
-//! The places from which a search has found no way on.
+//! The search's cache of configurations that lead to no linearization.
 
 use super::State;
 use super::real_time_order::Index;
 use crate::budget::{Budget, Exhausted};
 use crate::hash_table::Table;
 
-/// Where a search is, as far as it matters for going on: at which stop, in which state, and which
-/// operations that are still open have taken effect. Completed operations have no part in it.
+/// Identifies a configuration: the next completion, the state, and the pending operations that are
+/// linearized. Completed operations do not matter.
 pub(super) type ConfigurationKey = Box<[Index]>;
 
-/// Operations of unknown outcome that have taken effect, sorted; by class, since one is like another.
+/// The sorted classes of the linearized operations of unknown outcome. Operations of one class are
+/// interchangeable.
 pub(super) type UsedClasses = Box<[Index]>;
 
 #[derive(Debug, Default)]
 pub(super) struct DeadEnds {
     by_key: Table<ConfigurationKey, Vec<UsedClasses>>,
-    /// The stops of these places, since most have none.
+    /// For each completion, whether it has a dead end. Most have none.
     completions: Vec<bool>,
     pub(super) bytes: u64,
 }
@@ -29,14 +30,14 @@ impl DeadEnds {
         self.completions[completion]
     }
 
-    /// Whether there was no way on from this place, with these operations used or with fewer: then
-    /// there was more to choose from.
+    /// Whether the configuration was a dead end with a subset of `used`, which left at least as
+    /// many choices.
     pub(super) fn rules_out(&self, config: &[Index], used: &[Index]) -> bool {
         let found = self.by_key.get(config);
         found.is_some_and(|all| all.iter().any(|fewer| is_subset(fewer, used)))
     }
 
-    /// Remembers that there is no way on, if there is room for that.
+    /// Records a dead end, unless that exceeds the memory limit.
     pub(super) fn remember(
         &mut self,
         completion: usize,
@@ -54,7 +55,7 @@ impl DeadEnds {
             bytes += allocated::<Index>(config.len()) + allocated::<UsedClasses>(1);
             let table = self.by_key.allocation_size() as u64;
             if self.by_key.len() == self.by_key.capacity() {
-                // It doubles, and for a moment there are both.
+                // The table doubles, and for a moment both allocations exist.
                 budget.remember(2 * table)?;
                 budget.forget(2 * table);
             }
@@ -66,13 +67,14 @@ impl DeadEnds {
     }
 }
 
-/// What it takes to allocate so many values: 8 bytes besides, in pieces of 16 and no less than 32.
+/// The size of an allocation of `count` values: 8 bytes of overhead, rounded up to 16, and at least
+/// 32.
 const fn allocated<T>(count: usize) -> u64 {
     let bytes = (count * size_of::<T>() + 8).next_multiple_of(16);
     if bytes < 32 { 32 } else { bytes as u64 }
 }
 
-/// The place's name.
+/// Writes the [`ConfigurationKey`] of a configuration into `key`.
 pub(super) fn write_key(
     key: &mut Vec<Index>,
     completion: usize,
@@ -85,7 +87,7 @@ pub(super) fn write_key(
     key.extend(ahead);
 }
 
-/// Whether one sorted list, which may hold equal numbers, is part of another.
+/// Whether one sorted multiset is contained in another.
 fn is_subset(one: &[Index], other: &[Index]) -> bool {
     let mut rest = other.iter();
     one.len() <= other.len() && one.iter().all(|i| rest.any(|j| i == j))

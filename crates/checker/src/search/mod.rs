@@ -1,20 +1,19 @@
-//! Linearizability of one object by search: just-in-time linearization (Lowe, 'Testing for
-//! linearizability', 2017) with the memory of Wing, Gong and Lowe's search.
+//! Searches for a linearization of one object: just-in-time linearization (Lowe, 'Testing for
+//! linearizability', 2017) with the memoization of Wing, Gong and Lowe's search.
 //!
-//! Time is walked from completion to completion. Only when an operation completes that was not yet given a
-//! place must something be decided: which open operations take effect now, and in which order, up to that
-//! one. These rules keep the search small:
-//! - an operation that only observes is placed as soon as its answer fits: it changes nothing, so
-//!   that earlier is never worse;
-//! - of operations that ask and answer the same, the one that completes first goes first;
-//! - nothing takes effect that leads away from the next answer, unless something else can still
-//!   lead there;
-//! - an operation of unknown outcome is placed only right before something that needs its effect or
-//!   replaces a part of it, and is tried only when there is no way on without it;
-//! - from where there was no way on, with the same open operations done, nothing is tried again.
+//! The search goes from completion to completion. It has a choice only when an operation completes
+//! that is not yet linearized: which pending operations take effect up to that one, and in which
+//! order. These rules prune it:
+//! - a read is linearized as soon as its answer fits: it changes nothing, so earlier is never
+//!   worse;
+//! - of operations with equal requests and answers, the one that completes first goes first;
+//! - no operation is tried that leads away from the next answer, unless another can restore it;
+//! - an operation of unknown outcome is tried last, and only just before one that needs its effect
+//!   or overwrites a part of it;
+//! - a dead end is not explored again with the same pending operations linearized.
 //!
-//! There is one place in the search at a time, and the way there: a step changes it, and going back
-//! takes the steps back. So an operation costs no more if there are many.
+//! The search keeps one configuration, and undoes its steps when it backtracks. So the cost of a
+//! step does not grow with the history.
 
 mod dead_ends;
 mod real_time_order;
@@ -27,12 +26,12 @@ use crate::verdict::Verdict;
 use dead_ends::DeadEnds;
 use real_time_order::{Index, PendingList, RealTimeOrder};
 
-/// A state of the object, as its model numbers them. Equal numbers are equal states.
+/// An interned state of the object: equal numbers are equal states.
 pub(crate) type State = u32;
 
-/// A sequential object, and how its answers are told from wrong ones.
+/// A sequential model, with the lookahead that prunes the search.
 pub(crate) trait Object {
-    /// What was asked together with what was answered, as far as it was observed.
+    /// A request with the observed part of its answer.
     type Call: Ord + Clone;
 
     /// The state before all operations.
@@ -41,7 +40,8 @@ pub(crate) trait Object {
     /// The state after the call, or `None` if it could not have been answered so.
     fn apply(&mut self, state: State, call: &Self::Call) -> Option<State>;
 
-    /// The memory that all numbered states take. It never shrinks, and a search pays for its growth.
+    /// The memory that all numbered states take. It never shrinks, and a search pays for its
+    /// growth.
     fn bytes(&self) -> u64;
 
     /// Whether the call never changes the state.
@@ -53,28 +53,28 @@ pub(crate) trait Object {
     /// Whether the answer fits some states only.
     fn expects(call: &Self::Call) -> bool;
 
-    /// Whether the call, made in this state, leads to one that the answer of `next` fits, or nearer to
-    /// one, without anything that [may restore](Object::may_restore) it.
+    /// Whether `call` leads from `state` to, or towards, a state that fits the answer of `next`,
+    /// without the help of a call that [may restore](Object::may_restore) such a state.
     fn leads(&self, state: State, call: &Self::Call, next: &Self::Call) -> bool;
 
-    /// Whether what the call does may be needed for the answer of `next`, be it together with others.
+    /// Whether the answer of `next` may need the effect of `call`, alone or with other calls.
     fn helps(&self, state: State, call: &Self::Call, next: &Self::Call) -> bool {
         self.leads(state, call, next)
     }
 
-    /// Whether `other` replaces a part of what the call does, and leaves the rest for later answers.
+    /// Whether `other` replaces a part of what the call does, and leaves the rest for later
+    /// answers.
     fn outlasts(_call: &Self::Call, _other: &Self::Call) -> bool {
         false
     }
 
-    /// Whether there may be a state that does not lead to the answer of some call, and does after this
-    /// one.
+    /// Whether the call can make an unreachable answer reachable again, as a write can.
     fn may_restore(call: &Self::Call) -> bool;
 
-    /// Whether it is so for the answer of `next`.
+    /// Whether `call` can make the answer of `next` reachable again.
     fn restores(&self, call: &Self::Call, next: &Self::Call) -> bool;
 
-    /// Whether two calls come to the same in either order, from any state.
+    /// Whether two calls have the same result in either order, from any state.
     fn commute(_one: &Self::Call, _other: &Self::Call) -> bool {
         false
     }
@@ -89,15 +89,15 @@ pub(crate) struct Entry<C> {
     pub(crate) call: C,
 }
 
-/// What a search comes to.
 #[derive(Debug)]
 pub(crate) enum SearchResult {
-    /// The entries in an order that explains all answers, without those that need not have happened.
+    /// The entries in an order that explains all answers, without those that need not have
+    /// happened.
     Linearizable(Vec<usize>),
     /// No order explains the completion of `entry`, the latest that any order got to.
     Stuck {
         entry: usize,
-        /// The states that orders led to before it, at most a few.
+        /// A few of the states that orders reached before that completion.
         states: Vec<State>,
     },
     Exhausted {
@@ -107,7 +107,7 @@ pub(crate) enum SearchResult {
     },
 }
 
-/// The operations of which there is something to explain, each with its call.
+/// The operations that constrain the order, each with its call.
 pub(crate) fn entries<'a, C>(
     operations: &[&Operation<'a>],
     mut call: impl FnMut(&Operation<'a>) -> Option<C>,
@@ -119,7 +119,7 @@ pub(crate) fn entries<'a, C>(
     calls.collect()
 }
 
-/// That a search came to a limit, and how far it had got with a key.
+/// The verdict for a search that reached a limit, with its progress on `key`.
 pub(crate) fn undecided<C>(
     key: &Data,
     entries: &[Entry<C>],
@@ -143,9 +143,9 @@ pub(crate) fn search<O: Object>(
     let (before, bytes) = (budget.spent(), object.bytes());
     let finding =
         Search::new(object, entries, &real_time, real_time.completions.len()).run(bytes, budget);
-    // The search looks ahead, and followed no order that leads away from a later answer. So the operation
-    // at whose completion all orders ended may not be at fault itself, unless it changes nothing. A search
-    // that does not look further ahead finds the one at fault, but may take long.
+    // The lookahead prunes orders that lead away from a later answer. So the operation at which all
+    // orders ended may not be at fault, unless it is a read. A second search without lookahead
+    // beyond it finds the one at fault, but may take long.
     let SearchResult::Stuck { entry, .. } = finding else { return finding };
     if O::only_observes(&entries[entry].call) {
         return finding;
@@ -164,30 +164,30 @@ pub(crate) fn search<O: Object>(
 /// The position of the search, without the list of operations that have taken effect.
 #[derive(Clone, Copy, Debug)]
 struct Configuration {
-    /// Everything that completes before this stop has its place.
+    /// An index into `RealTimeOrder::completions`. All earlier operations there are linearized.
     completion: usize,
     state: State,
-    /// The state before an operation of unknown outcome, as long as nothing has needed that.
+    /// The state before the last operation of unknown outcome, until an operation needs its effect.
     unneeded: Option<State>,
-    /// So many entries have taken effect.
+    /// The number of linearized entries.
     linearized: usize,
 }
 
-/// What may take effect next.
+/// An operation that may be linearized next.
 #[derive(Clone, Copy, Debug)]
 struct Choice {
     entry: Index,
-    /// If its outcome is unknown: which of those that it is like.
+    /// The operation's equivalence class, if its outcome is unknown.
     class: Option<Index>,
     after: State,
     unneeded: Option<State>,
 }
 
-/// A place where there was something to decide.
+/// A configuration to which the search can backtrack.
 #[derive(Debug)]
 struct ChoicePoint {
     config: Configuration,
-    /// Where its choices begin among those of all forks; the most promising is the last.
+    /// The index of its first choice in `Search::choices`. The most promising choice is the last.
     choices: usize,
     /// Operations of unknown outcome are tried last.
     tried_unknown: bool,
@@ -199,21 +199,21 @@ struct Search<'a, O: Object> {
     real_time: &'a RealTimeOrder,
     config: Configuration,
     open: PendingList,
-    /// Which entries have taken effect.
+    /// For each entry, whether it is linearized.
     done: Vec<bool>,
-    /// The same in order, with the class of each whose outcome is unknown.
+    /// The linearized entries in order, with the class of each whose outcome is unknown.
     order: Vec<(Index, Option<Index>)>,
-    /// How many of each class of unknown operations have taken effect.
+    /// For each class, the number of its linearized operations.
     used: Vec<Index>,
-    /// The way here.
+    /// The backtracking stack.
     choice_points: Vec<ChoicePoint>,
     choices: Vec<Choice>,
     dead_ends: DeadEnds,
-    /// For the names of places, and of what is used there.
+    /// Buffers for the key of a configuration and for its used classes.
     cache_key: (Vec<Index>, Vec<Index>),
-    /// The latest stop that was not passed yet, and the states there.
+    /// The furthest completion that the search has reached, and the states there.
     furthest: Option<(usize, Vec<State>)>,
-    /// The answers of this stop and later ones are not looked at before it is their turn.
+    /// The lookahead ignores the answers from this completion on.
     horizon: usize,
 }
 
@@ -247,7 +247,8 @@ impl<'a, O: Object> Search<'a, O> {
         }
     }
 
-    /// The object's first `given_bytes` are the history's own values, which the limit does not count.
+    /// The object's first `given_bytes` are the history's own values, which the limit does not
+    /// count.
     fn run(mut self, given_bytes: u64, budget: &mut Budget<'_>) -> SearchResult {
         let mut counted_bytes = given_bytes;
         let finding = self.find(&mut counted_bytes, budget);
@@ -303,7 +304,7 @@ impl<'a, O: Object> Search<'a, O> {
         &self.entries[entry as usize].call
     }
 
-    /// The entry takes effect now.
+    /// Appends an entry to the order.
     fn linearize(&mut self, entry: Index, class: Option<Index>) {
         self.done[entry as usize] = true;
         self.order.push((entry, class));
@@ -313,7 +314,7 @@ impl<'a, O: Object> Search<'a, O> {
         }
     }
 
-    /// Takes back all that was done since it was there.
+    /// Undoes all steps since `config`.
     fn backtrack(&mut self, config: Configuration) {
         for (entry, class) in self.order.drain(config.linearized..) {
             self.done[entry as usize] = false;
@@ -325,7 +326,7 @@ impl<'a, O: Object> Search<'a, O> {
         self.config = config;
     }
 
-    /// Advances as far as nothing must be decided. True when all operations have their place.
+    /// Advances to the next choice. Returns true when all completed operations are linearized.
     fn advance(&mut self) -> bool {
         let mut at = self.open.first();
         while let Some(entry) = at {
@@ -346,7 +347,7 @@ impl<'a, O: Object> Search<'a, O> {
         true
     }
 
-    /// An entry that only observes takes effect now if its answer fits.
+    /// Linearizes a read if its answer fits the current state.
     fn observe(&mut self, entry: Index) {
         let call = &self.entries[entry as usize].call;
         if !self.done[entry as usize]
@@ -371,7 +372,7 @@ impl<'a, O: Object> Search<'a, O> {
         }
     }
 
-    /// The next answer that has to be explained, of those that fit some states only; but for one.
+    /// The next unlinearized entry, other than `but`, whose answer constrains the state.
     fn next_answer(&self, but: Index) -> Option<Index> {
         let mut expecting = self.real_time.expecting_between(self.config.completion, self.horizon);
         expecting.find(|&entry| entry != but && !self.done[entry as usize])
@@ -394,15 +395,15 @@ impl<'a, O: Object> Search<'a, O> {
             if others.any(|other: &Choice| self.call(other.entry) == self.call(entry)) {
                 continue;
             }
-            // The completing operation has to take effect now, and comes first. If its effect depends on
-            // the state, choices that lead on are tried before the others.
+            // The completing operation has to take effect now, and comes first. If it depends on
+            // the state, choices that lead towards the next answer are tried before the others.
             if observes && !leads { aside.push(choice) } else { self.choices.push(choice) }
         }
         self.choices.extend(aside);
         self.choices[from..].reverse();
     }
 
-    /// The same of the operations of unknown outcome.
+    /// Collects the operations of unknown outcome that may take effect next.
     fn choose_unknown(&mut self) {
         let now =
             self.entries[self.real_time.completions[self.config.completion] as usize].completed;
@@ -421,13 +422,14 @@ impl<'a, O: Object> Search<'a, O> {
         }
     }
 
-    /// The next operation of a class, if it was invoked by then.
+    /// The next unused operation of a class, if it was invoked by the time `by`.
     fn left_of(&self, class: Index, by: u64) -> Option<Index> {
         let next = self.real_time.unknown[class as usize].get(self.used[class as usize] as usize);
         next.copied().filter(|&entry| self.entries[entry as usize].invoked <= by)
     }
 
-    /// Whether an entry may take effect now, and whether it leads on to the next answer.
+    /// The choice of an entry, if it may take effect now, and whether it leads towards the next
+    /// answer.
     fn consider(&mut self, entry: Index, class: Option<Index>) -> Option<(Choice, bool)> {
         let Configuration { state, unneeded, .. } = self.config;
         let call = &self.entries[entry as usize].call;
@@ -437,7 +439,8 @@ impl<'a, O: Object> Search<'a, O> {
             return None;
         }
         let after = self.object.apply(state, call)?;
-        // A call that would have come to the same before the unknown operation does not need that one.
+        // A call that has the same result without the preceding operation of unknown outcome does
+        // not need it.
         if let Some(before) = unneeded
             && let Some(then) = self.object.apply(before, call)
             && (then == after || (then == before && after == state) || self.may_wait(entry, class))
@@ -447,15 +450,15 @@ impl<'a, O: Object> Search<'a, O> {
         Some((Choice { entry, class, after, unneeded: None }, leads))
     }
 
-    /// Whether the unknown operation that has just taken effect may do so after this one as well, where
-    /// it is looked at again. Of two unknown ones the order of their classes decides.
+    /// Whether the operation of unknown outcome that was just linearized commutes with `entry`, so
+    /// that the search can try it later instead. Two such operations are ordered by class.
     fn may_wait(&self, entry: Index, class: Option<Index>) -> bool {
         let Some(&(last, Some(last_class))) = self.order.last() else { return false };
         class.is_none_or(|class| class < last_class)
             && O::commute(self.call(last), self.call(entry))
     }
 
-    /// Whether anything but one operation may still lead from any state to an answer.
+    /// Whether an operation other than `but` can still make `answer` reachable from any state.
     fn can_restore(&self, answer: Index, but: Index) -> bool {
         let restores = |entry: Index| {
             entry != answer && self.object.restores(self.call(entry), self.call(answer))
@@ -464,9 +467,9 @@ impl<'a, O: Object> Search<'a, O> {
         self.is_any_left(answer, but, later, restores)
     }
 
-    /// Whether an operation without a place yet may need the effect that an unknown operation would have
-    /// now: the answer of the former has to be explained before the next one is, or after it. An operation
-    /// that replaces a part of that effect counts too, since the unknown one cannot wait until after it.
+    /// Whether an unlinearized operation, invoked before the next answer, may need the effect that
+    /// `entry` would have now. One that overwrites a part of that effect counts too, since `entry`
+    /// cannot wait until after it.
     fn is_wanted(&self, entry: Index) -> bool {
         let Some(next) = self.next_answer(entry) else {
             return self.horizon < self.real_time.completions.len();
@@ -479,8 +482,8 @@ impl<'a, O: Object> Search<'a, O> {
         self.is_any_left(next, entry, self.real_time.arriving_after(self.config.completion), wants)
     }
 
-    /// Whether it is so for any operation but one that has no place yet and may take effect before an
-    /// answer. `later` are those that are invoked after this stop.
+    /// Whether `predicate` holds for an unlinearized operation, other than `but`, that may take
+    /// effect before `answer`. `later` yields the operations invoked after the current completion.
     fn is_any_left(
         &self,
         answer: Index,
@@ -488,7 +491,7 @@ impl<'a, O: Object> Search<'a, O> {
         later: impl Iterator<Item = Index>,
         predicate: impl Fn(Index) -> bool,
     ) -> bool {
-        /// So many that are not invoked yet are looked at. Of more, one will do.
+        /// With more `later` operations than this, the search assumes that one of them matches.
         const MAX_LOOKAHEAD: usize = 64;
         let by = self.entries[answer as usize].completed;
         let is_in_time = |entry: &Index| self.entries[*entry as usize].invoked <= by;
@@ -505,7 +508,7 @@ impl<'a, O: Object> Search<'a, O> {
             || unknown.any(is_it)
     }
 
-    /// Names the place, for the memory.
+    /// Computes the current configuration's key for `dead_ends`.
     fn update_cache_key(&mut self) {
         let Configuration { completion, state, unneeded, .. } = self.config;
         let ahead = self.open.iter().filter(|entry| self.done[*entry as usize]);
@@ -522,7 +525,7 @@ impl<'a, O: Object> Search<'a, O> {
         }
     }
 
-    /// There is no way on from the last fork, where the search is.
+    /// Pops the current choice point, which has no choice left, and caches it as a dead end.
     fn record_dead_end(&mut self, budget: &mut Budget<'_>) -> Result<(), Exhausted> {
         self.choice_points.pop();
         self.update_cache_key();

@@ -1,39 +1,38 @@
-//! The order of time, which is the same whatever a search chooses.
+//! The real-time order of invocations and completions, which no choice of the search changes.
 
 use super::{Entry, Object};
 use crate::operations::NEVER;
 
-/// Entries and classes by number, since there may be millions.
+/// The index of an entry or a class. It is small, since there may be millions.
 pub(super) type Index = u32;
 
-/// The entries in the order of time. An operation is open between its invocation and its completion; those
-/// that never complete are apart from the others.
+/// The entries in time order. An operation is pending between its invocation and its completion;
+/// those that never complete are kept separately.
 #[derive(Debug)]
 pub(super) struct RealTimeOrder {
-    /// The operations that complete, in that order. At the completion of each, at the latest, it has
-    /// taken effect.
+    /// The operations that complete, in order of completion. Each has taken effect by then.
     pub(super) completions: Vec<Index>,
-    /// The same in order of invocation.
+    /// The same operations in order of invocation.
     arrivals: Vec<Index>,
-    /// How many of them were invoked by each stop.
+    /// For each completion, the number of `arrivals` invoked by then.
     arrived: Vec<Index>,
-    /// For each entry the one that completes before it, of those open when it is invoked; `HEAD` if
-    /// it is the first to complete.
+    /// Each entry's predecessor in the [`PendingList`] at its invocation; `HEAD` if it completes
+    /// first.
     before: Vec<Index>,
-    /// Those of `stops` whose answers fit some states only,
+    /// The `completions` whose answers constrain the state.
     expecting: Vec<Index>,
-    /// and how many of them complete before each stop.
+    /// For each completion, the number of `expecting` before it.
     expected: Vec<Index>,
-    /// Those of `arrivals` that may lead to an answer from any state,
+    /// The `arrivals` for which [`Object::may_restore`] holds.
     restoring: Vec<Index>,
-    /// and how many of them were invoked by each stop.
+    /// For each completion, the number of `restoring` invoked by then.
     restored: Vec<Index>,
-    /// The operations of unknown outcome that may change something: those that ask the same together,
-    /// in order of invocation.
+    /// The operations of unknown outcome that may change the state, in classes of equal requests.
+    /// Each class is in order of invocation.
     pub(super) unknown: Vec<Vec<Index>>,
 }
 
-/// Stands before the first open operation.
+/// The sentinel of the [`PendingList`].
 const HEAD: Index = Index::MAX;
 
 impl RealTimeOrder {
@@ -64,7 +63,7 @@ impl RealTimeOrder {
         let (mut arrived, mut expected) = (0, 0);
         for &completion in &completions {
             let now = at(&completion).completed;
-            // Closed intervals: what is invoked at this very moment is concurrent.
+            // Intervals are closed, so an invocation at the same time is concurrent.
             while let Some(&i) = real_time.arrivals.get(arrived).filter(|i| at(i).invoked <= now) {
                 arrived += 1;
                 let entry = at(&i);
@@ -87,8 +86,8 @@ impl RealTimeOrder {
         real_time
     }
 
-    /// Those that complete at a stop or later, but before another one, and whose answers fit some states
-    /// only, in order of completion.
+    /// The entries of `expecting` from `completion` up to, but not including, the completion
+    /// `before`.
     pub(super) fn expecting_between(
         &self,
         completion: usize,
@@ -98,17 +97,17 @@ impl RealTimeOrder {
         self.expecting[(self.expected[completion] as usize).min(until)..until].iter().copied()
     }
 
-    /// Those that are invoked after a stop, in order of invocation.
+    /// The entries invoked after `completion`, in order of invocation.
     pub(super) fn arriving_after(&self, completion: usize) -> impl Iterator<Item = Index> {
         self.arrivals[self.arrived[completion] as usize..].iter().copied()
     }
 
-    /// Those of them that may lead to an answer from any state.
+    /// The entries of `restoring` invoked after `completion`.
     pub(super) fn restoring_after(&self, completion: usize) -> impl Iterator<Item = Index> {
         self.restoring[self.restored[completion] as usize..].iter().copied()
     }
 
-    /// Those that are invoked between a stop and the one before.
+    /// The entries invoked between `completion` and the previous one.
     pub(super) fn arriving_at(&self, completion: usize) -> &[Index] {
         let from = completion.checked_sub(1).map_or(0, |before| self.arrived[before]);
         let to = self.arrived.get(completion).copied().unwrap_or(from);
@@ -116,12 +115,12 @@ impl RealTimeOrder {
     }
 }
 
-/// The operations that are open at a stop, in order of completion. It goes from stop to stop, forwards
-/// and backwards.
+/// A linked list of the pending operations, in order of completion. It moves forwards and backwards
+/// through the completions.
 #[derive(Debug)]
 pub(super) struct PendingList {
-    /// The open operation that completes next after each. A completed one keeps its own, so that going back
-    /// finds its place again.
+    /// Each entry's successor. A completed entry keeps its link, so that backtracking can reinsert
+    /// it.
     next: Vec<Index>,
     first: Index,
     completion: usize,
@@ -146,14 +145,15 @@ impl PendingList {
         }
     }
 
-    /// The operation of this stop completes.
+    /// Removes the operation that completes now, and inserts those invoked until the next
+    /// completion.
     pub(super) fn advance(&mut self, real_time: &RealTimeOrder) {
         self.first = self.next[self.first as usize];
         self.completion += 1;
         self.arrive(real_time);
     }
 
-    /// Back to an earlier stop.
+    /// Restores the list of an earlier completion.
     pub(super) fn backtrack(&mut self, completion: usize, real_time: &RealTimeOrder) {
         while self.completion > completion {
             for &i in real_time.arriving_at(self.completion).iter().rev() {

@@ -1,5 +1,5 @@
-//! Takes operations apart into their reads and writes, and groups these by key. An operation outside of a
-//! transaction counts as a transaction by itself.
+//! Takes operations apart into their reads and writes, and groups these by key. An operation
+//! outside of a transaction counts as a transaction by itself.
 
 use std::fmt;
 
@@ -40,7 +40,8 @@ impl fmt::Display for Item<'_> {
     }
 }
 
-/// A user's bytes for a sentence: without control characters, and with the middle left out if they are many.
+/// A user's bytes for a sentence: without control characters, and with the middle left out if they
+/// are many.
 pub(super) fn printable(bytes: &[u8]) -> String {
     const MAX_HALF: usize = 60;
     if bytes.len() > 2 * MAX_HALF {

@@ -6,16 +6,17 @@ use quorate_history::{Consistency, Data, Isolation, OperationId, Precedence};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Anomaly {
-    /// What is wrong.
+    /// The kind of anomaly.
     pub kind: AnomalyKind,
     /// The level that it rules out, and with it all stronger ones.
     pub violates: Consistency,
-    /// The transactions that show it: those of the cycle in its order, then those whose reads tell the order
-    /// of versions. Sentences call the operation 7 `T7`.
+    /// The transactions that show it: those of the cycle in its order, then those whose reads tell
+    /// the order of versions. Sentences call the operation 7 `T7`.
     pub operations: Vec<OperationId>,
     /// What happened, in a sentence.
     pub summary: String,
-    /// The dependencies of the cycle, of which each begins where the last one ends. Some kinds need none.
+    /// The dependencies of the cycle, of which each begins where the last one ends. Some kinds need
+    /// none.
     pub cycle: Vec<Dependency>,
 }
 
@@ -63,7 +64,8 @@ pub enum AnomalyKind {
     LostUpdate,
     /// A cycle with exactly one anti-dependency, such as read skew.
     GSingle,
-    /// A cycle with several anti-dependencies, of which no two follow each other, such as a long fork.
+    /// A cycle with several anti-dependencies, of which no two follow each other, such as a long
+    /// fork.
     GNonadjacent,
     /// A cycle with two anti-dependencies in a row, such as write skew.
     G2Item,
@@ -93,7 +95,8 @@ impl AnomalyKind {
         }
     }
 
-    /// The weakest level that forbids every anomaly of this kind. A weaker one may forbid some of them.
+    /// The weakest level that forbids every anomaly of this kind. A weaker one may forbid some of
+    /// them.
     pub(super) const fn forbidden_by(self) -> Isolation {
         match self {
             Self::GarbageRead | Self::DuplicateElements => Isolation::ReadUncommitted,

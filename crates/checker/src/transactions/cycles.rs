@@ -1,5 +1,5 @@
-//! Finds a shortest cycle of one kind: a breadth-first search from each transaction of a strongly connected
-//! component, over pairs of a node and a state of the kind's automaton.
+//! Finds a shortest cycle of one kind: a breadth-first search from each transaction of a strongly
+//! connected component, over pairs of a node and a state of the kind's automaton.
 
 use std::collections::VecDeque;
 
@@ -22,8 +22,9 @@ pub(super) const KINDS: [(AnomalyKind, Isolation); 5] = [
 
 /// Short cycles are sought everywhere before long ones anywhere, since a search for them ends soon.
 const MAX_LENGTHS: [usize; 3] = [2, 4, usize::MAX];
-/// The searches for one of these lengths follow so many edges at most, and so many more for each edge on a
-/// cycle. A cycle that they miss still refutes its level, and is then explained from the refutation.
+/// The searches for one length follow at most `BASE_WORK` edges, plus `WORK_PER_EDGE` for each edge
+/// on a cycle. A cycle that they miss still refutes its level, and is then explained from the
+/// refutation.
 const BASE_WORK: usize = 1_000_000;
 const WORK_PER_EDGE: usize = 16;
 
@@ -31,7 +32,8 @@ type State = usize;
 const STATES: usize = 5;
 const ACCEPTING: State = 4;
 
-/// A cycle is read from the edge on that gives it its name, beginning in state 0.
+/// The automaton of a kind of cycle. It starts in state 0, at the edge that gives the kind its
+/// name.
 const fn step(kind: AnomalyKind, state: State, edge: DependencyKind) -> Option<State> {
     Some(match (kind, state, edge) {
         (G0, 0, WriteWrite) | (G1c, 0, WriteRead) | (GSingle, 0, ReadWrite) => ACCEPTING,
@@ -44,7 +46,7 @@ const fn step(kind: AnomalyKind, state: State, edge: DependencyKind) -> Option<S
     })
 }
 
-/// The edges of the cycle connect transactions.
+/// A shortest cycle of a kind. Its edges connect transactions, without auxiliary nodes.
 pub(super) fn shortest(
     graph: &Dependencies,
     (kind, isolation): (AnomalyKind, Isolation),
@@ -130,8 +132,8 @@ impl Search<'_> {
         None
     }
 
-    /// Whether two edges in a row are one dependency: sessions and real time are transitive. Writes of one key
-    /// are not, since another transaction's appends may lie between those of one.
+    /// Whether two edges in a row are one dependency: sessions and real time are transitive. Writes
+    /// of one key are not, since another transaction's appends may lie between those of one.
     fn continues(&self, first: &Edge, second: &Edge) -> bool {
         let is_transitive = matches!(first.kind, Process | RealTime);
         first.to >= self.transactions || is_transitive && first.kind == second.kind

@@ -1,7 +1,8 @@
 //! The dependencies that the answers force, as a graph of linear size.
 //!
-//! The first nodes are the transactions. Where each of many transactions precedes each of many others, the
-//! edges pass through an auxiliary node: a moment of real time, or the end of a version.
+//! The first nodes are the transactions. Where each of many transactions precedes each of many
+//! others, the edges pass through an auxiliary node: a moment of real time, or the end of a
+//! version.
 
 use quorate_history::{Consistency, Isolation, Precedence};
 
@@ -11,7 +12,7 @@ use super::graph::{Adjacency, Node};
 use super::observation::{Key, Observation, Read, Status};
 use crate::hash_table::Table;
 
-/// Up to so many readers, or writers, get edges of their own to all of the others.
+/// With more readers and more writers than this, their edges pass through an auxiliary node.
 const MAX_DIRECT: usize = 4;
 
 #[derive(Clone, Copy, Debug)]
@@ -125,12 +126,13 @@ impl Dependencies {
         for read in reads {
             match hub {
                 None => writers.iter().for_each(|&to| self.add(read.txn, to, ReadWrite, key)),
-                // Through the hub it would precede itself.
+                // A reader that also writes would precede itself through the hub.
                 Some(_) if writers.binary_search(&read.txn).is_ok() => direct.push(read.txn),
                 Some(hub) => self.add(read.txn, hub, ReadWrite, key),
             }
         }
-        // Two readers that write are a lost update already, so the graph can do without further ones.
+        // Two readers that write are a lost update already, so the graph can do without further
+        // ones.
         for &from in direct.iter().take(MAX_DIRECT) {
             writers.iter().for_each(|&to| self.add(from, to, ReadWrite, key));
         }
@@ -154,9 +156,10 @@ impl Dependencies {
     }
 }
 
-/// The events that a level puts in order. A transaction's node is its commit. Under snapshot isolation it also
-/// has a start, at which it reads: a cycle of events then has no two anti-dependencies in a row, which is the
-/// criterion of Cerone and Gotsman ("Analysing Snapshot Isolation", 2016).
+/// The events that a level puts in order. A transaction's node is its commit. Under snapshot
+/// isolation it also has a start, at which it reads: a cycle of events then has no two
+/// anti-dependencies in a row, which is the criterion of Cerone and Gotsman ("Analysing Snapshot
+/// Isolation", 2016).
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Events {
     transactions: Node,

@@ -1,4 +1,5 @@
-//! Turns a cycle, or the search's refutation of a level, into an anomaly with a sentence for each dependency.
+//! Turns a cycle, or the search's refutation of a level, into an anomaly with a sentence for each
+//! dependency.
 
 use quorate_history::{Consistency, Isolation, OperationId};
 
@@ -12,8 +13,8 @@ use super::topological_order::Order;
 use crate::budget::Budget;
 use crate::delta_debugging::shrink_while;
 
-/// Explains why the transactions of `core` have no order at `level`. The anomaly has as few of them as the
-/// budget allows, and the weakest level that these rule out.
+/// Explains why the transactions of `core` have no order at `level`. The anomaly has as few of them
+/// as the budget allows, and the weakest level that these rule out.
 pub(super) fn refutation(
     observation: &Observation<'_>,
     core: &[Txn],
@@ -60,8 +61,8 @@ fn gravest_cycle(few: &Observation<'_>, level: Consistency) -> Option<Anomaly> {
     })
 }
 
-/// Every order of the versions closes some cycle. This finds that of the order which the other dependencies and
-/// the times suggest.
+/// Every order of the versions closes some cycle. This finds that of the order which the other
+/// dependencies and the times suggest.
 fn cycle_in_likely_order(mut few: Observation<'_>, level: Consistency) -> Option<Anomaly> {
     let graph = Dependencies::of(&few);
     let committed = Consistency::new(Isolation::ReadCommitted, level.precedence());
@@ -122,7 +123,7 @@ fn add_missing(operations: &mut Vec<OperationId>, more: impl IntoIterator<Item =
     operations.extend(more.into_iter().filter(|&id| known.insert(id)));
 }
 
-/// The transaction with the shortest read of a list that shows so many of its elements.
+/// The transaction with the shortest read of a list that shows at least `elements` elements.
 fn witness(observation: &Observation<'_>, key: &Key<'_>, elements: usize) -> Option<OperationId> {
     let read = key.reads.iter().find(|read| key.is_list && read.version as usize >= elements);
     read.map(|read| observation.transaction(read.txn).id).or(key.witness)

@@ -1,5 +1,5 @@
-//! Directed graphs in compressed rows, and two depth-first searches. Neither recurses, since a path may have a
-//! million nodes.
+//! Directed graphs in compressed rows, and two depth-first searches. Neither recurses, since a path
+//! may have a million nodes.
 
 use std::ops::Index;
 
@@ -49,7 +49,8 @@ impl Adjacency<Node> {
         Self::new(self.nodes(), (0..self.nodes() as Node).flat_map(edges))
     }
 
-    /// All nodes, each after those in its list, beginning with those that `root` reaches. Or else a cycle.
+    /// All nodes, each after those in its list, beginning with those that `root` reaches. Or else a
+    /// cycle.
     pub(super) fn topological_order(&self, root: Node) -> Result<Vec<Node>, Vec<Node>> {
         match self.postorder(root) {
             (order, None) => Ok(order),
@@ -91,8 +92,8 @@ impl Adjacency<Node> {
         }
     }
 
-    /// For each node, one node that stands for its strongly connected component (Kosaraju's algorithm). `None`
-    /// if there is no cycle.
+    /// For each node, one node that stands for its strongly connected component (Kosaraju's
+    /// algorithm). `None` if there is no cycle.
     pub(super) fn components(&self) -> Option<Vec<Node>> {
         let (order, Some(_)) = self.postorder(0) else { return None };
         let reversed = self.reversed();

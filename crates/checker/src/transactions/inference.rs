@@ -13,8 +13,8 @@ pub(super) struct Inference<'a> {
     pub(super) observation: Observation<'a>,
     /// The gravest comes first.
     pub(super) anomalies: Vec<Anomaly>,
-    /// The first key that is neither a list nor a register. The observation leaves such keys out, so it can
-    /// refute a level but not prove one.
+    /// The first key that is neither a list nor a register. The observation leaves such keys out,
+    /// so it can refute a level but not prove one.
     pub(super) skipped_key: Option<&'a Data>,
 }
 

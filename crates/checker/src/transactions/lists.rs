@@ -1,5 +1,6 @@
-//! Inference for a key that is only appended to. Each read shows the order of all appends before it, so the
-//! longest read gives the order of versions, and every other read has to be a prefix of it.
+//! Inference for a key that is only appended to. Each read shows the order of all appends before
+//! it, so the longest read gives the order of versions, and every other read has to be a prefix of
+//! it.
 
 use super::accesses::{Access, Action, KeyAccesses, Txn, printable};
 use super::anomaly::AnomalyKind;
@@ -9,7 +10,8 @@ use super::observation::{Key, Read, Status, Version};
 /// The position of an access among those of the key. That of an append stands for its element.
 type Index = usize;
 
-/// `None` if a text does not tell its elements, because one appended value begins with another.
+/// `None` if reads cannot be split into elements, because one appended value is a prefix of
+/// another.
 pub(super) fn infer<'a>(
     accesses: &KeyAccesses<'a>,
     findings: &mut Findings<'_>,
@@ -47,7 +49,7 @@ struct List<'k, 'a> {
     appends: Vec<(&'a [u8], Index)>,
     /// The longest sequence of elements that was read, without those of aborted transactions.
     order: Vec<Index>,
-    /// Its text, and where each element ends in it.
+    /// The concatenation of `order`; `ends` has the end offset of each element.
     order_text: Vec<u8>,
     ends: Vec<usize>,
     witness: Option<Index>,
@@ -83,7 +85,8 @@ impl<'k, 'a> List<'k, 'a> {
         format!("read [{}] from key {}", printable(self.text(read)), printable(self.name))
     }
 
-    /// The first append of `txn` among these accesses, which lead away from one of its own.
+    /// The first append of `txn` among `accesses`, which run forwards or backwards from one of its
+    /// accesses.
     fn next_append(&self, txn: Txn, accesses: impl Iterator<Item = Index>) -> Option<Index> {
         accesses.take_while(|&it| self.all[it].txn == txn).find(|&it| !self.all[it].is_read())
     }
@@ -183,7 +186,7 @@ impl<'k, 'a> List<'k, 'a> {
         }
     }
 
-    /// What a read of `length` elements says about other transactions.
+    /// The version of other transactions that a read of `length` elements returned.
     fn external_read(
         &self,
         read: Index,

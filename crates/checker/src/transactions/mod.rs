@@ -38,7 +38,7 @@ use inference::{Inference, infer};
 use observation::Status;
 use search::Solution;
 
-/// The search gets so many steps for each transaction on top of its limit, since it has to order the writes of
+/// The search gets this many extra steps for each transaction, since it has to order the writes of
 /// registers even where that is easy.
 const STEPS_PER_TRANSACTION: u64 = 100;
 
@@ -48,7 +48,7 @@ pub(crate) enum Decision {
     /// The transactions that took effect, in an order of commits that the level allows.
     Holds(Vec<OperationId>),
     Refuted(Anomaly),
-    /// Why it was not decided.
+    /// The level was not decided, for this reason.
     Open(String),
 }
 
@@ -90,7 +90,7 @@ impl<'o, 'a> Transactions<'o, 'a> {
         Self { setup, operations, committed, uncommitted: OnceCell::new() }
     }
 
-    /// Whether every read tells which write it returned.
+    /// Whether every read identifies the write that it returned.
     pub(crate) fn are_unambiguous(&self) -> bool {
         let Inference { observation, skipped_key, .. } = &self.committed.0;
         skipped_key.is_none() && observation.keys.iter().all(|key| key.ambiguous.is_empty())
@@ -109,8 +109,8 @@ impl<'o, 'a> Transactions<'o, 'a> {
         Hierarchy { real_time_covers_sessions }
     }
 
-    /// The anomalies that take no search: of each kind a smallest one. Sessions and real time are used only for
-    /// levels that nothing else rules out.
+    /// The anomalies that take no search: of each kind a smallest one. Sessions and real time are
+    /// used only for levels that nothing else rules out.
     pub(crate) fn inferred_anomalies(&self, options: &Options<'_>) -> Vec<Anomaly> {
         let ((inference, graph), hierarchy) = (&self.committed, self.hierarchy());
         let mut anomalies = inference.anomalies.clone();
@@ -186,8 +186,8 @@ impl<'o, 'a> Transactions<'o, 'a> {
     }
 }
 
-/// Decides strict serializability within a budget, which it extends by the allowance. Where values were written
-/// twice it uses only that, and leaves the rest to the search of linearizability.
+/// Decides strict serializability within a budget, which it extends by the allowance. Where values
+/// were written twice it uses only that, and leaves the rest to the search of linearizability.
 pub(crate) fn decide_strict(operations: &[&Operation<'_>], budget: &mut Budget<'_>) -> Decision {
     let transactions = Transactions::new(operations, 0);
     budget.extend(transactions.allowance());

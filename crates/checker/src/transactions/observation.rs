@@ -1,5 +1,5 @@
-//! What the answers of a history say: the versions of each key, as far as their order is known, and the
-//! version that each read returned.
+//! The versions of each key, as far as answers show their order, and the version that each read
+//! returned.
 
 use std::ops::Range;
 
@@ -42,8 +42,8 @@ pub(super) struct Read {
     pub(super) is_update: bool,
 }
 
-/// A read whose version only the search can tell, since its value was written several times; or one that may
-/// never have happened.
+/// A read whose version only the search can tell, since its value was written several times; or one
+/// that may never have happened.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AmbiguousRead<'a> {
     pub(super) txn: Txn,
@@ -58,7 +58,7 @@ pub(super) struct Key<'a> {
     pub(super) initial: Item<'a>,
     pub(super) is_list: bool,
     pub(super) versions: Vec<Version<'a>>,
-    /// So many versions are known to be the first ones, in this order.
+    /// The length of the prefix of `versions` whose order is known.
     pub(super) ordered: usize,
     /// The transaction whose read of a list shows that order.
     pub(super) witness: Option<OperationId>,
@@ -168,8 +168,8 @@ impl Observation<'_> {
         all.filter(|&txn| self.transaction(txn).status == Status::Committed)
     }
 
-    /// What is known of some transactions alone, which are given in order. If they have no valid order, then
-    /// neither has the whole history.
+    /// The observation of the `kept` transactions alone, which are sorted. If they have no valid
+    /// order, neither has the whole history.
     pub(super) fn restricted(&self, kept: &[Txn]) -> Self {
         let renumbered = |txn| kept.binary_search(&txn).ok().map(|index| index as Txn);
         Self {

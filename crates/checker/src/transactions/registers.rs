@@ -1,5 +1,5 @@
-//! Inference for a key that is only overwritten. A value tells its writer if it was written once, but no read
-//! tells the order of the writes.
+//! Inference for a key that is only overwritten. A value that was written once identifies its
+//! writer, but no read shows the order of the writes.
 
 use super::accesses::{Access, Action, Item, KeyAccesses, printable};
 use super::anomaly::AnomalyKind;

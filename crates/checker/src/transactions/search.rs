@@ -1,5 +1,6 @@
-//! Decides one level: executes the transactions in the solver's order, and hands the first read or write that
-//! the level does not allow there to the solver. It goes on from the first event that the solver has moved.
+//! Decides one level: executes the transactions in the solver's order, and hands the first read or
+//! write that the level does not allow there to the solver. It goes on from the first event that
+//! the solver has moved.
 
 use quorate_history::{Consistency, Isolation, Precedence};
 
@@ -14,7 +15,8 @@ use super::topological_order::Order;
 use crate::budget::{Budget, Exhausted};
 use crate::hash_table::Table;
 
-/// So many edges are followed, or events executed, in about the time of one step of the other searches.
+/// Following this many edges, or executing this many events, takes about as long as one step of the
+/// other searches.
 const WORK_PER_STEP: u64 = 64;
 
 #[derive(Debug)]
@@ -36,7 +38,8 @@ pub(super) fn solve(
         let mut core: Vec<Txn> =
             nodes.into_iter().filter_map(|it| events.transaction(it)).collect();
         core.sort_unstable();
-        // An anti-dependency on an update of a register also rests on the write that the update read.
+        // An anti-dependency on an update of a register also rests on the write that the update
+        // read.
         let is_in_core = |read: &&Read| read.is_update && core.binary_search(&read.txn).is_ok();
         let sources = observation.keys.iter().flat_map(|key| {
             key.reads.iter().filter(is_in_core).filter_map(|read| key.writer(read.version))
@@ -268,8 +271,8 @@ impl<'o, 'a> Execution<'o, 'a> {
         Some(Constraint::new(alternatives, support))
     }
 
-    /// A read returns no version from before a write that its transaction sees (Biswas and Enea, "On the
-    /// Complexity of Checking Transactional Consistency", 2019).
+    /// A read returns no version from before a write that its transaction sees (Biswas and Enea,
+    /// "On the Complexity of Checking Transactional Consistency", 2019).
     fn check_visible_writes(&mut self, reader: Txn) -> Option<Constraint> {
         let mut missed = Vec::new();
         for &(key, version) in &self.reads[reader] {
@@ -298,7 +301,8 @@ impl<'o, 'a> Execution<'o, 'a> {
             }
     }
 
-    /// The nodes from a position on that a transaction sees, each with the next node on the way to it.
+    /// The nodes from a position on that a transaction sees, each with the next node on the way to
+    /// it.
     fn visible_since(&mut self, reader: Txn, earliest: u32) -> Table<Node, Node> {
         let (mut seen_by, mut open, mut work) = (Table::default(), vec![reader], 0);
         let is_recent = |node: &Node| self.position(*node) >= earliest;

@@ -1,9 +1,10 @@
 //! Conflict-driven clause learning over the order of events.
 //!
-//! The solver always holds a total order that fits the dependencies and its own assignments. Its caller looks
-//! for a clause that this order violates, and the solver changes the order or learns why it cannot. So only the
-//! few clauses that matter are ever made, of the cubically many that a history has. A backjump leaves the order
-//! as it is, so choices that had nothing to do with a conflict need not be made again.
+//! The solver always holds a total order that fits the dependencies and its own assignments. Its
+//! caller looks for a clause that this order violates, and the solver changes the order or learns
+//! why it cannot. So only the few clauses that matter are ever made, of the cubically many that a
+//! history has. A backjump leaves the order as it is, so choices that had nothing to do with a
+//! conflict need not be made again.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +25,7 @@ pub(super) enum Atom {
 #[derive(Debug)]
 pub(super) struct Constraint {
     pub(super) premise: Option<Atom>,
-    /// Of those that are no `Before`, the solver tries the first one first.
+    /// The solver tries `ReadsFrom` alternatives in this order.
     pub(super) alternatives: Vec<Atom>,
     /// The alternative that the times of the transactions suggest.
     pub(super) likely: Option<Atom>,
@@ -160,8 +161,9 @@ impl Solver {
         Ok(())
     }
 
-    /// Of two choices the solver makes the one that disturbs the order less. Without real time such choices
-    /// drift away from what a database can have done, so there the distance from the first order counts too.
+    /// Of two choices the solver makes the one that disturbs the order less. Without real time such
+    /// choices drift away from what a database can have done, so there the distance from the first
+    /// order counts too.
     fn cost(&self, first: Node, second: Node, change: &Move) -> i64 {
         let distance = |position: fn(&Order, Node) -> u32| {
             i64::from(position(&self.order, first)) - i64::from(position(&self.order, second))
@@ -284,8 +286,8 @@ impl Solver {
         Ok(())
     }
 
-    /// Resolves a false clause until one literal of its highest level is left (the first unique implication
-    /// point). The literals of the result are sorted from the latest to the earliest.
+    /// Resolves a false clause until one literal of its highest level is left (the first unique
+    /// implication point). The literals of the result are sorted from the latest to the earliest.
     fn analyze(&mut self, mut clause: Clause) -> Result<Clause, UnsatisfiableCore> {
         let mut by_index = BTreeMap::new();
         loop {

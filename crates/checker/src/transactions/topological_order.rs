@@ -1,11 +1,12 @@
-//! A topological order that follows a growing graph (Marchetti-Spaccamela, Nanni and Rohnert, 1996). An edge
-//! against the order moves only nodes between its ends, and the removal of an edge moves none.
+//! A topological order that follows a growing graph (Marchetti-Spaccamela, Nanni and Rohnert,
+//! 1996). An edge against the order moves only nodes between its ends, and the removal of an edge
+//! moves none.
 
 use std::collections::VecDeque;
 
 use super::graph::{Adjacency, Node};
 
-/// Tells an added edge from the others.
+/// Identifies an added edge.
 pub(super) type Label = u32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +26,7 @@ pub(super) struct Path {
 #[derive(Debug)]
 pub(super) struct Move {
     direction: Direction,
-    /// These pass all other nodes between the two.
+    /// The nodes that move past all others between the two ends.
     nodes: Vec<Node>,
 }
 
@@ -110,8 +111,8 @@ impl Order {
         Ok(if forward.size() < backward.size() { forward } else { backward })
     }
 
-    /// The nodes between `from` and `to` that `from` reaches, or `limit` of them. It follows given edges first,
-    /// so that a path rests on few added ones.
+    /// The nodes between `from` and `to` that `from` reaches, or `limit` of them. It follows given
+    /// edges first, so that a path rests on few added ones.
     fn reach(
         &mut self,
         direction: Direction,

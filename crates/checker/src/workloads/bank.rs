@@ -1,7 +1,8 @@
-//! Jepsen's `bank`: every read of the accounts shows the same total, and no balance is nil or negative.
+//! Jepsen's `bank`: every read of the accounts shows the same total, and no balance is nil or
+//! negative.
 //!
-//! A history does not say how the test was set up. So the accounts are those of the first read and of the
-//! transfers, and the total is the earliest one that two reads show.
+//! A history does not say how the test was set up. So the accounts are those of the first read and
+//! of the transfers, and the total is the earliest one that two reads show.
 
 use super::{Call, Checked, invalid, misfit, pass, unknown};
 use crate::budget::Budget;

@@ -1,11 +1,13 @@
 //! Linearizability of a FIFO queue of distinct elements, without a search.
 //!
-//! Such a history is linearizable unless it has one of four faults: an element comes out that did not go in, an
-//! element comes out twice, an element overtakes another, or the queue is found empty while it never was.
+//! Such a history is linearizable unless it has one of four faults: an element comes out that did
+//! not go in, an element comes out twice, an element overtakes another, or the queue is found empty
+//! while it never was.
 //!
-//! A dequeue of unknown outcome may take one element at any time after its invocation. The sooner an element was
-//! acknowledged, the sooner it is in the way. So the elements that nobody got, in that order, are given to those
-//! dequeues in the order of their invocations: no other choice explains more.
+//! A dequeue of unknown outcome may take one element at any time after its invocation. The sooner
+//! an element was acknowledged, the sooner it is in the way. So the elements that nobody got, in
+//! that order, are given to those dequeues in the order of their invocations: no other choice
+//! explains more.
 //!
 //! A drain dequeues one element after another until it finds the queue empty.
 
@@ -15,7 +17,7 @@ use crate::hash_table::Table;
 use crate::operations::NEVER;
 use crate::verdict::{Guarantee, Verdict};
 
-/// A message lists at most so many elements.
+/// Limits the elements in a message.
 const MAX_LISTED: usize = 8;
 
 /// The queue of a call, whose key is the function and then the name of the queue.
@@ -116,7 +118,8 @@ impl<'a> Queue<'a> {
         Ok(())
     }
 
-    /// Gives the elements that nobody got to the dequeues of unknown outcome, which settles how long each stays.
+    /// Gives the elements that nobody got to the dequeues of unknown outcome, which settles how
+    /// long each stays.
     fn assign_unanswered(&mut self, calls: &'a [Call<'a>]) {
         let is_unanswered = |call: &&Call<'_>| call.given.is_none() && call.completed() == NEVER;
         let mut unanswered = calls.iter().filter(is_unanswered).peekable();
@@ -133,7 +136,8 @@ impl<'a> Queue<'a> {
         }
     }
 
-    /// An element that was acknowledged before `from` and stays beyond `to`: the one that stays longest.
+    /// An element that was acknowledged before `from` and stays beyond `to`: the one that stays
+    /// longest.
     fn present(&self, from: u64, to: u64) -> Option<&Element<'a>> {
         let before = self.elements.partition_point(|element| element.enqueue.completed() < from);
         let element = &self.elements[self.longest[before.checked_sub(1)?]];

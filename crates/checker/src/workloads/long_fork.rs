@@ -1,5 +1,6 @@
-//! Jepsen's `long-fork`: each key is written once, and of two reads of the same keys one sees all writes that the
-//! other sees. So the reads of a group, sorted by how many writes they see, each contain their predecessor.
+//! Jepsen's `long-fork`: each key is written once, and of two reads of the same keys one sees all
+//! writes that the other sees. So the reads of a group, sorted by how many writes they see, each
+//! contain their predecessor.
 
 use quorate_history::{Data, KvOp, KvResult, Op, OpResult, OperationId};
 

@@ -1,5 +1,6 @@
-//! Jepsen's workloads that have rules of their own. The model `kv` only carries their operations, in the way that
-//! `histories/foreign/README.md` lists. None of these checks searches: each sorts and scans.
+//! Jepsen's workloads that have rules of their own. The model `kv` only carries their operations,
+//! in the way that `histories/foreign/README.md` lists. None of these checks searches: each sorts
+//! and scans.
 
 mod bank;
 mod fifo_queue;
@@ -151,7 +152,7 @@ fn misfit(operation: &Operation<'_>) -> Verdict {
     unknown(format!("operation {} does not fit the workload that the header names", operation.id))
 }
 
-/// Passes one operation or element, unless the time is up.
+/// Counts one scanned operation or element, and fails if the time is up.
 fn pass(budget: &mut Budget<'_>) -> Checked {
     budget.pass().map_err(|limit| unknown(limit.to_string()))
 }

@@ -1,5 +1,5 @@
-//! Sets that need not be linearizable: Jepsen's `set`, which looks at the last read alone, and `set-full`, which
-//! looks at all reads and lets them be stale.
+//! Sets that need not be linearizable: Jepsen's `set`, which looks at the last read alone, and
+//! `set-full`, which looks at all reads and lets them be stale.
 
 use super::{Call, Checked, invalid, pass, unknown};
 use crate::budget::Budget;
@@ -23,8 +23,8 @@ pub(super) fn check_final(calls: &[Call<'_>], budget: &mut Budget<'_>) -> Checke
     }
 }
 
-/// The read that began last has every element that was acknowledged or read before, and no read has an element
-/// twice or one that was not added.
+/// The read that began last has every element that was acknowledged or read before, and no read has
+/// an element twice or one that was not added.
 pub(super) fn check_full(calls: &[Call<'_>], budget: &mut Budget<'_>) -> Checked {
     let last = reads(calls).next_back().ok_or_else(|| unknown(NEVER_READ))?;
     let mut elements = Elements::of(calls);

@@ -1,4 +1,5 @@
-//! Carries out the writes of transactions in a given order, and checks each read by the definition of a level.
+//! Carries out the writes of transactions in a given order, and checks each read by the definition
+//! of a level.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -10,7 +11,8 @@ use super::{Function, MicroOp, Transactions};
 /// The number of commits up to a point; a transaction's rank is that just after its own.
 type Rank = usize;
 
-/// The committed versions of a key, each with the rank of its writer. The first one is the initial value.
+/// The committed versions of a key, each with the rank of its writer. The first one is the initial
+/// value.
 struct Versions {
     /// Appended versions share their bytes.
     bytes: Vec<u8>,
@@ -75,7 +77,7 @@ pub(super) fn follow(
         Isolation::Serializable => execution.has_snapshot(rank, rank - 1),
         _ => execution.has_snapshot(rank, earliest[execution.order[rank - 1]]),
     };
-    // Snapshots prove all weaker levels, also where values do not tell their writers.
+    // Snapshots prove all weaker levels, even if values do not identify their writers.
     let wrong = first_that_fails(&has_snapshot).and_then(|wrong| match level.isolation() {
         Isolation::Snapshot | Isolation::Serializable => Some(wrong),
         Isolation::ReadAtomic | Isolation::Causal => {
@@ -137,7 +139,7 @@ fn earliest_snapshots(history: &Transactions, level: Consistency, ranks: &[Rank]
     each.collect()
 }
 
-/// What a key holds after each of a transaction's operations on it.
+/// The value of a key after each of a transaction's operations on it.
 fn states<'o>(
     ops: &'o [MicroOp],
     key: &Data,
@@ -167,8 +169,8 @@ impl Execution<'_> {
         self.ops(rank).iter().filter(|op| op.is_read())
     }
 
-    /// Whether one state from `earliest` on explains all reads, and no key that the transaction writes has
-    /// changed since then.
+    /// Whether one state from `earliest` on explains all reads, and no key that the transaction
+    /// writes has changed since then.
     fn has_snapshot(&self, rank: Rank, earliest: Rank) -> bool {
         let ops = self.ops(rank);
         let overwritten =
@@ -185,7 +187,8 @@ impl Execution<'_> {
         }
     }
 
-    /// Whether each read returned an earlier committed version, or one that the transaction had written.
+    /// Whether each read returned an earlier committed version, or one that the transaction had
+    /// written.
     fn reads_committed(&self, rank: Rank) -> bool {
         let ops = self.ops(rank);
         ops.iter().enumerate().filter(|(_, op)| op.is_read()).all(|(index, op)| {
@@ -196,7 +199,8 @@ impl Execution<'_> {
         })
     }
 
-    /// Whether somebody wrote each value that was read, and lists show their committed elements in order.
+    /// Whether somebody wrote each value that was read, and lists show their committed elements in
+    /// order.
     fn reads_written(&self, rank: Rank, ranks: &[Rank]) -> bool {
         self.reads(rank).all(|op| {
             let writes = &self.history.writes[&op.key];
@@ -236,8 +240,9 @@ impl Execution<'_> {
             |&(key, source)| writers(key, rank - 1).take_while(move |&writer| writer > source);
         let missed: BTreeSet<Rank> = sources.iter().flat_map(newer).collect();
         let Some(&oldest) = missed.first() else { return true };
-        // Going back in the order meets each transaction after all that can see it. Of the observers in one
-        // session, or in all, the one that was invoked last has the most predecessors.
+        // Going back in the order meets each transaction after all that can see it. Of the
+        // observers in one session, or in all, the one that was invoked last has the most
+        // predecessors.
         let (mut seen, mut observers) = (BTreeSet::from([rank]), BTreeMap::new());
         for current in (oldest..=rank).rev() {
             let txn = self.order[current - 1];

@@ -1,8 +1,9 @@
-//! Conditions on the order of a few events, and a plain backtracking search for an order that meets them.
+//! Conditions on the order of a few events, and a plain backtracking search for an order that meets
+//! them.
 
-/// The search looks at so many parts of formulas, and words of relations, at most.
+/// Limits the subformulas and the words of relations that the search visits.
 const MAX_WORK: usize = 100_000_000;
-/// It makes so many choices within one another at most, which bounds its stack and its memory.
+/// Limits nested choices, which bounds the search's stack and memory.
 const MAX_DEPTH: usize = 200;
 
 #[derive(Clone)]
@@ -50,7 +51,7 @@ impl Formula {
         refutes(vec![self], Relation::new(events), 0, &mut 0)
     }
 
-    /// Its value in every order that extends `known`, where that is plain.
+    /// The formula's value in every order that extends `known`, if that follows without a search.
     fn value(&self, known: &Relation, work: &mut usize) -> Option<bool> {
         *work += 1;
         let (parts, decisive) = match self {
@@ -73,7 +74,8 @@ impl Formula {
     }
 }
 
-/// Draws all conclusions that need no choice, and then tries each alternative of the narrowest choice.
+/// Draws all conclusions that need no choice, and then tries each alternative of the narrowest
+/// choice.
 fn refutes(mut open: Vec<&Formula>, mut known: Relation, depth: usize, work: &mut usize) -> bool {
     let mut choices: Vec<(&Formula, Vec<&Formula>)> = Vec::new();
     let mut has_learned = false;

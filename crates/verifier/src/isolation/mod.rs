@@ -1,5 +1,5 @@
-//! Certificates for a consistency level. `execution` follows an order of commits, and `refutation` shows that a
-//! few transactions have none.
+//! Certificates for a consistency level. `execution` follows an order of commits, and `refutation`
+//! shows that a few transactions have none.
 
 mod execution;
 mod formula;
@@ -122,9 +122,9 @@ struct Transactions {
 struct Writes {
     /// Sorted.
     by_value: Vec<(Data, WriteId)>,
-    /// Every text has at most one reading as a sequence of these appends.
+    /// Every text has at most one parse as a sequence of these appends.
     is_list: bool,
-    /// They all replace the value.
+    /// All writes replace the value.
     is_register: bool,
 }
 

@@ -1,8 +1,8 @@
-//! Writes down what a level demands of the order of a few transactions, whatever all others did. If no order
-//! meets that, the history does not keep the level.
+//! Encodes a level's constraints on the order of the named transactions, whatever all others did.
+//! If no order meets them, the history does not keep the level.
 //!
-//! The transaction at position `i` of the few starts at the event `2 * i`, and commits at `2 * i + 1`. One whose
-//! outcome is unknown can come after all others, which is the same as never.
+//! The named transaction at index `i` starts at the event `2 * i`, and commits at `2 * i + 1`. One
+//! whose outcome is unknown can come after all others, which is the same as never.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use super::formula::Formula::{self, All, Any, Before};
 use super::formula::{FALSE, Relation, TRUE};
 use super::{Function, MicroOp, Transactions, WriteId};
 
-/// The formula for so many transactions still has a few million parts at most.
+/// Keeps the formula within a few million subformulas.
 const MAX_TRANSACTIONS: usize = 200;
 
 pub(super) fn refute(
@@ -52,7 +52,7 @@ struct Constraints<'t> {
     lists: BTreeMap<&'t Data, Vec<WriteId>>,
     /// The pairs of which the second sees the first.
     seen: Vec<(usize, usize)>,
-    /// What has to hold if the second of a pair sees the first.
+    /// The constraints that apply if the second transaction of a pair sees the first.
     if_seen: Vec<((usize, usize), Formula)>,
 }
 
@@ -145,7 +145,8 @@ impl<'t> Constraints<'t> {
             .filter(is_version)
             .map(|(txn, _)| self.named.binary_search(&txn).ok().map(Some));
         let sources: Option<Vec<_>> = writers.chain(is_initial.then_some(Some(None))).collect();
-        // The read says nothing if its own transaction, or one that is not named, may have written the value.
+        // The read says nothing if its own transaction, or one that is not named, may have written
+        // the value.
         let is_own = own.iter().any(|op| !op.is_read() && op.value == read.value);
         let Some(sources) = sources.filter(|_| !is_own) else { return TRUE };
         let is_certain = sources.len() == 1 && history.all[self.named[reader]].completed.is_some();

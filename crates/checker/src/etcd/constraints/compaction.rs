@@ -1,12 +1,13 @@
-//! Compactions, compared with the refusals and the answers about old revisions.
+//! Checks compactions against refusals and against reads of old revisions.
 //!
-//! The writes are in order already; compactions are ordered by the revision they compact at, since each
-//! must be above the last. There remains a set of 'comes before' relations between writes, compactions and
-//! the operations that depend on them, each with its interval in time. It can be kept exactly if it has no
-//! cycle and if no operation completed before the latest invocation of those that come before it.
+//! The writes are already in order. Compactions are ordered by their revision, since each must be
+//! above the last. That leaves precedence constraints between writes, compactions and the
+//! operations that depend on them, each with its time interval. The constraints are satisfiable if
+//! and only if they have no cycle, and no operation completed before the latest invocation among
+//! its predecessors.
 //!
-//! A compaction of unknown outcome is only taken to have taken effect where a refusal needs it,
-//! and the lowest first: the higher, the more reads it would forbid.
+//! A compaction of unknown outcome is assumed to take effect only where a refusal needs it. The
+//! search tries the lowest first, since a higher one forbids more reads.
 
 use quorate_history::{EtcdOp, EtcdResponse};
 
@@ -18,13 +19,13 @@ use crate::etcd::prepare::indexed_history::{Compaction, IndexedHistory, Item, Re
 use crate::etcd::report::findings::{CheckError, CompactionFault, Finding, UnknownReason};
 use crate::operations::NEVER;
 
-/// Whether a compaction had been asked for that explains each refusal. Without one the refusal is wrong,
-/// whichever operations made the revisions.
+/// Checks that each refusal has a compaction, invoked in time, that may explain it. Without one the
+/// refusal is wrong, whichever operations made the revisions.
 pub(crate) fn check_refusals<'a>(history: &IndexedHistory<'a>) -> Result<(), Box<Finding<'a>>> {
     if history.refused_as_compacted.is_empty() {
         return Ok(());
     }
-    // When they were asked for, and the highest revision that any was asked for until then.
+    // The invocation times of the compactions, each with the highest revision requested until then.
     let all = history.compactions.iter().chain(&history.unknown_compactions);
     let mut requested: Vec<_> = all.map(|it| (history.items[it.item].invoked, it.at)).collect();
     requested.sort_unstable();
@@ -44,13 +45,13 @@ pub(crate) fn check_refusals<'a>(history: &IndexedHistory<'a>) -> Result<(), Box
     Ok(())
 }
 
-/// No compaction explains a refusal.
+/// The finding that no compaction explains a refusal.
 fn unexplained<'a>(history: &IndexedHistory<'a>, refusal: &Refusal) -> Box<Finding<'a>> {
     let (refused, needed) = (history.items[refusal.item].op_ref(), refusal.bound);
     Finding::Compaction(CompactionFault::UnexplainedRefusal { refused, needed }).into()
 }
 
-/// Whether the compactions of a history can be placed among its revisions.
+/// Checks that the compactions of a history can be ordered among its revisions.
 pub(crate) fn check<'a>(
     history: &IndexedHistory<'a>,
     real_time: &RealTimeBounds,
@@ -66,7 +67,7 @@ pub(crate) fn check<'a>(
     used.sort_by_key(|compaction| (compaction.at, history.items[compaction.item].completed));
     for compaction in &used {
         let item = &history.items[compaction.item];
-        // Without an answer's revision it is only known that there was the one it asked for.
+        // An answer without a header revision shows only that the requested revision existed.
         if item.revision != 0 && compaction.at > item.revision {
             return Err(Finding::Compaction(CompactionFault::FutureRevision(item.op_ref())).into());
         }
@@ -91,7 +92,6 @@ struct OldRead {
     lowest: u64,
 }
 
-/// Operations that took effect and read an old revision.
 fn old_reads(
     history: &IndexedHistory<'_>,
     chain: &ByRevision<Option<usize>>,
@@ -106,7 +106,8 @@ fn old_reads(
             }
         }
     }
-    // A transaction of unknown outcome that took effect was not refused for the revisions that it read.
+    // A transaction of unknown outcome that took effect was not refused for the revisions that it
+    // read.
     for (revision, writer) in chain.iter() {
         let writer = writer.filter(|&writer| history.items[writer].response.is_none());
         if let Some(item) = writer {
@@ -119,7 +120,7 @@ fn old_reads(
     reads
 }
 
-/// The lowest revision that an operation asked for and was answered; [`NEVER`] for none.
+/// The lowest revision that an operation requested and read successfully; [`NEVER`] for none.
 fn lowest_read(op: &EtcdOp, response: &EtcdResponse) -> u64 {
     match (op, response) {
         (EtcdOp::Range(range), _) => {
@@ -130,7 +131,7 @@ fn lowest_read(op: &EtcdOp, response: &EtcdResponse) -> u64 {
             let branch = match answer.succeeded {
                 Some(true) => &txn.then,
                 Some(false) => &txn.or_else,
-                // Its reads are not known, so that they forbid no compaction.
+                // The branch is unknown, so its reads forbid no compaction.
                 None => return NEVER,
             };
             let responses = answer.responses.iter().flatten();
@@ -149,14 +150,14 @@ struct CompactionSearch<'p, 'a> {
     reads: Vec<OldRead>,
 }
 
-/// Why compactions cannot be placed.
+/// Why a set of compactions has no valid order.
 enum Conflict<'a> {
     /// A refusal that no compaction in use explains in time.
     Refusal(Refusal),
     Other(CompactionFault<'a>),
 }
 
-/// A moment to be found in an interval.
+/// An event that has to happen within a time interval.
 #[derive(Clone, Copy, Debug)]
 struct Node {
     item: usize,
@@ -203,7 +204,7 @@ impl<'a> CompactionSearch<'_, 'a> {
         Err(unexplained(self.history, &refusal).into())
     }
 
-    /// Whether these compactions, in this order, explain all.
+    /// Checks whether the `used` compactions, in this order, explain all answers.
     fn try_order(&self, used: &[Compaction]) -> Result<(), Conflict<'a>> {
         let mut graph = Graph::default();
         let max_revision = self.history.max_revision;
@@ -321,8 +322,8 @@ impl<'a> CompactionSearch<'_, 'a> {
         }))
     }
 
-    /// Compactions are in order of what they compact at, and everything else in order of
-    /// revisions: a cycle holds a compaction that one of the two orders puts elsewhere.
+    /// Compactions are ordered by their target revision, and everything else by header revision. So
+    /// a cycle contains a compaction on which the two orders disagree.
     fn explain_cycle(
         &self,
         graph: &Graph,
@@ -348,7 +349,7 @@ impl<'a> CompactionSearch<'_, 'a> {
     }
 }
 
-/// Nodes, and which of them come before which.
+/// A precedence graph.
 #[derive(Debug, Default)]
 struct Graph {
     nodes: Vec<Node>,
@@ -404,11 +405,11 @@ impl Graph {
     }
 }
 
-/// Whether all nodes of a graph have a moment.
+/// The result of assigning a time to each node.
 enum Schedule {
     InTime,
     /// The first node whose earliest moment is after its latest.
     Late(usize),
-    /// Some nodes come before themselves: those on, and after, a cycle are marked.
+    /// The graph has a cycle. The nodes on and after it are marked.
     Cycle(Vec<bool>),
 }

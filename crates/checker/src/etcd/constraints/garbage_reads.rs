@@ -1,5 +1,6 @@
-//! Values that answers show and that no operation had begun to put by then. Such an answer is wrong whichever
-//! operations made the revisions, so that it can be told where the search for those came to its limit.
+//! Finds garbage reads: values that no operation had begun to put. Such an answer is wrong
+//! whichever operations made the revisions, so this check can refute a history on which the search
+//! reached its limit.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use crate::etcd::report::findings::{Finding, RevisionFault};
 /// # Errors
 /// An answer that shows such a value.
 pub(crate) fn check<'a>(history: &IndexedHistory<'a>) -> Result<(), Box<Finding<'a>>> {
-    // By key and value, the time at which somebody asked for the put first.
+    // By key and value, the earliest invocation of such a put.
     let mut put_from: BTreeMap<(&Data, &Data), u64> = BTreeMap::new();
     for item in &history.items {
         item.call.puts(&mut |rank, put| {
@@ -21,10 +22,10 @@ pub(crate) fn check<'a>(history: &IndexedHistory<'a>) -> Result<(), Box<Finding<
         });
     }
     let is_unwritten = |item: &Item<'_>, kv: &KeyValue| {
-        // What was there before the judged operations was put by others.
+        // The puts of the initial snapshot's values are not in this window.
         let modified = kv.modified.map_or(1, |modified| modified.0);
         let is_judged = modified > history.base.revision || history.base.revision == 1;
-        // The value shows as empty if only the keys were asked for.
+        // A `keys_only` range returns empty values.
         let value = kv.value.as_ref().filter(|value| is_judged && !value.is_empty());
         value.is_some_and(|value| {
             put_from.get(&(&kv.key, value)).is_none_or(|from| *from > item.completed)

@@ -1,12 +1,12 @@
-//! Locks and elections: a name is held by one at a time.
+//! Mutual exclusion of locks and elections.
 //!
-//! Here this is judged by time alone. A hold is certain from the answer to the lock on, and until its key
-//! may have been deleted: by a request, from the moment at which that was sent, or by the end of its lease,
-//! from the moment at which its time was over. No two such holds of one name may overlap. The holds are
-//! taken to be as short as they can have been, so that no right answer is called wrong.
+//! This check uses real time alone. A client certainly holds a lock from the answer until its key
+//! may have been deleted: from the invocation of a delete, or from the earliest expiry of its
+//! lease. Two such intervals for one name must not overlap. The intervals are as short as possible,
+//! so the check reports no false violation.
 //!
-//! The answer to a lock is also compared with the store, in the same replay as all other answers: the key
-//! has to be the oldest under its name ([`Store`](super::store::Store)).
+//! The replay also compares each answer with the model store: the holder's key has to be the oldest
+//! under the lock's name.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::etcd::model::calls::Call;
 use crate::etcd::prepare::indexed_history::{IndexedHistory, Item};
 use crate::etcd::report::findings::Finding;
 
-/// A time in which a name was certainly held.
+/// An interval in which a lock was certainly held.
 struct Hold<'p, 'a> {
     item: &'p Item<'a>,
     key: &'a Data,
@@ -47,7 +47,7 @@ pub(crate) fn check<'a>(history: &IndexedHistory<'a>) -> Result<(), Box<Finding<
     for holds in holds.values_mut() {
         holds.sort_by_key(|hold| (hold.item.completed, hold.item.id));
         for (index, later) in holds.iter().enumerate() {
-            // A holder may ask for the same name again.
+            // A holder may acquire its lock again.
             let overlaps =
                 |hold: &&Hold<'_, '_>| hold.until > later.item.completed && hold.key != later.key;
             if let Some(earlier) = holds[..index].iter().find(overlaps) {
@@ -63,7 +63,7 @@ pub(crate) fn check<'a>(history: &IndexedHistory<'a>) -> Result<(), Box<Finding<
     Ok(())
 }
 
-/// When which key may have been deleted: from a first moment on, up to a last one.
+/// By key rank, the time intervals in which the key may have been deleted.
 struct Deletions(BTreeMap<u32, Vec<(u64, u64)>>);
 
 impl Deletions {
@@ -89,8 +89,8 @@ impl Deletions {
         }
     }
 
-    /// The earliest moment at which a key may have been deleted that was there at some time after
-    /// this one.
+    /// The earliest time at which a key may have been deleted, given that it existed at some moment
+    /// after `time`.
     fn first_since(&self, rank: u32, time: u64) -> u64 {
         let all = self.0.get(&rank).into_iter().flatten();
         let later = all.filter(|(_, last)| *last >= time).map(|(first, _)| *first);

@@ -1,19 +1,18 @@
-//! Whether clients could do what their permissions allow, and nothing else.
+//! Checks that clients could do exactly what their permissions allow.
 //!
-//! Users and roles are facts that changes set: the roles of a user, the permissions of a role. Nothing is
-//! searched: for each answer, every fact has the values that it may have had at that moment, by the
-//! acknowledged changes that were certainly before, and by all others that may have been. An answer is
-//! wrong if none of these values permits it, and a refusal if all of them do. An answer that depends on
-//! several facts at once is judged as if these were independent, so that some mistakes are overlooked and
-//! no right answer is called wrong.
+//! Auth changes set facts, such as the roles of a user and the permissions of a role. The check
+//! does not search. For each answer it computes the possible values of each fact, from the changes
+//! that certainly or possibly came before. A success is wrong if none of these values permits it,
+//! and a refusal if all do. Facts are treated as independent, which can miss a violation but not
+//! invent one.
 //!
-//! Which of a change and a write came first is often told by the revisions that both answered: so a
-//! write that was under way while its permission was taken is wrong if it took effect after that.
+//! Header revisions often order an auth change and a concurrent write. So a write is wrong if it
+//! took effect after its permission was revoked, even if it was invoked before.
 //!
-//! Permissions for the keys of leases, which come and go, are not judged: a client that attaches a key to a
-//! lease needs more of them than the request shows, and may be refused for that.
+//! Permissions for the changing keys of leases are not judged: a client that attaches a key to a
+//! lease needs more permissions than the request shows, and may be refused for that.
 //!
-//! A history without such changes is of a store without authentication, and is not looked at.
+//! A history without auth changes has no authentication, and is skipped.
 
 use std::collections::BTreeMap;
 
@@ -27,12 +26,12 @@ use crate::operations::{NEVER, Operation, Operations, Outcome};
 /// The role that allows everything.
 const ROOT_ROLE: &str = "root";
 
-/// Something that holds or not; a permission holds for reading, for writing, or both.
+/// A statement about the auth state. A permission holds for reading, for writing, or both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fact<'a> {
     /// Authentication is on.
     Enabled,
-    /// There is this user.
+    /// This user exists.
     User(&'a str),
     /// This user has this role.
     HasRole(&'a str, &'a str),
@@ -44,7 +43,7 @@ enum Fact<'a> {
 type Value = Option<Allows>;
 const HOLDS: Value = Some(Allows::ReadWrite);
 
-/// When something took effect, as far as that is known.
+/// The known bounds on when an operation took effect.
 #[derive(Clone, Copy, Debug)]
 struct Moment {
     invoked: u64,
@@ -65,11 +64,11 @@ struct Setting {
 enum Identity<'a> {
     Anonymous,
     User(&'a str),
-    /// Whether they have logged in is not known.
+    /// The outcome of the client's login is unknown.
     Unknown,
 }
 
-/// What an operation needs.
+/// A permission that an operation requires.
 #[derive(Clone, Copy, Debug)]
 enum Requirement<'a> {
     Keys {
@@ -77,7 +76,7 @@ enum Requirement<'a> {
         key: &'a Data,
         range_end: Option<&'a Data>,
     },
-    /// To be an administrator.
+    /// The root role.
     Root,
 }
 
@@ -154,13 +153,13 @@ fn attaches(op: &EtcdOp) -> bool {
     }
 }
 
-/// Whether the operation adds a user without a name: that is refused with the same error as a client that
-/// has not logged in.
+/// Whether the operation adds a user without a name: that is refused with the same error as a
+/// client that has not logged in.
 fn adds_nobody(op: &EtcdOp) -> bool {
     matches!(op, EtcdOp::Auth(AuthChange::UserAdd { name }) if name.is_empty())
 }
 
-/// All that changes set, by fact.
+/// For each fact, the changes that set it.
 struct Facts<'a>(BTreeMap<Fact<'a>, Vec<Setting>>);
 
 impl<'a> Facts<'a> {
@@ -224,7 +223,7 @@ impl<'a> Facts<'a> {
         self.values(fact, now).iter().all(Option::is_some)
     }
 
-    /// Whether a user has all that is needed: perhaps, or certainly.
+    /// Whether a user meets all requirements: for certain if `certainly`, and otherwise possibly.
     fn has(&self, user: &str, needs: &[Requirement<'_>], now: Moment, certainly: bool) -> bool {
         let is_so = |fact| if certainly { self.holds(fact, now) } else { self.may_hold(fact, now) };
         if !is_so(Fact::User(user)) {
@@ -236,7 +235,7 @@ impl<'a> Facts<'a> {
                 Requirement::Keys { allows, key, range_end } => {
                     let wanted = span(key, *range_end);
                     if wanted.1.as_ref().is_some_and(|end| *end <= wanted.0) {
-                        // No key lies in it: a store may see that, or miss a permission for it.
+                        // The range is empty: a store may allow it, or find no permission for it.
                         return !certainly;
                     }
                     let permits = |value: &Value| {
@@ -277,7 +276,7 @@ impl<'a> Facts<'a> {
         if is_local_read(op) {
             now.invoked = 0;
         }
-        // Asked last: it is the dearest of the questions.
+        // This is the most expensive test, so it is evaluated last.
         let has = |certainly| match identity {
             Identity::User(user) => self.has(user, needs, now, certainly),
             _ => false,
@@ -308,7 +307,8 @@ impl<'a> Facts<'a> {
 }
 
 impl Moment {
-    /// Whether this is certainly before another moment. An operation of unknown outcome is before nothing.
+    /// Whether this is certainly before another moment. An operation of unknown outcome is before
+    /// nothing.
     fn is_before(self, other: Moment) -> bool {
         let by_revision = self.revision.zip(other.revision).is_some_and(|(one, two)| one < two);
         self.completed != NEVER && (self.completed < other.invoked || by_revision)
@@ -352,7 +352,7 @@ fn ends(change: &AuthChange, fact: Fact<'_>) -> bool {
     }
 }
 
-/// Keys from the first up to, without it, the second; without a second, all from the first on.
+/// A range of keys with an exclusive end; `None` is unbounded.
 type Span = (Vec<u8>, Option<Vec<u8>>);
 
 fn span(key: &Data, range_end: Option<&Data>) -> Span {

@@ -1,8 +1,7 @@
-//! Real time against the order of revisions. Every judged operation has a position: the write
-//! that made revision r is at 2r, whatever answered at revision r is at 2r + 1 (counted from the first
-//! revision that there is). That order can be
-//! a linearization if, and only if, no operation stands before another that completed before it
-//! was invoked; which one sweep finds out.
+//! Checks revision order against real time. The write that made revision r has position 2r, and any
+//! other answer at r has 2r + 1, with r counted from the initial revision. This order can be a
+//! linearization if and only if no operation precedes another that completed before it was invoked.
+//! One sweep checks that.
 
 use crate::etcd::prepare::indexed_history::IndexedHistory;
 use crate::etcd::report::findings::{Finding, OrderedOp, RevisionFault};
@@ -15,7 +14,7 @@ pub(crate) struct Moment {
     pub(crate) item: usize,
 }
 
-/// The order of revisions, in time.
+/// The bounds that real time puts on each position in revision order.
 #[derive(Debug)]
 pub(crate) struct RealTimeBounds {
     /// The first revision.
@@ -27,7 +26,7 @@ pub(crate) struct RealTimeBounds {
 }
 
 impl RealTimeBounds {
-    /// Places all answered operations, or says which two contradict real time.
+    /// Computes the bounds, or returns two operations whose order contradicts real time.
     pub(crate) fn of<'a>(history: &IndexedHistory<'a>) -> Result<Self, Box<Finding<'a>>> {
         let first = history.base.revision;
         let position = |revision: u64| 2 * (revision - first) as usize;
@@ -46,7 +45,7 @@ impl RealTimeBounds {
         }
         for &(position, item) in &placed {
             let operation = &history.items[item];
-            // A serializable read may stand in the past: only its completion binds it.
+            // A serializable read may be stale: only its completion bounds it.
             if !operation.serializable && operation.invoked > latest_call[position].time {
                 latest_call[position] = Moment { time: operation.invoked, item };
             }
@@ -61,7 +60,7 @@ impl RealTimeBounds {
                 let fault = RevisionFault::InitialRevisionRefused { refused, revision };
                 return Err(Finding::Revisions(fault).into());
             }
-            // It stands somewhere before the revision that was refused.
+            // The refusal happened at some position before the refused revision.
             let position = (position(refusal.bound) - 1).min(positions - 1);
             if !operation.serializable && operation.invoked > latest_call[position].time {
                 latest_call[position] = Moment { time: operation.invoked, item: refusal.item };

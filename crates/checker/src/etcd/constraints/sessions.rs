@@ -1,10 +1,10 @@
-//! The order in which a client sees its own operations: the four guarantees of sessions (Terry and others,
-//! 'Session guarantees for weakly consistent replicated data', 1994).
+//! The order in which a client sees its own operations: the four guarantees of sessions (Terry and
+//! others, 'Session guarantees for weakly consistent replicated data', 1994).
 //!
-//! Every answer says at which revision the store was, so that two operations of one client are enough to
-//! see a session go back, and nothing is searched. Linearizable operations keep all four. A client that
-//! sends serializable reads to several members may lose the first two, and the store breaks no promise by
-//! that.
+//! Every answer has a revision, so two operations of one client are enough to show a violation,
+//! without a search. Linearizable operations keep all four guarantees. A client that sends
+//! serializable reads to several members may lose read-your-writes and monotonic reads, which the
+//! store does not promise then.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ struct Session<'a> {
     read: NewestRevision<'a>,
 }
 
-/// Judges each of the four, and finds the first operation that broke it for some client.
+/// Finds the first violation of each session guarantee.
 pub(crate) fn judge<'a>(operations: &Operations<'a>) -> [(Guarantee, Option<Finding<'a>>); 4] {
     let mut broken: BTreeMap<Guarantee, Finding<'a>> = BTreeMap::new();
     let mut clients: BTreeMap<ClientId, Session<'_>> = BTreeMap::new();
@@ -47,7 +47,7 @@ pub(crate) fn judge<'a>(operations: &Operations<'a>) -> [(Guarantee, Option<Find
                 (&mut session.read, earlier)
             }
             (_, Writes::Yes) => {
-                // A write makes a revision that was not there before.
+                // A write makes a new revision.
                 let is_behind = |newest: &(u64, OperationId, &EtcdOp)| newest.0 >= revision;
                 let earlier = [
                     (Guarantee::MonotonicWrites, written.filter(is_behind)),

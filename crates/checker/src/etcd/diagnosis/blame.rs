@@ -1,12 +1,12 @@
-//! Which answers are to blame for a contradiction.
+//! Finds the answers that are to blame for a violation.
 //!
-//! The replay ends at some answer that does not fit, which need not be the wrong one. An answer is *suspect*
-//! if all others would fit without it. If one answer of a history is wrong, it is a suspect: every set of
-//! answers that refutes the history holds all suspects. So a violation has to name them. A single suspect is
-//! the wrong answer; several contradict each other.
+//! The replay stops at some answer that does not fit, which need not be the wrong one. An answer is
+//! a *suspect* if the history is valid without it. If a single answer is wrong, it is a suspect,
+//! and every set of answers that refutes the history contains all suspects. So a violation has to
+//! name them. A single suspect is the wrong answer; several contradict each other.
 //!
-//! Whether the history would fit otherwise is found out by judging it again, with the answers in question
-//! excused: what they say counts as unknown. That is done for invalid histories alone, and within limits.
+//! This module finds suspects by rechecking the history with some answers excused, that is, with
+//! their outcomes unknown. It runs only on invalid histories, and within the limits.
 
 use std::cmp::Reverse;
 
@@ -20,22 +20,21 @@ use crate::etcd::report::messages;
 use crate::operations::{Operations, may_be_excused};
 use crate::verdict::Violation;
 
-/// So many answers are excused at once at first. More would leave too much to choose.
+/// The number of answers that are excused together at first. More would make the search too hard.
 const INITIAL_GROUP_SIZE: usize = 16;
-/// So many suspects are sought at most.
 const MAX_SUSPECTS: usize = 10;
-/// So often a violation is sought that names a suspect.
+/// Limits the rechecks that look for a violation which names a suspect.
 const MAX_ROUNDS: usize = 8;
 
 /// A violation that names the answers to blame.
 pub(crate) struct Blame {
     pub(crate) violation: Violation,
-    /// The answers without any one of which all others would fit; empty if that was not found out.
+    /// Excusing any one of these answers makes the history valid. Empty if none was found.
     pub(crate) suspects: Vec<OperationId>,
 }
 
-/// Finds out whom to blame for a violation that the last answer of `operations` completes. `whole` is the
-/// history that they begin.
+/// Assigns the blame for a violation that the last answer of `operations` completes. `operations`
+/// is a prefix of `full_history`.
 pub(crate) fn blame(
     operations: &Operations<'_>,
     full_history: &Operations<'_>,
@@ -65,8 +64,8 @@ pub(crate) fn blame(
 }
 
 impl Recheck<'_, '_> {
-    /// The suspects, sought among the named operations first and then from the last answer back: where the
-    /// history does not fit without a group of answers, the group holds no suspect.
+    /// Finds the suspects by bisection, among the `named` operations first and then from the last
+    /// answer backwards. A group contains no suspect if the history stays invalid without it.
     fn suspects(&mut self, named: &[OperationId]) -> Vec<usize> {
         let operations = self.operations;
         let all = &operations.0;
@@ -96,8 +95,8 @@ impl Recheck<'_, '_> {
         suspects
     }
 
-    /// Looks for a violation that names a suspect, if this one names none: without the answers that it names
-    /// the history is as wrong.
+    /// Replaces a violation that names no suspect. The history stays invalid without the answers
+    /// that such a violation names, so a recheck finds another violation.
     fn name_suspects(&mut self, violation: &mut Violation, suspects: &[usize]) {
         let operations = self.operations;
         let all = &operations.0;

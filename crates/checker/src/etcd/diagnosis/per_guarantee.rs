@@ -1,7 +1,7 @@
-//! Each guarantee by itself: judged by the writes, and by those answers only that are about it.
+//! Gives each guarantee its own verdict, from the writes and the answers that concern it.
 //!
-//! All other answers are *excused*, as in [`minimize`](crate::minimize): an operation without a known
-//! outcome explains all that it explained before, and forbids nothing.
+//! All other answers are *excused*, as in [`minimize`](crate::minimize): an operation of unknown
+//! outcome can still have its effect, but constrains nothing.
 
 use quorate_history::{EtcdOp, Op, Range};
 
@@ -65,7 +65,7 @@ pub(crate) fn judge_each(
                 overall.clone()
             }
             Verdict::Invalid(violation) if violation.guarantee == Guarantee::Leases => {
-                // A lease that did not end as leases do also left a revision that nobody can have made.
+                // A wrong expiry also leaves a revision without a possible writer.
                 match judge_part(operations, part, options) {
                     Verdict::Invalid(found) if found.guarantee == Guarantee::Revisions => {
                         resting_on(violation)
@@ -122,7 +122,7 @@ fn judge_part(operations: &Operations<'_>, part: Guarantee, options: &Options<'_
     }
 }
 
-/// Without an order of the writes there is nothing to compare the others' answers with.
+/// The verdict for a guarantee that cannot be checked, because the writes have no valid order.
 fn resting_on(violation: &Violation) -> Verdict {
     Verdict::Unknown { reason: format!("it rests on what is wrong: {}", violation.message) }
 }

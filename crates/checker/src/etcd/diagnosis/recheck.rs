@@ -1,4 +1,4 @@
-//! A history that is judged again, without some of its answers.
+//! Rechecks a history with some of its answers excused.
 
 use quorate_history::{EtcdOp, Op};
 
@@ -9,16 +9,16 @@ use crate::etcd::report::findings::OpRef;
 use crate::operations::{Operation, Operations};
 use crate::verdict::{Verdict, Violation};
 
-/// What it may still cost to judge a history otherwise.
+/// A history, and the budget for all rechecks of it.
 pub(crate) struct Recheck<'t, 'a> {
     pub(crate) operations: &'t Operations<'a>,
     pub(crate) options: &'t Options<'t>,
-    /// Every operation that is judged counts as a step as well.
+    /// Each operation of a recheck also counts as a step.
     pub(crate) steps_left: u64,
 }
 
 impl<'a> Recheck<'_, 'a> {
-    /// The verdict on other operations; `None` if a limit was reached.
+    /// The verdict on a variant of the history; `None` if a limit was reached.
     pub(crate) fn judge(&mut self, operations: &Operations<'_>) -> Option<Result<(), Violation>> {
         let count = operations.0.len();
         self.steps_left = self.steps_left.checked_sub(count as u64)?;
@@ -34,7 +34,7 @@ impl<'a> Recheck<'_, 'a> {
         }
     }
 
-    /// Whether other operations can all have been answered so; `None` if a limit was reached.
+    /// Whether a variant of the history is valid; `None` if a limit was reached.
     pub(crate) fn fits(&mut self, operations: &Operations<'_>) -> Option<bool> {
         self.judge(operations).map(|judged| judged.is_ok())
     }
@@ -45,7 +45,7 @@ impl<'a> Recheck<'_, 'a> {
             let operation = &mut operations[at];
             let completed = operation.completed;
             operation.excuse();
-            // A wrong answer still came when it came: the write cannot take effect later.
+            // Even a wrong answer bounds the write in time: it cannot take effect later.
             if let Op::Etcd(EtcdOp::Put(_) | EtcdOp::DeleteRange(_) | EtcdOp::Txn(_)) = operation.op
             {
                 operation.completed = completed;
@@ -55,7 +55,7 @@ impl<'a> Recheck<'_, 'a> {
     }
 }
 
-/// An operation as findings name it.
+/// A reference to the operation for a finding.
 pub(crate) fn op_ref<'a>(operation: &Operation<'a>) -> OpRef<'a> {
     OpRef::new(operation.id, op_of(operation), operation.revision().unwrap_or(0))
 }

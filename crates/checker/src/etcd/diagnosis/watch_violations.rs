@@ -1,7 +1,7 @@
-//! All faults in the responses of watches, one after the other.
+//! Lists all violations by watches, one after another.
 //!
-//! A check ends with the first contradiction. So that it hides no other, the watch's responses until then
-//! are left out, and the rest is judged as if the watch had begun after them.
+//! A check stops at the first violation. To find the next one, this module drops the watch's
+//! responses up to the violation, and rechecks as if the watch had begun after them.
 
 use quorate_history::{EtcdOp, Op, OperationId, Watch, WatchResponse};
 
@@ -10,10 +10,9 @@ use crate::etcd::report::findings::{Finding, WatchFault};
 use crate::operations::{Operation, Operations};
 use crate::verdict::{Verdict, Violation};
 
-/// So many faults are reported at most.
 const MAX_VIOLATIONS: usize = 16;
 
-/// The faults that are left after a first one. `judge` finds the next contradiction of the watches.
+/// The violations after `first`. `judge` finds the next violation by a watch.
 pub(crate) fn others(
     operations: &Operations<'_>,
     first: &Violation,
@@ -49,8 +48,8 @@ fn without_start(op: &Op) -> Option<Op> {
     Some(EtcdOp::Watch(Watch { start: None, ..watch.clone() }).into())
 }
 
-/// How many responses of a watch lead to a fault: those until it contradicts itself, or until it is told of
-/// the revision that another operation of the fault made.
+/// The number of a watch's responses up to a violation: until the watch contradicts itself, or
+/// reaches the revision of another operation that the violation names.
 fn responses_until(operations: &Operations<'_>, at: usize, fault: &Violation) -> usize {
     let watch = &operations.0[at];
     let Op::Etcd(EtcdOp::Watch(request)) = watch.op else { unreachable!("it is a watch") };
@@ -75,7 +74,7 @@ fn contradiction(watch: &Operation<'_>, request: &Watch) -> Option<(usize, Watch
     })
 }
 
-/// The first watch that contradicts itself. It does so even if the writes make no sense.
+/// The first watch that contradicts itself. This needs no valid order of the writes.
 pub(crate) fn by_itself<'a>(operations: &Operations<'a>) -> Option<Finding<'a>> {
     operations.0.iter().find_map(|operation| {
         let Op::Etcd(EtcdOp::Watch(watch)) = operation.op else { return None };
@@ -84,7 +83,7 @@ pub(crate) fn by_itself<'a>(operations: &Operations<'a>) -> Option<Finding<'a>> 
     })
 }
 
-/// The highest revision that a response tells of.
+/// The highest revision among a response's events and progress notification.
 fn highest_revision(response: &WatchResponse) -> u64 {
     let events = response.events.iter().filter_map(|event| event.kv.modified);
     let progress = response.revision.filter(|_| response.progress);

@@ -1,9 +1,8 @@
-//! Whether a history is invalid because a lease ended otherwise than leases do: before its time was over, or
-//! without some of its keys.
+//! Diagnoses a lease that expired before its TTL ran out, or ended without deleting all its keys.
 //!
-//! The replay only sees that nobody can have made a revision. If the history would fit had somebody revoked
-//! the lease, then the store ended it early. If it would fit had somebody deleted the keys one by one, then
-//! the lease did not take them all at once.
+//! The replay only sees a revision without a possible writer. If an extra revocation of the lease
+//! would make the history valid, the store expired the lease early. If extra deletes of its single
+//! keys would, the store did not delete them atomically.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,17 +18,16 @@ use crate::etcd::prepare::lease_operations::{
 use crate::etcd::report::findings::{ExpiryFault, OpRef, WrongExpiry};
 use crate::operations::{NEVER, Operation, Operations, Outcome};
 
-/// So many leases are tried one by one at most.
 const MAX_LEASES_TRIED: usize = 32;
 
-/// The life of a lease that was granted once, as the operations show it.
+/// The grant, renewals and keys of a lease, as the operations show them.
 #[derive(Default)]
 struct GrantedLease<'a> {
     grants: usize,
     granted: Option<OperationId>,
     renewed: Option<(OperationId, u64)>,
     lives_until: u64,
-    /// The revocation that was asked for first, and when.
+    /// The first revocation and its invocation time.
     revoked: Option<(OperationId, u64)>,
     /// The keys that acknowledged writes attached.
     keys: BTreeSet<&'a Data>,
@@ -45,7 +43,8 @@ pub(crate) fn find<'a>(
     let operations = recheck.operations;
     let granted_leases = granted_leases(operations);
     let last = operations.0.iter().find(|operation| operation.id == last)?;
-    // If an answer about something else may be the wrong one, the lease is no better an explanation.
+    // If an answer about something else may be the wrong one, the lease is no better an
+    // explanation.
     let is_of_lease = |op: &EtcdOp| {
         use EtcdOp::{LeaseGrant, LeaseKeepAlive, LeaseRevoke};
         matches!(op, LeaseGrant { .. } | LeaseKeepAlive { .. } | LeaseRevoke { .. })
@@ -83,7 +82,7 @@ fn ended_early<'a>(
     let mut each = alive.iter().take(MAX_LEASES_TRIED);
     let (lease, granted_lease) = each.find(|one| fits(&[**one]))?;
     let min_revision = op_ref(last).revision;
-    // The first answer that the missing revision shows in may be about other keys.
+    // The first answer that reveals the unexplained revision may be about other keys.
     let mut seen: Vec<(&Operation<'a>, &'a Data)> = Vec::new();
     for operation in &full_history.0 {
         if (last.completed..granted_lease.lives_until).contains(&operation.completed)
@@ -118,7 +117,8 @@ fn ended_in_part<'a>(
         return None;
     }
     let (lease, granted_lease) = *over.iter().take(MAX_LEASES_TRIED).find(|one| fits(&[**one]))?;
-    // One of the two answers completes the contradiction: the other may be the same, or came before.
+    // One of the two answers completes the contradiction: the other may be the same, or came
+    // before.
     let others = || recheck.operations.0.iter().filter(|it| it.completed <= last.completed);
     let pairs = std::iter::once((last, last))
         .chain(others().map(|other| (last, other)))
@@ -183,8 +183,8 @@ fn granted_leases<'a>(operations: &Operations<'a>) -> BTreeMap<LeaseId, GrantedL
     granted_leases
 }
 
-/// Whether all would fit if somebody had asked for these as well, at any time, and if the outcomes of some
-/// operations were unknown.
+/// Whether the history would be valid with the `requested` operations added, free to take effect at
+/// any time, and with the outcomes of the `excused` ones unknown.
 fn fits_with(
     recheck: &mut Recheck<'_, '_>,
     requested: Vec<EtcdOp>,
@@ -205,7 +205,7 @@ fn fits_with(
     recheck.fits(&Operations(all))
 }
 
-/// The answer of a range that shows all of its keys as they are.
+/// The request and answer of a range at the current revision, without limit or filter.
 fn answered_range<'a>(operation: &Operation<'a>) -> Option<(&'a Range, &'a [KeyValue])> {
     let (EtcdOp::Range(range), Outcome::Ok(result)) = (op_of(operation), operation.outcome) else {
         return None;
@@ -222,7 +222,7 @@ fn shown_keys<'a>(operation: &Operation<'a>) -> impl Iterator<Item = &'a KeyValu
     answered_range(operation).into_iter().flat_map(|(_, kvs)| kvs)
 }
 
-/// Whether an answer shows that a key was not there.
+/// Whether an answer shows that a key did not exist.
 fn lacks(operation: &Operation<'_>, key: &Data) -> bool {
     answered_range(operation).is_some_and(|(range, kvs)| {
         in_range(&range.key, range.range_end.as_ref(), key) && kvs.iter().all(|kv| kv.key != *key)

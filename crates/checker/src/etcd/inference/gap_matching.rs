@@ -1,5 +1,5 @@
-//! The changes of single keys that operations of unknown outcome must have made: which can have made them,
-//! and when.
+//! Matches required changes with hidden revisions, and with the operations of unknown outcome that
+//! can have made them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,13 +9,13 @@ use super::revision_gaps::GapFacts;
 use crate::etcd::constraints::real_time::RealTimeBounds;
 use crate::etcd::prepare::indexed_history::IndexedHistory;
 
-/// So many needs are looked at for one that a revision can have to do with.
+/// Limits the required changes that are examined for one revision.
 pub(crate) const MAX_LOOKAHEAD: usize = 64;
 
-/// More unknown writes of one key than this make any guess a bad one.
+/// With more unacknowledged writes of one key than this, any estimate is poor.
 const MAX_REPEATED_CHANGES: u64 = 64;
 
-/// Something that is done between two revisions, without them.
+/// A change that happens strictly between two revisions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ChangeWindow {
     pub(crate) before: u64,
@@ -30,18 +30,18 @@ impl ChangeWindow {
     }
 }
 
-/// Operations of unknown outcome by the changes that they can have made, and the hidden revisions: those of
-/// which no answer shows even the key.
+/// The hidden revisions, and the operations of unknown outcome by the changes that they can make.
 pub(crate) struct GapMatching<'p, 'a> {
     history: &'p IndexedHistory<'a>,
     real_time: &'p RealTimeBounds,
     facts: &'p GapFacts<'a>,
     revisions: Vec<u64>,
-    /// The invocation times, in order, of the operations that make a change whatever the key's revision is.
+    /// For each change, the sorted invocation times of the operations that make it unconditionally.
     invoked: BTreeMap<KeyChange, Vec<u64>>,
-    /// The revisions that take one of them each, in order.
+    /// For each change, the sorted revisions that each consume one of these operations.
     needed: BTreeMap<KeyChange, Vec<u64>>,
-    /// How many operations were taken that meet no need.
+    /// For each change, the number of operations assigned to revisions that match no required
+    /// change.
     spared: BTreeMap<KeyChange, usize>,
 }
 
@@ -70,7 +70,7 @@ impl<'p, 'a> GapMatching<'p, 'a> {
         matching
     }
 
-    /// Revisions of which only the key is known that they put were made by such operations too.
+    /// Sets operations aside for the gaps whose key is known, but not their writer.
     fn take_for_known_keys(&mut self) {
         let reserved: BTreeSet<u64> = self.facts.reserved.values().copied().collect();
         let shown = self.facts.shown.iter();
@@ -89,7 +89,7 @@ impl<'p, 'a> GapMatching<'p, 'a> {
         }
     }
 
-    /// Whether an operation can have done so at a revision.
+    /// Whether some operation can have made `change` at `revision`.
     pub(crate) fn has(&self, change: KeyChange, revision: u64) -> bool {
         if self.is_excluded(change, revision) {
             return false;
@@ -110,8 +110,8 @@ impl<'p, 'a> GapMatching<'p, 'a> {
         key.untouched.contains(revision) || (change.deletes && key.intact.contains(revision))
     }
 
-    /// The changes that must have been made, and when that can have been: each takes the first operation
-    /// that is left.
+    /// The required changes with their possible revisions. Each takes the earliest unused
+    /// operation.
     pub(crate) fn needs(&self) -> Vec<ChangeWindow> {
         let mut needs: Vec<ChangeWindow> = Vec::new();
         for (rank, need) in &self.facts.needs {
@@ -146,16 +146,16 @@ impl<'p, 'a> GapMatching<'p, 'a> {
         needs
     }
 
-    /// The hidden revisions that some transaction compares with that of a key: its client will have read
-    /// them there.
+    /// The hidden revisions with which a transaction compares the key's mod revision. Its client
+    /// has probably read them from that key.
     fn compared(&self, change: KeyChange) -> impl Iterator<Item = u64> {
         let wanted = self.facts.effects.range((change, Some(2))..=(change, Some(u64::MAX)));
         let wanted = wanted.filter_map(move |((_, wanted), _)| wanted.filter(|_| !change.deletes));
         wanted.filter(|wanted| self.revisions.binary_search(wanted).is_ok())
     }
 
-    /// The same change, between the first and the last hidden revision that an operation invoked at that
-    /// time can have made.
+    /// Narrows a window to the hidden revisions that an operation invoked at `invoked` can have
+    /// made.
     fn trim(&self, open: ChangeWindow, invoked: u64) -> Option<ChangeWindow> {
         let is_early = |&revision: &u64| {
             revision <= open.after || self.real_time.deadline(revision).time < invoked
@@ -168,15 +168,15 @@ impl<'p, 'a> GapMatching<'p, 'a> {
         Some(ChangeWindow { after: first - 1, before: last + 1, ..open })
     }
 
-    /// Where only transactions can do it that compare the key's revision, it is done while the key has
-    /// that one.
+    /// Narrows the window of a change that only transactions with a comparison can make, to the
+    /// time in which the key has the compared mod revision.
     fn by_compare(&self, need: ChangeWindow) -> Option<ChangeWindow> {
         let written = &self.facts.keys[need.change.rank as usize].written;
         let wanted = (need.change, Some(0))..(need.change, Some(need.before));
         self.facts.effects.range(wanted).rev().find_map(|(&(_, wanted), classes)| {
             let modified = wanted.unwrap_or_default();
             let next = written.partition_point(|&write| write <= modified);
-            // It has none while it is not there, which may be more than once.
+            // An absent key has mod revision 0, and a key may be absent more than once.
             let next = written.get(next).filter(|_| modified > 0).copied();
             let first = classes.iter().map(|&class| self.facts.members[class][0]).min()?;
             let before = need.before.min(next.unwrap_or(need.before));
@@ -185,7 +185,7 @@ impl<'p, 'a> GapMatching<'p, 'a> {
         })
     }
 
-    /// All hidden revisions, each with the need that it meets.
+    /// All hidden revisions, each with the required change that it is matched with.
     pub(crate) fn meet(&mut self, needs: &[ChangeWindow]) -> Vec<(u64, Option<KeyChange>)> {
         let mut by_begin: Vec<usize> = (0..needs.len()).collect();
         by_begin.sort_unstable_by_key(|&need| (needs[need].after, needs[need]));
@@ -221,8 +221,8 @@ impl<'p, 'a> GapMatching<'p, 'a> {
         met
     }
 
-    /// Finds a revision for a need that was left out, and others for those that have to make room
-    /// (augmenting paths, Kuhn 1955). `passed` are the places that were asked already.
+    /// Finds a revision for an unmatched change, and rematches the changes that it displaces
+    /// (augmenting paths, Kuhn 1955). `passed` has the positions already visited.
     fn augment(
         &self,
         need: usize,
@@ -249,7 +249,8 @@ impl<'p, 'a> GapMatching<'p, 'a> {
         false
     }
 
-    /// Takes an operation for a revision that meets no need, unless all are needed.
+    /// Assigns an operation to an unmatched revision, unless the required changes need all
+    /// operations.
     pub(crate) fn spare(&mut self, change: KeyChange, revision: u64) -> bool {
         let Some(invoked) =
             self.invoked.get(&change).filter(|_| !self.is_excluded(change, revision))

@@ -1,20 +1,19 @@
-//! The change of a single key that an operation may make, for the guesses of [`guess`](super::guess).
+//! The changes of single keys that an operation may make, as the search heuristic sees them.
 
 use quorate_history::{CompareTarget, Relation};
 
 use crate::etcd::model::calls::{Call, Span};
 
-/// A probable change of a key.
+/// A put or a delete of one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct KeyChange {
     pub(crate) rank: u32,
-    /// It was deleted, not put.
     pub(crate) deletes: bool,
 }
 
 impl KeyChange {
-    /// Calls `each` with every change of a single key that a call may make, and the revision that the call
-    /// wants the key to have for that.
+    /// Calls `each` with every single-key change that a call may make, and with the mod revision
+    /// that the call requires of that key.
     pub(crate) fn of(call: &Call<'_>, each: &mut dyn FnMut(KeyChange, Option<u64>)) {
         match call {
             Call::Put(rank, _) => each(KeyChange { rank: *rank, deletes: false }, None),

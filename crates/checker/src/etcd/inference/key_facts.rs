@@ -1,40 +1,41 @@
-//! Facts about one key that follow from single answers: when it was certainly written, deleted, or left
-//! alone, and how often it must have been written in between.
+//! Facts about one key that follow from single answers: when it was certainly written, deleted, or
+//! left alone, and how often it must have been written in between.
 
 use crate::etcd::model::store::Version;
 
 /// Facts about a key. Revisions stand for the state after them.
 #[derive(Debug, Default)]
 pub(crate) struct KeyFacts {
-    /// From which revision up to which it was seen not to be written.
+    /// The revisions that certainly did not write the key.
     pub(crate) untouched: Intervals,
-    /// From which revision up to which it was seen not to be deleted.
+    /// The revisions that certainly did not delete the key.
     pub(crate) intact: Intervals,
-    /// The unknown operations that may put it, in order of invocation.
+    /// The operations of unknown outcome that may put the key, in order of invocation.
     pub(crate) putters: Vec<usize>,
-    /// The unknown operations that may put or delete it, in order of invocation.
+    /// The operations of unknown outcome that may put or delete the key, in order of invocation.
     pub(crate) writers: Vec<usize>,
-    /// Whether some unknown operation may delete it.
+    /// Whether an operation of unknown outcome may delete the key.
     pub(crate) may_be_deleted: bool,
-    /// The states that an answer shows in full, and the revision of that answer.
+    /// The revisions at which an answer shows the key in full, each with the header revision of
+    /// that answer.
     pub(crate) pinned: Vec<(u64, u64)>,
-    /// The revisions that certainly put it.
+    /// The revisions that certainly put the key.
     pub(crate) written: Vec<u64>,
-    /// The revisions that certainly deleted it.
+    /// The revisions that certainly deleted the key.
     pub(crate) deleted: Vec<u64>,
-    /// The revisions at which acknowledged operations may have changed it, and do not tell.
+    /// The revisions of acknowledged operations whose answers leave open whether they changed the
+    /// key.
     pub(crate) maybe_changed: Vec<u64>,
-    /// Revisions after which it was certainly not there.
+    /// The revisions at which the key certainly did not exist.
     pub(crate) absent: Vec<u64>,
-    /// The versions that were seen.
     pub(crate) seen: Vec<ObservedVersion>,
-    /// The version that it had at first.
+    /// The key's version in the initial snapshot.
     first: ObservedVersion,
-    /// How it was seen last.
+    /// The version that `see` recorded last.
     last: ObservedVersion,
 }
 
-/// A version of a key that was seen.
+/// A version of a key that an answer shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ObservedVersion {
     pub(crate) create: u64,
@@ -42,18 +43,18 @@ pub(crate) struct ObservedVersion {
     pub(crate) version: u64,
 }
 
-/// Between two revisions, without them, operations of unknown outcome must have changed a key.
+/// A change that operations of unknown outcome must have made strictly between two revisions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RequiredChange {
     pub(crate) after: u64,
     pub(crate) before: u64,
     pub(crate) times: u64,
-    /// It was deleted, not put.
+    /// True for a delete, false for a put.
     pub(crate) deletes: bool,
 }
 
 impl KeyFacts {
-    /// Makes room for the answers of so many operations.
+    /// Reserves capacity for the answers of `operations` operations.
     pub(crate) fn reserve(&mut self, operations: usize) {
         self.untouched.0.reserve(operations);
         self.intact.0.reserve(operations);
@@ -63,7 +64,7 @@ impl KeyFacts {
         self.seen.reserve(operations);
     }
 
-    /// The key at the first revision, before all operations in question.
+    /// Records the key's state in the initial snapshot, at revision `first`.
     pub(crate) fn begin(&mut self, first: u64, version: Option<Version<'_>>) {
         self.pinned.push((first, 0));
         let Some(Version { create, modified, version, .. }) = version else {
@@ -73,14 +74,15 @@ impl KeyFacts {
         self.first = ObservedVersion { create, modified, version };
     }
 
-    /// A revision certainly put it.
+    /// Records that `revision` certainly put the key.
     pub(crate) fn write(&mut self, revision: u64) {
         if self.written.last() != Some(&revision) {
             self.written.push(revision);
         }
     }
 
-    /// It was seen so: version 0 if that was not told. Mostly the same is seen again and again.
+    /// Records an observed version, whose number is 0 if the answer lacks it. Most observations
+    /// repeat the last one.
     pub(crate) fn see(&mut self, seen: ObservedVersion) {
         if self.last == seen {
             return;
@@ -94,7 +96,7 @@ impl KeyFacts {
         self.last = seen;
     }
 
-    /// An answer of a revision shows in full what the key was at `state`.
+    /// Records that an answer with the header `revision` shows the key in full at revision `state`.
     pub(crate) fn pin(&mut self, state: u64, revision: u64) {
         if self.pinned.last() != Some(&(state, revision)) {
             self.pinned.push((state, revision));
@@ -116,21 +118,22 @@ impl KeyFacts {
         self.intact.sort();
     }
 
-    /// How many writes are certain after one revision and up to another.
+    /// The certain writes after `after`, up to and including `until`.
     fn writes_between(&self, after: u64, until: u64) -> &[u64] {
         let up_to = |revision: u64| self.written.partition_point(|&other| other <= revision);
         &self.written[up_to(after)..up_to(until.max(after))]
     }
 
-    /// Whether all is known that acknowledged operations did to it after one revision and up to another.
+    /// Whether every effect of acknowledged operations on the key is known, after `after` and up to
+    /// `until`.
     fn is_fully_known(&self, after: u64, until: u64) -> bool {
         let next = self.maybe_changed.partition_point(|&revision| revision <= after);
         self.maybe_changed.get(next).is_none_or(|&revision| revision > until)
     }
 
-    /// Compares the versions that were seen with the writes that are certain: where these account for all
-    /// that a version grew by, the key was not written in between; else the rest was written by operations
-    /// of unknown outcome.
+    /// Compares the observed version numbers with the certain writes. If those writes account for
+    /// the whole increase, no other revision wrote the key in between. Otherwise operations of
+    /// unknown outcome made the remaining writes.
     pub(crate) fn count_versions(&mut self) -> Vec<RequiredChange> {
         let mut needs = Vec::new();
         let mut untouched = Vec::new();
@@ -167,8 +170,8 @@ impl KeyFacts {
         needs
     }
 
-    /// Where operations of unknown outcome must have deleted the key, or put it before it was deleted
-    /// again.
+    /// The deletes that an observed absence requires, and the puts that an acknowledged delete
+    /// requires.
     pub(crate) fn missing_changes(&self) -> Vec<RequiredChange> {
         let mut needs: Vec<RequiredChange> = Vec::new();
         let last_up_to = |revisions: &[u64], revision: u64| {
@@ -195,14 +198,14 @@ impl KeyFacts {
         needs
     }
 
-    /// The last revision before another that certainly put the key; 0 for none.
+    /// The last revision before `revision` that certainly put the key; 0 for none.
     pub(crate) fn last_write_before(&self, revision: u64) -> u64 {
         let before = self.written.partition_point(|&write| write < revision);
         before.checked_sub(1).map_or(0, |last| self.written[last])
     }
 
-    /// Where no answer would have shown a put: after the key was last seen or put, until it is gone or
-    /// `top` is passed.
+    /// The intervals in which no answer would have shown a put: from the key's last observation or
+    /// put until its deletion or `max_revision`.
     pub(crate) fn unobserved(&self, max_revision: u64) -> Vec<(u64, u64)> {
         let mut ends: Vec<(u64, bool)> = self.deleted.iter().map(|&end| (end, true)).collect();
         ends.extend(self.absent.iter().map(|&end| (end + 1, false)));
@@ -215,7 +218,7 @@ impl KeyFacts {
                 let seen = self.seen.partition_point(|seen| seen.modified < end);
                 let seen = seen.checked_sub(1).map_or(0, |last| self.seen[last].modified);
                 let after = self.untouched.last_end_before(end).max(first).max(seen);
-                // It was deleted after its last certain write.
+                // The key was deleted after its last certain write.
                 let before = if is_exact { end } else { last };
                 if after + 1 < before {
                     spans.push((after, before));
@@ -226,9 +229,8 @@ impl KeyFacts {
         spans
     }
 
-    /// Whether a key that was created at `create` and has this version at `revision` cannot come to the
-    /// next one that is seen of it: with all writes that are certain, and as many more as there are
-    /// revisions without an acknowledged write.
+    /// Whether a key that was created at `create`, and has `version` at `revision`, cannot reach
+    /// its next observed version. All certain writes count, and each gap may add one more.
     pub(crate) fn cannot_grow(
         &self,
         revision: u64,
@@ -247,8 +249,8 @@ impl KeyFacts {
         })
     }
 
-    /// The next revision after which the key is certainly not there, if no operation is known to have
-    /// deleted it, or put it, until then.
+    /// The next revision at which the key is certainly absent, unless a known operation deletes or
+    /// puts it until then.
     pub(crate) fn deletion_deadline(&self, revision: u64) -> Option<u64> {
         let next = self.absent.partition_point(|&absent| absent < revision);
         let gone = *self.absent.get(next)?;
@@ -258,9 +260,9 @@ impl KeyFacts {
         (is_unknown && self.writes_between(revision, gone).is_empty()).then_some(gone)
     }
 
-    /// The latest state of a key before `revision` that an answer shows in full, of those answers
-    /// that belong to revisions before `verified`. Where these fit, any other makers of earlier
-    /// revisions must have led to the very same state.
+    /// The latest revision before `revision` at which an answer shows the key in full, among the
+    /// answers with a header revision below `verified`. If these answers fit, any other choice of
+    /// earlier writers has to lead to the same state.
     pub(crate) fn pinned_before(&self, revision: u64, verified: u64) -> u64 {
         let before = self.pinned.partition_point(|pin| pin.0 < revision);
         let certain = self.pinned[..before].iter().rev().find(|pin| pin.1 < verified);
@@ -268,7 +270,7 @@ impl KeyFacts {
     }
 }
 
-/// Intervals of revisions, without their first and with their last.
+/// Intervals of revisions, with an exclusive start and an inclusive end.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Intervals(Vec<(u64, u64)>);
 
@@ -281,7 +283,7 @@ impl Intervals {
         }
     }
 
-    /// Sorts the intervals for look-ups: each then also has the furthest end of those before it.
+    /// Sorts the intervals for look-ups, and raises each end to the maximum of the ends so far.
     pub(crate) fn sort(&mut self) {
         self.0.sort_unstable();
         self.0.dedup();
@@ -296,7 +298,7 @@ impl Intervals {
         self.last_end_before(revision) >= revision
     }
 
-    /// The furthest end of those that begin before a revision; 0 for none.
+    /// The highest end among the intervals that begin before `revision`; 0 for none.
     pub(crate) fn last_end_before(&self, revision: u64) -> u64 {
         let before = self.0.partition_point(|interval| interval.0 < revision);
         before.checked_sub(1).map_or(0, |last| self.0[last].1)

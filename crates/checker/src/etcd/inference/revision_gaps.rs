@@ -1,7 +1,7 @@
-//! Facts about the revisions that no acknowledged write owns, found before anything is replayed: which keys
-//! they wrote or cannot have written, and so which operations of unknown outcome may have made them. All of
-//! it follows from single answers; if an answer is wrong, so may be its consequences, but then the history
-//! is invalid anyway.
+//! Facts about gaps: the revisions that no acknowledged write made. Before the replay, this module
+//! infers which keys each gap wrote or cannot have written, and so which operations of unknown
+//! outcome may be its writer. Each fact follows from single answers. A wrong answer may lead to
+//! wrong facts, but then the history is invalid anyway.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,32 +21,34 @@ use crate::etcd::prepare::indexed_history::IndexedHistory;
 
 /// Facts about the revisions without an acknowledged write.
 pub(crate) struct GapFacts<'a> {
-    /// For each revision how many up to it have no acknowledged write.
+    /// For each revision, the number of gaps up to it.
     gaps: ByRevision<u32>,
-    /// For each revision how many up to it may have changed keys without being seen.
+    /// For each revision, the number of gaps up to it that may have changed keys unobserved.
     unseen: ByRevision<u32>,
-    /// Keys that answers show as written by such a revision.
+    /// For each gap, the keys that answers show with it as their mod revision.
     pub(crate) shown: BTreeMap<u64, Vec<(usize, &'a KeyValue)>>,
-    /// Keys that answers show as created by such a revision.
+    /// For each gap, the keys that answers show with it as their create revision.
     pub(crate) created: BTreeMap<u64, Vec<u32>>,
-    /// Keys that compares show as written by such a revision.
+    /// For each gap, the keys that successful comparisons show it to have written.
     pub(crate) compared: BTreeMap<u64, Vec<u32>>,
-    /// By rank.
+    /// Indexed by rank.
     pub(crate) keys: Vec<KeyFacts>,
-    /// The changes that operations of unknown outcome must have made, each with the rank of its key.
+    /// The changes that operations of unknown outcome must have made, each with the rank of its
+    /// key.
     pub(crate) needs: Vec<(u32, RequiredChange)>,
-    /// Operations that only one revision can be the work of, and vice versa.
+    /// The operations that are the only possible writer of a gap, each with that gap.
     pub(crate) reserved: BTreeMap<usize, u64>,
-    /// For each unknown operation the number that equal ones share; [`NO_CLASS`] for all others.
+    /// The equivalence class of each operation of unknown outcome; [`NO_CLASS`] for all others.
     classes: Vec<u32>,
     /// The operations of each class, in order of invocation.
     pub(crate) members: Vec<Vec<usize>>,
-    /// The classes that do something to a key, and the revision that they want it to have.
+    /// The classes that make a change, by that change and the mod revision that they require of its
+    /// key.
     pub(crate) effects: BTreeMap<(KeyChange, Option<u64>), Vec<usize>>,
-    /// Values by which their writers may be known.
+    /// The values in answers that may identify their writers.
     observed_values: BTreeSet<&'a Data>,
-    /// The operations that may put such a value to a key, in order of invocation; unless some put keeps a
-    /// value that it does not name.
+    /// By key and observed value, the operations that may put it, in order of invocation.
+    /// Incomplete if a put has `ignore_value`.
     authors: BTreeMap<(u32, &'a Data), Vec<usize>>,
 }
 
@@ -88,7 +90,7 @@ impl<'a> GapFacts<'a> {
             key.reserve(of_each);
             key.begin(first, history.base.at(history.keys[rank]));
         }
-        // In order of revisions, in which the clues are needed.
+        // `KeyFacts` expects its facts in revision order.
         for revision in first..=history.max_revision {
             let acked_writer = history.acked_writer[revision];
             let observers = history.observers_at(revision).iter().map(|observer| observer.1);
@@ -124,8 +126,7 @@ impl<'a> GapFacts<'a> {
         Ok(facts)
     }
 
-    /// Whether the change of a key by a revision, after which it has `version` or is gone, cannot lead to
-    /// the states that later answers show.
+    /// Whether later answers rule out that `revision` left the key at `version` (`None`: deleted).
     pub(crate) fn contradict(
         &self,
         rank: u32,
@@ -149,7 +150,7 @@ impl<'a> GapFacts<'a> {
                 .is_some_and(|gone| !key.may_be_deleted || gaps_until(gone) == 0)
     }
 
-    /// The revisions of which no answer shows even a key that they wrote, in order.
+    /// The hidden revisions, in order: the gaps of which no answer shows any written key.
     pub(crate) fn hidden(&self) -> impl Iterator<Item = u64> + '_ {
         let mut before = 0;
         let gaps = self
@@ -163,7 +164,7 @@ impl<'a> GapFacts<'a> {
         })
     }
 
-    /// Sorts the operations of unknown outcome by key, and by what they ask for.
+    /// Indexes the operations of unknown outcome by key, and groups equivalent ones into classes.
     fn sort_unknown(&mut self, history: &IndexedHistory<'a>) {
         self.classes = vec![NO_CLASS; history.items.len()];
         let mut classes = BTreeMap::new();
@@ -192,7 +193,7 @@ impl<'a> GapFacts<'a> {
             let anonymous = if history.values_matter { None } else { self.anonymous(item.op) };
             let is_anonymous = anonymous.is_some();
             let op = anonymous.map_or(Cow::Borrowed(item.op), Cow::Owned);
-            // The end of a lease by time is another effect than that of its first operation.
+            // An expiry borrows the `op` of its lease's first operation, but has another effect.
             let ends = matches!(item.call, Call::EndLease(..));
             let next = self.members.len();
             let class = *classes.entry((ends, is_anonymous, item.completed, op)).or_insert(next);
@@ -207,7 +208,8 @@ impl<'a> GapFacts<'a> {
         }
     }
 
-    /// The operation without its value, if no answer shows that: it may as well be any other.
+    /// The operation without its value, if no answer shows that value. Unobserved values are
+    /// interchangeable.
     fn anonymous(&self, op: &EtcdOp) -> Option<EtcdOp> {
         let hide = |put: &Put| {
             let is_observed = self.observed_values.contains(&put.value);
@@ -226,7 +228,7 @@ impl<'a> GapFacts<'a> {
         }
     }
 
-    /// If a single transaction can have made a revision, its comparisons held.
+    /// If a transaction is the only possible writer of a gap, its comparisons held.
     fn read_reserved(&mut self, history: &IndexedHistory<'a>) {
         for (index, revision) in self.reserved.clone() {
             let item = &history.items[index];
@@ -238,8 +240,8 @@ impl<'a> GapFacts<'a> {
         }
     }
 
-    /// A revision of which one key is known may have written others too, if it was made by an
-    /// operation that writes several.
+    /// Computes `unseen`. A gap with one known key may have written other keys too, unless every
+    /// candidate writes a single key.
     fn count_hidden(&mut self, history: &IndexedHistory<'a>) {
         let writes_one = |&index: &usize| {
             let mut keys = 0;
@@ -261,13 +263,13 @@ impl<'a> GapFacts<'a> {
         };
     }
 
-    /// The number that an unknown operation shares with equal ones; `None` for an acknowledged one.
+    /// The equivalence class of an operation of unknown outcome; `None` for an acknowledged one.
     pub(crate) fn class(&self, index: usize) -> Option<usize> {
         self.classes.get(index).filter(|&&class| class != NO_CLASS).map(|&class| class as usize)
     }
 
-    /// Collects the facts that an answer shows. `state` is the revision that it speaks of; where that is
-    /// not exact, it speaks of this one or of a later one.
+    /// Collects the facts in an answer. The answer shows the store at revision `state`, or possibly
+    /// at a later one unless `is_exact`.
     fn read(
         &mut self,
         history: &IndexedHistory<'a>,
@@ -313,7 +315,7 @@ impl<'a> GapFacts<'a> {
                 if is_exact && answer.succeeded == Some(true) {
                     self.read_compares(history, index, txn, before);
                 }
-                // A range of a transaction may show it as it was before its own writes.
+                // A range in a transaction may show the store before the transaction's own writes.
                 for (call, response) in branch.iter().zip(answer.responses.iter().flatten()) {
                     self.read(history, index, call, response, before, false);
                 }
@@ -322,7 +324,7 @@ impl<'a> GapFacts<'a> {
         }
     }
 
-    /// Notes that some keys were not there.
+    /// Records that these keys did not exist at revision `state`.
     fn read_absence(
         &mut self,
         history: &IndexedHistory<'a>,
@@ -337,8 +339,8 @@ impl<'a> GapFacts<'a> {
         }
     }
 
-    /// Keys that a range asked for and that stand between others in its answer, or behind the last
-    /// where that is all, were not there.
+    /// Records the requested keys that the answer of a range skips as absent: those between its
+    /// keys, and those after its last key if the answer is complete.
     fn read_gaps(
         &mut self,
         history: &IndexedHistory<'a>,
@@ -368,8 +370,8 @@ impl<'a> GapFacts<'a> {
         }
     }
 
-    /// Collects the facts that the comparisons of a transaction show if they held: `before` is the revision
-    /// before it.
+    /// Collects the facts that follow from a transaction's successful comparisons at revision
+    /// `before`.
     fn read_compares(
         &mut self,
         history: &IndexedHistory<'a>,
@@ -402,7 +404,7 @@ impl<'a> GapFacts<'a> {
         }
     }
 
-    /// Collects the facts about keys that an answer shows, of which the first probably has the rank `next`.
+    /// Collects the facts about the keys in an answer. `next` is the likely rank of the first key.
     fn read_kvs(
         &mut self,
         history: &IndexedHistory<'a>,
@@ -411,7 +413,7 @@ impl<'a> GapFacts<'a> {
         mut next: u32,
         state: u64,
     ) {
-        // Answers mostly come by key, so that the next key has the next rank.
+        // Most answers are sorted by key, so the next key usually has the next rank.
         for kv in kvs {
             let is_next = history.keys.get(next as usize) == Some(&&kv.key);
             let rank = if is_next { Some(next) } else { history.rank(&kv.key) };
@@ -435,8 +437,8 @@ impl<'a> GapFacts<'a> {
             return;
         };
         let modified = modified.0;
-        // A transaction within others may show the state at some moment before the end of the whole; but a
-        // key that it shows is as that key's revision made it.
+        // A nested transaction may show an intermediate state, but each key in it is as its mod
+        // revision left it.
         let state = state.max(modified);
         if history.is_gap(modified) {
             self.observed_values.extend(&kv.value);
@@ -451,7 +453,7 @@ impl<'a> GapFacts<'a> {
         if modified <= state && in_full && !is_keys_only {
             key.pin(state, history.items[index].revision);
         }
-        // Where every revision has an owner, there is nothing to find out.
+        // A stretch of revisions without gaps needs no inference.
         let first = kv.create.map_or(modified, |create| create.0.min(modified)).max(1);
         let gaps_up_to = |revision: u64| {
             self.gaps.get(revision.min(self.gaps.next() - 1)).copied().unwrap_or_default()
@@ -479,8 +481,8 @@ impl<'a> GapFacts<'a> {
         }
     }
 
-    /// Notes which keys an acknowledged operation deleted, and which it may have changed without showing
-    /// it.
+    /// Notes which keys an acknowledged operation deleted, and which it may have changed without
+    /// showing it.
     fn read_deletions(&mut self, call: &Call<'a>, response: Option<&EtcdResponse>, revision: u64) {
         match (call, response) {
             (Call::Put(..), Some(_)) | (Call::Range(..) | Call::Lock(_) | Call::Other, _) => {}
@@ -546,7 +548,7 @@ impl<'a> GapFacts<'a> {
         }
     }
 
-    /// The unknown operations that may have made a revision, in order of invocation.
+    /// The operations of unknown outcome that may have made a revision, in order of invocation.
     pub(crate) fn candidates<'c>(
         &'c self,
         history: &'c IndexedHistory<'a>,
@@ -575,7 +577,7 @@ impl<'a> GapFacts<'a> {
         known.into_iter().flatten().flatten().copied()
     }
 
-    /// Whether an operation puts all that answers show as written at a revision.
+    /// Whether an operation puts every key and value that answers show as written at `revision`.
     pub(crate) fn may_have_shown(
         &self,
         history: &IndexedHistory<'a>,
@@ -589,7 +591,7 @@ impl<'a> GapFacts<'a> {
                 fits |= *history.keys[rank as usize] == kv.key
                     && (put.ignore_value
                         || kv.value.as_ref().is_none_or(|v| {
-                            // Where only keys were asked for, the value shows as empty.
+                            // A `keys_only` range returns empty values.
                             v.is_empty() || *v == put.value
                         }));
             });

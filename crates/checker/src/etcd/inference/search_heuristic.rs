@@ -1,6 +1,5 @@
-//! A first guess at the key that each hidden revision wrote, which no answer shows: so that versions grow
-//! as answers say, and keys are there, or gone, when they were. The search begins with it, and is not bound
-//! to it.
+//! Estimates which key each hidden revision wrote, so that versions grow, and keys appear and
+//! disappear, as the answers show. The search tries these changes first, but is not bound to them.
 
 use std::collections::{BTreeMap, BinaryHeap};
 
@@ -12,9 +11,10 @@ use crate::etcd::prepare::indexed_history::IndexedHistory;
 
 /// The probable changes of each hidden revision, the likeliest first.
 ///
-/// A needed change has to be made between two revisions, and not before an operation asked for it. So each
-/// hidden revision in turn meets the need with the earliest deadline, which meets them all if that is
-/// possible (Jackson 1955). The revisions that are left changed something that no answer shows.
+/// A required change has to happen between two revisions, and not before an operation that makes it
+/// was invoked. Each hidden revision in turn takes the required change with the earliest deadline,
+/// which schedules them all if that is possible (Jackson 1955). The remaining revisions made
+/// changes that no answer shows.
 pub(crate) fn likely_changes(
     history: &IndexedHistory<'_>,
     real_time: &RealTimeBounds,
@@ -63,5 +63,6 @@ pub(crate) fn likely_changes(
     likely_changes
 }
 
-/// So many needs, or keys, are remembered of a revision.
+/// Limits the unobserved keys that are listed for a revision. With required changes the list may be
+/// twice as long.
 const MAX_LIKELY_CHANGES: usize = 8;

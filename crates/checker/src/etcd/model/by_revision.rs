@@ -26,7 +26,7 @@ impl<T> ByRevision<T> {
         self.all.push(value);
     }
 
-    /// Forgets the revisions from one on.
+    /// Removes the revisions from `next` on.
     pub(crate) fn truncate(&mut self, next: u64) {
         self.all.truncate((next - self.first) as usize);
     }

@@ -1,10 +1,10 @@
-//! Requests in terms of the keys that a history is about: each key by its rank among them.
+//! Requests whose keys are resolved to ranks: indexes into the sorted keys of the history.
 
 use std::rc::Rc;
 
 use quorate_history::{Compare, DeleteRange, LeaseId, Put, Range};
 
-/// Keys by rank: `from` up to, but without, `to`.
+/// A range of key ranks; `to` is exclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Span {
     pub(crate) from: u32,
@@ -21,18 +21,19 @@ impl Span {
     }
 }
 
-/// A request, with its keys by rank. Only keys that are there, or that some put names, have one.
+/// A request with its keys as ranks. Only keys that exist initially, or that a put names, have a
+/// rank.
 #[derive(Debug)]
 pub(crate) enum Call<'a> {
     Put(u32, &'a Put),
     Range(Span, &'a Range),
     Delete(Span, &'a DeleteRange),
     Txn(Box<TxnCall<'a>>),
-    /// A lease ends, to which these keys may be attached.
+    /// The revocation or expiry of a lease, with the keys that may be attached to it.
     EndLease(LeaseId, Rc<Vec<u32>>),
-    /// A name is held: one of these keys, all that are under it, is the holder's.
+    /// The acquisition of a lock, with all keys under its name. One of them is the holder's.
     Lock(Span),
-    /// Compactions, watches, and lease operations that end none: nothing to replay.
+    /// Compactions, watches, and lease operations that end no lease: nothing to replay.
     Other,
 }
 

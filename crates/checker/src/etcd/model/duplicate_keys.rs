@@ -1,8 +1,8 @@
-//! No transaction writes a key twice: etcd refuses one that might, so an answer to one that did is wrong
-//! whatever the store held.
+//! Finds a key that a transaction wrote twice. etcd refuses such transactions, so a success is
+//! wrong in any state of the store.
 //!
-//! This looks only at the branches that were taken, and only for what every version of etcd refuses: two
-//! puts of a key, and a put of a key that a delete beside it, or beside a transaction around it, covers.
+//! The check covers only the branches that were taken, and only what every version of etcd refuses:
+//! two puts of a key, and a put within the range of a delete in the same or an enclosing branch.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ pub(crate) fn written<'a>(txn: &'a Txn, answer: &TxnResponse) -> Option<&'a Data
     puts(txn, answer).err()
 }
 
-/// The keys that it puts; as an error one that it must not have written so.
+/// The keys that the transaction puts, or the duplicate key as an error.
 fn puts<'a>(txn: &'a Txn, answer: &TxnResponse) -> Result<BTreeSet<&'a Data>, &'a Data> {
     let mut puts = BTreeSet::new();
     let Some(succeeded) = answer.succeeded else { return Ok(puts) };

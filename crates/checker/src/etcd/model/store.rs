@@ -1,6 +1,6 @@
-//! The checker's own small model of an etcd store: keys with all their versions, by revision. It compares
-//! every observed field of an answer with its own, and can go back to any earlier revision. Written from
-//! etcd's documented behaviour; it shares nothing with our store.
+//! The checker's own small model of an etcd store: keys with all their versions, by revision. It
+//! compares every observed field of an answer with its own, and can go back to any earlier
+//! revision. Written from etcd's documented behaviour; it shares nothing with our store.
 
 use quorate_history::{
     Compare, CompareTarget, Data, DeleteRangeResponse, EtcdResponse, KeyValue, LeaseId, Put, Range,
@@ -28,11 +28,11 @@ pub(crate) struct Version<'a> {
 #[derive(Clone, Debug)]
 pub(crate) struct Snapshot {
     pub(crate) revision: u64,
-    /// In their order.
+    /// Sorted by key.
     pub(crate) keys: Vec<(Data, OwnedVersion)>,
 }
 
-/// The same as [`Version`], of a key that is there.
+/// An owned [`Version`] that is not a tombstone.
 #[derive(Clone, Debug)]
 pub(crate) struct OwnedVersion {
     modified: u64,
@@ -47,12 +47,12 @@ pub(crate) struct OwnedVersion {
 pub(crate) struct Change {
     pub(crate) revision: u64,
     pub(crate) key: Data,
-    /// `None` if it deleted it.
+    /// `None` for a delete.
     pub(crate) now: Option<OwnedVersion>,
     pub(crate) before: Option<OwnedVersion>,
 }
 
-/// The state that a part of a history leaves behind, up to a revision.
+/// The state that a window passes on to the next one.
 pub(crate) struct Checkpoint {
     pub(crate) base: Snapshot,
     /// The changes of each revision; none if there are no watches.
@@ -65,7 +65,7 @@ impl OwnedVersion {
         Self { modified, create, version, value: value.clone(), lease }
     }
 
-    /// Whether an answer shows the key like this, as far as it shows anything.
+    /// Whether the recorded fields of `kv` match this version.
     pub(crate) fn is_shown_by(&self, kv: &KeyValue) -> bool {
         kv.modified.is_none_or(|modified| modified.0 == self.modified)
             && kv.create.is_none_or(|create| create.0 == self.create)
@@ -118,24 +118,23 @@ static NOTHING_OBSERVED: RangeResponse = RangeResponse { kvs: None, count: None,
 
 type MatchResult<'a> = Result<(), Mismatch<'a>>;
 
-/// Keys that were there. Mostly one is asked for, which takes no memory.
+/// Existing keys by rank. Most requests name one key, which needs no allocation.
 type LiveVersions<'a> = SmallVec<[(u32, Version<'a>); 1]>;
 
-/// Room for so many versions of a key is made at first.
 const INITIAL_VERSION_CAPACITY: usize = 16;
 
-/// The store.
+/// A multi-version store with rollback.
 #[derive(Debug)]
 pub(crate) struct Store<'p, 'a> {
     keys: &'p [&'a Data],
     versions: Vec<Vec<Version<'a>>>,
-    /// Which key was written at which revision, in order: the way back.
+    /// The undo log: the revision and key rank of each write, in order.
     log: Vec<(u64, u32)>,
 }
 
 impl<'p, 'a> Store<'p, 'a> {
     pub(crate) fn new(keys: &'p [&'a Data], base: &'a Snapshot) -> Self {
-        // Mostly each is written a few times, and so many times at once would be moved about as often.
+        // Most keys are written a few times, so this capacity avoids most reallocations.
         let versions = keys.iter().map(|key| {
             let mut versions = Vec::with_capacity(INITIAL_VERSION_CAPACITY);
             versions.extend(base.at(key));
@@ -144,7 +143,7 @@ impl<'p, 'a> Store<'p, 'a> {
         Self { keys, versions: versions.collect(), log: Vec::new() }
     }
 
-    /// All that was there at a revision.
+    /// The keys that existed at `revision`.
     pub(crate) fn snapshot_at(&self, revision: u64) -> Snapshot {
         let ranks = 0..self.keys.len() as u32;
         let there = ranks.filter_map(|rank| Some((rank, self.at(rank, revision)?)));
@@ -153,7 +152,7 @@ impl<'p, 'a> Store<'p, 'a> {
         Snapshot { revision, keys: keys.collect() }
     }
 
-    /// The changes of each revision up to one.
+    /// The changes of the revisions up to `until`.
     pub(crate) fn changes(&self, until: u64) -> Vec<Change> {
         let log = self.log.iter().take_while(|(revision, _)| *revision <= until);
         log.map(|&(revision, rank)| Change {
@@ -175,7 +174,7 @@ impl<'p, 'a> Store<'p, 'a> {
         }
     }
 
-    /// The keys that a revision wrote, if it is the last.
+    /// The keys that `revision` wrote, if it is the latest revision.
     pub(crate) fn written(&self, revision: u64) -> impl Iterator<Item = u32> + '_ {
         let last = self.log.iter().rev();
         last.take_while(move |entry| entry.0 == revision).map(|entry| entry.1)
@@ -323,7 +322,7 @@ impl<'p, 'a> Store<'p, 'a> {
         Ok(())
     }
 
-    /// Deletes all keys that are attached to a lease, of those that may be.
+    /// Deletes those of `keys` that are attached to the lease.
     fn end_lease(&mut self, lease: LeaseId, keys: &[u32], base: u64) {
         let current = self.current(base);
         for &rank in keys {
@@ -334,7 +333,7 @@ impl<'p, 'a> Store<'p, 'a> {
         }
     }
 
-    /// Whether a key is the oldest of its row.
+    /// Checks that `key` is the oldest among the `waiters` of a lock.
     fn is_first(&self, waiters: Span, key: &'a Data, revision: u64) -> MatchResult<'a> {
         let there =
             waiters.ranks().filter_map(|rank| Some((self.at(rank, revision)?.create, rank)));
@@ -379,8 +378,7 @@ impl<'p, 'a> Store<'p, 'a> {
         Ok(())
     }
 
-    /// The comparison, and the key, which show that a transaction's comparisons did not come out as
-    /// observed.
+    /// Finds a comparison and a key that contradict the `observed` outcome of a transaction.
     fn compared(&self, txn: &TxnCall<'a>, base: u64, observed: bool) -> Difference<'a> {
         let is_telling =
             |(span, compare): &&(Span, &'a Compare)| self.holds(*span, compare, base) != observed;
@@ -400,8 +398,8 @@ impl<'p, 'a> Store<'p, 'a> {
         Difference::Compared { observed, compare, key, written: rank.map_or(0, written) }
     }
 
-    /// The lowest revision that a call asks for in the branch that it takes at revision `base`;
-    /// the highest number for none.
+    /// The lowest revision that a call reads in the branch that it takes at revision `base`;
+    /// `u64::MAX` for none.
     pub(crate) fn lowest_read(&self, call: &Call<'a>, base: u64) -> u64 {
         match call {
             Call::Range(_, range) => {
@@ -421,8 +419,8 @@ impl<'p, 'a> Store<'p, 'a> {
         }
     }
 
-    /// Whether all comparisons of a transaction hold. Etcd compares before it writes anything, for
-    /// transactions within others too.
+    /// Whether all comparisons of a transaction hold. etcd evaluates them before any write, in
+    /// nested transactions too.
     pub(crate) fn succeeds(&self, txn: &TxnCall<'a>, base: u64) -> bool {
         txn.compares.iter().all(|(span, compare)| self.holds(*span, compare, base))
     }
@@ -514,7 +512,7 @@ impl<'p, 'a> Store<'p, 'a> {
         }
     }
 
-    /// The difference where `kv` stands in the place of `key`.
+    /// The difference if the answer has `kv` where `key` is expected.
     fn misplaced(
         &self,
         kv: &'a KeyValue,
@@ -533,8 +531,8 @@ impl<'p, 'a> Store<'p, 'a> {
         Difference::Missing { key, written }
     }
 
-    /// Compares an answer sorted by something that several keys may share: their order among
-    /// each other is free, and so is which of them the limit cuts off.
+    /// Compares an answer that is sorted by a field with ties. Tied keys may come in any order, and
+    /// the limit may cut off any of them.
     fn compare_sorted(
         &self,
         span: Span,
@@ -648,7 +646,8 @@ fn compare_by(target: SortTarget, a: &Version<'_>, b: &Version<'_>) -> std::cmp:
     }
 }
 
-/// Sorts the found keys, which come in their own order, and says whether the limit cuts some off.
+/// Sorts `found`, which is in key order, as the range requests. Returns whether the limit cuts keys
+/// off.
 fn select(range: &Range, found: &mut LiveVersions<'_>) -> bool {
     let more = range.limit > 0 && found.len() as u64 > range.limit;
     let Some(Sort { target, order }) = range.sort else {
@@ -656,8 +655,7 @@ fn select(range: &Range, found: &mut LiveVersions<'_>) -> bool {
     };
     let filters = [range.min_mod, range.max_mod, range.min_create, range.max_create];
     let filtered = filters.iter().flatten().any(|bound| bound.0 != 0);
-    // Where no order is asked for, etcd reads no further than one past the limit, by key, before
-    // it sorts by the target.
+    // With `SortOrder::None`, etcd reads only one key past the limit before it sorts by the target.
     if order == SortOrder::None && more && !filtered {
         found.truncate(range.limit as usize + 1);
     }

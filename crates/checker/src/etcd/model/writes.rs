@@ -1,5 +1,4 @@
-//! What a request and its answer say of the store's revisions: whether the operation made one, and whether
-//! the answer may be from an earlier one.
+//! Classifies operations: whether one made a revision, and whether its answer may be stale.
 
 use quorate_history::{EtcdOp, EtcdResponse, Txn, TxnResponse};
 
@@ -12,8 +11,8 @@ pub(crate) enum Writes {
     Maybe,
 }
 
-/// Whether a member answers this by itself, from a state that may be an earlier one: a serializable read,
-/// and as etcd does it also a transaction no part of which asks for more, whatever it compares.
+/// Whether a member serves the operation from its local state, which may be stale: a serializable
+/// range or, as in etcd, a transaction of only such ranges, whatever it compares.
 pub(crate) fn is_local_read(op: &EtcdOp) -> bool {
     let is_serializable = |op: &EtcdOp| matches!(op, EtcdOp::Range(range) if range.serializable);
     match op {
@@ -35,7 +34,7 @@ pub(crate) fn writes(op: &EtcdOp, response: &EtcdResponse) -> Writes {
             }
         }
         (EtcdOp::Txn(txn), EtcdResponse::Txn(answer)) => writes_of_txn(txn, answer),
-        // If any key was attached.
+        // A revocation makes a revision only if a key was attached.
         (EtcdOp::LeaseRevoke { .. }, _) => Writes::Maybe,
         _ => Writes::No,
     }

@@ -1,6 +1,5 @@
-//! The history as it is before anything is replayed: the keys by rank, each operation in terms of them, and
-//! the revision that each answer belongs to. This module sorts the operations by their outcome; it never
-//! compares an answer with the store.
+//! Indexes a history for the replay: ranks the keys, resolves each request to ranks, and groups the
+//! operations by outcome and revision. This module never compares an answer with the store.
 
 use std::rc::Rc;
 
@@ -27,7 +26,8 @@ use crate::operations::{NEVER, Operation, Operations, Outcome};
 #[derive(Clone, Copy)]
 pub(crate) struct InitialState<'a> {
     pub(crate) base: &'a Snapshot,
-    /// The leases, and the watches that are told something meanwhile, unless the operations say it all.
+    /// The leases and watches that the streaming check tracks; `None` if the operations contain
+    /// them all.
     pub(crate) known: Option<(&'a LeaseTracker, &'a [TrackedWatch<'a>])>,
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct Item<'a> {
     /// The header's revision; 0 without an answer.
     pub(crate) revision: u64,
     pub(crate) response: Option<&'a EtcdResponse>,
-    /// Whether it may answer some earlier prefix.
+    /// Whether the answer may be stale.
     pub(crate) serializable: bool,
 }
 
@@ -78,24 +78,24 @@ pub(crate) struct Refusal {
     pub(crate) bound: u64,
 }
 
-/// A history, with its operations sorted by their outcome.
+/// A history with its operations indexed by outcome and revision.
 #[derive(Debug)]
 pub(crate) struct IndexedHistory<'a> {
-    /// All keys that are there or ever put, in order: a key's rank is its place here.
+    /// All keys that exist initially or are ever put, sorted. A key's rank is its index here.
     pub(crate) keys: Vec<&'a Data>,
     ranks: Table<&'a Data, u32>,
-    /// The store before all of it.
+    /// The store before the first operation.
     pub(crate) base: &'a Snapshot,
     pub(crate) leases: Leases<'a>,
     pub(crate) items: Vec<Item<'a>>,
-    /// The highest revision that any answer tells of.
+    /// The highest revision in any answer.
     pub(crate) max_revision: u64,
     /// For each revision the acknowledged write that made it.
     pub(crate) acked_writer: ByRevision<Option<usize>>,
-    /// Answers by the revision of their header, with those that may have made it themselves
-    /// marked.
+    /// The other answers, sorted: the header revision, the item, and whether it may have made that
+    /// revision.
     pub(crate) observers: Vec<(u64, usize, bool)>,
-    /// Where those of each revision begin.
+    /// For each revision, the index of its first entry in `observers`.
     observed: ByRevision<u32>,
     /// Writes of unknown outcome, in order of invocation.
     pub(crate) unknown: Vec<usize>,
@@ -105,7 +105,7 @@ pub(crate) struct IndexedHistory<'a> {
     pub(crate) refused_as_compacted: Vec<Refusal>,
     pub(crate) refused_as_future: Vec<Refusal>,
     pub(crate) watches: Vec<WatchEvents<'a>>,
-    /// Whether some operation acts otherwise, or keeps something, because of a value that is there.
+    /// Whether an operation compares a value, or keeps one with `ignore_value`.
     pub(crate) values_matter: bool,
 }
 
@@ -150,7 +150,7 @@ impl<'a> IndexedHistory<'a> {
             .for_each(|watch| history.add_tracked_watch(watch));
         history.add_expiries();
         history.check_max_revision(acked_writers.len())?;
-        // They come in order of invocation, which is nearly that of revisions.
+        // The observers are in order of invocation, which is nearly revision order.
         history.observers.sort();
         history.assign_acked_writers(acked_writers)?;
         Ok(history)
@@ -160,8 +160,8 @@ impl<'a> IndexedHistory<'a> {
         self.ranks.get(key).copied()
     }
 
-    /// The revisions that the store may have reached: the highest that an answer tells of, and those above
-    /// it that a compaction of unknown outcome asked for, where refusals may be due to one. Writes of
+    /// The final revisions that the store may have reached: the highest one in an answer and, if
+    /// refusals need explaining, the higher targets of compactions of unknown outcome. Writes of
     /// unknown outcome would have made the revisions in between.
     pub(crate) fn possible_max_revisions(&self) -> Vec<u64> {
         let mut max_revisions = vec![self.max_revision];
@@ -175,7 +175,7 @@ impl<'a> IndexedHistory<'a> {
         max_revisions
     }
 
-    /// Takes a higher revision for the highest that the store reached.
+    /// Assumes that the store reached `max_revision`.
     pub(crate) fn raise_max_revision(&mut self, max_revision: u64) {
         assert!(
             max_revision >= self.max_revision,
@@ -201,7 +201,7 @@ impl<'a> IndexedHistory<'a> {
         }
     }
 
-    /// Whether it is a revision that no acknowledged write made.
+    /// Whether no acknowledged write made `revision`.
     pub(crate) fn is_gap(&self, revision: u64) -> bool {
         revision > self.base.revision && self.acked_writer.get(revision) == Some(&None)
     }
@@ -221,7 +221,7 @@ impl<'a> IndexedHistory<'a> {
             unreachable!("a history holds operations of its model only");
         };
         if matches!(op, EtcdOp::Authenticate { .. } | EtcdOp::Auth(_)) {
-            // They change no keys; see `permissions`.
+            // Auth operations change no keys; `permissions` checks them.
             return Ok(());
         }
         if let EtcdOp::Watch(watch) = op {
@@ -235,7 +235,7 @@ impl<'a> IndexedHistory<'a> {
             call: self.resolve(operation.id, op)?,
             revision: 0,
             response: None,
-            // Of a lease the revision is that of the member that was asked, which may lag.
+            // A lease answer has the revision of the member that served it, which may lag.
             serializable: is_local_read(op)
                 || matches!(op, EtcdOp::LeaseKeepAlive { .. } | EtcdOp::LeaseTimeToLive { .. }),
         };
@@ -261,7 +261,7 @@ impl<'a> IndexedHistory<'a> {
         Ok(())
     }
 
-    /// The same of a watch that was read already.
+    /// Like `add_watch`, for a watch whose responses the tracker has already read.
     fn add_tracked_watch(&mut self, watch: &'a TrackedWatch<'a>) {
         let (op, request) = watch.watch_request();
         let span = self.span(&request.key, &request.range_end);
@@ -270,7 +270,8 @@ impl<'a> IndexedHistory<'a> {
         self.take_watch((watch.id, watch.invoked, op), watched, &progress.received);
     }
 
-    /// The responses of a watch show revisions, and a compaction, as answers at the same moments would.
+    /// The responses of a watch show revisions, and a compaction, as answers at the same moments
+    /// would.
     fn take_watch(
         &mut self,
         (id, invoked, op): (OperationId, u64, &'a EtcdOp),
@@ -285,7 +286,7 @@ impl<'a> IndexedHistory<'a> {
             call: Call::Other,
             revision,
             response: None,
-            // A watch may be told of a revision long after it was made.
+            // A watch may receive a revision long after it was made.
             serializable: true,
         };
         self.push(received_at(0, NEVER));
@@ -303,7 +304,7 @@ impl<'a> IndexedHistory<'a> {
         }
     }
 
-    /// Whether a compaction may have given up all that was before a revision.
+    /// Whether a compaction may have removed the revisions before `revision`.
     pub(crate) fn may_be_compacted(&self, revision: u64) -> bool {
         let all = self.compactions.iter().chain(&self.unknown_compactions);
         all.into_iter().any(|compaction| compaction.at >= revision)
@@ -358,8 +359,8 @@ impl<'a> IndexedHistory<'a> {
         Ok(())
     }
 
-    /// A compaction whose answer did not say at which revision the store was. By then there was the
-    /// one that it asked for, which is all that a client needs to know.
+    /// Adds a compaction whose answer has no header revision. The answer still shows that the
+    /// requested revision existed by then.
     fn add_unplaced_compaction(&mut self, item: Item<'a>, at: u64) {
         if at == 0 {
             return;
@@ -388,7 +389,7 @@ impl<'a> IndexedHistory<'a> {
         }
     }
 
-    /// Leases whose time was over may have ended without a request.
+    /// Adds an operation of unknown outcome for each possible expiry of a lease.
     fn add_expiries(&mut self) {
         for (id, lease) in self.leases.expiries() {
             let (first, op) = lease.first;
@@ -419,7 +420,7 @@ impl<'a> IndexedHistory<'a> {
             min = min.min(at);
             max = max.max(at);
         });
-        // A read at x is refused below the compaction, a compaction at x also right at it.
+        // A read at x is refused after a compaction above x; a compaction at x also after one at x.
         let mut compacted_at = min.saturating_add(1);
         if let EtcdOp::Compact { at } = item.op {
             (compacted_at, max) = (at.0, at.0);
@@ -434,8 +435,8 @@ impl<'a> IndexedHistory<'a> {
         }
     }
 
-    /// Some operation must have made each revision up to the top. A top beyond the reach of all writes
-    /// together is a wrong answer, and no reason to count up to it.
+    /// Each revision needs a writer. So a `max_revision` beyond the number of all writes comes from
+    /// a wrong answer, and must not size any table.
     fn check_max_revision(&mut self, acked_writers: usize) -> Result<(), CheckError<'a>> {
         let maybe = self.observers.iter().filter(|observer| observer.2).count();
         let reachable = self.base.revision + (acked_writers + maybe + self.unknown.len()) as u64;
@@ -465,7 +466,7 @@ impl<'a> IndexedHistory<'a> {
         Ok(match op {
             EtcdOp::Put(put) => {
                 self.values_matter |= put.ignore_value;
-                // A put that failed is not among the ranked keys, and nothing is asked of it.
+                // The key of a failed put may have no rank, and the put is never replayed.
                 self.rank(&put.key).map_or(Call::Other, |rank| Call::Put(rank, put))
             }
             EtcdOp::Range(range) => Call::Range(self.span(&range.key, &range.range_end), range),
@@ -534,7 +535,7 @@ impl<'a> IndexedHistory<'a> {
     }
 }
 
-/// All keys that are there or ever put, in order, and the place of each.
+/// All keys that exist initially or are ever put, sorted, and the rank of each.
 fn ranked_keys<'a>(
     operations: &Operations<'a>,
     base: &'a Snapshot,

@@ -1,12 +1,12 @@
-//! Leases: from when on each may have expired, and whether answers agree that it was there.
+//! Computes the earliest expiry of each lease, and checks the answers that show it alive or gone.
 //!
-//! No event of a history says that a lease expired. So the end of each lease that had keys is one more
-//! operation of unknown outcome, by the system: it deletes all keys that are attached then, at one
-//! revision, and cannot happen before the lease's time is over. That time counts from the moment at which
-//! the last successful renewal was *called*: a client cannot know more.
+//! A history has no event for an expiry. So each lease with keys adds one operation of unknown
+//! outcome, which deletes all attached keys at one revision and cannot happen before the TTL has
+//! run out. The TTL counts from the *invocation* of the last successful renewal: a client cannot
+//! know more.
 //!
-//! Everything that succeeded with a lease shows that it had not ended before. An id that was granted more
-//! than once is judged leniently: an answer does not say which of its leases it is about.
+//! Each successful use of a lease shows that it had not ended. An id that was granted more than
+//! once is judged leniently, since an answer does not say which grant it means.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -28,7 +28,7 @@ use crate::operations::{NEVER, Operation, Operations, Outcome};
 pub(crate) struct Leases<'a>(pub(crate) BTreeMap<LeaseId, LeaseLifetime<'a>>);
 
 impl<'a> Leases<'a> {
-    /// `ranks` are the places of all keys in their order.
+    /// Collects the leases of a whole history. `ranks` has the rank of each key.
     ///
     /// # Errors
     /// If two answers cannot both be right.
@@ -55,7 +55,7 @@ impl<'a> Leases<'a> {
         Ok(leases)
     }
 
-    /// Those that have to do with a part of a history, of which everything else is known.
+    /// The leases that matter to one window, from the facts that the tracker has collected.
     pub(crate) fn tracked(
         operations: &Operations<'a>,
         ranks: &Table<&'a Data, u32>,
@@ -80,8 +80,7 @@ impl<'a> Leases<'a> {
         self.0.is_empty()
     }
 
-    /// The ends that may have come by time alone: of each lease that had keys, as often as it was
-    /// granted.
+    /// The possible expiries: one for each grant of a lease that had keys.
     pub(crate) fn expiries(&self) -> impl Iterator<Item = (LeaseId, &LeaseLifetime<'a>)> {
         let may_end = |lease: &LeaseLifetime<'_>| !lease.keys.is_empty() && !lease.has_ended;
         let with_keys = self.0.iter().filter(move |(_, lease)| may_end(lease));
@@ -107,7 +106,7 @@ impl<'a> Leases<'a> {
         let Some((id, ttl)) = granted(operation) else { return };
         let end = end_of(operation.invoked, ttl);
         let lease = self.entry(id, operation);
-        // Of several leases the first may end first.
+        // With several grants of one id, the earliest expiry counts.
         lease.lives_until = if lease.grants == 0 { end } else { lease.lives_until.min(end) };
         lease.grants += 1;
         lease.requested_at = lease.requested_at.min(operation.invoked);
@@ -133,7 +132,7 @@ impl<'a> Leases<'a> {
         for (id, key) in attached {
             let lease = self.entry(id, operation);
             Rc::make_mut(&mut lease.keys).extend(ranks.get(key));
-            // Which branch of a transaction ran is not looked into here.
+            // Transactions are skipped, since the put may be in the branch that did not run.
             if is_answered && matches!(op, EtcdOp::Put(_)) {
                 lease.mark_alive(operation.invoked, revision);
             }
@@ -184,7 +183,7 @@ impl<'a> Leases<'a> {
                         return wrong(*id, LeaseFault::WrongTtl { granted, answered });
                     }
                 }
-                // One that is gone is enough to refuse it.
+                // A single missing lease justifies the refusal.
                 LeaseStatus::Gone => {
                     let alive: Vec<_> =
                         leases.filter(|(_, lease)| lease.lived_through(operation)).collect();

@@ -1,4 +1,4 @@
-//! One lease: when it was there, and how the outcomes of operations show that.
+//! Reads from a single operation which leases it uses, and whether they were alive.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -12,40 +12,38 @@ const SECOND: u64 = 1_000_000_000;
 /// The facts about one lease that the operations of a history show.
 #[derive(Debug)]
 pub(crate) struct LeaseLifetime<'a> {
-    /// How often it was granted, or may have been.
+    /// The number of grants that took effect or may have.
     pub(crate) grants: usize,
-    /// When it was asked for first.
+    /// The invocation time of the first grant.
     pub(crate) requested_at: u64,
-    /// When it was granted for certain: the completion of its grant.
+    /// The completion time of the grant, by which the lease certainly existed.
     pub(crate) granted: u64,
-    /// How many seconds it was granted for, if that was answered.
+    /// The granted TTL in seconds, if the answer has it.
     pub(crate) time: Option<i64>,
-    /// It cannot have expired before.
+    /// The lease cannot have expired before this time.
     pub(crate) lives_until: u64,
-    /// It cannot have ended at this revision or below.
+    /// The lease cannot have ended at this revision or below.
     pub(crate) used_at: u64,
-    /// The keys that are attached to it by some write, by rank.
+    /// The ranks of the keys that some write attaches to the lease.
     pub(crate) keys: Rc<Vec<u32>>,
-    /// The earliest call of a revocation, and the earliest completion of one.
+    /// The earliest invocation and the earliest completion of a revocation.
     pub(crate) revoked: (u64, u64),
-    /// The first operation that is about it.
+    /// The first operation on the lease.
     pub(crate) first: (OperationId, &'a EtcdOp),
-    /// It had ended before the judged operations.
+    /// The lease ended before the current window.
     pub(crate) has_ended: bool,
 }
 
-/// Whether an operation shows that a lease was there.
+/// The state of a lease, as the outcome of an operation shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LeaseStatus {
-    /// It was there.
     Alive,
-    /// It was not.
     Gone,
     Unknown,
 }
 
 impl LeaseLifetime<'_> {
-    /// Something succeeded that needs the lease: it was there after `time`, and at `revision`.
+    /// Records a success that needs the lease: it was alive after `time`, and at `revision`.
     pub(crate) fn mark_alive(&mut self, time: u64, revision: u64) {
         if self.grants <= 1 {
             self.lives_until = self.lives_until.max(time);
@@ -53,7 +51,7 @@ impl LeaseLifetime<'_> {
         }
     }
 
-    /// Whether it was certainly there from an operation's invocation to its completion.
+    /// Whether the lease was certainly alive from an operation's invocation to its completion.
     pub(crate) fn lived_through(&self, operation: &Operation<'_>) -> bool {
         self.granted < operation.invoked
             && operation.completed < self.lives_until
@@ -104,8 +102,8 @@ pub(crate) fn answered_ttl(operation: &Operation<'_>) -> Option<i64> {
     }
 }
 
-/// The revision at which an answer shows that its lease was there; 0 if it shows none. etcd reads the
-/// revision for a time to live after it has asked the leader, when the lease may have ended.
+/// The revision at which an answer shows its lease alive; 0 for none. For `LeaseTimeToLive`, etcd
+/// reads the revision after it has queried the leader, when the lease may have ended.
 pub(crate) fn revision_in_use(operation: &Operation<'_>) -> u64 {
     let is_late = matches!(op_of(operation), EtcdOp::LeaseTimeToLive { .. });
     operation.revision().filter(|_| !is_late).unwrap_or(0)
@@ -128,7 +126,6 @@ pub(crate) fn attachments<'a>(op: &'a EtcdOp, each: &mut impl FnMut(LeaseId, &'a
     }
 }
 
-/// Whether an operation has to do with leases at all.
 pub(crate) fn uses_leases(op: &EtcdOp) -> bool {
     match op {
         EtcdOp::Put(put) => put.lease.is_some_and(|lease| lease != LeaseId(0)),
@@ -141,7 +138,7 @@ pub(crate) fn uses_leases(op: &EtcdOp) -> bool {
     }
 }
 
-/// The leases that an operation needs, or asks about.
+/// The leases that an operation needs or queries.
 pub(crate) fn lease_ids(op: &EtcdOp) -> BTreeSet<LeaseId> {
     let mut ids = BTreeSet::new();
     attachments(op, &mut |id, _| {
@@ -156,7 +153,7 @@ pub(crate) fn lease_ids(op: &EtcdOp) -> BTreeSet<LeaseId> {
     ids
 }
 
-/// Whether the outcome of an operation shows that its leases were there.
+/// Whether the outcome of an operation shows that its leases were alive.
 pub(crate) fn lease_status(operation: &Operation<'_>) -> LeaseStatus {
     match (operation.outcome, op_of(operation)) {
         (Outcome::Failed(error), _) if error.contains("requested lease not found") => {
@@ -169,7 +166,7 @@ pub(crate) fn lease_status(operation: &Operation<'_>) -> LeaseStatus {
         },
         (Outcome::Ok(_), EtcdOp::LeaseTimeToLive { .. }) => match answered_ttl(operation) {
             Some(ttl) if ttl < 0 => LeaseStatus::Gone,
-            // Its time was over, and it may have ended while the answer was given.
+            // The TTL has run out, so the lease may have expired during the call.
             Some(0) => LeaseStatus::Unknown,
             _ => LeaseStatus::Alive,
         },

@@ -1,8 +1,8 @@
-//! Facts about each lease, collected while a history is read.
+//! Tracks leases for the streaming check.
 //!
-//! [`leases`](super::leases) finds out the same of a whole history at once. An answer about a lease proves
-//! the same in every order of the writes, so these facts are never taken back. Only the end of a lease is
-//! concluded from an order, which later answers may refute.
+//! [`lease_lifetimes`](super::lease_lifetimes) computes the same facts for a whole history. An
+//! answer about a lease proves the same in every order of the writes, so these facts are never
+//! withdrawn. Only the end of a lease depends on an order, which later answers may refute.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -16,7 +16,7 @@ use super::lease_operations::{
 use crate::operations::{NEVER, Operation, Outcome};
 use crate::window_buffer::NeedsWholeHistory;
 
-/// The facts about one lease. The fields are those of [`Lease`].
+/// The facts about one lease. The fields are those of [`LeaseLifetime`].
 #[derive(Debug)]
 struct TrackedLease {
     first: (OperationId, EtcdOp),
@@ -25,20 +25,20 @@ struct TrackedLease {
     lives_until: u64,
     used_at: u64,
     revoked: (u64, u64),
-    /// When an answer said first that it is gone.
+    /// The time of the first answer that reported the lease gone.
     gone: u64,
-    /// The revision at which it is assumed to have ended, and the earliest time of that.
+    /// The revision at which the lease is assumed to have ended, and the earliest time of that end.
     ended: Option<(u64, u64)>,
 }
 
-/// All leases that were granted. If a lease is granted again, or used without a grant, only the history as
-/// a whole can tell what that means.
+/// All granted leases. A lease that is granted again, or used without a grant, needs a check of the
+/// whole history.
 #[derive(Debug, Default)]
 pub(crate) struct LeaseTracker(BTreeMap<LeaseId, TrackedLease>);
 
 impl LeaseTracker {
-    /// Takes note of an operation that has to do with leases, once it is complete. Says which lease it is
-    /// about, if it was there.
+    /// Records a completed operation that uses leases. Returns the lease that it shows alive, if
+    /// any.
     pub(crate) fn add(
         &mut self,
         operation: &Operation<'_>,
@@ -114,7 +114,7 @@ impl LeaseTracker {
         }
     }
 
-    /// Whether a lease was there when it is taken to have ended.
+    /// Whether an answer shows the lease alive after its assumed end.
     pub(crate) fn outlives_its_end(&self, id: LeaseId) -> bool {
         let Some(TrackedLease { ended: Some((revision, since)), lives_until, used_at, .. }) =
             self.0.get(&id)
@@ -124,12 +124,12 @@ impl LeaseTracker {
         used_at >= revision || lives_until > since
     }
 
-    /// Whether every answer was right that said that a lease is gone.
+    /// Whether no answer reported a lease gone too early.
     pub(crate) fn are_right(&self) -> bool {
         self.0.values().all(|lease| lease.gone >= lease.lives_until.min(lease.revoked.0))
     }
 
-    /// A lease as it matters to a part of the history, with the keys that may be attached to it.
+    /// The lifetime of a lease for one window, with the keys that may be attached to it.
     pub(crate) fn lease(&self, id: LeaseId, keys: Rc<Vec<u32>>) -> Option<LeaseLifetime<'_>> {
         let lease = self.0.get(&id)?;
         let TrackedLease { granted, time, lives_until, used_at, revoked, .. } = *lease;

@@ -1,10 +1,10 @@
-//! The events of watches, compared with the changes of each revision.
+//! Checks the events of watches.
 //!
-//! First each watch is judged by itself: revisions ascend and come whole, no event comes twice, none was
-//! filtered out or lies before the start, and no event follows that a progress notification excludes. That
-//! says from which revision up to which a watch was told everything, so that afterwards the replay can ask,
-//! revision by revision, whether it was told exactly what happened. A watch that gets no more events got no
-//! wrong ones: a history cannot say whether some were still to come.
+//! Each watch is first checked alone: revisions ascend and are not split, no event is duplicated,
+//! filtered out or before the start, and none contradicts a progress notification. That gives the
+//! range of revisions that the watch covers. The replay then compares the events of each covered
+//! revision with its changes. A watch that falls silent is not wrong: a history cannot show whether
+//! more events were to come.
 
 use std::ops::Deref;
 
@@ -19,45 +19,45 @@ use crate::etcd::report::findings::{Difference, Finding, WatchFault};
 /// A watch with its events.
 #[derive(Debug)]
 pub(crate) struct WatchEvents<'a> {
-    /// The operation among those of the plan.
+    /// The watch's index in `IndexedHistory::items`.
     pub(crate) item: usize,
     request: &'a Watch,
     span: Span,
-    /// It was told everything from the first of these revisions up to, with it, the second.
+    /// The inclusive range of revisions for which the watch must have received every event.
     covers: (u64, u64),
-    /// By revision.
+    /// Sorted by revision.
     events: Vec<(u64, &'a WatchEvent)>,
 }
 
-/// All that one watch tells about the store, besides the events.
+/// The facts about the store in a watch's responses, besides the events.
 #[derive(Debug, Default)]
 pub(crate) struct WatchObservations {
-    /// Revisions that there were, and when.
+    /// Revisions, each with the time by which it existed.
     pub(crate) revisions: Vec<(u64, u64)>,
-    /// The compacted revision, and when the watch was told.
+    /// The compact revision that canceled the watch, and the time of that response.
     pub(crate) compacted: Option<(u64, u64)>,
 }
 
-/// How far a watch is while its responses are read. `E` is how its events are held.
+/// The state of a watch while its responses are read. `E` is a pointer to an event.
 #[derive(Debug)]
 pub(crate) struct WatchProgress<E> {
-    /// Everything before it was told; `None` as long as it is not known where the watch began.
+    /// The watch has received all events before this revision; `None` while its start is unknown.
     pub(crate) next: Option<u64>,
     pub(crate) first: Option<u64>,
-    /// The last revision that it was told of, be it by an event or by a progress notification.
+    /// The revision of the last event or progress notification.
     reached: u64,
     is_begun: bool,
-    /// The highest revision that a response told of.
+    /// The highest revision in any response.
     newest: u64,
-    /// The last response was a part of a larger one.
+    /// The last response was a fragment.
     is_open: bool,
-    /// By revision.
+    /// Sorted by revision.
     pub(crate) events: Vec<(u64, E)>,
     pub(crate) received: WatchObservations,
 }
 
 impl<'a> WatchEvents<'a> {
-    /// Reads what a watch was told, with the times.
+    /// Reads a watch's responses, each with its time.
     pub(crate) fn read(
         id: OperationId,
         item: usize,
@@ -76,7 +76,7 @@ impl<'a> WatchEvents<'a> {
         Ok((Self { item, request, span, covers, events }, progress.received))
     }
 
-    /// The same of a watch that was read before, as far as it matters to the revisions after one.
+    /// The events after `revision` of a watch whose responses were already read.
     pub(crate) fn after<E: Deref<Target = WatchEvent>>(
         revision: u64,
         item: usize,
@@ -93,21 +93,21 @@ impl<'a> WatchEvents<'a> {
         Self { item, request, span, covers, events }
     }
 
-    /// All puts that it was told of.
+    /// The put events, each with its revision.
     pub(crate) fn puts(&self) -> impl Iterator<Item = (u64, &'a KeyValue)> {
         let puts = self.events.iter().filter(|(_, event)| event.kind == WatchEventKind::Put);
         puts.map(|(revision, event)| (*revision, &event.kv))
     }
 
-    /// All values that it was told of.
+    /// All values in the events, previous ones included.
     pub(crate) fn values(&self) -> impl Iterator<Item = &'a Data> {
         let events = self.events.iter().map(|(_, event)| *event);
         let kvs = events.flat_map(|event| [Some(&event.kv), event.prev_kv.iter().flatten().next()]);
         kvs.flatten().filter_map(|kv| kv.value.as_ref())
     }
 
-    /// Compares what it was told of the last revision that was made. `may_be_compacted`: the store may have
-    /// given up the revision before it by then, and with it the previous values.
+    /// Compares the events of `revision`, the store's latest, with its changes. If
+    /// `may_be_compacted`, the previous values may be missing.
     pub(crate) fn compare(
         &self,
         revision: u64,
@@ -176,7 +176,7 @@ impl<'a> WatchEvents<'a> {
     }
 }
 
-/// Whether a watch filters puts out, or deletes.
+/// Whether the watch filters out puts (`is_put`) or deletes.
 pub(crate) fn is_filtered(request: &Watch, is_put: bool) -> bool {
     request.filters.contains(if is_put { &WatchFilter::NoPut } else { &WatchFilter::NoDelete })
 }
@@ -196,28 +196,28 @@ impl<E: Deref<Target = WatchEvent>> WatchProgress<E> {
         }
     }
 
-    /// The first and the last revision of which it was told everything; the parts of a response that was
-    /// never completed do not prove that any event is missing.
+    /// The first and the last revision for which the watch must have received every event. The
+    /// fragments of an unfinished response do not prove that an event is missing.
     pub(crate) fn covers(&self) -> (u64, u64) {
         let next = self.next.unwrap_or(1);
         (self.first.unwrap_or(next), next - 1)
     }
 
-    /// Whether nothing of it is left that matters.
+    /// Whether no event or revision is left to check.
     pub(crate) fn is_empty(&self) -> bool {
         self.events.is_empty() && self.received.revisions.is_empty()
     }
 
-    /// Forgets what it was told of revisions up to one.
+    /// Drops the events and revisions up to `until`.
     pub(crate) fn forget(&mut self, until: u64) {
-        // A revision that it was not told in full may go on.
+        // A partly received revision may continue in the next fragment.
         let received = until.min(self.covers().1);
         self.events.drain(..self.events.partition_point(|(revision, _)| *revision <= received));
         let received = &mut self.received.revisions;
         received.drain(..received.partition_point(|(revision, _)| *revision <= until));
     }
 
-    /// Takes a response, whose events are held as `hold` does it.
+    /// Reads one response. `hold` converts each event for storage.
     pub(crate) fn read<'r>(
         &mut self,
         request: &Watch,
@@ -229,7 +229,7 @@ impl<E: Deref<Target = WatchEvent>> WatchProgress<E> {
         let header = response.revision.map(|revision| revision.0);
         let newest = response.events.iter().filter_map(|event| event.kv.modified).max();
         if let Some(revision) = header.max(newest.map(|newest| newest.0)) {
-            // Later responses at the same revision say less.
+            // Later responses at the same revision give weaker bounds.
             if revision > self.newest {
                 self.newest = revision;
                 self.received.revisions.push((revision, time));
@@ -247,14 +247,15 @@ impl<E: Deref<Target = WatchEvent>> WatchProgress<E> {
             if through < self.reached {
                 return Err(WatchFault::ProgressWentBack { through, reached: self.reached });
             }
-            // Before 3.5.22 and 3.6.2 etcd also says so to watches that begin later.
+            // Before 3.5.22 and 3.6.2, etcd also sends progress to watches that start at a later
+            // revision.
             self.reached = through;
             self.next = self.next.max(Some(through + 1));
             self.first = self.first.or(self.next);
             return Ok(());
         }
         if response.events.is_empty() {
-            // That the watch exists: from here on it is told everything.
+            // The response to the creation: the watch receives every later revision.
             if is_first && self.next.is_none() {
                 self.next = header.map(|revision| revision + 1);
                 self.first = self.next;

@@ -1,8 +1,8 @@
-//! Watches while their history is read.
+//! Tracks watches for the streaming check.
 //!
-//! A watch is told of a revision soon after it was made, or much later. The replay compares events of
-//! revisions that are not settled by then. Settled revisions leave their changes behind: these are due to
-//! each watch that was not told of them yet, and are compared with its events when they come.
+//! A watch may receive a revision at once or much later. The replay compares the events of
+//! revisions that are not settled yet. For settled revisions this module retains the changes that
+//! each watch has not received, and compares them with its events when those arrive.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -17,19 +17,19 @@ use crate::etcd::model::store::Change;
 use crate::etcd::report::findings::WatchFault;
 use crate::window_buffer::MaybeOwned;
 
-/// So many changes are remembered, for watches that begin in the past or are told late.
+/// Limits the changes that are kept for watches that begin in the past or lag.
 const MAX_RETAINED_CHANGES: usize = 1 << 16;
 
-/// The changes that settled revisions made last, in order.
+/// The most recent changes of settled revisions, in order.
 #[derive(Debug)]
 struct Changes {
     all: VecDeque<Rc<Change>>,
-    /// All that came after this revision are there.
+    /// `all` has every change after this revision.
     after: u64,
 }
 
 impl Changes {
-    /// None is known up to a revision.
+    /// An empty list that begins after `revision`.
     const fn after(revision: u64) -> Self {
         Self { all: VecDeque::new(), after: revision }
     }
@@ -57,7 +57,6 @@ impl Changes {
     }
 }
 
-/// One watch.
 #[derive(Debug)]
 pub(crate) struct TrackedWatch<'h> {
     pub(crate) id: OperationId,
@@ -65,21 +64,21 @@ pub(crate) struct TrackedWatch<'h> {
     pub(crate) invoked: u64,
     op: MaybeOwned<'h, Op>,
     pub(crate) progress: WatchProgress<Rc<WatchEvent>>,
-    /// The settled changes that it was not told of yet.
+    /// The settled changes that the watch has not received yet.
     due: Changes,
-    /// Up to this revision it was told the truth.
+    /// The events up to this revision are verified.
     checked: u64,
     is_closed: bool,
-    /// It was told something wrong, so that nothing more is concluded from it.
+    /// The watch received a wrong response, so its further responses are ignored.
     pub(crate) is_excused: bool,
 }
 
-/// Why a response of a watch proves nothing about the store.
+/// Why the tracker cannot use a watch response.
 #[derive(Debug)]
 pub(crate) enum ResponseError<'w> {
-    /// It contradicts itself.
+    /// The watch contradicts itself.
     Wrong(OperationId, &'w Watch, WatchFault),
-    /// Something was compacted, which is a matter of the whole history.
+    /// The response reports a compaction, which only a check of the whole history can judge.
     Compacted,
 }
 
@@ -89,7 +88,7 @@ pub(crate) struct WatchTracker<'h> {
     pub(crate) watches: Vec<TrackedWatch<'h>>,
     /// `None` before the first watch.
     changes: Option<Changes>,
-    /// The events of all watches, by revision: mostly all watches get the same ones.
+    /// The events of all watches, by revision. Most watches get the same events, and share them.
     events: BTreeMap<u64, Vec<Rc<WatchEvent>>>,
 }
 
@@ -99,7 +98,7 @@ impl<'h> WatchTracker<'h> {
         self.changes.is_some()
     }
 
-    /// A watch begins, when all up to a revision is settled.
+    /// Starts to track a watch. The revisions up to `settled` are settled.
     pub(crate) fn open(
         &mut self,
         id: OperationId,
@@ -136,7 +135,7 @@ impl<'h> WatchTracker<'h> {
         self.watches.iter().position(|watch| watch.client == client && !watch.is_closed)
     }
 
-    /// A watch gets a response.
+    /// Records a response to the client's watch.
     pub(crate) fn receive(
         &mut self,
         client: ClientId,
@@ -167,8 +166,8 @@ impl<'h> WatchTracker<'h> {
         Ok(())
     }
 
-    /// Compares the events of a client's watch with the changes of the settled revisions. `None` if these
-    /// are not known any more.
+    /// Compares the events of a client's watch with the settled changes. `None` if those are no
+    /// longer retained.
     pub(crate) fn has_right_events(&mut self, client: ClientId, settled: u64) -> Option<bool> {
         let at = self.open_at(client).filter(|at| !self.watches[*at].is_excused);
         at.map_or(Some(true), |at| self.watches[at].has_right_events(settled))
@@ -178,14 +177,14 @@ impl<'h> WatchTracker<'h> {
         self.watches.iter().any(|watch| watch.id == id)
     }
 
-    /// Stops judging what a watch is told. Returns whether there is a watch of this number.
+    /// Ignores further responses of the watch `id`. Returns whether such a watch exists.
     pub(crate) fn stop_judging(&mut self, id: OperationId) -> bool {
         let watch = self.watches.iter_mut().find(|watch| watch.id == id);
         watch.map(|watch| watch.is_excused = true).is_some()
     }
 
-    /// Revisions up to one are settled: the watches were told of their changes, or these are due to them.
-    /// Nothing before `oldest` is ever judged again.
+    /// Settles the revisions up to `until`, and queues their changes for the watches that have not
+    /// received them. No revision before `oldest` is ever checked again.
     pub(crate) fn settle(&mut self, until: u64, oldest: u64, changes: Vec<Change>) {
         let changes: Vec<Rc<Change>> = changes.into_iter().map(Rc::new).collect();
         for watch in &mut self.watches {
@@ -203,7 +202,7 @@ impl<'h> WatchTracker<'h> {
         self.watches.retain(|watch| !watch.is_closed || !watch.progress.is_empty());
     }
 
-    /// Nothing after a revision is settled any more.
+    /// Reopens the revisions after `revision`.
     pub(crate) fn roll_back(&mut self, revision: u64) {
         if let Some(changes) = &mut self.changes {
             changes.roll_back(revision);
@@ -234,8 +233,8 @@ impl TrackedWatch<'_> {
         }
     }
 
-    /// Compares its events with the changes of the settled revisions. `None` if these are not known any
-    /// more.
+    /// Compares the watch's events with the settled changes. `None` if those are no longer
+    /// retained.
     fn has_right_events(&mut self, settled: u64) -> Option<bool> {
         let (first, last) = self.progress.covers();
         let (from, to) = (first.max(self.checked + 1), last.min(settled));
@@ -294,7 +293,7 @@ fn watch_request<'w>(op: &'w MaybeOwned<'_, Op>) -> &'w Watch {
     }
 }
 
-/// Whether a key is among those that a watch asked for.
+/// Whether a key is in the watched range.
 pub(crate) fn holds(request: &Watch, key: &Data) -> bool {
     in_range(&request.key, request.range_end.as_ref(), key)
 }

@@ -1,4 +1,5 @@
-//! The causes of a contradiction: choices, and keys.
+//! Computes conflict sets for backjumping: the choices and keys that may have caused a
+//! contradiction.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,8 +9,8 @@ use crate::etcd::model::calls::{Call, Span};
 /// The earlier choices that may have caused a contradiction.
 #[derive(Default)]
 pub(super) struct Conflict {
-    /// The choices, and whether any other maker than the chosen one may help. Else only one that writes
-    /// one of the keys may.
+    /// The choices, each with whether any other writer may help. If not, only a writer of one of
+    /// `keys` may.
     pub(super) culprits: BTreeMap<usize, bool>,
     pub(super) keys: BTreeSet<u32>,
 }
@@ -24,7 +25,8 @@ impl Conflict {
 }
 
 impl<'a> Replay<'_, 'a> {
-    /// The earlier choices that may have caused a failure. A failed choice is taken off.
+    /// The earlier choices that may have caused a failure. Pops a choice that has run out of
+    /// candidates.
     pub(super) fn conflict_of(&mut self, failure: &Failure<'a>) -> Conflict {
         let history = self.history;
         match failure {
@@ -77,8 +79,8 @@ impl<'a> Replay<'_, 'a> {
         self.conflict_about(revision, &spans, seen)
     }
 
-    /// The choices that may have changed any of these keys from revision `seen`, the earliest that
-    /// matters, up to `revision`, where something failed.
+    /// The choices that may have changed any of these keys between `seen`, the earliest relevant
+    /// revision, and `revision`, where the replay failed.
     fn conflict_about(&self, revision: u64, spans: &[Span], seen: u64) -> Conflict {
         let mut conflict = Conflict::default();
         if self.choices.is_empty() {
@@ -105,7 +107,7 @@ impl<'a> Replay<'_, 'a> {
             let Some(writer) = self.chain[revision] else {
                 continue;
             };
-            // A transaction that wrote a key of concern did so because of other keys.
+            // If a transaction wrote a relevant key, its other keys become relevant too.
             let call = &self.history.items[writer].call;
             if matches!(call, Call::Txn(_)) && relevant.is_written(call, revision) {
                 call.footprint(&mut |span, _| {
@@ -119,7 +121,7 @@ impl<'a> Replay<'_, 'a> {
         conflict
     }
 
-    /// Whether any possible maker of a choice's revision writes a key of concern.
+    /// Whether any possible writer of a choice's revision writes a relevant key.
     fn may_concern(&self, choice: usize, relevant: &RelevantKeys) -> bool {
         let Choice { revision, chosen, .. } = self.choices[choice];
         let writes = |index: usize| relevant.is_written(&self.history.items[index].call, revision);
@@ -139,17 +141,17 @@ impl<'a> Replay<'_, 'a> {
     }
 }
 
-/// The earliest revision that a call asks for; the highest number for none.
+/// The earliest revision that a call requests; `u64::MAX` for none.
 fn earliest_seen(call: &Call<'_>) -> u64 {
     let mut earliest = u64::MAX;
     call.requested_revisions(&mut |at| earliest = earliest.min(at));
     earliest
 }
 
-/// The keys that a contradiction has to do with, each down to the revision where an answer shows it in
-/// full: the makers of earlier revisions do not matter to it.
+/// The keys involved in a contradiction, each back to the revision at which an answer shows it in
+/// full. The writers of earlier revisions do not matter to that key.
 struct RelevantKeys {
-    /// By rank; the highest number for keys of no concern.
+    /// Indexed by rank; `u64::MAX` for irrelevant keys.
     down_to: Vec<u64>,
     ranks: Vec<u32>,
     lowest: u64,
@@ -171,7 +173,7 @@ impl RelevantKeys {
         }
     }
 
-    /// The keys whose state after a revision is of concern.
+    /// The keys whose state at `revision` is relevant.
     fn ranks_at(&self, revision: u64) -> impl Iterator<Item = u32> + '_ {
         let ranks = self.ranks.iter().copied();
         ranks.filter(move |&rank| self.down_to[rank as usize] < revision)

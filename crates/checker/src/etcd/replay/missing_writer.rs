@@ -1,19 +1,19 @@
-//! Which answers to blame for a revision that no operation can have made, if some answers show what it wrote.
+//! Chooses the answers to blame for a revision that no operation can have made.
 
 use quorate_history::{Data, KeyValue};
 
 use super::Replay;
 use crate::etcd::report::findings::RevisionFault;
 
-/// So many answers are named that show a revision in the same way.
+/// Limits the named answers that show a revision in the same way.
 const MAX_EQUAL_ANSWERS: usize = 4;
 
 /// An answer, by the number of its item, and a key that it shows as written by the revision.
 type ObservedKey<'a> = (usize, &'a KeyValue);
 
 impl<'a> Replay<'_, 'a> {
-    /// Adds the answers that show what the revision wrote. An answer that no operation at all can have led to
-    /// is wrong by itself, whatever the others say. Else several answers may contradict each other.
+    /// Adds the answers that show what the revision wrote. An answer that no operation can have
+    /// caused is wrong by itself. Otherwise several answers may contradict each other.
     pub(super) fn add_answers_about_gap(&self, fault: &mut RevisionFault<'a>) {
         let RevisionFault::NoWriter { revision, shown, .. } = fault else { return };
         let Some(answers) = self.facts.shown.get(revision) else { return };
@@ -41,8 +41,8 @@ impl<'a> Replay<'_, 'a> {
         }
     }
 
-    /// Whether a single operation can have written all that these answers show, be it one that says that it
-    /// made another revision.
+    /// Whether a single operation can have written all that these answers show, even one that was
+    /// acknowledged with another revision.
     fn has_author(&self, shown: &[ObservedKey<'a>]) -> bool {
         let (history, items) = (self.history, &self.history.items);
         let first = shown.iter().map(|(item, _)| items[*item].completed).min();
@@ -65,12 +65,12 @@ impl<'a> Replay<'_, 'a> {
     }
 }
 
-/// Where only keys were asked for, the value shows as empty.
+/// A `keys_only` range returns empty values.
 fn is_hidden(value: &[u8]) -> bool {
     value.is_empty()
 }
 
-/// Whether two answers show the same, as far as both show anything.
+/// Whether two answers agree in all fields that both have recorded.
 fn is_alike(one: &KeyValue, other: &KeyValue) -> bool {
     fn agree<T: PartialEq>(one: Option<T>, other: Option<T>) -> bool {
         one.zip(other).is_none_or(|(one, other)| one == other)

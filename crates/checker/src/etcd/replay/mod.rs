@@ -1,12 +1,14 @@
-//! Replays a history revision by revision, and finds out which operations of unknown outcome made
-//! the revisions that no acknowledged write owns.
+//! Replays a history revision by revision, and searches for the operations of unknown outcome that
+//! made the gaps.
 //!
-//! Mostly an answer shows what such a revision wrote, and there is nothing to choose. Where there is, the
-//! search tries the candidates, those first that [`guess`] names. On a contradiction it goes back to the
-//! latest choice that has to do with its keys, not just to the latest (conflict-directed backjumping,
-//! Prosser 1993), and tries only operations that write one of them: with any other the same contradiction
-//! would come again. Operations of unknown outcome that no revision needs cost nothing. Of equal ones the
-//! first that was invoked stands for all: it can do what the others can.
+//! Usually an answer shows what a gap wrote, which leaves one candidate. Otherwise the search tries
+//! the candidates, starting with those that [`likely_changes`] suggests. On a contradiction it
+//! returns to the latest choice that involves the same keys (conflict-directed backjumping, Prosser
+//! 1993). There it tries only operations that write one of these keys, since any other would repeat
+//! the contradiction.
+//!
+//! Operations of unknown outcome that no gap needs cost nothing. Among equivalent ones the search
+//! tries only the earliest, which can do whatever the others can.
 
 mod backjumping;
 mod missing_writer;
@@ -38,43 +40,40 @@ enum Failure<'a> {
     Compaction(Box<Finding<'a>>),
 }
 
-/// A revision that no acknowledged write made, and the operations that are tried as its maker.
+/// A gap, and the candidates for its writer.
 struct Choice {
     revision: u64,
     /// Acknowledged operations at this revision that may have made it, still to be tried.
     maybe: Vec<usize>,
-    /// The likeliest candidates still to be tried, from the last.
+    /// The untried candidates of the heuristic, the likeliest last.
     likely: Vec<usize>,
-    /// So many of all candidates are still to be tried, from the last.
+    /// The length of the untried prefix of `GapFacts::candidates`, which is tried backwards.
     left: usize,
     chosen: Option<usize>,
-    /// Candidates that cannot have made the revision, as the store was.
+    /// The candidates that cannot have made the revision in the current state of the store.
     rejected: Vec<usize>,
-    /// All that were tried.
     tried: BTreeSet<usize>,
-    /// Of each of these sets of keys the revision must have written one: else an earlier contradiction
-    /// comes again.
+    /// The revision must write a key of each set, or an earlier contradiction recurs.
     must_write: Vec<BTreeSet<u32>>,
-    /// The contradictions after this choice, as far as earlier choices had to do with them.
+    /// The earlier choices involved in the contradictions that followed this one.
     conflict: Conflict,
 }
 
 /// Which candidates are tried first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Heuristic {
-    /// Those that make a needed change, by the hints.
+    /// Operations that make one of the likely changes.
     Needed,
-    /// Those that were invoked next after the maker of the revision before: that is right when all wait for
-    /// a disk, or for a leader.
+    /// Operations invoked just after the writer of the previous revision. That is right when
+    /// requests queue for a disk or a leader.
     Next,
 }
 
-/// So many steps are taken at first with each guess, and one for each operation.
+/// Each heuristic gets this many steps in the first round, plus one for each operation.
 const INITIAL_STEPS: u64 = 500_000;
-/// So many are tried that were invoked next.
+/// Limits the candidates of [`Heuristic::Next`].
 const MAX_NEXT_INVOKED: usize = 8;
 
-/// The replay.
 pub(super) struct Replay<'p, 'a> {
     history: &'p IndexedHistory<'a>,
     real_time: &'p RealTimeBounds,
@@ -82,20 +81,20 @@ pub(super) struct Replay<'p, 'a> {
     likely: Heuristic,
     likely_changes: BTreeMap<u64, Vec<KeyChange>>,
     store: Store<'p, 'a>,
-    /// The maker of each revision so far; none of these operations made the first.
+    /// The writer of each revision so far; `None` for the initial revision.
     chain: ByRevision<Option<usize>>,
     choices: Vec<Choice>,
     /// How many operations of each class are in use.
     used: Vec<usize>,
-    /// Candidates looked at since the budget was last asked.
+    /// The number of candidates examined since the budget was last charged.
     looks: Cell<u64>,
     /// The contradiction at the highest revision so far, and that revision.
     furthest: Option<(u64, Box<Finding<'a>>)>,
 }
 
 impl<'p, 'a> Replay<'p, 'a> {
-    /// Searches a maker for each revision, so that all answers fit. Also returns the store at the revision
-    /// `keep`.
+    /// Searches a writer for each revision, so that all answers fit. Also returns the checkpoint at
+    /// the revision `snapshot_at`.
     pub(super) fn search(
         history: &'p IndexedHistory<'a>,
         real_time: &'p RealTimeBounds,
@@ -104,8 +103,8 @@ impl<'p, 'a> Replay<'p, 'a> {
     ) -> Result<(ByRevision<Option<usize>>, Option<Checkpoint>), CheckError<'a>> {
         let facts = GapFacts::of(history, budget)?;
         let begin = |likely| Replay::begin(history, real_time, &facts, likely);
-        // A search that begins with the wrong guess may take longer than one with another guess: so the
-        // guesses take turns, with more steps each time.
+        // The wrong heuristic can make the search very slow. So the heuristics take turns, with
+        // twice the steps in each round.
         let mut steps = INITIAL_STEPS + history.items.len() as u64;
         let mut is_first = true;
         loop {
@@ -123,7 +122,7 @@ impl<'p, 'a> Replay<'p, 'a> {
                     Ok((writers, snapshot_at.map(left)))
                 });
                 if matches!(found, Err(CheckError::Unknown(_))) && std::mem::take(&mut is_first) {
-                    // Whatever else is undecided, nobody can have read what nobody wrote.
+                    // A garbage read refutes the history even if the search cannot decide.
                     garbage_reads::check(history)?;
                 }
                 if !may_go_on {
@@ -177,7 +176,7 @@ impl<'p, 'a> Replay<'p, 'a> {
         }
     }
 
-    /// Replays up to the top, or to the first answer that does not fit.
+    /// Replays up to `max_revision`, or to the first answer that does not fit.
     fn forward(
         &mut self,
         budget: &mut Budget<'_>,
@@ -203,7 +202,7 @@ impl<'p, 'a> Replay<'p, 'a> {
         }
     }
 
-    /// Lets `maker` make the next revision, and compares all that was answered at it.
+    /// Executes `writer` as the next revision, and compares all answers at that revision.
     fn make(&mut self, revision: u64, writer: usize) -> Result<(), Failure<'a>> {
         let item = &self.history.items[writer];
         let fail = |mismatch| Failure::Mismatch { item: writer, revision, mismatch };
@@ -217,7 +216,7 @@ impl<'p, 'a> Replay<'p, 'a> {
         self.observe(revision)
     }
 
-    /// Compares all answers at the current revision but that of its maker.
+    /// Compares all answers at the current revision but that of its writer.
     fn observe(&mut self, revision: u64) -> Result<(), Failure<'a>> {
         let history = self.history;
         for &(_, item, _) in history.observers_at(revision) {
@@ -249,7 +248,7 @@ impl<'p, 'a> Replay<'p, 'a> {
     }
 
     fn open_choice(&mut self, revision: u64) {
-        // An operation comes too late that was invoked after one of a later revision had completed.
+        // A candidate must be invoked before any operation of a later revision completes.
         let deadline = self.real_time.deadline(revision).time;
         let candidates = self.facts.candidates(self.history, revision);
         let left = candidates.partition_point(|&i| self.history.items[i].invoked <= deadline);
@@ -292,7 +291,7 @@ impl<'p, 'a> Replay<'p, 'a> {
                 let next = self.facts.members[class].get(self.used[class]).copied();
                 next.filter(|&index| {
                     let Item { invoked, call, .. } = &self.history.items[index];
-                    // A transaction makes the change of its hint only if its comparisons hold.
+                    // A transaction makes the change only if its comparisons hold.
                     *invoked <= deadline
                         && !matches!(call, Call::Txn(txn) if !self.store.succeeds(txn, revision - 1))
                         && self.is_eligible(index, revision)
@@ -356,7 +355,7 @@ impl<'p, 'a> Replay<'p, 'a> {
         found
     }
 
-    /// Whether an operation may make the choice's revision without an earlier contradiction.
+    /// Whether an operation writes a key of each set in `must_write`.
     fn may_help(&self, choice: &Choice, index: usize) -> bool {
         choice.must_write.iter().all(|keys| self.writes_any(index, keys))
     }
@@ -369,21 +368,20 @@ impl<'p, 'a> Replay<'p, 'a> {
         any
     }
 
-    /// Whether an unknown operation may have made a revision, by all that does not depend on
-    /// choices.
+    /// Whether the facts that hold for all choices allow an operation to have made `revision`.
     fn is_eligible(&self, index: usize, revision: u64) -> bool {
         self.looks.set(self.looks.get() + 1);
         if self.facts.reserved.get(&index).is_some_and(|for_revision| *for_revision != revision) {
             return false;
         }
         let item = &self.history.items[index];
-        // Of an operation that was answered only the answer may be in doubt, and not that it was over by then.
+        // An excused write keeps its completion time.
         if item.completed < self.real_time.latest_call(revision).time {
             return false;
         }
         let touched = match &item.call {
             Call::Put(rank, _) => !self.facts.keys[*rank as usize].untouched.contains(revision),
-            // Something succeeded at a later revision that needs the lease.
+            // A lease cannot end before its last successful use.
             Call::EndLease(lease, _) => {
                 self.history.leases.0.get(lease).is_none_or(|lease| lease.used_at < revision)
             }
@@ -392,13 +390,13 @@ impl<'p, 'a> Replay<'p, 'a> {
         touched && self.facts.may_have_shown(self.history, index, revision)
     }
 
-    /// Whether an unknown operation is the first of its class that is not in use.
+    /// Whether an operation of unknown outcome is the first unused one of its class.
     fn is_free(&self, index: usize) -> bool {
         let class = self.facts.class(index);
         class.is_some_and(|class| self.facts.members[class].get(self.used[class]) == Some(&index))
     }
 
-    /// Carries a candidate out, and says whether it can have made the revision.
+    /// Executes a candidate, and returns whether it can have made the revision.
     fn try_candidate(&mut self, revision: u64, candidate: usize) -> bool {
         let item = &self.history.items[candidate];
         let base = revision - 1;
@@ -433,7 +431,7 @@ impl<'p, 'a> Replay<'p, 'a> {
         })
     }
 
-    /// Whether what a revision did to a key contradicts what answers show of it.
+    /// Whether the revision's change of a key contradicts the inferred facts.
     fn contradicts(&self, rank: u32, revision: u64) -> bool {
         self.facts.contradict(rank, revision, self.store.at(rank, revision))
     }
@@ -457,8 +455,7 @@ impl<'p, 'a> Replay<'p, 'a> {
         self.store.roll_back(choice.revision - 1);
     }
 
-    /// Goes back to the latest choice among the culprits and tries its next candidate; when none
-    /// is left, further.
+    /// Returns to the latest choice in the conflict, and tries its next candidate.
     fn backjump(
         &mut self,
         mut conflict: Conflict,
@@ -480,7 +477,7 @@ impl<'p, 'a> Replay<'p, 'a> {
         self.try_next(budget)
     }
 
-    /// From now on only operations are tried that write one of these keys.
+    /// Restricts a choice to the operations that write one of `keys`.
     fn narrow(&mut self, choice: usize, keys: &BTreeSet<u32>) {
         let deadline = self.real_time.deadline(self.choices[choice].revision).time;
         let in_time = |index: &usize| self.history.items[*index].invoked <= deadline;
@@ -522,8 +519,9 @@ impl<'p, 'a> Replay<'p, 'a> {
         self.furthest = Some((revision, finding));
     }
 
-    /// The contradiction at the highest revision. The answers that show a revision without a maker are looked
-    /// up only here: a search notes many contradictions that its next choice resolves.
+    /// The contradiction at the highest revision. The answers about a revision without a writer are
+    /// looked up only here, since the search records many contradictions that its next choice
+    /// resolves.
     fn take_furthest(&mut self) -> Option<Box<Finding<'a>>> {
         let (_, mut finding) = self.furthest.take()?;
         if let Finding::Revisions(fault) = &mut *finding {
@@ -550,7 +548,7 @@ impl<'p, 'a> Replay<'p, 'a> {
         }
     }
 
-    /// The search ended with a limit.
+    /// The error for a search that reached a limit.
     fn exhausted(&mut self, limit: Exhausted) -> CheckError<'a> {
         let furthest = self.take_furthest();
         CheckError::Unknown(UnknownReason::Writers {

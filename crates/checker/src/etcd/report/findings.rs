@@ -1,7 +1,8 @@
-//! All that a check may find wrong with a history of a store, and all that may keep it from a verdict.
+//! The contradictions that a check can find in an etcd history, and the reasons for an unknown
+//! verdict.
 //!
-//! Findings are values: the modules that judge return them, and [`explain`](super::explain) alone makes
-//! sentences of them. So this module imports no other one that judges.
+//! Findings are values: the stages return them, and only [`messages`](super::messages) turns them
+//! into text. So this module imports no stage.
 
 use quorate_history::{Compare, Data, EtcdOp, KeyValue, LeaseId, OperationId, Revision, Watch};
 
@@ -15,21 +16,21 @@ pub(crate) enum CheckError<'a> {
     Unknown(UnknownReason<'a>),
 }
 
-/// What keeps a check from a verdict.
+/// Why a check could not decide.
 #[derive(Debug)]
 pub(crate) enum UnknownReason<'a> {
     Limit(Exhausted),
-    /// An answer has no revision, by which this model places operations.
+    /// An answer has no revision, which this model needs to order it.
     NoRevision(OpRef<'a>),
-    /// A transaction holds an operation that etcd does not take there.
+    /// A transaction contains an operation that etcd does not allow in transactions.
     NotForTransactions {
         id: OperationId,
         op: &'a EtcdOp,
     },
-    /// A limit was reached while searching the makers of the revisions without an acknowledged write.
+    /// The search for the writers of the gaps reached a limit.
     Writers {
         limit: Exhausted,
-        /// All answers up to it are explained.
+        /// All answers up to this revision are explained.
         explained: u64,
         /// The contradiction that was found at the highest revision.
         furthest: Option<Box<Finding<'a>>>,
@@ -56,15 +57,15 @@ impl<'a> From<Finding<'a>> for CheckError<'a> {
     }
 }
 
-/// An operation, as findings name it.
+/// A reference to an operation in a finding.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpRef<'a> {
     pub(crate) id: OperationId,
     pub(crate) op: &'a EtcdOp,
     /// The revision at which it was answered, or that it made; 0 if that is not known.
     pub(crate) revision: u64,
-    /// The lease whose time was over, where that is meant and not the operation itself, which is the first
-    /// one about the lease.
+    /// Set if the finding means the expiry of this lease. `id` and `op` are then those of the first
+    /// operation on the lease.
     pub(crate) expired: Option<LeaseId>,
 }
 
@@ -84,20 +85,20 @@ pub(crate) struct OrderedOp<'a> {
     pub(crate) serializable: bool,
 }
 
-/// An operation of a client, and an earlier one of the same client that was answered at a later revision.
+/// An earlier operation of the same client, which was answered at a later revision.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EarlierOp<'a> {
     pub(crate) id: OperationId,
     pub(crate) revision: u64,
-    /// `None` if it is not kept.
+    /// `None` if the streaming check has dropped the request.
     pub(crate) op: Option<&'a EtcdOp>,
 }
 
-/// A contradiction: answers that no store can have given that keeps its promises.
+/// A contradiction: answers that no correct store can have given.
 #[derive(Debug)]
 pub(crate) enum Finding<'a> {
     Revisions(RevisionFault<'a>),
-    /// `earlier` stands before `later` by its revision, but was invoked after `later` had completed.
+    /// `earlier` precedes `later` in revision order, but was invoked after `later` had completed.
     AgainstRealTime {
         earlier: OrderedOp<'a>,
         later: OrderedOp<'a>,
@@ -109,15 +110,15 @@ pub(crate) enum Finding<'a> {
         by: OperationId,
     },
     Mismatch(WrongAnswer<'a>),
-    /// An answer shows something else than an acknowledged write says that it did.
+    /// An answer contradicts an acknowledged write.
     AgainstWrite {
         answered: OpRef<'a>,
         write: OpRef<'a>,
         shown: WriteMismatch<'a>,
     },
-    /// A lease did not end as leases do.
+    /// A lease expired early, or without some of its keys.
     WrongExpiry(WrongExpiry<'a>),
-    /// The responses of a watch contradict each other, or what it asked for.
+    /// The responses of a watch contradict each other or its request.
     Watch {
         id: OperationId,
         watch: &'a Watch,
@@ -128,7 +129,7 @@ pub(crate) enum Finding<'a> {
         lease: LeaseId,
         fault: LeaseFault,
     },
-    /// `later` was told to hold a name while `earlier` still did, for certain until a time.
+    /// `later` acquired a lock that `earlier` certainly held up to the time `until`.
     HeldTwice {
         earlier: OpRef<'a>,
         until: u64,
@@ -136,7 +137,7 @@ pub(crate) enum Finding<'a> {
         answered_at: u64,
     },
     Compaction(CompactionFault<'a>),
-    /// A client's operation was answered as if an earlier one of it had not been.
+    /// An answer ignores an earlier operation of the same client.
     Session {
         guarantee: Guarantee,
         operation: OpRef<'a>,
@@ -161,19 +162,19 @@ pub(crate) enum RevisionFault<'a> {
     TwoWriters { first: OpRef<'a>, second: OpRef<'a> },
     /// A transaction succeeded that writes a key twice.
     WrittenTwice { txn: OpRef<'a>, key: &'a Data },
-    /// A revision was refused as a future one that every store has.
+    /// The store refused revision 1 or below as a future revision.
     InitialRevisionRefused { refused: OpRef<'a>, revision: u64 },
     /// No operation can have made a revision.
     NoWriter {
         revision: u64,
-        /// Whether a lease might have made it by its end.
+        /// Whether the history has leases, whose expiry could have made the revision.
         has_leases: bool,
-        /// An answer that shows a key as written there.
+        /// An answer that shows a key as written at this revision.
         shown: Option<(OpRef<'a>, &'a KeyValue)>,
         /// The first answer at this revision or at a later one.
         after: Option<OpRef<'a>>,
     },
-    /// Answers show the changes of one revision differently, each of which some operation can have made.
+    /// Answers disagree on what a revision wrote, though each alone has a possible writer.
     ShownDifferently { revision: u64, shown: Vec<(OpRef<'a>, &'a KeyValue)> },
 }
 
@@ -187,33 +188,33 @@ pub(crate) struct WrongAnswer<'a> {
     pub(crate) difference: Difference<'a>,
     /// The operation that made the revision of [`Difference::written`].
     pub(crate) writer: Option<OpRef<'a>>,
-    /// Whether operations of unknown outcome were chosen as makers of earlier revisions.
+    /// Whether the search chose operations of unknown outcome as writers of earlier revisions.
     pub(crate) is_ambiguous: bool,
 }
 
-/// What an answer shows instead of what a write did.
+/// How an answer differs from an acknowledged write.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum WriteMismatch<'a> {
-    /// The key as it was before.
+    /// The answer has a version that the write had replaced.
     Older(&'a KeyValue),
-    /// The key as written at the same revision, but otherwise.
+    /// The answer has the write's revision, but other contents.
     Different(&'a KeyValue),
-    /// A range leaves out the key, which was there.
+    /// A range omits the key, which existed.
     LeftOut(&'a Data),
-    /// A watch was not told of the write.
+    /// A watch received no event for the write.
     MissingEvent(&'a Data),
 }
 
 /// How an answer about a lease contradicts others.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum LeaseFault {
-    /// The operation succeeded, and the lease had not been asked for yet.
+    /// The operation succeeded before any grant of the lease was invoked.
     NeverGranted,
     /// The operation succeeded after the revocation of the lease had been acknowledged.
     UsedAfterRevoke,
-    /// The operation renewed the lease for another time than it was granted for, both in seconds.
+    /// A renewal returned another TTL than the grant. Both are in seconds.
     WrongTtl { granted: i64, answered: i64 },
-    /// The operation was told that the lease is gone, which still had time left.
+    /// The answer says that the lease is gone, although its TTL had not run out.
     EndedEarly {
         answered_at: u64,
         lives_until: u64,
@@ -222,27 +223,27 @@ pub(crate) enum LeaseFault {
     },
 }
 
-/// How a lease ended otherwise than leases do: a key that was attached to it was gone.
+/// A wrong end of a lease, shown by an attached key that is missing.
 #[derive(Debug)]
 pub(crate) struct WrongExpiry<'a> {
     pub(crate) lease: LeaseId,
-    /// The key that was gone.
+    /// The missing key.
     pub(crate) gone: &'a Data,
-    /// The answer that shows it, and when that was given.
+    /// The answer that lacks the key; `seen_at` is its completion time.
     pub(crate) seen: OpRef<'a>,
     pub(crate) seen_at: u64,
     pub(crate) granted: Option<OperationId>,
-    /// The last renewal, and when it was asked for.
+    /// The last renewal and its invocation time.
     pub(crate) renewed: Option<(OperationId, u64)>,
     pub(crate) fault: ExpiryFault<'a>,
 }
 
-/// What is wrong with the end of a lease.
+/// How the end of a lease is wrong.
 #[derive(Debug)]
 pub(crate) enum ExpiryFault<'a> {
-    /// Its time was not over.
+    /// The TTL had not run out.
     TooEarly { lives_until: u64 },
-    /// This answer still shows another key that was attached to it.
+    /// The answer `shown` still has the key `left`, which was attached to the same lease.
     Partial { left: &'a Data, shown: OpRef<'a>, revoked: Option<OperationId> },
 }
 
@@ -251,13 +252,13 @@ pub(crate) enum ExpiryFault<'a> {
 pub(crate) enum CompactionFault<'a> {
     /// Two compactions at the same revision succeeded.
     Twice { first: OpRef<'a>, second: OpRef<'a> },
-    /// A compaction succeeded at a revision that was not there yet.
+    /// A compaction succeeded at a revision that did not exist yet.
     FutureRevision(OpRef<'a>),
     /// An operation was refused as compacted, which no compaction explains.
     UnexplainedRefusal { refused: OpRef<'a>, needed: u64 },
-    /// `second` must come after `first`, which is not possible in time.
+    /// `second` must come after `first`, which real time forbids.
     Order { first: OpRef<'a>, second: OpRef<'a> },
-    /// An operation read a revision that a compaction had given up.
+    /// An operation read a revision that was already compacted.
     ReadOfCompacted { read: OpRef<'a>, compaction: OpRef<'a> },
 }
 
@@ -270,10 +271,10 @@ pub(crate) enum PermissionFault {
     LoginDemanded,
 }
 
-/// How the responses of a watch contradict each other, or what it asked for.
+/// How the responses of a watch contradict each other or its request.
 #[derive(Clone, Debug)]
 pub(crate) enum WatchFault {
-    /// It was canceled for a compaction that took nothing away that it needed.
+    /// The watch was canceled for a compaction that removed no revision that it needed.
     SpuriousCancel {
         oldest: Revision,
     },
@@ -282,7 +283,7 @@ pub(crate) enum WatchFault {
         through: u64,
         reached: u64,
     },
-    /// It was told of a revision before `next`, the first one that it was due.
+    /// An event is older than `next`, the first revision that the watch still expected.
     StaleEvent {
         key: Data,
         revision: u64,
@@ -291,7 +292,7 @@ pub(crate) enum WatchFault {
     OutOfOrder {
         revision: u64,
     },
-    /// An event is of a later revision than the response.
+    /// An event's revision is above that of its response's header.
     AheadOfTheStore {
         revision: u64,
     },
@@ -328,7 +329,7 @@ pub(crate) enum Difference<'a> {
         expected: LeaseId,
         written: u64,
     },
-    /// A key was answered that did not exist, or was not asked for.
+    /// The answer has a key that did not exist, or was not requested.
     Surplus {
         key: &'a Data,
     },
@@ -337,20 +338,20 @@ pub(crate) enum Difference<'a> {
         key: &'a Data,
         written: u64,
     },
-    /// A watch was not told of a change.
+    /// A watch received no event for a change.
     MissingEvent {
         key: &'a Data,
         written: u64,
     },
-    /// A watch was told of a change that was none, or not of a key that it asked for.
+    /// A watch received an event for a change that did not happen, or for a key outside its range.
     SpuriousEvent {
         key: &'a Data,
     },
-    /// A watch was told that a put changed a key, and the put created it.
+    /// An event shows a put as an update, but the put created the key.
     CreationNotFlagged {
         key: &'a Data,
     },
-    /// Keys stand in another order than was asked for.
+    /// The keys are not in the requested order.
     Order {
         key: &'a Data,
     },
@@ -363,15 +364,15 @@ pub(crate) enum Difference<'a> {
         field: &'static str,
         observed: bool,
     },
-    /// A transaction's comparisons came out otherwise. This one shows it, by the last write of a key.
+    /// A transaction took the wrong branch, as `compare` and the last write of `key` show.
     Compared {
         observed: bool,
         compare: &'a Compare,
         key: &'a Data,
-        /// 0 if it was never written.
+        /// 0 if the key was never written.
         written: u64,
     },
-    /// A client was told to hold a lock by this key; the holder's was another, or there was none.
+    /// The answer says that `key` holds a lock, but another key or none did.
     Holder {
         key: &'a Data,
         holder: Option<(&'a Data, u64)>,

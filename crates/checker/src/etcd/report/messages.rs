@@ -1,6 +1,6 @@
-//! The sentences that say what is wrong with a history: which operations, keys and revisions.
+//! The messages of verdicts on etcd histories, which name the operations, keys and revisions.
 //!
-//! One for each kind of [`Finding`] and [`Obstacle`], all of them here.
+//! Every kind of [`Finding`] and [`UnknownReason`] gets its text here.
 
 use std::fmt::Write;
 
@@ -566,7 +566,7 @@ fn of_wrong_expiry(end: &WrongExpiry<'_>) -> Violation {
     about(Guarantee::Leases, message, operations)
 }
 
-/// The violation, with all suspects: answers without any one of which all others would fit.
+/// Appends all suspects to the violation.
 pub(crate) fn with_suspects(violation: Violation, suspects: &[OpRef<'_>]) -> Violation {
     let Violation { guarantee, mut message, operations } = violation;
     let descriptions = suspects.iter().map(|suspect| match suspect.revision {

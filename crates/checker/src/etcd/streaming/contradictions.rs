@@ -1,8 +1,9 @@
-//! Answers that contradict each other, whatever else happened.
+//! Finds pairs of answers that contradict each other in any order.
 //!
-//! If no order explains a window of a history, the explanation of the windows before may be at fault. But
-//! an acknowledged write says by itself what its revision did to a key. If another answer shows that
-//! revision otherwise, or an older one when there was this one, no order can explain both.
+//! If no order explains a window of a history, the order chosen for earlier windows may be at
+//! fault. But an acknowledged write determines by itself what its revision did to a key. If another
+//! answer shows a different result of that revision, or a version that it had replaced, no order
+//! can explain both.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +20,14 @@ use crate::etcd::report::findings::{Finding, OpRef, WriteMismatch};
 use crate::hash_table::Table;
 use crate::window_buffer::{BufferedOp, OpStatus};
 
-/// So many revisions are looked at to find out whether a key was deleted since it was put.
+/// Limits the scan that proves that a key was not deleted since its last put.
 const MAX_REVISIONS_SCANNED: u64 = 10_000;
 
 /// The change of a key by an acknowledged write.
 #[derive(Clone, Copy)]
 struct Write<'a> {
     revision: u64,
-    /// `None` if it deleted it.
+    /// `None` for a delete.
     put: Option<&'a Put>,
     id: OperationId,
     op: &'a EtcdOp,
@@ -42,12 +43,12 @@ impl<'a> Write<'a> {
 #[derive(Default)]
 struct AckedWrites<'a> {
     by_key: BTreeMap<&'a Data, Vec<Write<'a>>>,
-    /// The maker of each revision.
+    /// The writer of each revision.
     writers: Table<u64, (OperationId, &'a EtcdOp)>,
 }
 
-/// Everything that is contradicted among operations that are held, each time with the operation that shows
-/// something else than was written.
+/// All contradictions among the buffered operations, each with the operation whose answer differs
+/// from a write.
 pub(crate) fn find<'a>(
     buffered: impl Iterator<Item = &'a BufferedOp<'a>> + Clone,
     watches: &'a [TrackedWatch<'a>],
@@ -80,7 +81,7 @@ pub(crate) fn find<'a>(
                     shown.iter().find_map(|(range, kvs)| acked.left_out(answered, range, kvs))
                 })
             }
-            // The previous state of a key that a write answers is that of the revision before.
+            // A write's `prev_kv` shows the revision before the write.
             Writes::Yes => {
                 let mut before = Vec::new();
                 replaced(op, response, &mut before);
@@ -111,7 +112,7 @@ impl<'a> AckedWrites<'a> {
         }
     }
 
-    /// The contradiction of a key that a range answered, if there is one.
+    /// Compares a key in the answer of a range with the acknowledged writes.
     fn contradict(
         &self,
         answered: OpRef<'a>,
@@ -138,8 +139,8 @@ impl<'a> AckedWrites<'a> {
         }
     }
 
-    /// The contradiction of a range that leaves out a key which was put, if all writes since then are known
-    /// and were of other keys.
+    /// Finds a key that a range omits although it was put, and all later writes are known to be of
+    /// other keys.
     fn left_out(
         &self,
         answered: OpRef<'a>,
@@ -157,7 +158,7 @@ impl<'a> AckedWrites<'a> {
             ..Range::default()
         };
         if *range != request {
-            // A limit or a filter may have left it out.
+            // A limit or a filter may have excluded the key.
             return None;
         }
         let is_shown = |key: &Data| shown.iter().any(|kv| kv.key == *key);
@@ -223,7 +224,7 @@ impl<'a> AckedWrites<'a> {
     }
 }
 
-/// All ranges that an operation answers as they are, with what they asked for.
+/// Collects the operation's ranges at the current revision, each with the keys that it returned.
 fn reads<'a>(
     op: &'a EtcdOp,
     response: &'a EtcdResponse,
@@ -245,7 +246,7 @@ fn reads<'a>(
     }
 }
 
-/// The keys that a write says it has replaced or deleted, as they were.
+/// Collects the `prev_kv`s in the answer of a write.
 fn replaced<'a>(op: &'a EtcdOp, response: &'a EtcdResponse, before: &mut Vec<&'a KeyValue>) {
     match (op, response) {
         (EtcdOp::Put(_), EtcdResponse::Put(answer)) => {
@@ -264,7 +265,7 @@ fn replaced<'a>(op: &'a EtcdOp, response: &'a EtcdResponse, before: &mut Vec<&'a
     }
 }
 
-/// The answer without the previous state of keys.
+/// The answer without its `prev_kv`s and range results.
 pub(crate) fn without_reads(answer: &OpResult) -> OpResult {
     fn forget(response: &mut EtcdResponse) {
         match response {
@@ -287,7 +288,7 @@ fn branch_of<'a>(txn: &'a Txn, answer: &TxnResponse) -> Option<&'a [EtcdOp]> {
     answer.succeeded.map(|succeeded| if succeeded { &txn.then[..] } else { &txn.or_else[..] })
 }
 
-/// Whether an answer shows a key as a put wrote it, as far as it shows anything.
+/// Whether the recorded fields of `kv` match what `put` wrote.
 fn shows(kv: &KeyValue, put: &Put, keys_only: bool) -> bool {
     let has_value = |value: &Data| keys_only || put.ignore_value || *value == put.value;
     let has_lease = |lease| put.ignore_lease || lease == put.lease.unwrap_or(LeaseId(0));

@@ -1,22 +1,21 @@
 //! Judges a long history while it is read, one window of it at a time.
 //!
-//! Once no answer about the revisions up to one is expected any more, these are settled: the next window
-//! only needs the store that they led to. So the memory grows with the size of a window and of the store,
-//! and not with the history, and a window fits into the processor's caches.
+//! Revisions are *settled* once no more answers about them are expected. The next window needs only
+//! the store that they led to. So memory grows with the size of a window and of the store, not with
+//! the history, and a window fits into the processor's caches.
 //!
-//! Sometimes only much later answers show which operation made a revision. So the last settled windows are
-//! kept: if an answer does not fit, one window after another is judged again together with those after it,
-//! and from then on windows are longer. Older windows stay settled. So this either finds an order that
-//! explains all answers, and then the history is valid, or it does not know: then the history has to be
-//! judged as a whole. The same holds for operations that may depend on all of a history: locks,
-//! compactions, permissions and reads of old revisions.
+//! Sometimes only much later answers show which operation made a revision. So the last settled
+//! windows are kept. If an answer does not fit, the check reopens them one by one, and makes later
+//! windows longer. Older windows stay settled. If the check finds an order, the history is valid;
+//! otherwise it has to be checked as a whole. So has a history with operations that may depend on
+//! all of it: locks, compactions, permissions and reads of old revisions.
 //!
-//! Where a window cannot be explained, two answers may contradict each other whatever came before
-//! ([`contradictions`]). Then the history is invalid. The wrong answer is left out and the rest is judged,
-//! so that further contradictions are found as well.
+//! A window without an order may contain two answers that contradict each other whatever came
+//! before ([`contradictions`]). Then the history is invalid. The check drops the wrong answer and
+//! continues, to find further contradictions.
 //!
-//! Facts about leases do not depend on settled windows ([`tenures`](super::tenures)), and a watch may be
-//! told of a settled revision much later ([`following`](super::following)).
+//! [`LeaseTracker`] and [`WatchTracker`] keep their state across windows, since facts about leases
+//! hold in any order, and a watch may receive a settled revision much later.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
@@ -45,28 +44,29 @@ use crate::window_buffer::{
     take_old_unknown, window_limits,
 };
 
-/// So many times in a row. Most operations that are under way now are over soon.
+/// How often in a row a hard window may wait for more answers. Most pending operations complete
+/// soon.
 const MAX_DEFERRALS: usize = 4;
 
 /// No order was found that explains all answers.
 struct Unexplained {
-    /// It would have taken a longer search, and later answers may tell.
+    /// The search reached its limit, and later answers may make it easier.
     may_wait: bool,
 }
 
-/// An order that explains all answers that are held.
+/// An order that explains all buffered answers.
 struct WindowOrder {
-    /// The state at the revision that was asked for.
+    /// The state at the last revision to be settled.
     checkpoint: Option<Checkpoint>,
-    /// The operations of unknown outcome that made the revisions up to it.
+    /// The operations of unknown outcome that made revisions up to the checkpoint.
     made: Set<OperationId>,
-    /// The leases that ended by then, each with its revision and since when it may have.
+    /// The leases that ended by the checkpoint, each with the revision and the earliest time of its
+    /// end.
     ended: Vec<(LeaseId, u64, u64)>,
 }
 
-/// A window that was settled.
 struct SettledWindow<'h> {
-    /// The store before it.
+    /// The store before the window.
     base: Snapshot,
     buffered: Vec<BufferedOp<'h>>,
     ended: Vec<LeaseId>,
@@ -79,62 +79,61 @@ struct Session {
     read: Option<(u64, OperationId)>,
 }
 
-/// Where a history turns invalid.
+/// The event with which a history turns invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FirstInvalidEvent {
-    /// So many events are valid.
+    /// The number of events before it.
     pub(crate) events: usize,
-    /// The next one completes this operation, or tells this watch something.
+    /// The operation that the event completes, or the watch that receives it.
     pub(crate) id: OperationId,
     pub(crate) time: u64,
 }
 
-/// A history as far as it has been read.
+/// The state of the streaming check.
 pub(crate) struct Windows<'h, 'o> {
     options: Options<'o>,
     base: Snapshot,
     /// In order of invocation.
     buffered: Vec<BufferedOp<'h>>,
-    /// Where the open operation of each client is among them, and the highest revision that had been
-    /// answered before it was invoked: it sees or makes no older one.
+    /// For each client, the index of its pending operation in `buffered`, and the highest revision
+    /// that was answered before its invocation. The operation sees or makes no older revision.
     open: Table<ClientId, (usize, (u64, OperationId))>,
-    /// So many more are judged at a time,
+    /// The number of new operations in each window.
     window: usize,
-    /// once there are so many.
+    /// The length of `buffered` at which the next window is checked.
     next_check_at: usize,
-    /// Of so many revisions the last is left to the next window.
+    /// One in this many revisions of a window, at its end, stays unsettled.
     holdback_divisor: u64,
-    /// The last windows that were settled, each with the store before it.
+    /// The most recently settled windows, which can be reopened.
     settled: VecDeque<SettledWindow<'h>>,
     leases: LeaseTracker,
     watches: WatchTracker<'h>,
-    /// So many times in a row the search was put off until later answers come.
+    /// How often in a row the search has waited for more answers.
     deferrals: usize,
-    /// Writes of unknown outcome that have not been needed for long.
+    /// Old writes of unknown outcome that no order has needed so far.
     forgotten: Vec<BufferedOp<'h>>,
-    /// The highest revision that was answered until now, and before now.
+    /// The highest revision answered so far; `before` excludes the answers at the time `now`.
     newest: (u64, OperationId),
     before: (u64, OperationId),
     now: u64,
-    /// So many events were read, with the present one.
+    /// The number of events read, including the current one.
     events: usize,
     sessions: Table<ClientId, Session>,
     summary: StreamingSummary,
 }
 
-/// The findings about a history.
+/// The result of the streaming check.
 #[derive(Debug, Default)]
 pub(crate) struct StreamingSummary {
-    /// How many operations it has.
     pub(crate) operations: usize,
-    /// How many steps it took.
+    /// The search steps of all windows.
     pub(crate) steps: u64,
     reads_may_be_old: bool,
     has_watches: bool,
     has_leases: bool,
-    /// Broken guarantees of sessions, each by its first violation.
+    /// The first violation of each session guarantee.
     sessions: BTreeMap<Guarantee, Violation>,
-    /// The contradictions, each with where it turns the history invalid, if that is known.
+    /// The violations, each with the event that completes it, if that is known.
     pub(crate) wrong: Vec<(Option<FirstInvalidEvent>, Violation)>,
 }
 
@@ -156,7 +155,8 @@ impl StreamingSummary {
         parts.chain(Guarantee::SESSIONS).map(|part| (part, verdict(part))).collect()
     }
 
-    /// Compares an answer with what its client wrote and read before, as [`sessions`](super::sessions) do.
+    /// Checks an answer against its client's earlier writes and reads, like
+    /// `constraints::sessions`.
     fn follow(&mut self, session: &mut Session, id: OperationId, op: &EtcdOp, answer: &EtcdResult) {
         let revision = answer.revision.map_or(0, |revision| revision.0);
         let Session { written, read } = *session;
@@ -180,9 +180,9 @@ impl StreamingSummary {
         }
     }
 
-    /// Takes note of something wrong.
+    /// Records a violation.
     fn add(&mut self, first_invalid: Option<FirstInvalidEvent>, violation: Violation) {
-        // One of each kind is told: the first, as far as that is known.
+        // Only the earliest known violation of each guarantee is reported.
         let same = |(_, other): &&mut (_, Violation)| other.guarantee == violation.guarantee;
         match self.wrong.iter_mut().find(same) {
             None => self.wrong.push((first_invalid, violation)),
@@ -230,12 +230,12 @@ impl<'h, 'o> Windows<'h, 'o> {
         }
     }
 
-    /// With the present event the history turns invalid.
+    /// The current event, as the one with which the history turns invalid.
     const fn first_invalid(&self, id: OperationId) -> FirstInvalidEvent {
         FirstInvalidEvent { events: self.events - 1, id, time: self.now }
     }
 
-    /// A watch gets a response, which may be about revisions that were settled long ago.
+    /// Checks a watch response, which may be about revisions that were settled long ago.
     fn receive(
         &mut self,
         client: ClientId,
@@ -347,7 +347,8 @@ impl<'h, 'o> Windows<'h, 'o> {
         if matches!(op, EtcdOp::LeaseKeepAlive { .. } | EtcdOp::LeaseTimeToLive { .. })
             && revision <= self.base.revision
         {
-            // Of a lease etcd notes the revision before it asks the leader. There was this one.
+            // etcd reads a lease answer's revision before it queries the leader. This revision is
+            // settled, so it existed.
             buffered.state = OpStatus::Failed;
         } else {
             self.newest = self.newest.max((revision, buffered.id));
@@ -362,11 +363,11 @@ impl<'h, 'o> Windows<'h, 'o> {
         if self.buffered.len() >= self.next_check_at { self.judge_window() } else { Ok(()) }
     }
 
-    /// Judges the held operations, and sets the settled ones aside.
+    /// Checks the buffered operations, and settles as many as possible.
     fn judge_window(&mut self) -> Result<(), NeedsWholeHistory> {
         let (until, order) = loop {
-            // Answers that follow a revision often show which operation made it. So the newest revisions
-            // wait.
+            // Later answers often show which operation made a revision. So the newest revisions
+            // stay unsettled.
             let newest = self.newest.0;
             let late = newest - (newest - self.base.revision) / self.holdback_divisor;
             let since = self.open.values().map(|(_, since)| since.0);
@@ -411,8 +412,8 @@ impl<'h, 'o> Windows<'h, 'o> {
         }
         self.forgotten.extend(take_old_unknown(&mut self.buffered, self.window / 32));
         self.find_open();
-        // At least half of the cost of the next window is for new operations, and not for the keys of the
-        // store or for operations that are judged again.
+        // At least half of the cost of the next window is for new operations, and not for the keys
+        // of the store or for operations that are judged again.
         let fresh = self.window.max(self.buffered.len()).max(self.base.keys.len());
         self.next_check_at = self.buffered.len() + fresh;
         Ok(())
@@ -426,13 +427,13 @@ impl<'h, 'o> Windows<'h, 'o> {
         }
     }
 
-    /// An answer does not fit. Leaves out the answers that are certainly wrong, or takes the last window up
-    /// again.
+    /// Handles an answer that does not fit: drops the answers that are certainly wrong, or else
+    /// reopens the last window.
     fn resolve_conflict(&mut self) -> Result<(), NeedsWholeHistory> {
         if self.refute() { Ok(()) } else { self.reopen_window() }
     }
 
-    /// Leaves out the answers that others contradict. Says whether there are any.
+    /// Reports and drops the answers that others contradict. Returns whether there were any.
     fn refute(&mut self) -> bool {
         let settled = self.settled.iter().flat_map(|settled| &settled.buffered);
         let all = settled.chain(&self.buffered);
@@ -449,7 +450,7 @@ impl<'h, 'o> Windows<'h, 'o> {
         };
         let wrong: Vec<_> = wrong
             .map(|(id, violation)| {
-                // When a watch was told something is not kept.
+                // The tracker does not keep the times of watch responses.
                 let first_invalid =
                     if self.watches.is_watch(id) { None } else { first_invalid(&violation) };
                 (id, first_invalid, violation)
@@ -462,7 +463,7 @@ impl<'h, 'o> Windows<'h, 'o> {
                 let mut all = self.buffered.iter_mut().chain(settled);
                 let buffered = all.find(|buffered| buffered.id == id).expect("it was found there");
                 buffered.state = match &buffered.state {
-                    // Its writes are there all the same.
+                    // The operation's writes still took effect.
                     OpStatus::Answered(answer) if may_write(&buffered.op) => OpStatus::Answered(
                         MaybeOwned::Owned(Box::new(contradictions::without_reads(answer))),
                     ),
@@ -474,7 +475,7 @@ impl<'h, 'o> Windows<'h, 'o> {
         is_any
     }
 
-    /// Takes the last window up again. From now on windows are longer.
+    /// Reopens the last settled window, and doubles the window size.
     fn reopen_window(&mut self) -> Result<(), NeedsWholeHistory> {
         let SettledWindow { base, buffered, ended } =
             self.settled.pop_back().ok_or(NeedsWholeHistory)?;
@@ -490,7 +491,7 @@ impl<'h, 'o> Windows<'h, 'o> {
         Ok(())
     }
 
-    /// Finds an order that explains all held answers, and the state that it leaves at a revision.
+    /// Finds an order that explains all buffered answers, and its checkpoint at revision `until`.
     fn judge(&mut self, until: Option<u64>) -> Result<WindowOrder, Unexplained> {
         let is_known = self.watches.is_any() || self.summary.has_leases;
         let known = is_known.then_some((&self.leases, &self.watches.watches[..]));
@@ -539,7 +540,7 @@ impl<'h, 'o> Windows<'h, 'o> {
         Err(Unexplained { may_wait: false })
     }
 
-    /// Judges the rest.
+    /// Checks the last window.
     pub(crate) fn finish(mut self) -> Result<StreamingSummary, NeedsWholeHistory> {
         self.deferrals = MAX_DEFERRALS;
         while self.judge(None).is_err() {
@@ -560,7 +561,7 @@ fn revision_of(answer: &OpResult) -> u64 {
     }
 }
 
-/// Whether an operation has to do with nothing but keys as they are, leases and watches.
+/// Whether an operation concerns only current keys, leases and watches.
 fn is_streamable(op: &EtcdOp) -> bool {
     match op {
         EtcdOp::Range(range) => range.at.is_none_or(|at| at.0 == 0),

@@ -188,7 +188,7 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<GeneratedOp>, 
     let (mut valid, mut apart, mut read_at_once) = (0, 0, 0);
     let (mut looked_at, mut explained) = (0, 0);
     for seed in (0..histories).map(|number| first.wrapping_add(number)) {
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         let mut made = generate(&small(model, &mut random), &mut random);
         for (client, one) in made.iter_mut().enumerate() {
             // A client of its own for each, so that times may be changed freely.

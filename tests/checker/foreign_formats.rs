@@ -159,7 +159,7 @@ fn edn(operations: &[SetOp]) -> String {
 
 #[test]
 fn a_set_as_text_is_valid_just_when_some_order_explains_its_reads() {
-    let mut random = Random(1);
+    let mut random = Random::new(1);
     let mut counts = [0, 0];
     for _ in 0..20_000 {
         let number = 2 + random.below(5) as usize;

@@ -89,7 +89,7 @@ fn agrees(
     cases: usize,
     case: impl Fn(&mut Random) -> (Vec<Call>, Option<bool>),
 ) {
-    let (mut random, mut counts) = (Random(1), BTreeMap::new());
+    let (mut random, mut counts) = (Random::new(1), BTreeMap::new());
     for _ in 0..cases {
         let (calls, expected) = case(&mut random);
         let expected =

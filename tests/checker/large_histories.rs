@@ -40,10 +40,10 @@ fn valid_histories_are_valid_whatever_was_unknown() {
                 clients: 1 + seed % 12,
                 ..SHAPE
             };
-            let made = generate::etcd(&shape, &mut Random(seed));
+            let made = generate::etcd(&shape, &mut Random::new(seed));
             let report = judge(Model::Etcd, &made);
             assert_eq!(report.verdict, Verdict::Valid, "{shape:?}, seed {seed}");
-            let made = generate::register(&shape, &mut Random(seed));
+            let made = generate::register(&shape, &mut Random::new(seed));
             let report = judge(Model::Register, &made);
             assert_eq!(report.verdict, Verdict::Valid, "{shape:?}, seed {seed}");
         }
@@ -65,7 +65,7 @@ fn the_search_leaves_out_no_order_that_a_valid_history_needs() {
     let (first, few) = (first_seed(), Options { steps: 20_000, ..Options::default() });
     let mut undecided = 0;
     for seed in (0..20_000).map(|number| first.wrapping_add(number)) {
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         let shape = Shape {
             operations: 8 + random.below(20),
             clients: 1 + random.below(4),
@@ -222,7 +222,7 @@ fn a_search_that_has_to_go_back_far_never_calls_a_valid_history_invalid() {
             keys: 2 + seed % 5,
             ..SHAPE
         };
-        let made = generate::etcd(&shape, &mut Random(seed));
+        let made = generate::etcd(&shape, &mut Random::new(seed));
         let verdict = check(&generate::history(Model::Etcd, &made), &few).verdict;
         assert!(!matches!(verdict, Verdict::Invalid(_)), "{shape:?}, seed {seed}: {verdict:?}");
         decided += u32::from(verdict == Verdict::Valid);
@@ -233,7 +233,7 @@ fn a_search_that_has_to_go_back_far_never_calls_a_valid_history_invalid() {
 #[test]
 fn unobserved_answers_never_make_a_valid_history_invalid() {
     for seed in 0..300 {
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         let mut made = generate::etcd(&SHAPE, &mut random);
         for _ in 0..20 {
             let index = random.below(made.len() as u64) as usize;
@@ -458,7 +458,7 @@ fn every_way_of_breaking_a_promise_is_seen_wherever_it_happens() {
         while broken < 60 {
             seed += 1;
             assert!(seed < 400, "{name}: only {broken} histories could be broken so");
-            let mut random = Random(seed);
+            let mut random = Random::new(seed);
             let mut made = generate::etcd(&SHAPE, &mut random);
             let start = random.below(made.len() as u64) as usize;
             let order = (start..made.len()).chain(0..start);
@@ -484,7 +484,7 @@ fn every_way_of_breaking_a_promise_is_seen_wherever_it_happens() {
 fn a_register_that_answers_an_unwritten_value_is_seen() {
     for seed in 0..200 {
         let shape = Shape { unknown_percent: 10, ..SHAPE };
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         let mut made = generate::register(&shape, &mut random);
         let read = |one: &&mut GeneratedOp| {
             matches!(&one.outcome, Outcome::Ok(OpResult::Register(RegisterResult::Read { .. })))
@@ -551,7 +551,7 @@ fn the_limits_hold_and_the_verdict_says_so() {
     let no_time = Options { out_of_time: Some(&late), ..Options::default() };
     assert!(unknown(&no_time).contains("the time was up"), "{}", unknown(&no_time));
     // Nothing is searched here: looking at all operations takes its time, too.
-    let made = generate::etcd(&Shape { operations: 3_000, ..SHAPE }, &mut Random(1));
+    let made = generate::etcd(&Shape { operations: 3_000, ..SHAPE }, &mut Random::new(1));
     let report = check(&generate::history(Model::Etcd, &made), &no_time);
     assert!(matches!(report.verdict, Verdict::Unknown { .. }), "{:?}", report.verdict);
 }

@@ -184,7 +184,7 @@ fn transactions(random: &mut Random, are_lists: bool) -> History {
 
 #[test]
 fn the_named_transactions_contradict_each_other_by_themselves() {
-    let (mut random, options) = (Random(1), Options::default());
+    let (mut random, options) = (Random::new(1), Options::default());
     let mut told_of = 0;
     for round in 0..4000 {
         let history = transactions(&mut random, round % 2 == 0);

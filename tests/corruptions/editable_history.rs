@@ -2,26 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use quorate_checker::Random;
 use quorate_history::{
     EtcdOp, EtcdResponse, EtcdResult, Event, EventKind, Header, History, KeyValue, Op, OpResult,
     OperationId, RangeResponse, Step, WatchResponse,
 };
 
 use crate::Corruption;
-
-/// SplitMix64: a small stream of numbers that one seed decides.
-pub(crate) struct Random(pub(crate) u64);
-
-impl Random {
-    /// A number below `bound`.
-    fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((z ^ (z >> 31)) % bound as u64) as usize
-    }
-}
 
 /// An operation, by its events.
 #[derive(Clone, Debug)]
@@ -76,7 +63,7 @@ impl EditableHistory {
         corruption: Corruption,
         random: &mut Random,
     ) -> Option<(OperationId, History)> {
-        let start = random.below(self.calls.len());
+        let start = (random.next() % self.calls.len() as u64) as usize;
         let mut changed = self.clone();
         for index in (start..self.calls.len()).chain(0..start) {
             if corruption(&mut changed, index).is_some() {

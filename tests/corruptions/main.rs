@@ -13,14 +13,14 @@ mod wrong_watch_events;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_checker::{Options, Verdict, certify, check};
+use quorate_checker::{Options, Random, Verdict, certify, check};
 use quorate_history::{Certificate, History};
 use quorate_sim::cluster::{self, RunOptions};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::{Seed, generate};
 use quorate_verifier::Verifier;
 
-use editable_history::{EditableHistory, Random};
+use editable_history::EditableHistory;
 use seed::first_seed;
 
 /// Puts a mistake into a history at the operation with this index, if it can be made there.
@@ -78,7 +78,7 @@ fn whatever_is_corrupted_in_a_valid_history_is_seen() {
     let histories = valid_histories(first);
     let mut counts: BTreeMap<&str, Count> = BTreeMap::new();
     let mut still_valid = Vec::new();
-    let mut random = Random(first.0);
+    let mut random = Random::new(first.0);
     for (run, history) in &histories {
         let subject = EditableHistory::of(history);
         for &(name, corruption) in wrong_answers::ALL.iter().chain(wrong_watch_events::ALL) {

@@ -37,7 +37,7 @@ fn compare(shape: Shape) {
         std::env::var("QUORATE_HISTORIES").map_or(HISTORIES, |it| it.parse().expect("a number"));
     let (first, mut valid) = (first_seed(), vec![0; Consistency::DISTINCT.len()]);
     for seed in (0..histories).map(|number| first.wrapping_add(number)) {
-        let case = Case::draw(shape, MAX_TRANSACTIONS, &mut Random(seed));
+        let case = Case::draw(shape, MAX_TRANSACTIONS, &mut Random::new(seed));
         for (count, holds) in valid.iter_mut().zip(compare_levels(&case, seed)) {
             *count += u64::from(holds);
         }

@@ -20,7 +20,7 @@ pub(crate) fn key_of(op: &Op) -> &Data {
     match op {
         Op::Register(op) => op.key(),
         Op::Kv(op) => op.key(),
-        Op::Etcd(_) => unreachable!("its keys change together"),
+        Op::Etcd(_) => unreachable!("etcd operations have no single key"),
     }
 }
 

@@ -31,7 +31,7 @@ fn reason(verdict: &Verdict) -> Option<&str> {
 }
 
 /// The prefix of the reason for a guarantee that another violation keeps from being judged.
-const DEPENDENT_REASON: &str = "it rests on what is wrong";
+const DEPENDENT_REASON: &str = "another violation prevents this check";
 
 /// Several lines, each after a line break: first the other guarantees that were broken, then those
 /// that were kept. Empty if all were kept. A reason that several guarantees share is printed once.
@@ -76,7 +76,7 @@ mod tests {
         ];
         assert_eq!(
             in_words(&each, &Verdict::Valid),
-            "\n  watches, monotonic reads: unknown: it rests on what is wrong\n  kept:       leases"
+            "\n  watches, monotonic reads: unknown: another violation prevents this check\n  kept:       leases"
         );
     }
 }

@@ -143,7 +143,7 @@ pub(crate) fn read_from(
         ),
         None => (
             format!("{name} holds no operation"),
-            "look whether the file is whole, and a history at all",
+            "check that the file is a history, and is not truncated",
         ),
     };
     Err(Error::with_remedy(what, remedy))

@@ -141,13 +141,13 @@ impl Verifier {
                 }
             };
             let Some(Call { op, invoked, completed, answer, .. }) = call else {
-                return Err(format!("{name} took effect once at most, if it did not fail"));
+                return Err(format!("{name} is repeated, failed, or is not in the history"));
             };
             let is_etcd = self.model == Model::Etcd;
             let key = if is_etcd { String::new() } else { op["key"].to_string() };
             let (latest, held) = objects.entry(key).or_insert_with(|| (0, self.start()));
             if *latest > *completed {
-                return Err(format!("{name} comes after what was asked for when it was over"));
+                return Err(format!("{name} follows an operation invoked after its completion"));
             }
             if !(is_etcd && may_be_stale(op)) {
                 *latest = *invoked.max(latest);

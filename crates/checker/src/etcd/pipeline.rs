@@ -84,5 +84,5 @@ pub(super) fn linearize<'a>(
             Err(stop) => return Err(stop),
         }
     }
-    Err(first.expect("there is a top, and it did not fit").into())
+    Err(first.expect("at least one final revision was tried").into())
 }

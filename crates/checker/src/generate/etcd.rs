@@ -65,7 +65,7 @@ impl EtcdStore {
     }
 
     fn at(&self, key: &Data) -> usize {
-        self.keys.binary_search(key).expect("only keys that there are were asked for")
+        self.keys.binary_search(key).expect("requests name only known keys")
     }
 
     fn show(&self, at: usize) -> Option<KeyValue> {
@@ -144,7 +144,7 @@ impl EtcdStore {
                 EtcdResponse::Done {}
             }
             EtcdOp::LeaseGrant { id, .. } | EtcdOp::LeaseKeepAlive { id } => {
-                let leases = self.leases.as_mut().expect("nobody else asks for them");
+                let leases = self.leases.as_mut().expect("only workloads with leases request them");
                 let is_renewed = matches!(op, EtcdOp::LeaseKeepAlive { .. });
                 let is_there = !is_renewed || leases.ends.contains_key(id);
                 if is_there {
@@ -292,7 +292,7 @@ impl Store for EtcdStore {
     }
 
     fn answer(&mut self, op: &Op) -> OpResult {
-        let Op::Etcd(op) = op else { unreachable!("it was asked for above") };
+        let Op::Etcd(op) = op else { unreachable!("`draw_request` made the request") };
         let response = self.carry_out(op);
         let revision = Some(Revision(self.revision));
         OpResult::Etcd(EtcdResult { revision, member: None, term: None, response })

@@ -28,8 +28,8 @@ impl Store for Texts {
     }
 
     fn answer(&mut self, op: &Op) -> OpResult {
-        let Op::Kv(op) = op else { unreachable!("it was asked for above") };
-        let at = self.keys.binary_search(op.key()).expect("it was asked for above");
+        let Op::Kv(op) = op else { unreachable!("`draw_request` made the request") };
+        let at = self.keys.binary_search(op.key()).expect("`draw_request` made the request");
         let text = &mut self.texts[at];
         OpResult::Kv(match op {
             KvOp::Get { .. } => KvResult::Get { value: Some(text.clone()) },
@@ -37,7 +37,7 @@ impl Store for Texts {
                 text.clone_from(value);
                 KvResult::Put {}
             }
-            KvOp::Txn { .. } => unreachable!("nobody asks for one"),
+            KvOp::Txn { .. } => unreachable!("this workload has no transactions"),
             KvOp::Append { value, .. } => {
                 *text = [&text[..], &value[..]].concat().into();
                 KvResult::Append {}

@@ -33,8 +33,8 @@ impl Store for Registers {
     }
 
     fn answer(&mut self, op: &Op) -> OpResult {
-        let Op::Register(op) = op else { unreachable!("it was asked for above") };
-        let at = self.keys.binary_search(op.key()).expect("it was asked for above");
+        let Op::Register(op) = op else { unreachable!("`draw_request` made the request") };
+        let at = self.keys.binary_search(op.key()).expect("`draw_request` made the request");
         let stored = &mut self.stored[at];
         OpResult::Register(match op {
             RegisterOp::Read { .. } => RegisterResult::Read { value: Some(stored.clone()) },

@@ -118,7 +118,7 @@ impl Database {
 }
 
 fn micro_operations(op: &Op) -> &[KvOp] {
-    let Op::Kv(KvOp::Txn { ops }) = op else { unreachable!("it was asked for above") };
+    let Op::Kv(KvOp::Txn { ops }) = op else { unreachable!("`draw_request` made the request") };
     ops
 }
 

@@ -175,7 +175,7 @@ impl<'a> AppendOrder<'a> {
             (KvOp::Get { .. }, _) => return Ok(()),
             (KvOp::Put { value, .. }, _) => (&value[..], true),
             (KvOp::Append { value, .. }, _) => (&value[..], false),
-            (KvOp::Txn { .. }, _) => unreachable!("those are judged together"),
+            (KvOp::Txn { .. }, _) => unreachable!("`multi_key` checks transactions"),
         };
         let next = self.writes.len();
         self.writes.push(Write { index, value, is_put, span, position: None, same_value: None });

@@ -75,7 +75,7 @@ impl Text {
             },
             KvOp::Put { value, .. } => Some(Call::Put(self.number(value))),
             KvOp::Append { value, .. } => Some(Call::Append(self.number(value))),
-            KvOp::Txn { .. } => unreachable!("those are judged together"),
+            KvOp::Txn { .. } => unreachable!("`multi_key` checks transactions"),
         }
     }
 }
@@ -197,7 +197,7 @@ fn describe(key: &Data, operation: &Operation<'_>) -> String {
         (KvOp::Append { value, .. }, _) => {
             format!("operation {id} (append {value} to {key}) completed")
         }
-        (KvOp::Txn { .. }, _) => unreachable!("those are judged together"),
+        (KvOp::Txn { .. }, _) => unreachable!("`multi_key` checks transactions"),
     }
 }
 
@@ -209,7 +209,7 @@ pub(crate) fn contradictory(
 ) -> Violation {
     let words = |index: usize| describe(key, operations[index]);
     let (mut message, mut named) = match error {
-        OrderError::Ambiguous => unreachable!("that takes a search"),
+        OrderError::Ambiguous => unreachable!("an ambiguous history goes to the search"),
         OrderError::GarbageRead(read) => {
             (format!("{}, which no order of the writes leaves there", words(read)), vec![read])
         }

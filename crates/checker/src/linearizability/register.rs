@@ -265,7 +265,7 @@ fn after(state: State, call: &Call) -> Option<State> {
             }
             Some(if holds { new } else { state })
         }
-        Call::Add { .. } => unreachable!("its sum may have no number yet"),
+        Call::Add { .. } => unreachable!("`apply` handles additions"),
     }
 }
 

@@ -104,7 +104,9 @@ mod tests {
         let mut budget = Budget::new(&options, 0);
         let mut dead_ends = DeadEnds::new(4);
         assert!(!dead_ends.knows_of(3));
-        dead_ends.remember(3, &[3, 1, 0], &[2, 5, 5], &mut budget).expect("there is room");
+        dead_ends
+            .remember(3, &[3, 1, 0], &[2, 5, 5], &mut budget)
+            .expect("the entry fits the budget");
         assert!(dead_ends.knows_of(3) && !dead_ends.knows_of(2));
         for (used, expected) in [
             (&[2, 5, 5][..], true),

@@ -538,7 +538,7 @@ impl<'a, O: Object> Search<'a, O> {
     }
 
     fn stuck(&mut self) -> SearchResult {
-        let (completion, states) = self.furthest.take().expect("the first place has a stop");
+        let (completion, states) = self.furthest.take().expect("the search reached a completion");
         SearchResult::Stuck { entry: self.real_time.completions[completion] as usize, states }
     }
 

@@ -103,7 +103,7 @@ fn ranks(history: &Transactions, effects: &[Effect]) -> Result<(Vec<usize>, Vec<
             .get(id)
             .filter(|&&txn| ranks[txn] == 0 && !history.all[txn].has_failed);
         let &txn = txn.ok_or_else(|| {
-            format!("operation {id} took effect once at most, if it did not fail")
+            format!("operation {id} is repeated, failed, or is not in the history")
         })?;
         order.push(txn);
         ranks[txn] = order.len();

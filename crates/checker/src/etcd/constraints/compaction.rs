@@ -307,7 +307,7 @@ impl<'a> CompactionSearch<'_, 'a> {
         if late >= refusals {
             let refusal = self.history.refused_as_compacted.iter();
             let refusal = refusal.clone().find(|refusal| refusal.item == node.item);
-            return Err(Conflict::Refusal(*refusal.expect("its node was made from it")));
+            return Err(Conflict::Refusal(*refusal.expect("the node belongs to a refusal")));
         }
         let operation = self.history.items[node.item].op_ref();
         let because = self.history.items.get(node.because).map(Item::op_ref);

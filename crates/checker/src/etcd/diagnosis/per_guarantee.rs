@@ -124,5 +124,7 @@ fn judge_part(operations: &Operations<'_>, part: Guarantee, options: &Options<'_
 
 /// The verdict for a guarantee that cannot be checked, because the writes have no valid order.
 fn resting_on(violation: &Violation) -> Verdict {
-    Verdict::Unknown { reason: format!("it rests on what is wrong: {}", violation.message) }
+    Verdict::Unknown {
+        reason: format!("another violation prevents this check: {}", violation.message),
+    }
 }

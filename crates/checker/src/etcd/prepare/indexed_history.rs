@@ -445,7 +445,7 @@ impl<'a> IndexedHistory<'a> {
         }
         let beyond = self.items.iter().filter(|item| item.revision > reachable);
         let item = beyond.min_by_key(|item| (item.completed, item.id));
-        let item = item.expect("the top is the revision of some answer");
+        let item = item.expect("some answer has the highest revision");
         let fault = RevisionFault::BeyondAllWrites { answered: item.op_ref(), reachable };
         Err(Finding::Revisions(fault).into())
     }

@@ -142,7 +142,7 @@ impl<'h> WatchTracker<'h> {
         response: &WatchResponse,
         time: u64,
     ) -> Result<(), ResponseError<'_>> {
-        let at = self.open_at(client).expect("what is told has an invocation");
+        let at = self.open_at(client).expect("a watch response has an invocation");
         let events = &mut self.events;
         let share = |event: &WatchEvent| {
             let revision = event.kv.modified.map_or(0, |revision| revision.0);
@@ -218,7 +218,7 @@ impl TrackedWatch<'_> {
     pub(crate) fn watch_request(&self) -> (&EtcdOp, &Watch) {
         match &*self.op {
             Op::Etcd(op @ EtcdOp::Watch(watch)) => (op, watch),
-            _ => unreachable!("only watches are followed"),
+            _ => unreachable!("only watches are tracked"),
         }
     }
 
@@ -289,7 +289,7 @@ fn is_right(event: &WatchEvent, change: &Change, asks_prev_kv: bool) -> bool {
 fn watch_request<'w>(op: &'w MaybeOwned<'_, Op>) -> &'w Watch {
     match &**op {
         Op::Etcd(EtcdOp::Watch(watch)) => watch,
-        _ => unreachable!("only watches are followed"),
+        _ => unreachable!("only watches are tracked"),
     }
 }
 

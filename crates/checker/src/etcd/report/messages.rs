@@ -37,7 +37,7 @@ fn reason(unknown: &UnknownReason<'_>) -> String {
         ),
         UnknownReason::Writers { limit, explained, furthest } => {
             let furthest = furthest.as_ref().map_or_else(String::new, |finding| {
-                format!("; what stood in the way: {}", violation(finding).message)
+                format!("; the furthest contradiction: {}", violation(finding).message)
             });
             format!(
                 "{limit} while searching which operations of unknown outcome made the revisions that \
@@ -76,7 +76,7 @@ pub(crate) fn violation(finding: &Finding<'_>) -> Violation {
         Finding::WrongExpiry(end) => of_wrong_expiry(end),
         Finding::HeldTwice { earlier, until, later, answered_at } => {
             let message = format!(
-                "{} was answered at {}, while {} had the name: nobody was asked to delete its key, and its \
+                "{} was answered at {}, while {} held the lock: nobody had asked to delete its key, and its \
                  lease was not over, before {}",
                 name(later),
                 moment(*answered_at),
@@ -95,8 +95,10 @@ pub(crate) fn violation(finding: &Finding<'_>) -> Violation {
                 |user| format!("the user {user}"),
             );
             let fault = match fault {
-                PermissionFault::CarriedOut => "was carried out, but at no time could they do that",
-                PermissionFault::Refused => "was refused, but they could do that all the time",
+                PermissionFault::CarriedOut => "was carried out, but no permission allowed it",
+                PermissionFault::Refused => {
+                    "was refused, but their permissions allowed it throughout"
+                }
                 PermissionFault::LoginDemanded => {
                     "was refused for want of a login, but authentication was off"
                 }
@@ -398,7 +400,9 @@ fn differs(difference: &Difference<'_>, by: impl Fn(&u64) -> String) -> String {
             format!("was not told of key {key} ({})", by(written))
         }
         Difference::SpuriousEvent { key } => {
-            format!("was told of a change of key {key} that was none, or that it had not asked for")
+            format!(
+                "was told of a change of key {key} that did not happen, or that it had not asked for"
+            )
         }
         Difference::CreationNotFlagged { key } => format!(
             "was told of a put that created key {key}, and the event does not flag a creation"
@@ -470,7 +474,7 @@ fn against_write(answered: &OpRef<'_>, write: &OpRef<'_>, shown: WriteMismatch<'
 fn describe_fault(fault: &WatchFault) -> String {
     match fault {
         WatchFault::SpuriousCancel { oldest } => format!(
-            "was canceled since everything before revision {oldest} is gone, but it needed nothing of that"
+            "was canceled since everything before revision {oldest} is gone, but it needed none of those revisions"
         ),
         WatchFault::ProgressWentBack { through, reached } => {
             format!("was told that it is at revision {through}, after it had been at {reached}")

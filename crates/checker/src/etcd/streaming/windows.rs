@@ -387,7 +387,7 @@ impl<'h, 'o> Windows<'h, 'o> {
         };
         self.deferrals = 0;
         let WindowOrder { checkpoint, made, ended } = order;
-        let Checkpoint { base, changes } = checkpoint.expect("it was asked for");
+        let Checkpoint { base, changes } = checkpoint.expect("a checkpoint was requested");
         let is_settled = |buffered: &mut BufferedOp<'_>| match &buffered.state {
             OpStatus::Open => false,
             OpStatus::Answered(answer) => revision_of(answer) <= until,
@@ -461,7 +461,8 @@ impl<'h, 'o> Windows<'h, 'o> {
             if !self.watches.stop_judging(id) {
                 let settled = self.settled.iter_mut().flat_map(|settled| &mut settled.buffered);
                 let mut all = self.buffered.iter_mut().chain(settled);
-                let buffered = all.find(|buffered| buffered.id == id).expect("it was found there");
+                let buffered =
+                    all.find(|buffered| buffered.id == id).expect("the wrong answer is buffered");
                 buffered.state = match &buffered.state {
                     // The operation's writes still took effect.
                     OpStatus::Answered(answer) if may_write(&buffered.op) => OpStatus::Answered(

@@ -35,20 +35,20 @@ impl EditableHistory {
     pub(crate) fn of(history: &History) -> EditableHistory {
         let (header, events) = history.clone().into_parts();
         let mut calls: Vec<Call> = Vec::new();
-        let mut places = BTreeMap::new();
+        let mut indexes = BTreeMap::new();
         for (index, event) in events.iter().enumerate() {
             let EventKind::Operation { id, step, .. } = &event.kind else { continue };
             match step {
                 Step::Invoke(Op::Etcd(op)) => {
-                    places.insert(*id, calls.len());
+                    indexes.insert(*id, calls.len());
                     let (op, invoked) = (op.clone(), event.time.0);
                     let (completed, end, received) = (u64::MAX, None, Vec::new());
                     calls.push(Call { id: *id, op, invoked, completed, end, received });
                 }
                 Step::Invoke(_) => panic!("the simulated clients speak to an etcd store"),
-                Step::Watch(_) => calls[places[id]].received.push(index),
+                Step::Watch(_) => calls[indexes[id]].received.push(index),
                 Step::Ok(_) | Step::Fail(_) => {
-                    let call = &mut calls[places[id]];
+                    let call = &mut calls[indexes[id]];
                     (call.completed, call.end) = (event.time.0, Some(index));
                 }
                 Step::Info(_) => {}
@@ -102,7 +102,7 @@ impl EditableHistory {
         Some(self.answer(index)?.revision?.0)
     }
 
-    /// Replaces an operation's outcome with a failure.
+    /// Reindexes an operation's outcome with a failure.
     pub(crate) fn refuse(&mut self, index: usize, error: &'static str) -> Option<()> {
         let end = self.calls[index].end?;
         *self.step(end) = Step::Fail(error.into());

@@ -7,12 +7,12 @@
 //! /// A lock whose every holder gets a larger token.
 //! struct Lock;
 //! # #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-//! enum Ask { Acquire, Release(u64) }
+//! enum Request { Acquire, Release(u64) }
 //!
 //! impl Object for Lock {
 //!     /// Whether it is held, and the last token.
 //!     type State = (bool, u64);
-//!     type Operation = Ask;
+//!     type Operation = Request;
 //!     /// The token, or whether it was released.
 //!     type Answer = Option<u64>;
 //!
@@ -20,25 +20,33 @@
 //!         (false, 0)
 //!     }
 //!
-//!     fn apply(&self, (held, last): &(bool, u64), ask: &Ask, answer: Option<&Option<u64>>) -> Option<(bool, u64)> {
-//!         match (ask, answer) {
-//!             (Ask::Acquire, Some(Some(token))) => (!held && token > last).then_some((true, *token)),
-//!             (Ask::Acquire, _) => Some((true, *last)),
-//!             (Ask::Release(token), _) => Some((*held && token != last, *last)),
+//!     fn apply(
+//!         &self,
+//!         (held, last): &(bool, u64),
+//!         request: &Request,
+//!         answer: Option<&Option<u64>>,
+//!     ) -> Option<(bool, u64)> {
+//!         match (request, answer) {
+//!             (Request::Acquire, Some(Some(token))) => {
+//!                 (!held && token > last).then_some((true, *token))
+//!             }
+//!             (Request::Acquire, _) => Some((true, *last)),
+//!             (Request::Release(token), _) => Some((*held && token != last, *last)),
 //!         }
 //!     }
 //! }
 //!
 //! let mut calls = Calls::new();
-//! let one = calls.invoke(10, 1, Ask::Acquire);
-//! let two = calls.invoke(15, 2, Ask::Acquire);
+//! let one = calls.invoke(10, 1, Request::Acquire);
+//! let two = calls.invoke(15, 2, Request::Acquire);
 //! calls.ok(20, one, Some(1));
 //! calls.ok(30, two, Some(2));
-//! let Verdict::Invalid(wrong) = check(&Lock, &calls, &Options::default()).verdict else { panic!() };
+//! let report = check(&Lock, &calls, &Options::default());
+//! let Verdict::Invalid(wrong) = report.verdict else { panic!() };
 //! assert_eq!(
 //!     wrong.message,
-//!     "client 2's Acquire answered Some(2), and client 1's Acquire answered Some(1): no order of the operations \
-//!      explains these answers"
+//!     "client 2's Acquire answered Some(2), and client 1's Acquire answered Some(1): \
+//!      no order of the operations explains these answers"
 //! );
 //! ```
 

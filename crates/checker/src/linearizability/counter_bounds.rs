@@ -27,15 +27,15 @@ impl Additions {
         self.step = one;
     }
 
-    /// Whether some of the additions may lead from `held` to `wanted`. There are no false
+    /// Whether some of the additions may lead from `current` to `wanted`. There are no false
     /// negatives. A value that is unreachable stays so after any of the additions.
-    pub(crate) fn may_lead(&self, held: &Value, wanted: &Value) -> bool {
-        let Value::Integer(wanted) = wanted else { return held == wanted };
-        let held = number(held);
-        let distance = i128::from(*wanted) - held;
+    pub(crate) fn may_lead(&self, current: &Value, wanted: &Value) -> bool {
+        let Value::Integer(wanted) = wanted else { return current == wanted };
+        let current = number(current);
+        let distance = i128::from(*wanted) - current;
         let is_multiple = distance == 0 || self.step > 0 && distance % i128::from(self.step) == 0;
-        let may_overflow =
-            i64::try_from(held + self.min).is_err() || i64::try_from(held + self.max).is_err();
+        let may_overflow = i64::try_from(current + self.min).is_err()
+            || i64::try_from(current + self.max).is_err();
         may_overflow || is_multiple && (self.min..=self.max).contains(&distance)
     }
 }

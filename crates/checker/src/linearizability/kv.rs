@@ -129,9 +129,9 @@ impl Object for Text {
         match *call {
             Call::Get(text) | Call::Put(text) => next.starts_with(&self.texts[text as usize]),
             Call::Append(more) => {
-                let (held, more) = (&self.texts[state as usize], &self.texts[more as usize]);
-                let rest = next.get(held.len()..);
-                rest.is_some_and(|rest| rest.starts_with(more)) && next.starts_with(held)
+                let (current, more) = (&self.texts[state as usize], &self.texts[more as usize]);
+                let rest = next.get(current.len()..);
+                rest.is_some_and(|rest| rest.starts_with(more)) && next.starts_with(current)
             }
         }
     }
@@ -238,11 +238,11 @@ pub(crate) fn contradictory(
 fn explain(text: &Text, key: &Data, operation: &Operation<'_>, states: &[State]) -> Violation {
     let what = describe(key, operation);
     let message = if matches!(operation.op, Op::Kv(KvOp::Get { .. })) {
-        let held = states.iter().map(|&state| text.texts[state as usize].to_string());
+        let current = states.iter().map(|&state| text.texts[state as usize].to_string());
         format!(
             "{what}, but every order of the operations on {key} that explains all earlier completions \
              leaves it at {}",
-            held.collect::<Vec<_>>().join(" or "),
+            current.collect::<Vec<_>>().join(" or "),
         )
     } else {
         // A write has no answer that could be wrong.

@@ -144,8 +144,8 @@ impl<'a> Texts<'a> {
 
     /// The state of a key after one part of a call; `None` if the part cannot have been answered
     /// so.
-    fn step(&mut self, key: usize, held: State, part: &MicroOp) -> Option<State> {
-        let after = self.texts.apply(held, part)?;
+    fn step(&mut self, key: usize, current: State, part: &MicroOp) -> Option<State> {
+        let after = self.texts.apply(current, part)?;
         if matches!(part, MicroOp::Append(_))
             && let Some(longest) = self.longest[key]
         {
@@ -182,9 +182,9 @@ impl Object for Texts<'_> {
         let mut changed: Vec<(usize, State)> = Vec::new();
         for (key, part) in call {
             let own = changed.iter().rfind(|(other, _)| other == key);
-            let held = own.map_or_else(|| self.states.get(state, *key), |(_, text)| *text);
-            let after = self.step(*key, held, part)?;
-            if after != held {
+            let current = own.map_or_else(|| self.states.get(state, *key), |(_, text)| *text);
+            let after = self.step(*key, current, part)?;
+            if after != current {
                 changed.push((*key, after));
             }
         }

@@ -59,14 +59,14 @@ impl<'a> Register<'a> {
         &self.values[state as usize]
     }
 
-    /// Whether the answer of `next` fits the value `held`, directly or after some of the additions.
-    fn is_near(&self, additions: &Additions, held: &Value, next: &Call) -> bool {
+    /// Whether the answer of `next` fits `current`, directly or after some of the additions.
+    fn is_near(&self, additions: &Additions, current: &Value, next: &Call) -> bool {
         match *next {
             Call::Read(Some(wanted)) | Call::Cas { old: wanted, succeeded: Some(true), .. } => {
-                additions.may_lead(held, self.value(wanted))
+                additions.may_lead(current, self.value(wanted))
             }
             Call::Add { delta, observed: Some(sum) } => {
-                additions.may_lead(held, &self.value(sum).plus(delta.wrapping_neg()))
+                additions.may_lead(current, &self.value(sum).plus(delta.wrapping_neg()))
             }
             _ => true,
         }
@@ -418,7 +418,7 @@ fn explain(
     entry: usize,
     states: &[State],
 ) -> Violation {
-    let held: Vec<String> = states.iter().map(|&state| register.show(state)).collect();
+    let current: Vec<String> = states.iter().map(|&state| register.show(state)).collect();
     let what = register.describe(key, &entries[entry]);
     let message = if matches!(
         entries[entry].call,
@@ -433,7 +433,7 @@ fn explain(
         format!(
             "{what}, but every order of the operations on {key} that explains all earlier completions \
              leaves it at {}",
-            held.join(" or "),
+            current.join(" or "),
         )
     };
     // The last operation that wrote the value at which the register is left.

@@ -2,10 +2,10 @@
 //!
 //! | step | files |
 //! | --- | --- |
-//! | find each read's version, and the anomalies of single keys | `inference`, with `accesses`, `lists`, `registers` |
+//! | infer versions and single-key anomalies | `inference`, `accesses`, `lists`, `registers` |
 //! | derive the dependencies that these force | `dependencies` |
 //! | find a shortest cycle of each kind | `cycles` |
-//! | order the writes that no read orders, or prove that no order fits | `search`, with `solver` and `order` |
+//! | order the other writes, or prove that none fits | `search`, `solver`, `topological_order` |
 //! | put a cycle or a refutation into words | `explain` |
 
 mod accesses;

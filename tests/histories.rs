@@ -45,8 +45,8 @@ fn every_history_has_the_verdict_of_its_folder() {
     }
 }
 
-/// A key that an operation returned.
-struct ReturnedKey {
+/// A key that an operation answered.
+struct ObservedKey {
     operation: OperationId,
     key: Data,
     revision: u64,
@@ -62,7 +62,7 @@ fn first_key(response: &mut EtcdResponse) -> Option<&mut KeyValue> {
 }
 
 /// Changes the value of the last key that the history shows.
-fn change_one_value(history: History) -> Option<(History, ReturnedKey)> {
+fn change_one_value(history: History) -> Option<(History, ObservedKey)> {
     let (header, mut events) = history.into_parts();
     let shown = events.iter_mut().rev().find_map(|event: &mut Event| {
         let EventKind::Operation { id, step, .. } = &mut event.kind else { return None };
@@ -75,7 +75,7 @@ fn change_one_value(history: History) -> Option<(History, ReturnedKey)> {
             _ => return None,
         };
         kv.value = Some("changed".into());
-        Some(ReturnedKey { operation: *id, key: kv.key.clone(), revision: kv.modified?.0 })
+        Some(ObservedKey { operation: *id, key: kv.key.clone(), revision: kv.modified?.0 })
     })?;
     let history = History::new(header, events).expect("only an answer was changed");
     Some((history, shown))
@@ -110,8 +110,7 @@ fn a_valid_history_with_one_value_changed_is_invalid_and_the_message_says_where(
     assert!(changed > 0, "no valid etcd history was found");
 }
 
-/// The history with the outcome of every operation but these unknown, and with what no other watch
-/// was told.
+/// The history with all outcomes and watch responses removed, except those of `kept`.
 fn with_answers_of(history: &History, kept: &[OperationId]) -> History {
     let (header, mut events) = history.clone().into_parts();
     events.retain(|event| match &event.kind {

@@ -1,17 +1,19 @@
-//! The checker against one that tries all orders, on small histories: what a store that keeps
-//! its promises answered, then one or two things of it changed. The verifier has to accept the evidence
-//! for each verdict, and to see no contradiction where there is none.
+//! Compares the checker with a brute-force search, on small valid histories with up to two
+//! mutations. The verifier has to accept the evidence for each verdict, and to confirm no false
+//! contradiction.
 //!
-//! The first seed is another one each time; `QUORATE_SEED` sets it, to the one that a failure names.
+//! Each run has a fresh first seed. To repeat a failure, set `QUORATE_SEED` to the seed that it
+//! names.
 
 use std::convert::Infallible;
 
-use crate::common::generate::{Made, Outcome, Shape};
-use crate::common::reference::{COMPACTED, FUTURE};
-use crate::common::{Random, brute, first_seed, generate};
+use crate::common::generate::{GeneratedOp, Outcome, Shape};
+use crate::common::reference_store::{COMPACTED, FUTURE};
+use crate::common::{Random, brute_force, first_seed, generate};
 use crate::reasons;
 use quorate_checker::{
-    Onset, Options, Verdict, Violation, certify, check, check_while_reading, onset,
+    Options, ValidPrefix, Verdict, Violation, certify, check, check_while_reading,
+    longest_valid_prefix,
 };
 use quorate_history::*;
 use quorate_verifier::Verifier;
@@ -21,7 +23,7 @@ const REGISTERS: u64 = 50_000;
 const COUNTERS: u64 = 30_000;
 const TEXTS: u64 = 50_000;
 const TRANSACTIONS: u64 = 20_000;
-/// They take the longest: each has revisions, ranges and transactions.
+/// etcd histories take the longest: each has revisions, ranges and transactions.
 const STORES: u64 = 40_000;
 
 fn nudge(random: &mut Random, number: &mut u64) {
@@ -92,7 +94,7 @@ fn change_response(response: &mut EtcdResponse, random: &mut Random) {
 }
 
 /// Changes one thing about a history: a time, an outcome, or a field of an answer.
-fn change(made: &mut [Made], random: &mut Random) {
+fn change(made: &mut [GeneratedOp], random: &mut Random) {
     let index = random.below(made.len() as u64) as usize;
     let one = &mut made[index];
     match random.below(10) {
@@ -164,13 +166,14 @@ fn small(model: Model, random: &mut Random) -> Shape {
     }
 }
 
-/// Looks at each beginning of an invalid history.
-fn turns_where_it_is_said_to(history: &History, violation: &Violation) -> Result<(), String> {
+/// Compares the reported valid prefix with a check of each prefix.
+fn check_valid_prefix(history: &History, violation: &Violation) -> Result<(), String> {
     let options = Options::default();
     let is_valid =
         |events: &usize| check(&history.beginning(*events), &options).verdict == Verdict::Valid;
     let valid = (0..history.events().len()).take_while(is_valid).count() - 1;
-    let Some(Onset { valid_events, .. }) = onset(history, violation, &options) else {
+    let Some(ValidPrefix { valid_events, .. }) = longest_valid_prefix(history, violation, &options)
+    else {
         return Err("its longest valid beginning is not found".to_owned());
     };
     if valid_events != valid {
@@ -180,12 +183,12 @@ fn turns_where_it_is_said_to(history: &History, violation: &Violation) -> Result
 }
 
 /// Runs both checkers on many histories.
-fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histories: u64) {
+fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<GeneratedOp>, histories: u64) {
     let first = first_seed();
     let (mut valid, mut apart, mut read_at_once) = (0, 0, 0);
     let (mut looked_at, mut explained) = (0, 0);
     for seed in (0..histories).map(|number| first.wrapping_add(number)) {
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         let mut made = generate(&small(model, &mut random), &mut random);
         for (client, one) in made.iter_mut().enumerate() {
             // A client of its own for each, so that times may be changed freely.
@@ -194,10 +197,10 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histori
         for _ in 0..random.below(3) {
             change(&mut made, &mut random);
         }
-        let expected = brute::is_valid(&made);
-        // With transactions all keys are judged together, when everything is there.
-        let is_txn = |one: &Made| matches!(one.op, Op::Kv(KvOp::Txn { .. }));
-        let is_joint = made.iter().any(is_txn);
+        let expected = brute_force::is_valid(&made);
+        // With transactions all keys are judged together, on the whole history.
+        let is_txn = |one: &GeneratedOp| matches!(one.op, Op::Kv(KvOp::Txn { .. }));
+        let is_multi_key = made.iter().any(is_txn);
         let history = generate::history(model, &made);
         let verdict = check(&history, &Options::default()).verdict;
         assert!(
@@ -206,7 +209,7 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histori
              of\n{}",
             text(&history)
         );
-        // What is found a few operations at a time is so, and what is not found is judged as a whole.
+        // The streaming check has to agree wherever it decides.
         let window = 1 + random.below(2) as usize;
         let few = Options { window, ..Options::default() };
         let events = history.events().iter().cloned().map(Ok::<_, Infallible>);
@@ -217,7 +220,7 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histori
         assert_eq!(check(&history, &few).verdict, verdict, "{}", case());
         read_at_once += u64::from(read == Some(true));
         let verifier = Verifier::of(&history);
-        // What contradicts itself within an etcd store is more than the verifier takes on.
+        // The verifier does not confirm every contradiction in an etcd history.
         if expected || model != Model::Etcd {
             let accepts = |proof: &Certificate| verifier.verify(proof).is_ok();
             let certificate = certify(&history, &verdict, &Options::default(), accepts);
@@ -232,10 +235,10 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histori
         if let Verdict::Invalid(violation) = &verdict
             && seed.is_multiple_of(8)
         {
-            turns_where_it_is_said_to(&history, violation).unwrap_or_else(|what| {
+            check_valid_prefix(&history, violation).unwrap_or_else(|what| {
                 panic!("QUORATE_SEED={seed}: {what}, of\n{}", text(&history));
             });
-            if model != Model::Etcd && !is_joint {
+            if model != Model::Etcd && !is_multi_key {
                 let is_explained = reasons::are_true(&history, violation).unwrap_or_else(|what| {
                     panic!("QUORATE_SEED={seed}: {what}, of\n{}", text(&history));
                 });
@@ -244,7 +247,7 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<Made>, histori
             }
         }
         valid += u64::from(expected);
-        apart += u64::from(expected && !is_joint);
+        apart += u64::from(expected && !is_multi_key);
     }
     assert!(explained * 10 >= looked_at * 9, "{explained} of {looked_at} have simple reasons");
     let invalid = histories - valid;

@@ -1,9 +1,9 @@
-//! Jepsen's queues, sets, banks, ids and long forks: each check agrees with a search through all orders, or with the
-//! workload's definition, on small random histories.
+//! Jepsen's queues, sets, banks, ids and long forks: each check agrees with a search through all
+//! orders, or with the workload's definition, on small random histories.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_checker::{Options, Verdict, certify, check, minimize, onset};
+use quorate_checker::{Options, Verdict, certify, check, longest_valid_prefix, minimize};
 use quorate_history::{Certificate, Consistency, History, Remarks, WorkloadKind};
 use quorate_verifier::{Verifier, verify_at};
 
@@ -30,7 +30,8 @@ impl Call {
     }
 }
 
-/// Calls of these functions with random intervals and outcomes, roughly in order of time, and without values.
+/// Calls of these functions with random intervals and outcomes, roughly in order of time, and
+/// without values.
 fn draw(random: &mut Random, functions: &[&'static str]) -> Vec<Call> {
     let (number, overlap) = (2 + random.below(7) as usize, 1 + random.below(7) as usize);
     let mut times: Vec<usize> = (0..2 * number).collect();
@@ -88,7 +89,7 @@ fn agrees(
     cases: usize,
     case: impl Fn(&mut Random) -> (Vec<Call>, Option<bool>),
 ) {
-    let (mut random, mut counts) = (Random(1), BTreeMap::new());
+    let (mut random, mut counts) = (Random::new(1), BTreeMap::new());
     for _ in 0..cases {
         let (calls, expected) = case(&mut random);
         let expected =
@@ -250,7 +251,8 @@ fn a_final_read_has_all_acknowledged_elements_and_only_added_ones() {
     });
 }
 
-/// Draws the values of each call by themselves, and expects that each two answers to `functions[0]` fit.
+/// Draws the values of each call by themselves, and expects that each two answers to `functions[0]`
+/// fit.
 fn agrees_by_pairs(
     workload: WorkloadKind,
     functions: &[&'static str],
@@ -360,7 +362,7 @@ fn nothing_is_proved_of_a_workload_by_the_rules_of_texts() {
     let verdict = check(&ids, &options).verdict;
     assert_eq!(certify(&ids, &verdict, &options, |_| true), None);
     let Verdict::Invalid(violation) = verdict else { panic!("{verdict:?}") };
-    assert_eq!(onset(&ids, &violation, &options), None);
+    assert_eq!(longest_valid_prefix(&ids, &violation, &options), None);
     assert_eq!(
         minimize(&ids, &violation, &options).operations.iter().map(|id| id.0).collect::<Vec<_>>(),
         [1, 3]

@@ -1,8 +1,11 @@
-//! Whether the reasons for a wrong answer are true: the answers that were possible, and why no other was.
+//! Whether the reasons for a wrong answer are true: the answers that were possible, and why no
+//! other was.
 
 use std::collections::BTreeSet;
 
-use quorate_checker::{Cause, Onset, Options, Reasons, Verdict, Violation, check, onset, reasons};
+use quorate_checker::{
+    Cause, Options, Reasons, ValidPrefix, Verdict, Violation, check, longest_valid_prefix, reasons,
+};
 use quorate_history::{
     ClientId, Data, Event, EventKind, History, KvOp, KvResult, Model, Op, OpResult, OperationId,
     Recorder, RegisterOp, RegisterResult, Step, Time, Value,
@@ -10,8 +13,8 @@ use quorate_history::{
 
 use crate::common::Random;
 
-/// Checks the reasons for an invalid history. Says whether there are any, or need not be: of sums the
-/// violation itself says more.
+/// Checks the reasons for an invalid history. Returns whether there are any, or none are needed, as
+/// for counters.
 pub(crate) fn are_true(history: &History, violation: &Violation) -> Result<bool, String> {
     let adds = |event: &Event| {
         let EventKind::Operation { step: Step::Invoke(op), .. } = &event.kind else { return false };
@@ -21,8 +24,8 @@ pub(crate) fn are_true(history: &History, violation: &Violation) -> Result<bool,
         return Ok(true);
     }
     let options = Options::default();
-    let found = onset(history, violation, &options);
-    let Onset { valid_events, .. } = found.ok_or("it is not known where it turns invalid")?;
+    let found = longest_valid_prefix(history, violation, &options);
+    let ValidPrefix { valid_events, .. } = found.ok_or("it is not known where it turns invalid")?;
     let EventKind::Operation { id: wrong, step: Step::Ok(answer), .. } =
         &history.events()[valid_events].kind
     else {
@@ -78,7 +81,7 @@ const fn operation(event: &Event) -> Option<OperationId> {
     }
 }
 
-/// Whether it says that its operation changed nothing.
+/// Whether the event says that its operation changed nothing.
 fn is_refusal(event: &Event) -> bool {
     let refused = OpResult::from(RegisterResult::Cas { succeeded: Some(false) });
     match &event.kind {
@@ -88,7 +91,7 @@ fn is_refusal(event: &Event) -> bool {
     }
 }
 
-/// Whatever may change a register, with the place of its invocation.
+/// The operations that may change a register, each with the index of its invocation.
 fn written(history: &History) -> impl Iterator<Item = (usize, OperationId, &Value)> {
     history.events().iter().enumerate().filter_map(|(at, event)| match &event.kind {
         EventKind::Operation { id, step: Step::Invoke(Op::Register(op)), .. } => match op {
@@ -100,7 +103,7 @@ fn written(history: &History) -> impl Iterator<Item = (usize, OperationId, &Valu
     })
 }
 
-/// A value that is said not to have been written (any more) by then was not.
+/// Checks a cause's claim that a value was not written, or not written again.
 fn nobody_else_wrote_it(
     history: &History,
     until: usize,
@@ -135,7 +138,8 @@ fn nobody_else_wrote_it(
     Ok(())
 }
 
-/// Transactions of three clients on two keys, lists or registers, of which some read what was there earlier.
+/// Transactions of three clients on two keys, lists or registers, of which some read what was there
+/// earlier.
 fn transactions(random: &mut Random, are_lists: bool) -> History {
     let keys = [Data::from("a"), Data::from("b")];
     let mut recorder = Recorder::new(Model::Kv, serde_json::Map::new());
@@ -180,12 +184,12 @@ fn transactions(random: &mut Random, are_lists: bool) -> History {
 
 #[test]
 fn the_named_transactions_contradict_each_other_by_themselves() {
-    let (mut random, options) = (Random(1), Options::default());
+    let (mut random, options) = (Random::new(1), Options::default());
     let mut told_of = 0;
     for round in 0..4000 {
         let history = transactions(&mut random, round % 2 == 0);
         let Verdict::Invalid(violation) = check(&history, &options).verdict else { continue };
-        let found = onset(&history, &violation, &options).expect("it is small");
+        let found = longest_valid_prefix(&history, &violation, &options).expect("it is small");
         let beginning = history.beginning(found.valid_events + 1);
         let wrong = operation(&beginning.events()[found.valid_events]).expect("an answer");
         let Some(Reasons { cause: Cause::Together(others), .. }) =

@@ -1,40 +1,39 @@
-//! Proof that the checker bites: histories of the simulated cluster are valid, and turn invalid
-//! whichever of some forty known mistakes is put into them, wherever. One that does not has to be valid
-//! indeed: the verifier, which shares nothing with the checker, must accept the order in which everything
-//! may have happened.
+//! Histories of the simulated cluster are valid, and turn invalid when any of some forty
+//! corruptions is injected at any position. If one stays valid, the verifier, which shares no code
+//! with the checker, must accept its linearization.
 //!
-//! The first seed is another one each time, and printed; `QUORATE_SEED` sets it.
+//! Each run prints its fresh first seed; `QUORATE_SEED` sets it.
 
+mod editable_history;
 #[path = "../seed/mod.rs"]
 mod seed;
-mod stream;
-mod subject;
-mod ways;
+mod wrong_answers;
+mod wrong_watch_events;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_checker::{Options, Verdict, certify, check};
+use quorate_checker::{Options, Random, Verdict, certify, check};
 use quorate_history::{Certificate, History};
 use quorate_sim::cluster::{self, RunOptions};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::{Seed, generate};
 use quorate_verifier::Verifier;
 
+use editable_history::EditableHistory;
 use seed::first_seed;
-use subject::{Random, Subject};
 
 /// Puts a mistake into a history at the operation with this index, if it can be made there.
-type Way = fn(&mut Subject, usize) -> Option<()>;
+type Corruption = fn(&mut EditableHistory, usize) -> Option<()>;
 
 /// Runs of each scenario whose histories are changed.
-const RUNS_EACH: u64 = 3;
+const RUNS_PER_SCENARIO: u64 = 3;
 
 /// Histories of the shipped scenarios, all of them found valid.
 fn valid_histories(first: Seed) -> Vec<(String, History)> {
     let mut histories = Vec::new();
     for scenario in Scenario::shipped() {
-        for number in 0..RUNS_EACH {
+        for number in 0..RUNS_PER_SCENARIO {
             let seed = Seed(first.0.wrapping_add(number));
             let schedule = Arc::new(generate(&scenario, seed));
             let outcome = cluster::run(&schedule, RunOptions::default());
@@ -44,13 +43,13 @@ fn valid_histories(first: Seed) -> Vec<(String, History)> {
                 Verdict::Valid => {
                     assert!(is_proved_valid(&history), "{name}: its validity was not proved");
                     let operations =
-                        Subject::of(&history).calls.iter().map(|call| call.id).collect();
+                        EditableHistory::of(&history).calls.iter().map(|call| call.id).collect();
                     let refuted =
                         Verifier::of(&history).verify(&Certificate::Invalid { operations });
                     assert!(refuted.is_err(), "{name}: the verifier sees a contradiction");
                     histories.push((name, history));
                 }
-                // What a limit left open proves nothing here.
+                // An undecided history proves nothing here.
                 Verdict::Unknown { .. } => {}
                 Verdict::Invalid(violation) => panic!("{name}: {violation}"),
             }
@@ -59,7 +58,7 @@ fn valid_histories(first: Seed) -> Vec<(String, History)> {
     histories
 }
 
-/// Whether a history that is found valid is so beyond doubt.
+/// Whether the verifier accepts the linearization of a history that the checker found valid.
 fn is_proved_valid(history: &History) -> bool {
     let certificate = certify(history, &Verdict::Valid, &Options::default(), |_| true);
     certificate.is_some_and(|certificate| Verifier::of(history).verify(&certificate).is_ok())
@@ -79,11 +78,13 @@ fn whatever_is_corrupted_in_a_valid_history_is_seen() {
     let histories = valid_histories(first);
     let mut counts: BTreeMap<&str, Count> = BTreeMap::new();
     let mut still_valid = Vec::new();
-    let mut random = Random(first.0);
+    let mut random = Random::new(first.0);
     for (run, history) in &histories {
-        let subject = Subject::of(history);
-        for &(name, way) in ways::ALL.iter().chain(stream::ALL) {
-            let Some((place, corrupted)) = subject.corrupted(way, &mut random) else { continue };
+        let subject = EditableHistory::of(history);
+        for &(name, corruption) in wrong_answers::ALL.iter().chain(wrong_watch_events::ALL) {
+            let Some((index, corrupted)) = subject.corrupted(corruption, &mut random) else {
+                continue;
+            };
             let count = counts.entry(name).or_default();
             count.made += 1;
             let verdict = check(&corrupted, &Options::default()).verdict;
@@ -91,7 +92,7 @@ fn whatever_is_corrupted_in_a_valid_history_is_seen() {
                 count.seen += 1;
                 continue;
             }
-            let case = format!("{name}, at operation {place} of {run}");
+            let case = format!("{name}, at operation {index} of {run}");
             assert!(verdict == Verdict::Valid, "{case}: {verdict:?}");
             assert!(is_proved_valid(&corrupted), "{case}: it was not seen, nor proved to be valid");
             still_valid.push(case);

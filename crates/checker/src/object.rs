@@ -1,4 +1,4 @@
-//! Models of one's own: any object whose operations take effect one after the other.
+//! Checks linearizability against your own model of a sequential object.
 //!
 //! ```
 //! use quorate_checker::object::{Calls, Object, check};
@@ -7,12 +7,12 @@
 //! /// A lock whose every holder gets a larger token.
 //! struct Lock;
 //! # #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-//! enum Ask { Acquire, Release(u64) }
+//! enum Request { Acquire, Release(u64) }
 //!
 //! impl Object for Lock {
 //!     /// Whether it is held, and the last token.
 //!     type State = (bool, u64);
-//!     type Operation = Ask;
+//!     type Operation = Request;
 //!     /// The token, or whether it was released.
 //!     type Answer = Option<u64>;
 //!
@@ -20,25 +20,33 @@
 //!         (false, 0)
 //!     }
 //!
-//!     fn apply(&self, (held, last): &(bool, u64), ask: &Ask, answer: Option<&Option<u64>>) -> Option<(bool, u64)> {
-//!         match (ask, answer) {
-//!             (Ask::Acquire, Some(Some(token))) => (!held && token > last).then_some((true, *token)),
-//!             (Ask::Acquire, _) => Some((true, *last)),
-//!             (Ask::Release(token), _) => Some((*held && token != last, *last)),
+//!     fn apply(
+//!         &self,
+//!         (held, last): &(bool, u64),
+//!         request: &Request,
+//!         answer: Option<&Option<u64>>,
+//!     ) -> Option<(bool, u64)> {
+//!         match (request, answer) {
+//!             (Request::Acquire, Some(Some(token))) => {
+//!                 (!held && token > last).then_some((true, *token))
+//!             }
+//!             (Request::Acquire, _) => Some((true, *last)),
+//!             (Request::Release(token), _) => Some((*held && token != last, *last)),
 //!         }
 //!     }
 //! }
 //!
 //! let mut calls = Calls::new();
-//! let one = calls.invoke(10, 1, Ask::Acquire);
-//! let two = calls.invoke(15, 2, Ask::Acquire);
+//! let one = calls.invoke(10, 1, Request::Acquire);
+//! let two = calls.invoke(15, 2, Request::Acquire);
 //! calls.ok(20, one, Some(1));
 //! calls.ok(30, two, Some(2));
-//! let Verdict::Invalid(wrong) = check(&Lock, &calls, &Options::default()).verdict else { panic!() };
+//! let report = check(&Lock, &calls, &Options::default());
+//! let Verdict::Invalid(wrong) = report.verdict else { panic!() };
 //! assert_eq!(
 //!     wrong.message,
-//!     "client 2's Acquire answered Some(2), and client 1's Acquire answered Some(1): no order of the operations \
-//!      explains these answers"
+//!     "client 2's Acquire answered Some(2), and client 1's Acquire answered Some(1): \
+//!      no order of the operations explains these answers"
 //! );
 //! ```
 
@@ -48,26 +56,26 @@ use std::fmt::Debug;
 use quorate_history::OperationId;
 
 use crate::budget::{Budget, Options};
+use crate::delta_debugging::shrink_while;
+use crate::hash_table::entry_bytes;
 use crate::operations::NEVER;
-use crate::search::{self, Entry, Finding, State, search};
-use crate::shrink::shrink_while;
-use crate::table::entry_bytes;
+use crate::search::{self, Entry, SearchResult, State, search};
 use crate::verdict::{Guarantee, Report, Verdict, Violation};
 
 /// A sequential object: what its operations do, and which answers are right.
 pub trait Object {
-    /// All of it that matters. Equal states answer alike.
+    /// The object's state. Equal states give equal answers.
     type State: Clone + Ord;
-    /// What is asked.
+    /// A client's request.
     type Operation: Clone + Ord + Debug;
-    /// What is answered.
+    /// The object's response.
     type Answer: Clone + Ord + Debug;
 
     /// The state before all operations.
     fn initial(&self) -> Self::State;
 
-    /// The state after an operation, or `None` if it could not have been answered so. `answer` is `None` where nobody
-    /// saw one; then the operation takes effect all the same.
+    /// The state after an operation, or `None` if the answer is impossible in `state`. `answer` is
+    /// `None` if it was not observed; the operation then still takes effect.
     fn apply(
         &self,
         state: &Self::State,
@@ -75,7 +83,7 @@ pub trait Object {
         answer: Option<&Self::Answer>,
     ) -> Option<Self::State>;
 
-    /// Whether an operation never changes anything. To know it makes a check much quicker.
+    /// Whether an operation never changes the state. Declaring reads makes a check much faster.
     fn only_reads(&self, _operation: &Self::Operation) -> bool {
         false
     }
@@ -86,14 +94,14 @@ pub trait Object {
         0
     }
 
-    /// What an operation is about. Parts with different names do not touch each other, and are judged alone, each from
-    /// the initial state.
+    /// The partition that an operation belongs to, such as its key. Partitions are independent, and
+    /// each is checked by itself from the initial state.
     fn part(&self, _operation: &Self::Operation) -> String {
         String::new()
     }
 }
 
-/// What clients asked of an object, and what came of it.
+/// A history of operations on an object.
 #[derive(Clone, Debug)]
 pub struct Calls<Operation, Answer>(Vec<Call<Operation, Answer>>);
 
@@ -114,13 +122,13 @@ impl<Operation, Answer> Default for Calls<Operation, Answer> {
 }
 
 impl<Operation, Answer> Calls<Operation, Answer> {
-    /// None yet.
+    /// An empty history.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A client asks for something. Times are on one clock, in any unit; events at the same time are
+    /// Records an invocation. Times are on one clock, in any unit; events at the same time are
     /// concurrent.
     pub fn invoke(&mut self, time: u64, client: u64, operation: Operation) -> OperationId {
         let (completed, answer) = (NEVER, None);
@@ -129,7 +137,7 @@ impl<Operation, Answer> Calls<Operation, Answer> {
         OperationId(self.0.len() as u64 - 1)
     }
 
-    /// An operation was answered. One that never is may take effect at any later time, or not at all.
+    /// Records an answer. An operation without one may take effect at any later time, or never.
     ///
     /// # Panics
     /// If there is no such operation.
@@ -138,7 +146,7 @@ impl<Operation, Answer> Calls<Operation, Answer> {
         (call.completed, call.answer) = (time.clamp(call.invoked, NEVER - 1), Some(answer));
     }
 
-    /// It certainly had no effect.
+    /// Records that an operation certainly had no effect.
     ///
     /// # Panics
     /// If there is no such operation.
@@ -147,9 +155,9 @@ impl<Operation, Answer> Calls<Operation, Answer> {
     }
 }
 
-/// Judges whether an object could have answered so: whether its operations can be put in an order, each between its
-/// invocation and its answer, in which every answer is right. Of an invalid history the violation names few operations
-/// whose answers are enough to refute it.
+/// Checks whether the calls are linearizable: whether every answer is right in some order that puts
+/// each operation between its invocation and its answer. A violation names a few operations whose
+/// answers are enough to refute the history.
 #[must_use]
 pub fn check<O: Object>(
     object: &O,
@@ -167,8 +175,8 @@ pub fn check<O: Object>(
         match refute(object, calls, part, part, &mut budget) {
             Refuted::No => {}
             Refuted::Yes => {
-                let few = fewest(object, calls, part, options, budget.spent());
-                verdict = Verdict::Invalid(explain(calls, &few));
+                let subset = minimal_subset(object, calls, part, options, budget.spent());
+                verdict = Verdict::Invalid(explain(calls, &subset));
                 break;
             }
             Refuted::Unknown(reason) => verdict = Verdict::Unknown { reason },
@@ -183,7 +191,8 @@ enum Refuted {
     Unknown(String),
 }
 
-/// Whether the answers of `kept`, some of the calls of a part, are no object's, whatever the others were answered.
+/// Whether the answers of `kept`, a subset of `part`, refute the history with all other answers
+/// excused.
 fn refute<O: Object>(
     object: &O,
     calls: &Calls<O::Operation, O::Answer>,
@@ -191,8 +200,8 @@ fn refute<O: Object>(
     kept: &[usize],
     budget: &mut Budget<'_>,
 ) -> Refuted {
-    let mut searched =
-        Searched { object, states: Vec::new(), numbers: BTreeMap::new(), heap_bytes: 0 };
+    let mut adapter =
+        SearchAdapter { object, states: Vec::new(), numbers: BTreeMap::new(), heap_bytes: 0 };
     let entry = |index: &usize| {
         let call = &calls.0[*index];
         let is_kept = kept.binary_search(index).is_ok();
@@ -202,19 +211,20 @@ fn refute<O: Object>(
             id: OperationId(*index as u64),
             invoked: call.invoked,
             completed: if is_kept { call.completed } else { NEVER },
-            call: Asked { only_reads, answer, operation: call.operation.clone() },
+            call: SearchCall { only_reads, answer, operation: call.operation.clone() },
         })
     };
     let entries: Vec<_> = part.iter().filter_map(entry).collect();
-    match search(&mut searched, &entries, budget) {
-        Finding::Linearizable(_) => Refuted::No,
-        Finding::Stuck { .. } => Refuted::Yes,
-        Finding::Exhausted { limit, .. } => Refuted::Unknown(limit.to_string()),
+    match search(&mut adapter, &entries, budget) {
+        SearchResult::Linearizable(_) => Refuted::No,
+        SearchResult::Stuck { .. } => Refuted::Yes,
+        SearchResult::Exhausted { limit, .. } => Refuted::Unknown(limit.to_string()),
     }
 }
 
-/// Few calls whose answers are enough, with as many steps as it took to refute them all, some times.
-fn fewest<O: Object>(
+/// Shrinks a refuted partition to a few calls. Each try gets a multiple of `steps`, the cost of the
+/// first refutation.
+fn minimal_subset<O: Object>(
     object: &O,
     calls: &Calls<O::Operation, O::Answer>,
     part: &[usize],
@@ -238,24 +248,26 @@ fn fewest<O: Object>(
     kept
 }
 
-/// The last answer first: until then all was well.
-fn explain<O: Debug, A: Debug>(calls: &Calls<O, A>, few: &[usize]) -> Violation {
-    let mut few = few.to_vec();
-    few.sort_by_key(|index| std::cmp::Reverse(calls.0[*index].completed));
-    let told = few.iter().map(|index| {
+/// Lists the last answer first, since the history was valid until then.
+fn explain<O: Debug, A: Debug>(calls: &Calls<O, A>, subset: &[usize]) -> Violation {
+    let mut subset = subset.to_vec();
+    subset.sort_by_key(|index| std::cmp::Reverse(calls.0[*index].completed));
+    let descriptions = subset.iter().map(|index| {
         let Call { client, operation, answer, .. } = &calls.0[*index];
         let answer = answer.as_ref().map_or_else(String::new, |answer| format!("{answer:?}"));
         format!("client {client}'s {operation:?} answered {answer}")
     });
-    let told: Vec<String> = told.collect();
-    let message =
-        format!("{}: no order of the operations explains these answers", told.join(", and "));
-    let operations = few.into_iter().map(|index| OperationId(index as u64)).collect();
+    let descriptions: Vec<String> = descriptions.collect();
+    let message = format!(
+        "{}: no order of the operations explains these answers",
+        descriptions.join(", and ")
+    );
+    let operations = subset.into_iter().map(|index| OperationId(index as u64)).collect();
     Violation { guarantee: Guarantee::Linearizability, message, operations }
 }
 
-/// The object as the search wants it, with states by number.
-struct Searched<'a, O: Object> {
+/// Adapts an [`Object`] to the search, by interning its states.
+struct SearchAdapter<'a, O: Object> {
     object: &'a O,
     states: Vec<O::State>,
     numbers: BTreeMap<O::State, State>,
@@ -263,13 +275,13 @@ struct Searched<'a, O: Object> {
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Asked<Operation, Answer> {
+struct SearchCall<Operation, Answer> {
     only_reads: bool,
     operation: Operation,
     answer: Option<Answer>,
 }
 
-impl<O: Object> Searched<'_, O> {
+impl<O: Object> SearchAdapter<'_, O> {
     fn number(&mut self, state: O::State) -> State {
         let next = self.states.len() as State;
         let number = *self.numbers.entry(state.clone()).or_insert(next);
@@ -281,9 +293,9 @@ impl<O: Object> Searched<'_, O> {
     }
 }
 
-/// The search knows nothing of where operations lead: it tries every one that may take effect.
-impl<O: Object> search::Object for Searched<'_, O> {
-    type Call = Asked<O::Operation, O::Answer>;
+/// A custom model offers no lookahead, so the search tries every operation that may take effect.
+impl<O: Object> search::Object for SearchAdapter<'_, O> {
+    type Call = SearchCall<O::Operation, O::Answer>;
 
     fn initial(&mut self) -> State {
         let initial = self.object.initial();
@@ -330,46 +342,46 @@ mod tests {
     use super::*;
     use crate::Random;
 
-    /// Counters by name, in which a model of this module and all orders can be compared.
+    /// Named counters, on which the check is compared with a brute-force search.
     struct Counters;
 
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-    enum Ask {
+    enum Request {
         Add(char, i64),
         Read(char),
     }
 
     impl Object for Counters {
         type State = i64;
-        type Operation = Ask;
+        type Operation = Request;
         type Answer = i64;
 
         fn initial(&self) -> i64 {
             0
         }
 
-        fn apply(&self, state: &i64, ask: &Ask, answer: Option<&i64>) -> Option<i64> {
-            let after = match ask {
-                Ask::Add(_, by) => state + by,
-                Ask::Read(_) => *state,
+        fn apply(&self, state: &i64, request: &Request, answer: Option<&i64>) -> Option<i64> {
+            let after = match request {
+                Request::Add(_, by) => state + by,
+                Request::Read(_) => *state,
             };
             answer.is_none_or(|answer| *answer == after).then_some(after)
         }
 
-        fn only_reads(&self, ask: &Ask) -> bool {
-            matches!(ask, Ask::Read(_))
+        fn only_reads(&self, request: &Request) -> bool {
+            matches!(request, Request::Read(_))
         }
 
-        fn part(&self, ask: &Ask) -> String {
-            let (Ask::Add(name, _) | Ask::Read(name)) = ask;
+        fn part(&self, request: &Request) -> String {
+            let (Request::Add(name, _) | Request::Read(name)) = request;
             name.to_string()
         }
     }
 
-    type Seen = Calls<Ask, i64>;
+    type CounterCalls = Calls<Request, i64>;
 
     /// Whether some order of the calls explains them: all orders are tried.
-    fn has_order(calls: &[&Call<Ask, i64>], state: i64) -> bool {
+    fn has_order(calls: &[&Call<Request, i64>], state: i64) -> bool {
         if calls.iter().all(|call| call.completed == NEVER) {
             return true;
         }
@@ -382,14 +394,15 @@ mod tests {
         })
     }
 
-    fn random(seed: u64) -> Seen {
+    fn random(seed: u64) -> CounterCalls {
         let mut random = Random::new(seed);
-        let mut calls = Seen::new();
+        let mut calls = CounterCalls::new();
         for client in 0..6 {
             let invoked = random.below(20);
             let name = ['a', 'b'][random.below(2) as usize];
-            let ask = if random.below(2) == 0 { Ask::Read(name) } else { Ask::Add(name, 1) };
-            let id = calls.invoke(invoked, client, ask);
+            let request =
+                if random.below(2) == 0 { Request::Read(name) } else { Request::Add(name, 1) };
+            let id = calls.invoke(invoked, client, request);
             match random.below(8) {
                 0 => {}
                 1 => calls.fail(id),
@@ -404,7 +417,7 @@ mod tests {
         let (mut valid, mut invalid) = (0, 0);
         for seed in 0..4_000 {
             let calls = random(seed);
-            let of = |calls: &Seen, name: &str| {
+            let of = |calls: &CounterCalls, name: &str| {
                 let part = calls
                     .0
                     .iter()
@@ -420,13 +433,13 @@ mod tests {
                 Verdict::Invalid(wrong) => {
                     assert!(!expected, "{calls:?}");
                     invalid += 1;
-                    let mut few = calls.clone();
-                    for (index, call) in few.0.iter_mut().enumerate() {
+                    let mut subset = calls.clone();
+                    for (index, call) in subset.0.iter_mut().enumerate() {
                         if !wrong.operations.contains(&OperationId(index as u64)) {
                             (call.completed, call.answer) = (NEVER, None);
                         }
                     }
-                    assert!(!(of(&few, "a") && of(&few, "b")), "{wrong:?} of {calls:?}");
+                    assert!(!(of(&subset, "a") && of(&subset, "b")), "{wrong:?} of {calls:?}");
                 }
                 Verdict::Unknown { reason } => panic!("{reason}"),
             }

@@ -1,16 +1,16 @@
-//! A history as whole operations: each with its interval and its outcome.
+//! Pairs the events of a history into operations, each with its interval and outcome.
 
 use quorate_history::{
     ClientId, Data, EtcdOp, Event, EventKind, History, KvOp, Op, OpResult, OperationId, Step, Time,
     WatchResponse,
 };
 
-use crate::table::Table;
+use crate::hash_table::Table;
 
 /// A completion time later than all others: that of an operation whose outcome is unknown.
 pub(crate) const NEVER: u64 = u64::MAX;
 
-/// When something happened: before [`NEVER`], which is no time.
+/// The time in nanoseconds, capped below [`NEVER`].
 pub(crate) fn moment(time: Time) -> u64 {
     time.0.min(NEVER - 1)
 }
@@ -20,18 +20,17 @@ pub(crate) fn key_of(op: &Op) -> &Data {
     match op {
         Op::Register(op) => op.key(),
         Op::Kv(op) => op.key(),
-        Op::Etcd(_) => unreachable!("its keys change together"),
+        Op::Etcd(_) => unreachable!("etcd operations have no single key"),
     }
 }
 
-/// What became of an operation.
+/// Jepsen's `:ok`, `:fail` and `:info`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Outcome<'a> {
-    /// It was answered.
     Ok(&'a OpResult),
-    /// It certainly had no effect.
+    /// The operation certainly had no effect.
     Failed(&'a str),
-    /// It may take effect at any time after its invocation, or never.
+    /// The operation may take effect at any time after its invocation, or never.
     Unknown,
 }
 
@@ -41,24 +40,24 @@ pub(crate) enum Outcome<'a> {
 pub(crate) struct Operation<'a> {
     pub(crate) id: OperationId,
     pub(crate) client: ClientId,
-    /// When it was invoked, in nanoseconds.
+    /// The invocation time in nanoseconds.
     pub(crate) invoked: u64,
-    /// When it completed, in nanoseconds; [`NEVER`] where its outcome is unknown.
+    /// The completion time in nanoseconds; [`NEVER`] if the outcome is unknown.
     pub(crate) completed: u64,
     pub(crate) op: &'a Op,
     pub(crate) outcome: Outcome<'a>,
-    /// What a watch was told, and when.
-    pub(crate) told: Vec<(u64, &'a WatchResponse)>,
+    /// The responses of a watch, each with its time.
+    pub(crate) responses: Vec<(u64, &'a WatchResponse)>,
 }
 
 impl Operation<'_> {
-    /// Forgets what was answered. The operation may still take effect whenever it really did.
+    /// Makes the outcome unknown. The operation may still take effect whenever it really did.
     pub(crate) fn excuse(&mut self) {
         (self.outcome, self.completed) = (Outcome::Unknown, NEVER);
-        self.told.clear();
+        self.responses.clear();
     }
 
-    /// The revision of an etcd store in its answer.
+    /// The header revision of an etcd answer.
     pub(crate) fn revision(&self) -> Option<u64> {
         match self.outcome {
             Outcome::Ok(OpResult::Etcd(result)) => Some(result.revision?.0),
@@ -67,31 +66,35 @@ impl Operation<'_> {
     }
 }
 
-/// Which operation of each client was invoked last. Most clients have small numbers, which say where to
-/// look.
+/// The index of each client's latest operation. Most client ids are small, and index `dense`
+/// directly.
 #[derive(Default)]
-struct Latest {
-    few: Vec<usize>,
+struct LastInvocations {
+    dense: Vec<usize>,
     others: Table<ClientId, usize>,
 }
 
-impl Latest {
-    const FEW: u64 = 1024;
+impl LastInvocations {
+    const MAX_DENSE_CLIENTS: u64 = 1024;
 
     fn set(&mut self, client: ClientId, operation: usize) {
-        if client.0 >= Self::FEW {
+        if client.0 >= Self::MAX_DENSE_CLIENTS {
             self.others.insert(client, operation);
             return;
         }
         let at = client.0 as usize;
-        if self.few.len() <= at {
-            self.few.resize(at + 1, usize::MAX);
+        if self.dense.len() <= at {
+            self.dense.resize(at + 1, usize::MAX);
         }
-        self.few[at] = operation;
+        self.dense[at] = operation;
     }
 
     fn of(&self, client: ClientId) -> usize {
-        if client.0 < Self::FEW { self.few[client.0 as usize] } else { self.others[&client] }
+        if client.0 < Self::MAX_DENSE_CLIENTS {
+            self.dense[client.0 as usize]
+        } else {
+            self.others[&client]
+        }
     }
 }
 
@@ -104,10 +107,11 @@ impl<'a> Operations<'a> {
         Self::of_events(history.events())
     }
 
-    /// Those of a beginning of a history. Operations that are open at its end have no outcome yet.
+    /// The operations of a prefix of a history. Those still pending at its end have an unknown
+    /// outcome.
     pub(crate) fn of_events(events: &'a [Event]) -> Self {
         let mut operations: Vec<Operation<'a>> = Vec::with_capacity(events.len().div_ceil(2));
-        let mut latest = Latest::default();
+        let mut latest = LastInvocations::default();
         for event in events {
             let EventKind::Operation { client, step, .. } = &event.kind else {
                 continue;
@@ -125,12 +129,12 @@ impl<'a> Operations<'a> {
                         completed: NEVER,
                         op,
                         outcome: Outcome::Unknown,
-                        told: Vec::new(),
+                        responses: Vec::new(),
                     });
                     continue;
                 }
                 Step::Watch(response) => {
-                    operations[latest.of(*client)].told.push((moment(event.time), response));
+                    operations[latest.of(*client)].responses.push((moment(event.time), response));
                     continue;
                 }
                 Step::Ok(result) => Outcome::Ok(result),
@@ -146,40 +150,39 @@ impl<'a> Operations<'a> {
         Self(operations)
     }
 
-    /// Those of a store of independent keys, by key and in the order of their keys.
-    /// With transactions all keys are one.
+    /// Groups the operations by key, in key order. With transactions all keys form one group.
     pub(crate) fn by_key(&self) -> Vec<(&'a Data, Vec<&Operation<'a>>)> {
         let mut all = self.0.iter().map(|operation| operation.op);
         if let Some(txn) = all.find(|op| matches!(op, Op::Kv(KvOp::Txn { .. }))) {
             return vec![(key_of(txn), self.0.iter().collect())];
         }
-        let mut places = Table::default();
+        let mut positions = Table::default();
         let mut keys: Vec<(&Data, usize)> = Vec::new();
         let mut of_each = Vec::with_capacity(self.0.len());
         for operation in &self.0 {
             let key = key_of(operation.op);
-            let place: usize = *places.entry(key).or_insert_with(|| {
+            let position: usize = *positions.entry(key).or_insert_with(|| {
                 keys.push((key, 0));
                 keys.len() - 1
             });
-            keys[place].1 += 1;
-            of_each.push(place);
+            keys[position].1 += 1;
+            of_each.push(position);
         }
-        let with_room = |(key, count)| (key, Vec::with_capacity(count));
-        let mut by_key: Vec<_> = keys.into_iter().map(with_room).collect();
-        for (operation, place) in self.0.iter().zip(of_each) {
-            by_key[place].1.push(operation);
+        let preallocated = |(key, count)| (key, Vec::with_capacity(count));
+        let mut by_key: Vec<_> = keys.into_iter().map(preallocated).collect();
+        for (operation, position) in self.0.iter().zip(of_each) {
+            by_key[position].1.push(operation);
         }
         by_key.sort_unstable_by_key(|(key, _)| *key);
         by_key
     }
 }
 
-/// Whether the outcome says anything, and is judged. An unknown outcome is excused as it is; of a
-/// watch, what it was told counts and not how it ended.
+/// Whether excusing the operation removes a constraint. An unknown outcome has none; for a watch,
+/// the responses count and not the outcome.
 pub(crate) fn may_be_excused(operation: &Operation<'_>) -> bool {
     match operation.op {
-        Op::Etcd(EtcdOp::Watch(_)) => !operation.told.is_empty(),
+        Op::Etcd(EtcdOp::Watch(_)) => !operation.responses.is_empty(),
         _ => !matches!(operation.outcome, Outcome::Unknown),
     }
 }

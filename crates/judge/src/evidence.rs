@@ -6,12 +6,12 @@ use quorate_checker::{Options, Verdict, certify};
 use quorate_history::{Certificate, Consistency, EventKind, History, KvOp, Op, OperationId, Step};
 use quorate_verifier::{Budget, Verifier, verify_at_within};
 
-use crate::memory;
+use crate::memory_budget;
 
 /// The verifier holds an operation, or a part of a transaction, in about this much memory.
 const VERIFIER_BYTES_PER_OPERATION: u64 = 2048;
-/// A try at smaller evidence may take this many steps more than twice those of the last accepted one.
-/// Fewer answers can make a search hard that was easy.
+/// A try at smaller evidence may take this many steps more than twice those of the last accepted
+/// one. Fewer answers can make a search hard that was easy.
 const EXTRA_STEPS_PER_TRY: u64 = 20_000;
 /// Each try passes over the whole history, so a long one gets more steps.
 const STEPS_PER_OPERATION: u64 = 4;
@@ -23,17 +23,17 @@ pub(crate) struct Evidence {
     pub(crate) is_minimal: bool,
 }
 
-/// The evidence for a verdict on the `beginning` of a history, which the verifier accepts for the
-/// `whole` of it.
+/// The evidence for a verdict on a `prefix` of `history`, which the verifier accepts for the whole
+/// history.
 pub(crate) fn find(
-    beginning: &History,
-    whole: &History,
+    prefix: &History,
+    history: &History,
     verdict: &Verdict,
     options: &Options<'_>,
 ) -> Option<Evidence> {
-    let verifier = LazyCell::new(|| require_memory(whole).map(|()| Verifier::of(whole)));
+    let verifier = LazyCell::new(|| require_memory(history).map(|()| Verifier::of(history)));
     let left =
-        Cell::new(options.steps.saturating_add(STEPS_PER_OPERATION * whole.operations() as u64));
+        Cell::new(options.steps.saturating_add(STEPS_PER_OPERATION * history.operations() as u64));
     let (last_accepted, is_cut) = (Cell::new(None), Cell::new(false));
     let is_spent = || left.get() == 0 || options.is_out_of_time();
     let accepts = |certificate: &Certificate| {
@@ -54,7 +54,7 @@ pub(crate) fn find(
         is_accepted
     };
     let options = Options { out_of_time: Some(&is_spent), ..*options };
-    let certificate = certify(beginning, verdict, &options, accepts)?;
+    let certificate = certify(prefix, verdict, &options, accepts)?;
     Some(Evidence { certificate, is_minimal: !is_cut.get() && !is_spent() })
 }
 
@@ -99,7 +99,7 @@ pub(crate) fn verify(
     certificate: &Certificate,
 ) -> Result<(), String> {
     require_memory(history)?;
-    let budget = &mut Budget::new(u64::MAX, memory::for_search(), &|| false);
+    let budget = &mut Budget::new(u64::MAX, memory_budget::for_search(), &|| false);
     match level {
         Some(level) => verify_at_within(history, level, certificate, budget),
         None => Verifier::of(history).verify_within(certificate, budget),
@@ -118,7 +118,7 @@ fn require_memory(history: &History) -> Result<(), String> {
         _ => 0,
     });
     let needed = parts.sum::<usize>() as u64 * VERIFIER_BYTES_PER_OPERATION;
-    match memory::bytes_left().filter(|left| *left < needed) {
+    match memory_budget::bytes_left().filter(|left| *left < needed) {
         Some(left) => Err(format!(
             "the verifier needs about {} MiB of memory, and {} MiB are left",
             needed >> 20,

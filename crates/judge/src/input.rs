@@ -14,13 +14,12 @@ use quorate_history::{
 
 use crate::encoding::decode;
 use crate::error::Error;
-use crate::memory::Room;
+use crate::memory_budget::MemoryBudget;
 
-/// Files are read in pieces of this many bytes.
 const READ_BUFFER_BYTES: usize = 1 << 18;
 
 /// Smaller files are read as a whole at once.
-const LARGE_BYTES: u64 = 16 << 20;
+const MIN_STREAMING_BYTES: u64 = 16 << 20;
 
 /// The name of the file in messages.
 pub fn name_of(file: &Path) -> String {
@@ -36,7 +35,7 @@ pub fn read(file: &Path, format: Option<FileFormat>) -> Result<History, Error> {
     read_as(file, format, None)
 }
 
-/// Does the same for a history of a workload, where the file does not tell it.
+/// Like [`read`], for a history of a workload that the file does not name.
 ///
 /// # Errors
 /// Like [`read`], and if the operations are not the workload's.
@@ -45,39 +44,39 @@ pub fn read_as(
     format: Option<FileFormat>,
     workload: Option<WorkloadKind>,
 ) -> Result<History, Error> {
-    read_noting(file, format, workload, Room::free(), &mut Remarks::default())
+    read_noting(file, format, workload, MemoryBudget::free(), &mut Remarks::default())
 }
 
-/// Does the same, and also returns remarks about the parts that were not read.
+/// Like [`read_as`], and adds remarks about the parts that were not read.
 pub(crate) fn read_noting(
     file: &Path,
     format: Option<FileFormat>,
     workload: Option<WorkloadKind>,
-    room: Room,
+    budget: MemoryBudget,
     remarks: &mut Remarks,
 ) -> Result<History, Error> {
     let name = name_of(file);
     if file == Path::new("-") {
-        return read_from(&name, io::stdin().lock(), format, workload, room, remarks);
+        return read_from(&name, io::stdin().lock(), format, workload, budget, remarks);
     }
     if file.is_dir() {
-        let report = read_report(file, format, room)?;
+        let report = read_report(file, format, budget)?;
         remarks.count_all(&report);
         return as_workload(&name, report, workload);
     }
-    let open = File::open(file).and_then(|open| room.after(open.metadata()?.len()).map(|_| open));
+    let open = File::open(file).and_then(|open| budget.after(open.metadata()?.len()).map(|_| open));
     let open = open.map_err(|error| Error::unreadable(file, &error))?;
     read_from(
         &name,
         BufReader::with_capacity(READ_BUFFER_BYTES, open),
         format,
         workload,
-        room,
+        budget,
         remarks,
     )
 }
 
-/// A history that is already in one of our models, as one of the workload that the caller chose.
+/// Reinterprets a parsed history as the workload that the caller chose.
 pub(crate) fn as_workload(
     name: &str,
     history: History,
@@ -96,9 +95,10 @@ pub(crate) fn stream(
     remarks: &RefCell<Remarks>,
 ) -> Option<(Model, impl Iterator<Item = Result<Event, Error>>)> {
     let open = File::open(file).ok()?;
-    let is_large = open.metadata().is_ok_and(|data| data.is_file() && data.len() >= LARGE_BYTES);
+    let is_large =
+        open.metadata().is_ok_and(|data| data.is_file() && data.len() >= MIN_STREAMING_BYTES);
     let input = is_large.then(|| BufReader::with_capacity(READ_BUFFER_BYTES, open))?;
-    let mut reader = Reader::new(decode(input, Room::UNLIMITED).ok()?).ok()?;
+    let mut reader = Reader::new(decode(input, MemoryBudget::UNLIMITED).ok()?).ok()?;
     // Only linearizability is judged while reading.
     let header = reader.header();
     if header.consistency().is_some()
@@ -124,13 +124,14 @@ pub(crate) fn read_from(
     input: impl BufRead,
     format: Option<FileFormat>,
     workload: Option<WorkloadKind>,
-    room: Room,
+    budget: MemoryBudget,
     remarks: &mut Remarks,
 ) -> Result<History, Error> {
-    let input = decode(input, room).map_err(|error| Error::unreadable(Path::new(name), &error))?;
+    let input =
+        decode(input, budget).map_err(|error| Error::unreadable(Path::new(name), &error))?;
     let history = History::read_as(input, format, workload, name, remarks);
     let history = history.map_err(|error| in_file(name, &error))?;
-    // The dequeues of a queue that never had an element are mere notes.
+    // The import turns the dequeues of a queue that never had an element into notes.
     if history.operations() > 0 || history.header().workload() == Some(WorkloadKind::Queue) {
         return Ok(history);
     }
@@ -142,20 +143,24 @@ pub(crate) fn read_from(
         ),
         None => (
             format!("{name} holds no operation"),
-            "look whether the file is whole, and a history at all",
+            "check that the file is a history, and is not truncated",
         ),
     };
     Err(Error::with_remedy(what, remedy))
 }
 
 /// Reads a report of etcd's robustness tests from a folder.
-fn read_report(folder: &Path, format: Option<FileFormat>, room: Room) -> Result<History, Error> {
+fn read_report(
+    folder: &Path,
+    format: Option<FileFormat>,
+    budget: MemoryBudget,
+) -> Result<History, Error> {
     let name = folder.display();
     if let Some(format) = format.filter(|f| *f != FileFormat::EtcdReport) {
         let what = format!("{name} is a folder, and {} is the format of a file", format.name());
         return Err(Error::with_remedy(what, "name the file, or leave --from out"));
     }
-    let files = report_files(folder, room).map_err(|error| Error::unreadable(folder, &error))?;
+    let files = report_files(folder, budget).map_err(|error| Error::unreadable(folder, &error))?;
     if files.is_empty() {
         return Err(Error::with_remedy(
             format!(
@@ -176,7 +181,7 @@ fn read_report(folder: &Path, format: Option<FileFormat>, room: Room) -> Result<
 
 /// Whether a folder has a report of etcd's robustness tests.
 pub fn is_report(folder: &Path) -> bool {
-    report_files(folder, Room::free()).is_ok_and(|files| !files.is_empty())
+    report_files(folder, MemoryBudget::free()).is_ok_and(|files| !files.is_empty())
 }
 
 /// A file that looks like a history, in a folder or in one of its folders; there may be none.
@@ -210,7 +215,7 @@ fn history_in(folder: &Path) -> Option<&'static str> {
     named.or_else(by_ending)
 }
 
-fn report_files(folder: &Path, mut room: Room) -> io::Result<Vec<ReportFile>> {
+fn report_files(folder: &Path, mut budget: MemoryBudget) -> io::Result<Vec<ReportFile>> {
     let mut clients: Vec<PathBuf> = Vec::new();
     for entry in fs::read_dir(folder)? {
         let name = entry?.file_name();
@@ -224,7 +229,7 @@ fn report_files(folder: &Path, mut room: Room) -> io::Result<Vec<ReportFile>> {
     for client in clients {
         for kind in ["operations.json", "watch.json"] {
             let name = client.join(kind);
-            match read_text(&folder.join(&name), &mut room) {
+            match read_text(&folder.join(&name), &mut budget) {
                 Ok(text) => files.push(ReportFile { name: name.display().to_string(), text }),
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => {
@@ -237,11 +242,11 @@ fn report_files(folder: &Path, mut room: Room) -> io::Result<Vec<ReportFile>> {
     Ok(files)
 }
 
-/// Reads a whole file in any encoding, and takes its share of the room.
-fn read_text(file: &Path, room: &mut Room) -> io::Result<String> {
+/// Reads a whole file in any encoding, and charges it to the budget.
+fn read_text(file: &Path, budget: &mut MemoryBudget) -> io::Result<String> {
     let mut text = String::new();
-    decode(BufReader::new(File::open(file)?), *room)?.read_to_string(&mut text)?;
-    *room = room.after(text.len() as u64)?;
+    decode(BufReader::new(File::open(file)?), *budget)?.read_to_string(&mut text)?;
+    *budget = budget.after(text.len() as u64)?;
     Ok(text)
 }
 

@@ -1,4 +1,4 @@
-//! The options of judging, and the choice of the way in which a history is judged.
+//! The `Judge` builder: its options, and the choice between the streaming and the in-memory check.
 
 use std::borrow::Cow;
 use std::io::BufRead;
@@ -9,17 +9,18 @@ use std::time::Duration;
 use quorate_checker::Verdict;
 use quorate_history::{Consistency, FileFormat, History, Model, Remarks, Value, WorkloadKind};
 
-use crate::at_level;
+use crate::by_consistency_level;
+use crate::by_model::{self, WantedEvidence};
 use crate::coverage::Coverage;
 use crate::error::Error;
 use crate::input::{self, name_of};
 use crate::judgement::Judgement;
 use crate::limits::Limits;
-use crate::memory::Room;
+use crate::memory_budget::MemoryBudget;
 use crate::streaming;
-use crate::whole::{self, Wanted};
 
-/// Judges histories. Its options are those of `quorate check`; `None` stands for an option's default.
+/// Judges histories. Its options are those of `quorate check`; `None` stands for an option's
+/// default.
 #[derive(Clone, Default)]
 #[must_use]
 pub struct Judge<'a> {
@@ -29,7 +30,7 @@ pub struct Judge<'a> {
     workload: Option<WorkloadKind>,
     initial: Option<Value>,
     limits: Limits<'a>,
-    wanted: Wanted,
+    wanted: WantedEvidence,
 }
 
 impl<'a> Judge<'a> {
@@ -38,7 +39,8 @@ impl<'a> Judge<'a> {
         Self::default()
     }
 
-    /// Judges at this level, instead of the one that the history's header names or else the strict one.
+    /// Judges at this level, instead of the one that the history's header names or else the strict
+    /// one.
     pub fn consistency(mut self, level: impl Into<Option<Consistency>>) -> Self {
         self.consistency = level.into();
         self
@@ -74,14 +76,14 @@ impl<'a> Judge<'a> {
         self
     }
 
-    /// Lets each search remember this many bytes, instead of 256 MiB.
+    /// Lets each search use this many bytes, instead of 256 MiB.
     pub fn memory(mut self, bytes: impl Into<Option<u64>>) -> Self {
         self.limits.memory_bytes = bytes.into();
         self
     }
 
-    /// Limits the search by time instead of by steps. `clock` tells the time since any fixed moment, as
-    /// `|| start.elapsed()` does. The verdict may then differ from machine to machine.
+    /// Limits the search by time instead of by steps. `clock` tells the time since any fixed
+    /// moment, as `|| start.elapsed()` does. The verdict may then differ from machine to machine.
     pub fn timeout(
         mut self,
         limit: impl Into<Option<Duration>>,
@@ -115,8 +117,9 @@ impl<'a> Judge<'a> {
         self
     }
 
-    /// Judges a file, standard input (`-`), or the folder of a report of etcd's robustness tests. The
-    /// verdict is unknown if the history has to be held as a whole, and the free memory is too small.
+    /// Judges a file, standard input (`-`), or the folder of a report of etcd's robustness tests.
+    /// The verdict is unknown if the history has to be held as a whole, and the free memory is too
+    /// small.
     ///
     /// # Errors
     /// If it is no history, or an option does not apply to it.
@@ -128,25 +131,25 @@ impl<'a> Judge<'a> {
         {
             return Ok(judged);
         }
-        let read = |room, remarks: &mut _| {
-            input::read_noting(file, self.format, self.workload, room, remarks)
+        let read = |budget, remarks: &mut _| {
+            input::read_noting(file, self.format, self.workload, budget, remarks)
         };
-        let mut judged = self.read(name_of(file), Room::free(), read)?;
+        let mut judged = self.read(name_of(file), MemoryBudget::free(), read)?;
         if judged.model.is_none() {
             (judged.model, judged.operations) = streaming::measure(file)?;
         }
         Ok(judged)
     }
 
-    /// Judges what a file could hold. Reports and errors call it `name`.
+    /// Judges the contents of a file from a reader. Reports and errors call it `name`.
     ///
     /// # Errors
     /// Like [`Judge::file`].
     pub fn text(&self, name: &str, text: impl BufRead) -> Result<Judgement, Error> {
-        let read = |room, remarks: &mut _| {
-            input::read_from(name, text, self.format, self.workload, room, remarks)
+        let read = |budget, remarks: &mut _| {
+            input::read_from(name, text, self.format, self.workload, budget, remarks)
         };
-        self.read(name.to_owned(), Room::free(), read)
+        self.read(name.to_owned(), MemoryBudget::free(), read)
     }
 
     /// Judges a history in memory, such as one that a [`Recorder`](quorate_history::Recorder) made.
@@ -163,8 +166,8 @@ impl<'a> Judge<'a> {
         self.judge("history".to_owned(), history, remarks)
     }
 
-    /// An order names all operations, and a time limit applies to judging alone, so both need the whole
-    /// history.
+    /// An order names all operations, and a time limit applies to judging alone, so both need the
+    /// whole history.
     fn may_stream(&self) -> bool {
         !self.wanted.witness
             && !self.wanted.certificate
@@ -178,15 +181,15 @@ impl<'a> Judge<'a> {
     fn read(
         &self,
         name: String,
-        room: Room,
-        read: impl FnOnce(Room, &mut Remarks) -> Result<History, Error>,
+        budget: MemoryBudget,
+        read: impl FnOnce(MemoryBudget, &mut Remarks) -> Result<History, Error>,
     ) -> Result<Judgement, Error> {
         let mut remarks = Remarks::default();
-        match read(room, &mut remarks) {
+        match read(budget, &mut remarks) {
             Ok(history) => self.judge(name, Cow::Owned(history), remarks),
             Err(error) if error.is_too_large => {
                 let mut judged = Judgement::new(name, None, 0, remarks);
-                judged.decide(Verdict::Unknown { reason: room.shortage() });
+                judged.decide(Verdict::Unknown { reason: budget.shortage() });
                 Ok(judged)
             }
             Err(error) => Err(error),
@@ -200,8 +203,8 @@ impl<'a> Judge<'a> {
         mut remarks: Remarks,
     ) -> Result<Judgement, Error> {
         let model = history.model();
-        if let Some(asked) = self.model.filter(|asked| *asked != model) {
-            let what = format!("{name}:1: the history is of model {model}, not {asked}");
+        if let Some(requested) = self.model.filter(|requested| *requested != model) {
+            let what = format!("{name}:1: the history is of model {model}, not {requested}");
             return Err(Error::with_remedy(what, format!("use --model {model}, or leave it out")));
         }
         if let Some(value) = &self.initial {
@@ -212,7 +215,7 @@ impl<'a> Judge<'a> {
             history = Cow::Owned(history.into_owned().starting_with(value));
             (remarks.initial, remarks.doubtful_initial) = (None, None);
         }
-        let level = at_level::choose(&name, &history, self.consistency)?;
+        let level = by_consistency_level::choose(&name, &history, self.consistency)?;
         let operations = history.operations() - history.operations_before();
         let mut judged = Judgement::new(name, Some(model), operations, remarks);
         judged.coverage = Coverage::of(history.header());
@@ -222,8 +225,10 @@ impl<'a> Judge<'a> {
             wanted.certificate = judged.no_proof.is_none();
         }
         match level {
-            Some(level) => at_level::judge(&mut judged, &history, level, &self.limits, wanted),
-            None => whole::judge(&mut judged, &history, &self.limits, wanted),
+            Some(level) => {
+                by_consistency_level::judge(&mut judged, &history, level, &self.limits, wanted)
+            }
+            None => by_model::judge(&mut judged, &history, &self.limits, wanted),
         }
         if let Cow::Owned(history) = history {
             judged.history = Some(history);
@@ -248,10 +253,12 @@ mod tests {
         let zstd = compress_to_vec(edn.as_bytes(), CompressionLevel::Fastest);
         let utf_16 = edn.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for text in [edn.into_bytes(), own, zstd, utf_16] {
-            let read =
-                |room, remarks: &mut _| input::read_from("a", &text[..], None, None, room, remarks);
-            let judge =
-                |free_bytes| Judge::new().read("a".into(), Room::of(free_bytes), read).unwrap();
+            let read = |budget, remarks: &mut _| {
+                input::read_from("a", &text[..], None, None, budget, remarks)
+            };
+            let judge = |free_bytes| {
+                Judge::new().read("a".into(), MemoryBudget::of(free_bytes), read).unwrap()
+            };
             assert!(judge(100 << 20).is_valid());
             let report = judge(1 << 20).to_string();
             assert!(

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_checker::{Options, Verdict};
 
-use crate::memory;
+use crate::memory_budget;
 
 /// The limits that the caller has set.
 #[derive(Clone, Copy, Default)]
@@ -17,8 +17,8 @@ pub(crate) struct Limits<'a> {
 }
 
 impl Limits<'_> {
-    /// Does one phase of the work. The time starts anew for each, so that a slow check leaves as much
-    /// time to minimize as a quick one.
+    /// Does one phase of the work. The time starts anew for each, so that a slow check leaves as
+    /// much time to minimize as a quick one.
     pub(crate) fn phase<T>(&self, work: impl FnOnce(&Options<'_>) -> T) -> T {
         let deadline = self.timeout.map(|(limit, clock)| (clock().saturating_add(limit), clock));
         let out_of_time =
@@ -30,7 +30,7 @@ impl Limits<'_> {
             memory_bytes: self
                 .memory_bytes
                 .unwrap_or(defaults.memory_bytes)
-                .min(memory::for_search()),
+                .min(memory_budget::for_search()),
             out_of_time: Some(&out_of_time),
             ..defaults
         })

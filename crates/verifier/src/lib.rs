@@ -1,13 +1,14 @@
 //! A second opinion on verdicts, which takes nothing from the checker but its evidence.
 //!
-//! A [`Certificate`] says why a history has its verdict: for a valid one an order in which everything
-//! may have taken effect, for an invalid one the few operations whose answers contradict each other. The
-//! [`Verifier`] carries the order out on a store of its own, or confronts the few. It takes operations and
-//! answers as the JSON that stands in a history, and is short, so that it can be believed after one reading.
+//! A [`Certificate`] justifies a verdict: with a linearization for a valid history, and with a few
+//! operations whose answers contradict each other for an invalid one. The [`Verifier`] executes the
+//! order on its own models (`store`), or confirms the contradiction (`refutation`); `isolation`
+//! does both for consistency levels. The verifier works on the JSON of operations and answers, and
+//! is short enough to audit in one reading.
 
 mod budget;
-mod few;
 mod isolation;
+mod refutation;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +32,7 @@ struct Call {
     completed: u64,
     answer: Json,
     failed: bool,
-    told: Vec<Json>,
+    responses: Vec<Json>,
 }
 
 /// A history, to check certificates against.
@@ -56,7 +57,7 @@ impl Verifier {
                 }
                 Step::Ok(result) => (call.answer, call.completed) = (json!(result), time),
                 Step::Fail(_) => (call.failed, call.completed) = (true, time),
-                Step::Watch(response) => call.told.push(json!(response)),
+                Step::Watch(response) => call.responses.push(json!(response)),
                 Step::Info(_) => {}
             }
         }
@@ -96,15 +97,15 @@ impl Verifier {
             Certificate::Valid { order } => return self.follow(order),
             Certificate::Invalid { operations } => operations.iter().collect(),
         };
-        let (mut few, mut others) = (Vec::new(), Vec::new());
+        let (mut named, mut others) = (Vec::new(), Vec::new());
         for (id, call) in &self.calls {
-            if operations.contains(id) { few.push(call) } else { others.push(call) }
+            if operations.contains(id) { named.push(call) } else { others.push(call) }
         }
-        // A pass over all operations, and a comparison of each pair of the few.
-        let steps = others.len() / 16 + few.len() * (4 + few.len() / 64);
+        // A pass over all operations, and a comparison of each pair of named ones.
+        let steps = others.len() / 16 + named.len() * (4 + named.len() / 64);
         let is_refuted = budget.spend(steps, 0).and_then(|()| match self.model {
-            Model::Etcd => Some(few::no_store(&few, &others)),
-            _ => few::no_order(&few, &others, self.start(), budget),
+            Model::Etcd => Some(refutation::no_store(&named, &others)),
+            _ => refutation::no_order(&named, &others, self.start(), budget),
         });
         match is_refuted {
             Some(true) => Ok(()),
@@ -113,7 +114,7 @@ impl Verifier {
         }
     }
 
-    /// What a register or a text holds at first.
+    /// The initial value of a register or a text.
     fn start(&self) -> Json {
         if self.model == Model::Kv { json!("") } else { Json::Null }
     }
@@ -121,9 +122,10 @@ impl Verifier {
     /// Whether everything may have taken effect in this order.
     fn follow(&self, order: &[Effect]) -> Result<(), String> {
         let (mut store, mut placed) = (store::Store::default(), BTreeSet::new());
-        // By key, the latest invocation so far (whatever was over before that comes too late), and what
-        // a register holds. The keys of an etcd store have one order.
-        let mut places = BTreeMap::new();
+        // By key, the latest invocation so far and the current value. No later operation in the
+        // order may have completed before that invocation. All keys of an etcd store share one
+        // entry.
+        let mut objects = BTreeMap::new();
         for effect in order {
             let expiry;
             let (name, call) = match effect {
@@ -139,15 +141,15 @@ impl Verifier {
                 }
             };
             let Some(Call { op, invoked, completed, answer, .. }) = call else {
-                return Err(format!("{name} took effect once at most, if it did not fail"));
+                return Err(format!("{name} is repeated, failed, or is not in the history"));
             };
             let is_etcd = self.model == Model::Etcd;
-            let place = if is_etcd { String::new() } else { op["key"].to_string() };
-            let (latest, held) = places.entry(place).or_insert_with(|| (0, self.start()));
+            let key = if is_etcd { String::new() } else { op["key"].to_string() };
+            let (latest, held) = objects.entry(key).or_insert_with(|| (0, self.start()));
             if *latest > *completed {
-                return Err(format!("{name} comes after what was asked for when it was over"));
+                return Err(format!("{name} follows an operation invoked after its completion"));
             }
-            if !(is_etcd && may_be_old(op)) {
+            if !(is_etcd && may_be_stale(op)) {
                 *latest = *invoked.max(latest);
             }
             let fits = if is_etcd {
@@ -161,12 +163,12 @@ impl Verifier {
         }
         let compactions = self.calls.values().filter(|call| call.op["f"] == "compact");
         let compacted = compactions.filter_map(|call| call.op["at"].as_u64()).max().unwrap_or(0);
-        for (id, Call { op, answer, told, .. }) in &self.calls {
+        for (id, Call { op, answer, responses, .. }) in &self.calls {
             let is_right = match op["f"].as_str().unwrap_or_default() {
-                "watch" => store.explains_watch(op, told, compacted),
-                // Compactions, and who may do what, have no part in the order.
+                "watch" => store.explains_watch(op, responses, compacted),
+                // Compactions and auth operations are not in the order.
                 "compact" | "auth" | "authenticate" => true,
-                // Nor has a read that says nothing.
+                // Nor is a read whose value was not observed.
                 "read" | "get" if *answer == json!({}) => true,
                 _ => answer.is_null() || placed.contains(id),
             };
@@ -177,8 +179,8 @@ impl Verifier {
         Ok(())
     }
 
-    /// Until when a lease cannot have expired: its time counts from when the last renewal was asked for.
-    /// Of several leases with one id the first may be meant.
+    /// The earliest expiry of a lease: its TTL counts from the invocation of the last renewal. With
+    /// several grants of one id, the earliest expiry counts.
     fn lives_until(&self, lease: &Json) -> u64 {
         let ends = |asked: &str| {
             let calls = self.calls.values().filter(|call| call.op["f"] == asked && !call.failed);
@@ -196,7 +198,7 @@ impl Verifier {
 }
 
 /// Whether an operation of an etcd store may be answered from an earlier state.
-fn may_be_old(op: &Json) -> bool {
+fn may_be_stale(op: &Json) -> bool {
     let old = ["lease_keep_alive", "lease_time_to_live", "compact", "watch"];
     let mut parts = store::list(&op["then"]).iter().chain(store::list(&op["else"]));
     op["serializable"] == true

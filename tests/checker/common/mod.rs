@@ -1,11 +1,11 @@
-//! What the checker is tested with: a reference store, a generator of histories, and a checker
-//! that tries all orders.
+//! The tools of the checker's tests: a reference store, a generator of histories, and a brute-force
+//! checker.
 
-pub(crate) mod brute;
+pub(crate) mod brute_force;
 pub(crate) mod generate;
-pub(crate) mod reference;
+pub(crate) mod reference_store;
 
-/// The seed in `QUORATE_SEED`, in decimal or as 0x…, else one that nobody knew before.
+/// The seed in `QUORATE_SEED`, in decimal or as 0x…, or else a fresh one.
 pub(crate) fn first_seed() -> u64 {
     let Ok(text) = std::env::var("QUORATE_SEED") else {
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
@@ -18,25 +18,21 @@ pub(crate) fn first_seed() -> u64 {
     seed.unwrap_or_else(|error| panic!("QUORATE_SEED={text}: {error}"))
 }
 
-/// SplitMix64: a small stream of numbers that one seed decides.
+/// Draws from the checker's generator of random numbers.
 #[derive(Clone, Debug)]
-pub(crate) struct Random(pub(crate) u64);
+pub(crate) struct Random(quorate_checker::Random);
 
 impl Random {
-    pub(crate) fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
+    pub(crate) const fn new(seed: u64) -> Self {
+        Self(quorate_checker::Random::new(seed))
     }
 
     /// A number below `bound`.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
-        self.next() % bound
+        self.0.next() % bound
     }
 
-    /// True in so many of a hundred cases.
+    /// True with a probability of `percent` in 100.
     pub(crate) fn percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }

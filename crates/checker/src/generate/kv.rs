@@ -1,5 +1,4 @@
-//! Texts that keep their promises: half of what is asked are gets, four in ten appends, the rest
-//! begins anew.
+//! A correct store of texts and its workload: 50 % gets, 40 % appends and 10 % puts.
 
 use quorate_history::{Data, KvOp, KvResult, Op, OpResult};
 
@@ -18,7 +17,7 @@ impl Texts {
 }
 
 impl Store for Texts {
-    fn ask(&mut self, random: &mut Random, values: &mut Values) -> Op {
+    fn draw_request(&mut self, random: &mut Random, values: &mut Values) -> Op {
         let key = self.keys[random.index(&self.keys)].clone();
         let mut value = |random| Data::from(format!("{} ", values.next(random)));
         Op::Kv(match random.below(10) {
@@ -29,8 +28,8 @@ impl Store for Texts {
     }
 
     fn answer(&mut self, op: &Op) -> OpResult {
-        let Op::Kv(op) = op else { unreachable!("it was asked for above") };
-        let at = self.keys.binary_search(op.key()).expect("it was asked for above");
+        let Op::Kv(op) = op else { unreachable!("`draw_request` made the request") };
+        let at = self.keys.binary_search(op.key()).expect("`draw_request` made the request");
         let text = &mut self.texts[at];
         OpResult::Kv(match op {
             KvOp::Get { .. } => KvResult::Get { value: Some(text.clone()) },
@@ -38,7 +37,7 @@ impl Store for Texts {
                 text.clone_from(value);
                 KvResult::Put {}
             }
-            KvOp::Txn { .. } => unreachable!("nobody asks for one"),
+            KvOp::Txn { .. } => unreachable!("this workload has no transactions"),
             KvOp::Append { value, .. } => {
                 *text = [&text[..], &value[..]].concat().into();
                 KvResult::Append {}

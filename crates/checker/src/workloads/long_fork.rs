@@ -1,12 +1,13 @@
-//! Jepsen's `long-fork`: each key is written once, and of two reads of the same keys one sees all writes that the
-//! other sees. So the reads of a group, sorted by how many writes they see, each contain their predecessor.
+//! Jepsen's `long-fork`: each key is written once, and of two reads of the same keys one sees all
+//! writes that the other sees. So the reads of a group, sorted by how many writes they see, each
+//! contain their predecessor.
 
 use quorate_history::{Data, KvOp, KvResult, Op, OpResult, OperationId};
 
 use super::{Checked, misfit, pass, unknown};
 use crate::budget::Budget;
+use crate::hash_table::{Set, Table};
 use crate::operations::{Operation, Outcome};
-use crate::table::{Set, Table};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// The order of the fields sorts reads by group, and then by how much they see.

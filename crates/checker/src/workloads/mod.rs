@@ -1,5 +1,6 @@
-//! Jepsen's workloads that have rules of their own. The model `kv` only carries their operations, in the way that
-//! `histories/foreign/README.md` lists. None of these checks searches: each sorts and scans.
+//! Jepsen's workloads that have rules of their own. The model `kv` only carries their operations,
+//! in the way that `histories/foreign/README.md` lists. None of these checks searches: each sorts
+//! and scans.
 
 mod bank;
 mod fifo_queue;
@@ -67,17 +68,17 @@ fn independent<'a>(
     calls.sort_by_key(name);
     let mut result = Ok(());
     for part in calls.chunk_by(|one, other| name(one) == name(other)) {
-        let place = if part.len() < calls.len() {
+        let prefix = if part.len() < calls.len() {
             format!("key {}: ", name(&part[0]))
         } else {
             String::new()
         };
         match check(part) {
             Err(Verdict::Invalid(mut violation)) => {
-                violation.message.insert_str(0, &place);
+                violation.message.insert_str(0, &prefix);
                 return Err(Verdict::Invalid(violation));
             }
-            Err(Verdict::Unknown { reason }) => result = result.and(Err(unknown(place + &reason))),
+            Err(Verdict::Unknown { reason }) => result = result.and(Err(unknown(prefix + &reason))),
             _ => {}
         }
     }
@@ -151,7 +152,7 @@ fn misfit(operation: &Operation<'_>) -> Verdict {
     unknown(format!("operation {} does not fit the workload that the header names", operation.id))
 }
 
-/// Passes one operation or element, unless the time is up.
+/// Counts one scanned operation or element, and fails if the time is up.
 fn pass(budget: &mut Budget<'_>) -> Checked {
     budget.pass().map_err(|limit| unknown(limit.to_string()))
 }

@@ -1,0 +1,157 @@
+//! Finds out how much memory this process may still take, so that no check begins work that would
+//! need more: a process that runs out of memory dies without a message.
+#![expect(clippy::disallowed_methods, reason = "the system says it in files")]
+
+use std::fs;
+use std::io::{self, BufRead, ErrorKind, Read};
+
+/// A history in memory, with its explanation, usually takes up to this many times the size of its
+/// text.
+const BYTES_PER_TEXT_BYTE: u64 = 8;
+/// An operation takes up to this much however short its text is, as in Jepsen's logs.
+const BYTES_PER_OPERATION: u64 = 1536;
+/// The length of the prefix from which the number of operations per byte is estimated.
+const SAMPLE_BYTES: u64 = 64 << 10;
+
+/// The memory that a history may take, and how much of its text has been read.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MemoryBudget {
+    free_bytes: u64,
+    text_bytes: u64,
+    sampled_operations: u64,
+}
+
+impl MemoryBudget {
+    pub(crate) const UNLIMITED: Self = Self::of(u64::MAX);
+
+    pub(crate) const fn of(free_bytes: u64) -> Self {
+        Self { free_bytes, text_bytes: 0, sampled_operations: 0 }
+    }
+
+    /// All memory that the system has left for this process.
+    pub(crate) fn free() -> Self {
+        bytes_left().map_or(Self::UNLIMITED, Self::of)
+    }
+
+    /// The budget after `text_bytes` more bytes of text; an error of kind `OutOfMemory` if they do
+    /// not fit.
+    pub(crate) fn after(self, text_bytes: u64) -> io::Result<Self> {
+        let text_bytes = self.text_bytes.saturating_add(text_bytes);
+        let factor =
+            BYTES_PER_TEXT_BYTE.max(self.sampled_operations * BYTES_PER_OPERATION / SAMPLE_BYTES);
+        if text_bytes.saturating_mul(factor) > self.free_bytes {
+            return Err(io::Error::new(ErrorKind::OutOfMemory, self.shortage()));
+        }
+        Ok(Self { text_bytes, ..self })
+    }
+
+    /// Why a history that does not fit is not judged.
+    pub(crate) fn shortage(self) -> String {
+        format!(
+            "it has to be held as a whole, which may take more memory than the {} MiB that are left",
+            self.free_bytes >> 20
+        )
+    }
+
+    /// Wraps a reader so that it fails once it exceeds the budget. Pipes and compressed files have
+    /// no known size.
+    pub(crate) fn limit(self, input: impl BufRead) -> impl BufRead {
+        LimitedReader { input, budget: self }
+    }
+}
+
+struct LimitedReader<R> {
+    input: R,
+    budget: MemoryBudget,
+}
+
+impl<R: Read> Read for LimitedReader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let bytes = self.input.read(buffer)?;
+        let sample =
+            &buffer[..bytes.min(SAMPLE_BYTES.saturating_sub(self.budget.text_bytes) as usize)];
+        self.budget.sampled_operations +=
+            sample.windows(6).filter(|word| word == b"invoke").count() as u64;
+        self.budget = self.budget.after(bytes as u64)?;
+        Ok(bytes)
+    }
+}
+
+impl<R: BufRead> BufRead for LimitedReader<R> {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        self.budget.after(0)?;
+        self.input.fill_buf()
+    }
+
+    fn consume(&mut self, bytes: usize) {
+        self.budget.text_bytes += bytes as u64;
+        self.input.consume(bytes);
+    }
+}
+
+/// Caps the memory of a search, whatever the caller allows. The search only estimates its use, so
+/// it gets half of the free memory.
+pub(crate) fn for_search() -> u64 {
+    bytes_left().map_or(u64::MAX, |left| left / 2)
+}
+
+/// The number of bytes that are left; `None` if the system does not say.
+pub(crate) fn bytes_left() -> Option<u64> {
+    let limits = [address_space(), machine(), cgroup()];
+    limits.into_iter().flatten().min()
+}
+
+/// The bytes that `ulimit -v` leaves. That limit also counts reserved memory, which can be as much
+/// again.
+fn address_space() -> Option<u64> {
+    let limit = number_after("/proc/self/limits", "Max address space")?;
+    Some(limit.saturating_sub(number_after("/proc/self/status", "VmSize:")? * 1024) / 2)
+}
+
+fn machine() -> Option<u64> {
+    Some(number_after("/proc/meminfo", "MemAvailable:")? * 1024)
+}
+
+/// The bytes that the cgroup's limit leaves.
+fn cgroup() -> Option<u64> {
+    let read = |name: &str| fs::read_to_string(format!("/sys/fs/cgroup/memory.{name}")).ok();
+    // Without a limit, the file holds `max`.
+    let limit = first_number(&read("max")?)?;
+    // The kernel gives cached files up before it kills a process.
+    let cached = ["active_file", "inactive_file"]
+        .map(|kind| number_after("/sys/fs/cgroup/memory.stat", kind).unwrap_or(0));
+    let used = first_number(&read("current")?)?.saturating_sub(cached.iter().sum());
+    Some(limit.saturating_sub(used))
+}
+
+/// The first number in the line of `file` that starts with `beginning`.
+fn number_after(file: &str, beginning: &str) -> Option<u64> {
+    let text = fs::read_to_string(file).ok()?;
+    first_number(text.lines().find_map(|line| line.strip_prefix(beginning))?)
+}
+
+fn first_number(text: &str) -> Option<u64> {
+    text.split_whitespace().next()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_of_short_operations_needs_more_memory_than_another_of_its_size() {
+        let fits = |line: &str| {
+            let text = line.repeat(100_000 / line.len());
+            io::copy(&mut MemoryBudget::of(1 << 20).limit(text.as_bytes()), &mut io::sink()).is_ok()
+        };
+        assert!(fits(&format!("0 :invoke :write {}\n", "7".repeat(200))));
+        assert!(!fits("0 :invoke :write 7\n"));
+    }
+
+    #[test]
+    fn memory_limits_are_read_from_proc() {
+        assert_eq!(first_number("   24105 kB\n"), Some(24105));
+        assert_eq!(first_number("max\n"), None);
+        assert!(bytes_left().is_none_or(|left| left > 1 << 20));
+    }
+}

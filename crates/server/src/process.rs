@@ -75,7 +75,8 @@ fn run_process(
     ready: &dyn Fn(&About),
 ) -> Result<(), ServeError> {
     crate::net::raise_file_limit();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    // The callbacks run on this thread and may block, so other threads have to accept connections.
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(StartError::System)?;
     let served = runtime.block_on(async {
         let stop = Stop::listen().map_err(StartError::System)?;

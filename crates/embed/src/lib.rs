@@ -27,7 +27,7 @@ use tokio::time::timeout;
 
 /// How long members may take until they serve clients.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// The number of attempts with other ports, if another process has taken one meanwhile.
+/// How often a start tries new ports, if another process has taken one meanwhile.
 const ATTEMPTS: usize = 5;
 
 /// Why a cluster or a member does not run.
@@ -129,7 +129,7 @@ impl Cluster {
         timeout(PATIENCE, ready).await.map_err(|_| Error::NotReady(member))
     }
 
-    /// Pauses a member, as a signal stops a process: clients that ask it wait.
+    /// Pauses a member, as SIGSTOP does to a process. Its clients wait.
     ///
     /// # Panics
     /// If there is no such member.
@@ -145,7 +145,7 @@ impl Cluster {
         self.with(member, |faults| faults.set_paused(false));
     }
 
-    /// Cuts a member off from the others. Clients still reach it.
+    /// Partitions a member from the others. Clients still reach it.
     ///
     /// # Panics
     /// If there is no such member.
@@ -190,7 +190,7 @@ impl Member {
 }
 
 fn all_options(members: usize) -> Result<Vec<Options>, Error> {
-    // All ports are taken before one is released, so that none comes twice.
+    // All listeners stay bound until the last one is, so that the ports differ.
     let taken: Vec<_> =
         (0..members).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
     let mut urls = Vec::new();

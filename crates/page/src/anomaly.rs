@@ -51,7 +51,8 @@ impl Anomaly {
         self.transactions.push(Transaction { operation, name: name.into(), place, parts });
     }
 
-    /// Adds the cycle's next arrow, with a label like `wr`, and the reason why `from` precedes `to`.
+    /// Adds the cycle's next arrow, with a label like `wr`, and the reason why `from` precedes
+    /// `to`.
     pub fn add_edge(&mut self, from: OperationId, to: OperationId, kind: &str, sentence: &str) {
         self.edges.push(Edge { from, to, kind: kind.into(), sentence: sentence.into() });
     }

@@ -21,7 +21,7 @@ pub(crate) struct PageData {
     finding: Option<Finding>,
     anomalies: Vec<Anomaly>,
     operations: Columns,
-    /// Each text stands here once, however many operations have it.
+    /// The distinct descriptions of operations. `Columns::text` has indexes into them.
     texts: Vec<String>,
     pub(crate) faults: Vec<Span>,
     leases: Vec<Span>,
@@ -30,7 +30,7 @@ pub(crate) struct PageData {
     diagram: Option<Diagram>,
     /// When the trace ends.
     pub(crate) until: u64,
-    /// Whether the times say more than the order of events.
+    /// Whether the times are real, and not just the order of events.
     is_timed: bool,
 }
 
@@ -48,7 +48,7 @@ struct Finding {
 /// One entry for each operation, in order of invocation.
 #[derive(Debug, Default, Serialize)]
 struct Columns {
-    /// The difference to the operation before, like the lines: that makes the page half as large.
+    /// Delta-encoded, like `line`, which halves the size of the page.
     id: Vec<i64>,
     client: Vec<u64>,
     /// The time since the operation before was invoked.
@@ -58,13 +58,13 @@ struct Columns {
     /// 0 answered, 1 failed, 2 unknown, 3 a watch.
     outcome: Vec<u8>,
     text: Vec<u32>,
-    /// The line in the file, as a difference too; 0 if it has none.
+    /// The line in the history's file, or 0; delta-encoded.
     line: Vec<i64>,
     /// The revision at which a store answered; 0 without one.
     revision: Vec<u64>,
 }
 
-/// An interval with a text.
+/// A labelled interval of time.
 #[derive(Debug, Serialize)]
 pub(crate) struct Span {
     pub(crate) from: u64,
@@ -143,7 +143,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
         }
     }
     let mut texts = Texts::default();
-    // A single key needs no name.
+    // Descriptions omit the key if the history has only one.
     let mut keys = operations.iter().filter_map(|(_, found)| key(found.op));
     let first = keys.next();
     let has_keys = keys.any(|key| Some(key) != first);
@@ -236,7 +236,7 @@ impl Texts {
     }
 }
 
-/// The interval in which each lease existed, as far as clients were notified.
+/// The interval in which each lease existed, according to the responses to clients.
 fn leases(history: &History) -> Vec<Span> {
     let mut asked: BTreeMap<OperationId, &EtcdOp> = BTreeMap::new();
     let mut leases: BTreeMap<i64, (u64, u64)> = BTreeMap::new();

@@ -8,7 +8,7 @@ use crate::cause::sentence::Sentence;
 use crate::data::Texts;
 use crate::trace::{DiskAction, Kind, Output, TraceEvent};
 
-/// Rows and lanes are named by their numbers.
+/// Rows and lanes are identified by their indexes.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Diagram {
     lanes: Vec<Lane>,
@@ -24,7 +24,7 @@ pub(crate) struct Diagram {
 #[derive(Debug, Serialize)]
 struct Lane {
     name: String,
-    /// Whether it is a server, which the diagram shows even if it has no part in the explanation.
+    /// The diagram shows a server's lane even if it has no part in the explanation.
     is_server: bool,
 }
 
@@ -33,12 +33,12 @@ struct Lane {
 struct Rows {
     /// The time since the row before.
     after: Vec<u64>,
-    /// The step's number, less that of the last row with a lane.
+    /// The step's number, minus that of the last row with a lane.
     step: Vec<i64>,
     /// -1 for an event of the world.
     lane: Vec<i64>,
     mark: Vec<u8>,
-    /// How many rows earlier its message was sent; 0 without one.
+    /// How many rows earlier the arriving message was sent; 0 without one.
     sender: Vec<usize>,
     text: Vec<u32>,
 }
@@ -60,7 +60,7 @@ enum Mark {
 struct Undelivered {
     row: usize,
     lane: usize,
-    /// Otherwise it is still under way when the trace ends.
+    /// If false, the message is still in flight when the trace ends.
     is_lost: bool,
 }
 
@@ -68,7 +68,7 @@ struct Undelivered {
 struct Fault {
     from: usize,
     to: usize,
-    /// None if it strikes all.
+    /// Empty if the fault strikes all nodes.
     lanes: Vec<usize>,
 }
 
@@ -88,7 +88,7 @@ pub(crate) fn of(links: &Links<'_>, sentences: &[Sentence], explanation: Explana
         let is_message = matches!(event.kind, Kind::Message { .. });
         let sender =
             links.causes[position].filter(|_| is_message).map_or(0, |cause| row - row_of[cause]);
-        // A step that only prints has no row but those of its lines.
+        // A step that only prints gets only the rows of its output.
         let own =
             sentence.without_output(event.output.len()).map(|text| (mark(event), sender, text));
         let lines = event.output.iter().map(|line| {

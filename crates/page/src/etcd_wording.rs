@@ -1,4 +1,4 @@
-//! Describes requests to an etcd store with all that the client sent, and its answers.
+//! Describes etcd's requests, with all their options, and its responses.
 
 use quorate_history::{
     AuthChange, Compare, CompareTarget, Data, EtcdOp, EtcdResponse, EtcdResult, KeyValue, Range,
@@ -202,7 +202,7 @@ fn listed<T>(all: &[T], describe: impl Fn(&T) -> String) -> String {
     }
 }
 
-/// One key, or a range without its end.
+/// Describes one key, or a half-open range.
 fn keys(key: &Data, range_end: Option<&Data>) -> String {
     match range_end {
         None => data(key),

@@ -1,5 +1,4 @@
-//! Exports a page's data for other tools: a trace for Perfetto's time line, and a sequence diagram
-//! in Mermaid's language for an issue.
+//! Exports a run as a Perfetto trace, or as a Mermaid sequence diagram for a bug report.
 
 use std::fmt::Write as _;
 

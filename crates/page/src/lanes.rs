@@ -1,4 +1,4 @@
-//! Reads a run's trace: the faults that struck the cluster, and the states of its members.
+//! Extracts the time line's lanes from a trace: faults, and the states of members.
 
 use std::collections::BTreeMap;
 
@@ -8,18 +8,18 @@ use serde_json::Value as Json;
 use crate::data::Span;
 use crate::trace::{Kind, TraceEvent};
 
-/// A member's life, as points in time at which its state changed.
+/// The changes of a member's state, each with its time.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Member {
     pub(crate) name: String,
     /// The times of changes, and the new role: `leader`, `candidate`, `follower`, or `down`.
     pub(crate) roles: Vec<(u64, String)>,
     terms: Vec<(u64, u64)>,
-    /// The last entries that are in its log, durable, committed, and applied.
+    /// The member's last index, durable index, commit index and applied index.
     pub(crate) logs: Vec<(u64, [u64; 4])>,
 }
 
-/// A fault from a history or a trace, from when it took effect.
+/// The span of a fault from a history or a trace, which took effect at `time`.
 pub(crate) fn fault(time: u64, fault: &Json) -> Option<Span> {
     let kind = fault["kind"].as_str()?;
     let lasts = fault["for_ns"].as_u64().or_else(|| fault["down_for_ns"].as_u64());

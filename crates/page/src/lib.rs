@@ -1,10 +1,12 @@
-//! Shows histories and runs to people: the [`trace`] of a run, the [explanation](TracedRun::explain)
-//! of its failure, and a page, which is one file of HTML that opens from disk and needs nothing else.
+//! Shows histories and runs to people: the [`trace`] of a run, the
+//! [explanation](TracedRun::explain) of its failure, and a page, which is one file of HTML that
+//! opens from disk and needs nothing else.
 //!
 //! The page's time line (`page.js`) has rows of clients with their operations as bars, faults as
 //! bands, and a lane for each member of a simulated cluster; for an invalid history it opens at the
-//! contradiction. A run also has a space-time diagram (`diagram.js`), which opens on the explanation.
-//! Both draw no more than can be seen. Anomalies of transactions are drawn as cycles (`anomalies.js`).
+//! contradiction. A run also has a space-time diagram (`diagram.js`), which opens on the
+//! explanation. Both draw no more than can be seen. Anomalies of transactions are drawn as cycles
+//! (`anomalies.js`).
 
 mod anomaly;
 mod cause;
@@ -43,7 +45,7 @@ pub struct Page<'a> {
     pub trace: &'a [Json],
 }
 
-/// A run with its typed trace: all that an explanation and a page are made of.
+/// A run with its typed trace: the input of an explanation and of a page.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct TracedRun<'a> {
@@ -53,9 +55,9 @@ pub struct TracedRun<'a> {
     pub history: &'a History,
     /// The run's events, in the order of time.
     pub events: &'a [TraceEvent],
-    /// What went wrong in it.
+    /// The verdict on the run.
     pub finding: Option<Finding>,
-    /// The anomalies of its transactions, if it has any.
+    /// The transactional anomalies in the history.
     pub anomalies: Vec<Anomaly>,
 }
 
@@ -123,7 +125,7 @@ impl<'a> TracedRun<'a> {
         TracedRun { title: title.into(), history, events, finding, anomalies: Vec::new() }
     }
 
-    /// The few steps that the failure rests on; none if the run has passed.
+    /// The few steps that led to the failure; none if the run has passed.
     #[must_use]
     pub fn explain(&self) -> Explanation {
         cause::explain(self)

@@ -66,7 +66,7 @@
     rows.forEach((row, at) => lanes.push({ kind, name: at ? "" : kind + "s", spans: row.spans, height: 16 }));
   }
 
-  // The upper half of the number tells apart the elements that a client took at once.
+  // The upper 32 bits distinguish the elements that a client took in one operation.
   function nameOf(client) { return "client " + (client > 2 ** 32 ? client % 2 ** 32 : client); }
 
   // ---- The view.
@@ -213,7 +213,7 @@
     return width;
   }
 
-  /// Draws a text, cut to the room that there is.
+  /// Draws a label, clipped to `maxWidth`.
   function label(text, left, middle, room) {
     pen.save();
     pen.beginPath();
@@ -334,7 +334,7 @@
     redraw();
   }
 
-  /// Moves the view to these operations, with some room around them.
+  /// Moves the view to these operations, with a margin around them.
   function reveal(places, isNear = false) {
     const from = Math.min(...places.map((place) => begun[place]));
     const to = Math.max(...places.map((place) => (ended[place] < Infinity ? ended[place] : begun[place])));

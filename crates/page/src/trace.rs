@@ -1,4 +1,4 @@
-//! The trace of a run as typed events; `trace.jsonl` has one of them a line.
+//! The trace of a run as typed events; `trace.jsonl` has one event per line.
 //!
 //! Anything that runs nodes can make a trace, and gets explanations and pages for it:
 //!
@@ -32,7 +32,7 @@ pub struct TraceEvent {
     /// The node that takes the step.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<u32>,
-    /// What happens.
+    /// The kind of the event.
     #[serde(flatten)]
     pub kind: Kind,
     /// The step that armed this timer, or submitted these disk operations. A message needs none:
@@ -42,27 +42,27 @@ pub struct TraceEvent {
     /// Why the process did not start or has stopped, or how its disk failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// The process after the step. Explanations follow the fields of an object one by one.
+    /// The state of the process after the step. Explanations track each field of an object.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<Value>,
     /// The messages that the step sent.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sent: Vec<Sent>,
-    /// The disk operations that the step asked for, and earlier ones that a fault took in it.
+    /// The disk operations that the step submitted, and earlier ones that a fault struck in it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disk: Vec<DiskOperation>,
     /// The lines that the process printed in the step.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub output: Vec<Output>,
-    /// What the system itself says of the step. An explanation quotes it after the node's name.
+    /// The system's own description of the step. An explanation quotes it after the node's name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<Value>,
-    /// The situations that the step reached.
+    /// The marks that the step reached.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub marks: Vec<String>,
 }
 
-/// What happens in an event. The kinds from `Dropped` on are of the world, the others of a node.
+/// The kind of an event. Those from `Dropped` on belong to the world, the others to a node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 #[non_exhaustive]
@@ -72,31 +72,31 @@ pub enum Kind {
         /// The number of this start, from 1.
         #[serde(default)]
         incarnation: u32,
-        /// What people call the node, if not `n` and its number.
+        /// The node's name, if it is not `n` and its number.
         #[serde(skip_serializing_if = "Option::is_none")]
         name: Option<String>,
     },
-    /// It handles a message.
+    /// The process handles a message.
     Message {
         /// The sender.
         from: u32,
-        /// The [number](Sent::number) under which it was sent.
+        /// The message's [sequence number](Sent::number).
         #[serde(default)]
         number: u64,
-        /// Its contents; null if only the sender's step has them.
+        /// The message's contents; null if only the sender's step has them.
         #[serde(default, skip_serializing_if = "Value::is_null")]
         message: Value,
     },
-    /// It handles a timer.
+    /// The process handles a timer.
     Timer {
         /// The timer's number.
         #[serde(default)]
         timer: u32,
-        /// What the timer is for.
+        /// The timer's name.
         #[serde(skip_serializing_if = "Option::is_none")]
         name: Option<String>,
     },
-    /// It learns that its disk has finished a batch of operations.
+    /// The process learns that its disk has finished a batch of operations.
     Disk {
         /// The batch's token.
         #[serde(default)]
@@ -108,24 +108,24 @@ pub enum Kind {
         /// The operation's id in the history.
         id: u64,
     },
-    /// It goes on without a new input.
+    /// The process continues without a new input.
     #[default]
     Run,
-    /// It is killed; the operating system lives on.
+    /// The process is killed; the operating system keeps running.
     Crash,
-    /// Its machine loses power.
+    /// The node's machine loses power.
     PowerLoss,
-    /// Its machine is replaced by one with an empty disk.
+    /// The node's machine is replaced by one with an empty disk.
     Replaced,
-    /// It stops by itself.
+    /// The process stops by itself.
     Halt,
-    /// Durable data on its disk is destroyed; the process is not notified.
+    /// Durable data on the node's disk is destroyed; the process is not notified.
     Damage {
         /// The kind of the files.
         #[serde(default)]
         files: String,
     },
-    /// A message that was under way does not arrive.
+    /// A message in flight is dropped.
     Dropped {
         /// `message_to_down_node` or `message_blocked`.
         why: String,
@@ -133,7 +133,7 @@ pub enum Kind {
         from: u32,
         /// The receiver.
         to: u32,
-        /// The [number](Sent::number) under which it was sent.
+        /// The message's [sequence number](Sent::number).
         number: u64,
     },
     /// A fault begins.
@@ -146,17 +146,17 @@ pub enum Kind {
         #[serde(default)]
         text: String,
     },
-    /// The earliest fault with this text that still lasts ends.
+    /// Ends the earliest active fault that has this text.
     #[serde(rename = "fault over")]
     FaultOver {
-        /// As at its beginning.
+        /// The same as in [`Kind::Fault`].
         #[serde(default, skip_serializing_if = "Value::is_null")]
         fault: Value,
-        /// As at its beginning.
+        /// The same as in [`Kind::Fault`].
         #[serde(default)]
         text: String,
     },
-    /// All faults are taken away from these nodes.
+    /// All faults at these nodes end.
     Healed {
         /// The nodes.
         #[serde(default)]
@@ -173,22 +173,22 @@ pub enum Kind {
     Unknown,
 }
 
-/// A message as its sender's step has it.
+/// A message that a step has sent.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Sent {
     /// The receiver.
     pub to: u32,
-    /// Its number among all messages from this sender to this receiver, across restarts.
+    /// The sequence number among all messages from this sender to this receiver, across restarts.
     #[serde(default)]
     pub number: u64,
-    /// What the network does with it.
+    /// What the network does with the message.
     #[serde(default)]
     pub fate: Fate,
-    /// Its contents.
+    /// The message's contents.
     #[serde(default)]
     pub message: Value,
-    /// Its contents for people, if the system has better words than the fields of `message`.
+    /// A description of the message, which explanations prefer to the fields of `message`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
 }
@@ -198,20 +198,20 @@ pub struct Sent {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Fate {
-    /// It goes its way, though it may still be [dropped](Kind::Dropped).
+    /// The message is in flight, and may still be [dropped](Kind::Dropped).
     #[default]
     Sent,
-    /// Later messages overtake it.
+    /// Later messages overtake the message.
     #[serde(rename = "held back")]
     HeldBack,
-    /// It arrives twice.
+    /// The message arrives twice.
     Duplicated,
-    /// It arrives once more, much later.
+    /// The message arrives once more, much later.
     #[serde(rename = "replayed later")]
     ReplayedLater,
-    /// Chance loses it.
+    /// The network loses the message at random.
     Lost,
-    /// A fault blocks its link.
+    /// A fault blocks the message's link.
     Blocked,
 }
 
@@ -219,9 +219,9 @@ pub enum Fate {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct DiskOperation {
-    /// What it does.
+    /// The kind of the operation.
     pub action: DiskAction,
-    /// The file or directory; of a rename, the old name.
+    /// The file or directory; for a rename, the old name.
     pub path: String,
     /// The new name of a rename.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -232,8 +232,8 @@ pub struct DiskOperation {
     /// The length of a write, or the file's new length.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
-    /// What a fault did to it. An explanation finds the step that asked for such an operation by
-    /// its action, its path and its bytes.
+    /// What a fault did to the operation. An explanation finds the step that submitted it by its
+    /// action, path and byte range.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fate: Option<DiskFate>,
 }
@@ -247,7 +247,7 @@ pub enum DiskAction {
     Create,
     /// Writes to a file.
     Write,
-    /// Lengthens a file, or cuts it off.
+    /// Extends or truncates a file.
     SetLen,
     /// Makes a file's contents durable.
     Sync,
@@ -266,9 +266,9 @@ pub enum DiskAction {
 pub enum DiskFate {
     /// The disk reported an error.
     Failed,
-    /// It was never carried out: the process died, or an operation before it failed.
+    /// The operation never ran: the process died, or an earlier operation failed.
     Cancelled,
-    /// It was carried out and not synced, and a loss of power took it.
+    /// The operation ran but was not synced, and a power loss undid it.
     Lost,
     /// These bytes changed on the medium.
     Damaged,
@@ -362,7 +362,7 @@ impl DiskOperation {
 }
 
 impl Output {
-    /// The line, without its end.
+    /// The line, without its line break.
     #[must_use]
     pub fn text(&self) -> &str {
         let (Output::Stdout(text) | Output::Stderr(text)) = self;
@@ -378,7 +378,7 @@ pub fn to_lines(events: &[TraceEvent]) -> Vec<Value> {
     events.iter().map(|event| serde_json::to_value(event).expect("an event is data")).collect()
 }
 
-/// The events of these lines. It passes over a line that is no event.
+/// Parses lines of `trace.jsonl`, and skips those that are not events.
 #[inline]
 #[must_use]
 pub fn from_lines(lines: &[Value]) -> Vec<TraceEvent> {

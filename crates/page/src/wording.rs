@@ -8,16 +8,17 @@ use quorate_history::{
 
 use crate::etcd_wording;
 
-/// Longer texts are cut in the middle, since mostly their ends differ.
+/// Longer strings lose their middle, since they usually differ at their ends.
 const LONGEST: usize = 24;
 
-/// An anomaly shows this many elements of a list: all that Elle's workload appends to a key by default.
+/// An anomaly shows this many elements of a list: all that Elle's workload appends to a key by
+/// default.
 const MAX_ELEMENTS: usize = 32;
 
 /// This text follows an operation whose outcome is unknown.
 pub const NO_ANSWER: &str = ", no answer";
 
-/// The kind of things that a history is about, which decides how its operations are described.
+/// The data type of a history's workload, which decides how its operations are described.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wording {
     /// Registers, texts and etcd stores.
@@ -30,8 +31,8 @@ pub enum Wording {
     Registers,
     /// Registers that are null or `locked`.
     Locks,
-    /// Registers that are elements of a queue: null, `queued` or `taken`. Also the texts of FIFO queues, banks and
-    /// generators of ids, whose keys name their functions.
+    /// Registers that are elements of a queue: null, `queued` or `taken`. Also the texts of FIFO
+    /// queues, banks and generators of ids, whose keys name their functions.
     Queues,
 }
 
@@ -104,13 +105,13 @@ impl Wording {
         inner.filter(|_| self.has_elements()).map_or(text.clone(), str::to_owned)
     }
 
-    /// Whether it is about lists or sets, which only grow.
+    /// Whether the workload has lists or sets, which only grow.
     #[must_use]
     pub const fn has_elements(self) -> bool {
         matches!(self, Self::Lists | Self::Sets)
     }
 
-    /// The action that brings a value about: mostly to write it.
+    /// Describes the action that produces a value: `write 2`, `append 2`, `acquire it`.
     #[must_use]
     pub fn to_write(self, part: &Value) -> String {
         match (self, part) {
@@ -132,7 +133,7 @@ impl Wording {
         }
     }
 
-    /// A request with its key and all else that the client sent: `put k1 = v7 if version(k1) > 2`.
+    /// Describes a request with its key and options: `put k1 = v7 if version(k1) > 2`.
     #[must_use]
     pub fn request(self, op: &Op) -> String {
         let text = || self.operation(op, Some(&Step::Invoke(op.clone())));
@@ -150,7 +151,7 @@ impl Wording {
         }
     }
 
-    /// What an answer says: `k1 = v7 at revision 9`.
+    /// Describes a response: `k1 = v7 at revision 9`.
     #[must_use]
     pub fn answer(self, result: &OpResult) -> String {
         match result {
@@ -167,8 +168,8 @@ impl Wording {
         }
     }
 
-    /// The reads and writes of an operation in Elle's notation: `[:append 3 1]`, `[:r 3 [1]]`. A read
-    /// without an answer has `?`. `end` is the last event of the operation.
+    /// The reads and writes of an operation in Elle's notation: `[:append 3 1]`, `[:r 3 [1]]`. A
+    /// read without an answer has `?`. `end` is the last event of the operation.
     #[must_use]
     pub fn micro_ops(self, op: &Op, end: Option<&Step>) -> Vec<String> {
         let answer = match end {
@@ -228,13 +229,14 @@ impl Wording {
             .collect()
     }
 
-    /// What a watch was told: `put k1 = v7 at revision 9`.
+    /// Describes a watch response: `put k1 = v7 at revision 9`.
     #[must_use]
     pub fn watch_response(self, response: &WatchResponse) -> String {
         etcd_wording::watch_response(response)
     }
 
-    /// The request and, if it is known, the answer, in short. `end` is the last event of the operation.
+    /// The request and, if it is known, the answer, in short. `end` is the last event of the
+    /// operation.
     #[must_use]
     pub fn operation(self, op: &Op, end: Option<&Step>) -> String {
         let answer = match end {
@@ -376,7 +378,7 @@ fn list(text: &Data) -> String {
     format!("[{}{}]", if earlier.is_empty() { "" } else { "… " }, last.join(" "))
 }
 
-/// A text without its middle, if it is long.
+/// Replaces the middle of a long string by an ellipsis.
 pub(crate) fn short(text: &str) -> String {
     let length = text.chars().count();
     if length <= LONGEST {

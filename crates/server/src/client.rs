@@ -19,7 +19,7 @@ pub use crate::net::stubs::v3lockpb::lock_client::LockClient;
 /// limits both the connecting and each request.
 ///
 /// # Errors
-/// If the text is no URL.
+/// If `url` is not a URL.
 pub fn connect(url: &str, timeout: Duration) -> Result<Channel, Error> {
     let endpoint = Endpoint::from_shared(url.to_owned())?;
     Ok(endpoint.connect_timeout(timeout).timeout(timeout).connect_lazy())

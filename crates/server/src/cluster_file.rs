@@ -1,4 +1,4 @@
-//! The file `member/cluster`: the cluster as a member knew it before it ever ran.
+//! The file `member/cluster`: the members of the cluster at this member's first start.
 //!
 //! The log names the founders by their ids only, and their names and URLs are in it once they have
 //! published them. A member that restarts before that reads them here, since the flags for a first
@@ -15,12 +15,13 @@ use crate::options::Founder;
 
 const DIRECTORY: &str = "member";
 const FILE: &str = "cluster";
-/// A half-written file never has the name that is read.
+/// The file is written under this name and then renamed, so that no reader sees half of it.
 const UNFINISHED: &str = "cluster.unfinished";
-/// The length of the SHA-1 at the file's beginning, of the protobuf after it.
+/// The file begins with the SHA-1 of the protobuf message that follows.
 const SUM: usize = 20;
 
-/// Writes the file durably. It replaces one of a first start that did not get as far as a log.
+/// Writes the file durably. A first start that died before it created a log may have left one,
+/// which this replaces.
 pub(crate) fn write(
     disk: &mut impl Disk,
     cluster_id: u64,
@@ -46,8 +47,8 @@ pub(crate) fn write(
     disk.sync_dir(&directory)
 }
 
-/// Reads the members of this cluster. There are none if the file is damaged, missing, as in the
-/// directories of older versions, or of another cluster.
+/// Reads the members. Returns `None` if the file is damaged, belongs to another cluster, or is
+/// missing, as in the directories of older versions.
 pub(crate) fn read(disk: &impl ReadDisk, cluster_id: u64) -> Option<Vec<Founder>> {
     let file = DiskPath::root().join(DIRECTORY).join(FILE);
     let len = usize::try_from(disk.len(&file).ok()?).ok()?;

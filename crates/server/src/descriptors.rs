@@ -1,5 +1,5 @@
-//! The description of all services from the `.proto` files, for code that handles messages without
-//! their Rust types.
+//! The protobuf descriptors of all services, for code that handles messages without their Rust
+//! types.
 
 use std::sync::LazyLock;
 

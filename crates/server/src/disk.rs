@@ -62,7 +62,7 @@ mod tests {
         for skips_syncs in [false, true] {
             let (member, _inbox) = handle::channel(&Config::new(NodeId(1), 1, None, 0));
             let (batches, submitted) = mpsc::unbounded_channel();
-            // The disk shows by an error that it has been asked, since there is no such file.
+            // The file does not exist, so a sync that reaches the disk fails.
             let operations = vec![DiskOp::Sync { file: DiskPath::root().join("missing") }];
             batches.send(Batch { batch: BatchId(1), operations }).expect("the receiver is there");
             drop(batches);

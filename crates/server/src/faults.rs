@@ -1,4 +1,4 @@
-//! Faults that a test can cause in a running server, to see how other code reacts.
+//! Faults that a test can inject into a running server, to see how other code reacts.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ impl Faults {
         self.0.is_paused.send_replace(is_on);
     }
 
-    /// Cuts the member off from the other members as long as this is on. Clients still reach it.
+    /// Partitions the member from the other members as long as this is on. Clients still reach it.
     pub fn set_partitioned(&self, is_on: bool) {
         self.0.is_partitioned.send_replace(is_on);
     }

@@ -98,9 +98,10 @@ fn remove_others(own: NodeId, disk: &mut dyn Disk, directory: &DiskPath) -> Resu
     Ok(DiskOp::execute_all(&wal.take_ops(), disk)?)
 }
 
-/// The members as of the log's last entry. A member that has joined and received nothing knows none.
+/// The configuration as of the log's last entry; `None` if the member has joined and received
+/// nothing.
 fn last_configuration(log: &Recovered) -> Option<Configuration> {
-    // A note at index 0 only names the members that a log in doubt can ask.
+    // A snapshot record at index 0 only names the peers that a member in doubt can contact.
     let noted = log.snapshot.conf_state.clone().filter(|_| log.snapshot.index > 0);
     let metadata = SnapshotMetadata { conf_state: noted.unwrap_or_default(), ..Default::default() };
     let mut configuration = membership::from_metadata(metadata).configuration;
@@ -120,7 +121,7 @@ fn changes_to_leave_alone(own: NodeId, configuration: &Configuration) -> Vec<Con
         ..ConfChangeV2::default()
     };
     let Configuration { voters, learners, learners_next, .. } = configuration;
-    // A change of no member leaves a joint configuration, and with it go the outgoing voters.
+    // An empty change leaves a joint configuration, which removes the outgoing voters.
     let leave = configuration.is_joint().then(ConfChangeV2::default);
     let promote = (!voters.contains(&own)).then(|| single(ConfChangeType::ConfChangeAddNode, own));
     let others = voters.iter().chain(learners).chain(learners_next).filter(|id| **id != own);

@@ -1,4 +1,5 @@
-//! A leader that stops hands its leadership over first, so that the cluster need not wait for an election.
+//! A leader transfers its leadership before it shuts down, so that the cluster need not wait for an
+//! election.
 
 use std::time::Duration;
 
@@ -9,13 +10,13 @@ use tracing::{info, warn};
 
 use crate::driver::handle::MemberHandle;
 
-/// How long the former leader waits for the writes that it has passed on to its successor. Clients that go on
-/// sending would keep it for ever.
+/// How long the former leader waits for the writes that it has forwarded to its successor. Without
+/// a limit, clients that keep writing would prevent the shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(100);
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// Returns once the member does not lead. It gives up after an election timeout, within which the others would
-/// have elected a leader by themselves.
+/// Returns once the member does not lead. It gives up after an election timeout, within which the
+/// others would have elected a leader by themselves.
 pub(crate) async fn hand_over(member: &MemberHandle, election_timeout: Duration) {
     let transfer = async {
         let successor = member.status().await.ok()?.successor?;

@@ -27,8 +27,8 @@ pub(crate) fn cluster_id(members: impl IntoIterator<Item = NodeId>) -> u64 {
     first_eight(hash)
 }
 
-/// The id of a cluster whose founders begin with the data of this digest. Members check each other's
-/// cluster id, so that those with other data, or with none, stay out.
+/// The id of a cluster whose founders begin with the data of this digest. Members check each
+/// other's cluster id, so that those with other data, or with none, stay out.
 pub(crate) fn restored_cluster_id(cluster_id: u64, digest: &[u8]) -> u64 {
     first_eight(Sha1::new().chain_update(cluster_id.to_be_bytes()).chain_update(digest))
 }

@@ -1,7 +1,7 @@
 //! The server shell: etcd's v3 API over gRPC, around one [`Member`](quorate_member::Member).
 //!
-//! It owns real time, threads, sockets and signals, and carries out the member's outputs; the member
-//! decides. The async runtime stays inside: [`serve`] is an ordinary function.
+//! It owns real time, threads, sockets and signals, and carries out the member's outputs; the
+//! member decides. The async runtime stays inside: [`serve`] is an ordinary function.
 //!
 //! # What runs where
 //! ```text
@@ -15,12 +15,12 @@
 //! ```
 //! `peer/service` and `peer/link` run on the driver's thread, between its turns.
 //! The driver never waits for a disk, a peer or a client. While the disk is busy, the writes of
-//! clients gather at the member and become the next batch: group commit. Requests and answers travel
-//! between threads by the dozen.
+//! clients gather at the member and become the next batch: group commit. Requests and answers
+//! travel between threads by the dozen.
 //!
-//! With `--cfg madsim` services, peers and driver run in a simulation of time and network, where the
-//! threads are tasks. It leaves out all of `net` (sockets, TLS, HTTP, the JSON gateway, signed tokens),
-//! `process`, and the services for locks, elections and health.
+//! With `--cfg madsim` services, peers and driver run in a simulation of time and network, where
+//! the threads are tasks. It leaves out all of `net` (sockets, TLS, HTTP, the JSON gateway, signed
+//! tokens), `process`, and the services for locks, elections and health.
 
 #![cfg_attr(
     madsim,

@@ -5,7 +5,7 @@ use quorate_member::{Activity, Alarm, Health, KnownMember, Member, Version};
 use quorate_mvcc::Revision;
 use quorate_raft::{LogIndex, NodeId, Role, Term};
 
-/// A member's place in its cluster, and the state of its store.
+/// A member's Raft state, and the state of its store.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberStatus {
     pub(crate) member: NodeId,
@@ -29,9 +29,9 @@ pub(crate) struct MemberStatus {
     pub(crate) alarms: Vec<Alarm>,
     /// The members of the cluster, by the configuration that is applied.
     pub(crate) members: Vec<KnownMember>,
-    /// The member that joins the cluster as soon as it runs.
+    /// The second voter of a single-member cluster, whose addition commits only once it runs.
     pub(crate) newcomer: Option<KnownMember>,
-    /// The member that a change adds which is not committed yet.
+    /// The member that an uncommitted configuration change adds.
     pub(crate) joining: Option<KnownMember>,
     /// If this member leads, the voter that can take over soonest.
     pub(crate) successor: Option<NodeId>,
@@ -52,7 +52,7 @@ pub(crate) struct Statistics {
     pub(crate) watches: usize,
     pub(crate) slow_watches: usize,
     pub(crate) is_receiving_snapshot: bool,
-    /// The number of damaged places in the store that are not repaired yet.
+    /// The number of damaged locations in the store that are not repaired yet.
     pub(crate) damage: usize,
     pub(crate) health: Health,
     pub(crate) activity: Activity,

@@ -1,4 +1,4 @@
-//! The members of the cluster, with the names that operators know.
+//! The ids and names of the cluster's current members, and the ids of removed ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use crate::options::Founder;
 
-/// The cluster's members, shared by all code that needs them. They change while the member runs.
+/// The driver updates the registry; the peer service and the log read it.
 #[derive(Clone, Debug)]
 pub(crate) struct Names {
     names: Arc<RwLock<BTreeMap<NodeId, String>>>,
@@ -41,7 +41,8 @@ impl Names {
         self.read().contains_key(&member)
     }
 
-    /// Records a removal that is committed. A member that is told of it ends, so a guess will not do.
+    /// Records a removal, which has to be committed: a peer shuts down when it is notified of its
+    /// removal.
     pub(crate) fn mark_removed(&self, member: NodeId) {
         self.removed.send_if_modified(|removed| removed.insert(member));
     }
@@ -63,7 +64,7 @@ impl Names {
     }
 }
 
-/// `member 8e9e05c52164694d (one)`.
+/// Displays as `member 8e9e05c52164694d (one)`.
 #[derive(Clone, Debug)]
 pub(crate) struct Name {
     id: NodeId,

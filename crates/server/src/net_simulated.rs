@@ -1,5 +1,6 @@
-//! Takes the place of `net/` in madsim's simulation, which has one thread, a clock of its own, and a network
-//! that passes messages without encoding them. There is no TLS, no plain HTTP and no signed token.
+//! Takes the place of `net/` in madsim's simulation, which has one thread, a clock of its own, and
+//! a network that passes messages without encoding them. There is no TLS, no plain HTTP and no
+//! signed token.
 
 use std::future::Future;
 use std::io;

@@ -1,7 +1,7 @@
 //! Logs the events of a member for operators, and tracks whether it is ready.
 //!
-//! It compares the member's state after each event or batch of requests, and logs a line for each change. It
-//! decides nothing, and logs little: frequent events are only counted.
+//! It compares the member's state after each event or batch of requests, and logs a line for each
+//! change. It decides nothing, and logs little: frequent events are only counted.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use tracing::{info, warn};
 use crate::metrics::Metrics;
 use crate::names::Names;
 
-/// The time between two lines about damage, since there may be much of it.
+/// The minimum time between two log lines about damage, since there may be much of it.
 const BETWEEN_DAMAGE: Duration = Duration::from_secs(5);
 
 /// Watches one member.
@@ -22,9 +22,9 @@ const BETWEEN_DAMAGE: Duration = Duration::from_secs(5);
 pub(crate) struct Observer {
     names: Names,
     metrics: Metrics,
-    /// After this time, the log names what a member that is not ready waits for.
+    /// After this time, the observer logs why the member is not ready.
     patience: Duration,
-    /// What the member lacks, and since when; `None` once that was logged.
+    /// Why the member is not ready, and since when; the time is `None` once that was logged.
     lacks: (Lack, Option<Instant>),
     ready: watch::Sender<bool>,
     /// Whether the member knows a leader.
@@ -48,7 +48,7 @@ enum Leadership {
     Other(NodeId, Term),
 }
 
-/// What a member that is not ready lacks.
+/// What a member that is not ready waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Lack {
     /// A leader, whose election needs a quorum of the voters.
@@ -74,8 +74,6 @@ impl Lack {
 }
 
 impl Observer {
-    /// `ready` becomes true once the member serves clients, `led` is true while it knows a leader,
-    /// and `learns` while it is a learner.
     pub(crate) fn new(
         member: &Member,
         names: Names,
@@ -209,7 +207,7 @@ impl Observer {
     fn log_snapshot(&mut self, member: &Member) {
         let index = member.view().snapshot.index;
         if index > self.snapshot {
-            // A snapshot of its own never goes beyond the entries that it had applied.
+            // A snapshot beyond the applied index can only have come from another member.
             if index > self.applied {
                 self.metrics.snapshot_received();
                 info!("received a snapshot, as of entry {index}");
@@ -231,7 +229,7 @@ impl Observer {
     }
 
     fn log_damage_changes(&mut self, member: &Member, now: Instant) {
-        // A further complete scrub is not worth a line.
+        // A completed scrub is not logged.
         let health = Health { scrubs: 0, ..member.health() };
         let too_soon =
             self.damage_logged.is_some_and(|logged| now.duration_since(logged) < BETWEEN_DAMAGE);

@@ -1,5 +1,5 @@
-//! Makes a backup from the data directory of a member that does not run: the way out when too few
-//! members are left.
+//! Makes a backup from the data directory of a stopped member, for recovery after the loss of a
+//! quorum.
 #![expect(clippy::disallowed_types, reason = "a backup is a file")]
 
 use std::fs::File;
@@ -70,8 +70,7 @@ pub fn backup_of(data_dir: &Path) -> Result<Backup, OfflineError> {
     }
 }
 
-/// Makes the member commit its whole log: it gets a message from another member's name, as from its
-/// leader.
+/// Makes the member commit its whole log, by an append that appears to come from a new leader.
 fn commit_everything(member: &mut Member, disk: &mut dyn Disk) {
     let view = member.view();
     let others = view.configuration.members();

@@ -1,4 +1,4 @@
-//! The options of a server, and the checks that refuse impossible ones.
+//! The options of a server, and their validation.
 
 mod tokens;
 mod url;
@@ -29,11 +29,11 @@ pub struct Options {
     /// The URLs at which it listens for the other members; at least one.
     pub listen_peer_urls: Vec<Url>,
     /// All members that found the cluster, with their peer URLs. Like the next two options, this
-    /// has a meaning only at the member's first start.
+    /// applies only to the member's first start.
     pub initial_cluster: InitialCluster,
     /// Whether the members found the cluster now, or this member joins it.
     pub initial_state: InitialState,
-    /// A token that tells apart clusters whose members have the same addresses.
+    /// A token that distinguishes clusters whose members have the same addresses.
     pub initial_cluster_token: String,
     /// The heartbeat interval and the election timeout.
     pub timing: Timing,
@@ -42,7 +42,8 @@ pub struct Options {
     /// How much the store may take, on disk and in memory together, in bytes; `None` for no limit.
     pub quota_bytes: Option<u64>,
     /// How much memory the answer to one request may take, in bytes. The default does not apply to
-    /// lists, which are streamed: see [`Settings::max_list_bytes`](crate::Settings::max_list_bytes).
+    /// lists, which are streamed: see
+    /// [`Settings::max_list_bytes`](crate::Settings::max_list_bytes).
     pub max_answer_bytes: u64,
     /// The URLs at which clients reach the member; if there are none, those at which it listens.
     pub advertise_client_urls: Vec<Url>,
@@ -101,14 +102,14 @@ impl Default for Limits {
 /// Certificates, as files in PEM. The server reads them again when they have changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tls {
-    /// The member's certificate, with those that have signed it.
+    /// The member's certificate chain.
     pub cert_file: Option<PathBuf>,
     /// The certificate's private key.
     pub key_file: Option<PathBuf>,
     /// The trusted authorities. Each client of the connection has to show a certificate that one of
     /// them has signed.
     pub trusted_ca_file: Option<PathBuf>,
-    /// Makes a certificate at each start if no file is named. Nobody can verify it.
+    /// Generates a self-signed certificate at each start if no file is named.
     pub auto: bool,
 }
 
@@ -157,7 +158,7 @@ pub struct InitialCluster(BTreeMap<String, Vec<Url>>);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum OptionsError {
-    /// The text is no URL of that form.
+    /// The string is not a valid [`Url`].
     #[error("'{0}' is no address of a member")]
     Url(String),
     /// An `https` URL has no certificate.
@@ -169,7 +170,7 @@ pub enum OptionsError {
     /// The host is a name, and the server needs an address to listen at.
     #[error("'{0}' cannot be listened at")]
     ListenHost(Url),
-    /// The text is no list of members.
+    /// The string is not a list of members.
     #[error("'{0}' names no members")]
     InitialCluster(String),
     /// There is no URL to listen at.
@@ -306,7 +307,7 @@ impl Options {
         }
     }
 
-    /// Checks the options that have a meaning at every start.
+    /// Checks the options that apply to every start.
     pub(crate) fn check(&self) -> Result<(), OptionsError> {
         self.timing.check()?;
         if self.snapshot_count == 0 {
@@ -325,8 +326,8 @@ impl Options {
         Ok(())
     }
 
-    /// Whether the member has run before, so that it knows from [`Options::data_dir`] which one it
-    /// is, and who the others are.
+    /// Whether the member has run before, so that [`Options::data_dir`] has its identity and its
+    /// peers.
     #[must_use]
     pub fn has_data(&self) -> bool {
         self.data_dir.join("member/wal").exists()

@@ -6,7 +6,8 @@ use tonic::Status;
 /// The number of bytes that bcrypt reads; it ignores the rest of a longer password.
 const BCRYPT_BYTES: usize = 72;
 
-/// The hash of a new password. One that bcrypt would cut short is refused, with etcd's code and text.
+/// The hash of a new password. One that bcrypt would cut short is refused, with etcd's code and
+/// text.
 pub(crate) fn hash(password: &str, salt: [u8; 16], cost: u32) -> Result<String, Status> {
     if password.len() > BCRYPT_BYTES {
         return Err(Status::unknown("bcrypt: password length exceeds 72 bytes"));
@@ -15,9 +16,9 @@ pub(crate) fn hash(password: &str, salt: [u8; 16], cost: u32) -> Result<String, 
     Ok(hashed.format_for_version(bcrypt::Version::TwoA))
 }
 
-/// Whether a hash belongs to this password. As in etcd, only the first 72 bytes count for bcrypt: older
-/// etcds took longer passwords, and cut them short. A store may also hold hashes by Argon2, which earlier
-/// releases made of long passwords.
+/// Whether a hash belongs to this password. As in etcd, only the first 72 bytes count for bcrypt:
+/// older etcds took longer passwords, and cut them short. A store may also hold hashes by Argon2,
+/// which earlier releases made of long passwords.
 pub(crate) fn verify(password: &str, hash: &str) -> bool {
     if hash.starts_with("$2") {
         return bcrypt::verify(password, hash).unwrap_or(false);

@@ -68,7 +68,8 @@ pub fn serve_with(
     run_process(settings, &started, &ready)
 }
 
-/// Not generic, so that the server is compiled with this crate's optimisation, and not with its caller's.
+/// Not generic, so that the server is compiled with this crate's optimisation, and not with its
+/// caller's.
 fn run_process(
     settings: &Settings,
     started: &dyn Fn(&About),
@@ -135,7 +136,7 @@ async fn serve_once(
     if !had_data
         && matches!(ran, Err(RunError::Halted { reason: HaltReason::AlreadyStarted(_), .. }))
     {
-        // The directory is as empty again as it was, so that the member can join from it under a new id.
+        // Empties the directory again, so that the member can join from it under a new id.
         let _ = std::fs::remove_dir_all(settings.options.data_dir.join("member"));
     }
     Ok(ran?)

@@ -28,11 +28,11 @@ use self::staging::{MEMBER, Staging, UNFINISHED, unwritable};
 use crate::options::{Identity, Options, OptionsError};
 use crate::{cluster_file, identity};
 
-/// What an empty data directory may hold: the directory of a file system's root, the file by which
-/// a disk is locked on NFS, and what an interrupted restore has left.
+/// Entries that do not count as data: a file system's `lost+found`, the lock file on NFS, and the
+/// remains of an interrupted restore.
 const NO_DATA: [&str; 3] = ["lost+found", "lock", UNFINISHED];
 
-/// Why a backup gives no data directory. After an error no part of one is left.
+/// Why a restore has failed. A failed restore leaves no partial data directory.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RestoreError {
@@ -45,7 +45,7 @@ pub enum RestoreError {
     /// The backup cannot be used.
     #[error(transparent)]
     Backup(#[from] BackupError),
-    /// No member could start from it.
+    /// No member could start from the backup.
     #[error(transparent)]
     Recovery(#[from] RecoveryError),
     /// A file cannot be written.
@@ -59,7 +59,7 @@ pub enum RestoreError {
     /// The directory cannot be used.
     #[error(transparent)]
     DataDir(#[from] OpenError),
-    /// An earlier restore has not ended. Only the start of a member says this.
+    /// An earlier restore was interrupted. Only the start of a member returns this.
     #[error("a restore into this directory was interrupted, so that it has no store")]
     Unfinished,
 }
@@ -103,10 +103,11 @@ pub struct Restored {
 }
 
 /// Fills [`Options::data_dir`], which has to be empty or missing, from a backup. Every member that
-/// founds the cluster needs the same backup and the same [`Options::initial_cluster`]: the cluster's
-/// id depends on both, so that members with different data refuse each other.
+/// founds the cluster needs the same backup and the same [`Options::initial_cluster`]: the
+/// cluster's id depends on both, so that members with different data refuse each other.
 ///
-/// If the process dies meanwhile, no member starts from the directory, and the call can be repeated.
+/// If the process dies meanwhile, no member starts from the directory, and the call can be
+/// repeated.
 ///
 /// # Errors
 /// If the directory has data, or the backup cannot be used.
@@ -130,7 +131,7 @@ pub fn restore(options: &Options, backup: &Backup) -> Result<Restored, RestoreEr
     match write_member(options, identity, backup, staging.path()) {
         Ok(restored) => staging.publish(&dir.join(MEMBER)).map(|()| restored),
         Err(error) => {
-            // The directory becomes what it was. The first error is the one that matters.
+            // Rolls the directory back. Errors in doing so would only hide the first one.
             let _ = staging::remove_all(&staging.path().join(MEMBER));
             if !was_interrupted {
                 let _ = staging::remove_all(staging.path());
@@ -150,7 +151,7 @@ fn write_member(
     backup: &Backup,
     dir: &Path,
 ) -> Result<Restored, RestoreError> {
-    // A single founder has nobody to differ from, and keeps the id that etcd would have.
+    // A single founder has no peer whose data could differ, so it keeps etcd's cluster id.
     if identity.members.len() > 1 {
         identity.cluster_id = identity::restored_cluster_id(identity.cluster_id, &backup.digest()?);
     }
@@ -168,7 +169,7 @@ fn write_member(
                 .enter(change, compacted)
                 .map_err(|reason| BackupError::History { revision: at, reason })?;
             changes += 1;
-            // The store gathers records by their size, and has nothing to write before that.
+            // The store buffers records up to a size, so most of these calls write nothing.
             write_out(store, disk).map_err(unwritable(dir))
         })?;
         store
@@ -188,7 +189,7 @@ fn write_member(
     })
 }
 
-/// Replaces a founder's log by one that begins behind its snapshot. No entry has the backup's data,
+/// Replaces a founder's log by one that begins after its snapshot. No entry has the backup's data,
 /// so a member whose snapshot is damaged must not fall back on the log's beginning: it would serve
 /// an empty store.
 fn begin_log_at_snapshot(disk: &mut dyn Disk, options: WalOptions) -> Result<(), WalError> {

@@ -12,7 +12,7 @@ use crate::peer::Links;
 /// A removed member stops only after this many updates, so that its last messages reach the others.
 const FAREWELL: u32 = 5;
 
-/// The members that one member knows.
+/// This member's view of the membership.
 #[derive(Debug)]
 pub(crate) struct Roster {
     names: Names,
@@ -25,19 +25,19 @@ pub(crate) struct Roster {
     /// Whether the member has belonged to the cluster. If so, a configuration without it means that
     /// it was removed.
     belonged: bool,
-    /// The number of updates since it was removed.
+    /// The number of updates since this member's removal was committed.
     gone_for: u32,
 }
 
 impl Roster {
     pub(crate) fn new(names: Names, first: Vec<Founder>, joins: bool) -> Roster {
-        // A member that joins may have been introduced to some that its log has yet to add.
+        // A joining member may already know peers that its log has yet to add.
         let committed = first.iter().map(|founder| founder.id).filter(|_| !joins).collect();
         Roster { names, first, committed, urls: BTreeMap::new(), belonged: false, gone_for: 0 }
     }
 
-    /// Fills in the names and URLs of founders that have not published them yet. A member that joins
-    /// meanwhile could not reach them otherwise.
+    /// Fills in the names and URLs of founders that have not published them yet. A member that
+    /// joins meanwhile could not reach them otherwise.
     pub(crate) fn complete(&self, members: &mut [KnownMember]) {
         for member in members.iter_mut().filter(|member| member.attributes.peer_urls.is_empty()) {
             if let Some(first) = self.first.iter().find(|first| first.id == member.id) {

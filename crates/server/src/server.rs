@@ -1,4 +1,4 @@
-//! One member with everything around it: started, running, stopped.
+//! [`Server`]: starts a member with its threads and listeners, runs it, and shuts it down.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -40,9 +40,9 @@ const MESSAGE_OVERHEAD: usize = 512 * 1024;
 /// The bytes in a peer's message around the payload of one entry: the term, the index and the
 /// lengths of fields; and as many for the message itself.
 const ENTRY_OVERHEAD: usize = 64;
-/// The largest manifest of a store that is accepted. A manifest has about 80 bytes for each
-/// segment, which makes 16 MB for 200,000 segments with terabytes of data, and about 12 bytes for
-/// each lease, so that there is room for four million leases.
+/// The largest store manifest that is accepted. A manifest has about 80 bytes per segment and 12
+/// per lease. So this fits 200,000 segments (16 MB) with terabytes of data, and four million
+/// leases.
 const MAX_MANIFEST: usize = 64 << 20;
 /// A stream that needs a leader ends after this many election timeouts without one.
 const LEADERLESS: u32 = 3;
@@ -82,8 +82,8 @@ pub struct About {
     pub peer_urls: Vec<Url>,
     /// The URLs at which it serves only health and metrics.
     pub metrics_urls: Vec<Url>,
-    /// The URLs among those at which the others reach it, where it does not listen itself. That is
-    /// right if something forwards connections from there.
+    /// The advertised peer URLs at which the member does not listen. These work only if a proxy
+    /// forwards their connections.
     pub unheard_peer_urls: Vec<Url>,
     /// The result of its recovery from the disk.
     pub recovery: Recovery,
@@ -129,7 +129,7 @@ pub enum StartError {
         /// What is wrong with it.
         error: RecoveryError,
     },
-    /// The data directory belongs to another member than the one of this name.
+    /// The data directory belongs to another member of the cluster.
     #[error(
         "{data_dir}: the data of member '{owner}', and '{name}' is another member of its cluster"
     )]
@@ -163,7 +163,7 @@ pub enum StartError {
     /// The keys for signed tokens cannot be used.
     #[error(transparent)]
     Login(#[from] LoginError),
-    /// The operating system gives no thread or no runtime.
+    /// The operating system cannot create a thread or a runtime.
     #[error("the operating system refuses a thread or what it needs: {0}")]
     System(#[from] io::Error),
 }
@@ -191,8 +191,7 @@ pub enum RunError {
     Listen(tonic::transport::Error),
 }
 
-/// Messages about a file begin with its path in the data directory; this puts the directory before
-/// it.
+/// Prefixes the data directory to an error that begins with a relative path.
 fn of_file(data_dir: &str, error: &impl Display) -> String {
     format!("{}/{error}", data_dir.trim_end_matches('/'))
 }
@@ -212,10 +211,9 @@ fn of_halt(data_dir: &str, reason: &HaltReason) -> String {
 }
 
 impl Server {
-    /// Starts a member on real files in [`Options::data_dir`]. If it has run before, it knows itself
-    /// and its cluster from there, and the options for the first start have no meaning:
-    /// [`Options::initial_cluster`], [`Options::initial_state`] and
-    /// [`Options::initial_cluster_token`].
+    /// Starts a member on real files in [`Options::data_dir`]. If it has run before, it reads its
+    /// identity and its cluster from there, and ignores [`Options::initial_cluster`],
+    /// [`Options::initial_state`] and [`Options::initial_cluster_token`].
     ///
     /// # Errors
     /// If the options are invalid, an address is taken, or the directory cannot be used.
@@ -229,7 +227,7 @@ impl Server {
     /// Like [`Server::start`].
     pub async fn start_with(settings: &Settings) -> Result<Server, StartError> {
         let options = &settings.options;
-        // Mistakes that show without the directory are reported before it is created.
+        // Validates the options before the directory is created.
         let addresses = settings.addresses()?;
         if !options.has_data() {
             options.first_identity()?;
@@ -276,7 +274,7 @@ impl Server {
         &self.about
     }
 
-    /// The faults that a test can cause in it.
+    /// The switches with which a test injects faults.
     #[must_use]
     pub fn faults(&self) -> &Faults {
         &self.faults
@@ -298,7 +296,7 @@ impl Server {
     /// finishes its current batch.
     ///
     /// # Errors
-    /// The failure.
+    /// If the disk fails, the member is removed, or a thread panics.
     pub async fn run(mut self, shutdown: impl Future<Output = ()>) -> Result<(), RunError> {
         let mut ended = Ended::default();
         let halted = |reason| RunError::Halted { data_dir: self.data_dir.clone(), reason };
@@ -316,7 +314,8 @@ impl Server {
                 ended.disk = true;
                 match end {
                     Ok(Some(error)) => Err(halted(error.into())),
-                    // The disk's thread ends after the member, whose own result tells why.
+                    // The disk's thread has ended because the driver has, whose result has the
+                    // reason.
                     Ok(None) => {
                         ended.driver = true;
                         of_driver(self.driver.ended().await, halted)
@@ -327,7 +326,7 @@ impl Server {
             error = failed(&mut self.listeners) => Err(error),
         };
         self.stop.send_replace(true);
-        // A slower end is abandoned: the log does not need it.
+        // A slower shutdown is abandoned: the log survives that like a crash.
         let _ = tokio::time::timeout(GRACE, self.shut_down(ended)).await;
         result
     }
@@ -347,8 +346,8 @@ impl Server {
     }
 }
 
-/// Finds out which member this is. One that has run before knows it from its disk. Otherwise the
-/// options say it of a founder, and the other members say it of one that joins them.
+/// Determines the member's identity. A member that has run before reads it from its disk, a founder
+/// derives it from the options, and a joining member queries its peers.
 async fn identify(
     options: &Options,
     disk: &mut (impl Disk + Send),
@@ -382,8 +381,8 @@ async fn identify(
     Ok(identity)
 }
 
-/// Refuses the data of another member than the one of this name. A member may get a new name, but
-/// if it is that of another member, somebody has mixed up their directories.
+/// Refuses another member's data directory. A member may be renamed, but if the new name belongs to
+/// another member, their directories were mixed up.
 fn check_name(options: &Options, identity: &Identity, member: &Member) -> Result<(), StartError> {
     let first = identity.members.iter().map(|known| (known.id, known.name.as_str()));
     let published = member.cluster_state().members();
@@ -404,7 +403,7 @@ fn check_name(options: &Options, identity: &Identity, member: &Member) -> Result
     })
 }
 
-/// The URLs at which the others reach this member: those that its cluster knows, if it does.
+/// This member's peer URLs: those in the cluster's state, or else those of its first start.
 fn advertised_urls(identity: &Identity, member: &Member) -> Vec<Url> {
     let mut known = member.cluster_state().members();
     let known = known.find(|known| known.id == identity.id).into_iter();
@@ -490,7 +489,7 @@ fn assemble(
         roster: Roster::new(names.clone(), identity.members.clone(), identity.joins),
         faults: faults.clone(),
     };
-    // No removed member may be heard, not even before the driver's thread runs.
+    // The peer service has to refuse removed members even before the driver runs.
     driver.roster.update(&driver.member, &mut driver.links);
     let driver = member_thread.spawn(driver.run(inbox, stopping.clone()));
     let urls = |listeners: &[Listener]| listeners.iter().flat_map(Listener::urls).collect();
@@ -554,8 +553,8 @@ struct Ended {
     disk: bool,
 }
 
-/// The first of 2³² request ids, at random. The ids of an earlier life of this member overlap with
-/// a chance of 2⁻³², which matters only while requests of that life are still under way.
+/// The first of 2³² request ids, at random. The ids of an earlier process of this member overlap
+/// with a chance of 2⁻³², which matters only while requests of that process are still in flight.
 fn first_request_id() -> u64 {
     u64::from(rand::random::<u32>()) << 32
 }

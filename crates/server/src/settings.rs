@@ -1,4 +1,4 @@
-//! All that can be set for a server: its [`Options`], and the settings beyond them.
+//! The full configuration of a server: its [`Options`], and further settings.
 
 mod addresses;
 mod tls;
@@ -35,25 +35,25 @@ pub struct Settings {
     pub listen_client_http_urls: Vec<Url>,
     /// Whether the member serves the JSON gateway.
     pub enable_grpc_gateway: bool,
-    /// The hosts that a request of plain HTTP without TLS may name; if there are none, any.
+    /// The allowed `Host` headers of plain HTTP without TLS; an empty list allows any.
     pub host_whitelist: Vec<String>,
-    /// The origins whose pages may read the answers of plain HTTP; if there are none, any.
+    /// The origins that CORS allows; an empty list allows any.
     pub cors: Vec<String>,
-    /// How much memory the large answers to all reads may take together, in bytes. They are streamed, so
-    /// each may be larger.
+    /// How much memory the large answers to all reads may take together, in bytes. They are
+    /// streamed, so each may be larger.
     pub list_memory_bytes: u64,
-    /// The size above which such an answer is refused. It begins as [`Options::max_answer_bytes`], unless
-    /// that has its default.
+    /// The size above which a streamed answer is refused. [`Settings::new`] copies it from
+    /// [`Options::max_answer_bytes`], unless that has its default.
     pub max_list_bytes: Option<u64>,
-    /// The limits and times of connections.
+    /// The limits and timeouts of connections.
     pub connections: Connections,
     /// The versions and cipher suites of TLS.
     pub tls_protocol: TlsProtocol,
-    /// What the certificates of clients need.
+    /// The requirements for the certificates of clients.
     pub client_certificates: CertificateRules,
-    /// What the certificates of other members need.
+    /// The requirements for the certificates of peers.
     pub peer_certificates: CertificateRules,
-    /// The certificate that the member shows when it dials others, in the place of that of
+    /// The certificate that the member presents when it dials peers, instead of the one in
     /// [`Options::peer_tls`].
     pub peer_client_cert_file: Option<PathBuf>,
     /// The private key of that certificate.
@@ -64,7 +64,7 @@ pub struct Settings {
     pub peer_local_address: Option<IpAddr>,
 }
 
-/// The limits and times of connections.
+/// The limits and timeouts of connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Connections {
@@ -72,10 +72,10 @@ pub struct Connections {
     pub max_client_connections: u32,
     /// How many calls one connection of a client may have under way.
     pub max_concurrent_streams: u32,
-    /// How long a new connection may take for its TLS handshake and its first words of HTTP.
+    /// How long a new connection may take for its TLS handshake and its first bytes of HTTP.
     pub handshake_timeout: Duration,
-    /// After this long without a word from a client, the member sends it a ping. It closes a
-    /// connection of HTTP/1.1, which has no pings.
+    /// The member pings a client that has been silent for this long. HTTP/1.1 has no pings, so the
+    /// member closes such a connection.
     pub keepalive_interval: Duration,
     /// How long a client may take to answer that ping.
     pub keepalive_timeout: Duration,
@@ -84,7 +84,7 @@ pub struct Connections {
 }
 
 impl Default for Connections {
-    /// The times of pings are etcd's.
+    /// The keepalive defaults are etcd's.
     fn default() -> Connections {
         Connections {
             max_client_connections: 65_536,

@@ -1,4 +1,4 @@
-//! Tells a service manager how far the server is (`sd_notify`), if one asks for that by `NOTIFY_SOCKET`.
+//! Reports the server's state to a service manager (`sd_notify`), if `NOTIFY_SOCKET` is set.
 
 use std::ffi::OsStr;
 use std::io;

@@ -1,10 +1,10 @@
-//! The result of a thread or a task, for whoever waits for its end.
+//! A join handle for both threads and tasks, since madsim's simulation runs threads as tasks.
 
 use std::future::Future;
 
 use tokio::sync::oneshot;
 
-/// Receives the result of a thread. Dropping it does not end the thread.
+/// Receives the result of a thread or a task.
 #[derive(Debug)]
 pub(crate) struct Thread<T>(pub(crate) oneshot::Receiver<T>);
 
@@ -19,7 +19,7 @@ impl<T> Thread<T> {
         (&mut self.0).await.map_err(|_| Died)
     }
 
-    /// Whether it has returned its result.
+    /// Whether [`JoinHandle::ended`] has returned.
     pub(crate) fn has_ended(&self) -> bool {
         self.0.is_terminated()
     }

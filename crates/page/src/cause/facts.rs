@@ -1,18 +1,18 @@
-//! Finds the facts that a text names: `entry 7`, `k1`, a file, `vote`.
+//! Extracts the facts that a sentence mentions: `entry 7`, `k1`, a file, `vote`.
 //!
-//! A violation and the steps of a run are both texts, so the facts that they share connect them
-//! without any knowledge of the system.
+//! A violation and the steps of a run are both described in words, so their shared facts connect
+//! them without any knowledge of the system.
 
 use serde_json::Value;
 
 use super::sentence::file_name;
 
-/// A range such as `entries 5 to 9` names at most this many numbers, the last ones.
+/// A range such as `entries 5 to 9` yields at most this many numbers, the last ones.
 const MAX_RANGE: u64 = 64;
-/// Words are compared by this many letters at most, so that `commits` meets `committed`.
+/// A stem has at most this many letters, so that `commits` matches `committed`.
 const STEM_LETTERS: usize = 5;
 
-/// Words that say nothing of a system.
+/// Words that are too common to be facts.
 const FILLERS: [&str; 44] = [
     "after", "all", "and", "another", "any", "are", "been", "before", "but", "can", "does", "each",
     "every", "for", "from", "get", "gets", "had", "has", "have", "instead", "its", "may", "none",
@@ -20,7 +20,7 @@ const FILLERS: [&str; 44] = [
     "this", "though", "was", "were", "what", "which", "who", "with",
 ];
 
-/// Something that a text speaks of.
+/// A number, name or word that a sentence mentions.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fact {
     /// A number with the word before it: `entry 7`.
@@ -36,12 +36,12 @@ pub(super) enum Fact {
 /// The facts of a text, each once.
 pub(super) fn of_text(text: &str) -> Vec<Fact> {
     let mut facts = Vec::new();
-    // The last word that may name numbers, and the last number if `to` has followed it.
+    // `noun` is the last word that may qualify numbers; `from` is the number before a `to`.
     let (mut noun, mut last, mut from) = (None::<String>, None, None);
     let tokens = text.split(|letter: char| !letter.is_alphanumeric() && !"_-./:".contains(letter));
     let mut tokens = tokens.map(|token| token.trim_end_matches(['.', ':'])).peekable();
     while let Some(token) = tokens.next() {
-        // A duration is no name of anything.
+        // Durations identify nothing.
         if tokens.next_if(|next| ["s", "ms", "µs", "ns"].contains(next)).is_some() {
             continue;
         }
@@ -73,7 +73,7 @@ pub(super) fn of_text(text: &str) -> Vec<Fact> {
     facts
 }
 
-/// The facts of a change of a field. A number that grows passes all numbers on its way.
+/// The facts of a changed field. A counter that grows also mentions the values in between.
 pub(super) fn of_change(field: &str, before: &Value, now: &Value) -> Vec<Fact> {
     let mut facts = of_text(field);
     if let Some((before, now)) = before.as_u64().zip(now.as_u64()) {
@@ -83,7 +83,7 @@ pub(super) fn of_change(field: &str, before: &Value, now: &Value) -> Vec<Fact> {
     facts
 }
 
-/// The numbers from `first` to `last`, as far as a range names them.
+/// The facts of the numbers from `first` to `last`, limited by `MAX_RANGE`.
 fn of_numbers(noun: Option<&str>, first: u64, last: u64) -> impl Iterator<Item = Fact> {
     (first.max(last.saturating_sub(MAX_RANGE))..=last).flat_map(move |number| {
         let numbered = noun.map(|noun| Fact::Numbered(noun.to_owned(), number));
@@ -91,7 +91,7 @@ fn of_numbers(noun: Option<&str>, first: u64, last: u64) -> impl Iterator<Item =
     })
 }
 
-/// The words of `last_index`, `log-repaired` and `LeaseId`.
+/// Splits a token such as `last_index`, `log-repaired` or `LeaseId` into words.
 fn words(token: &str) -> Vec<&str> {
     let mut words = Vec::new();
     for part in token.split(['_', '-', ':']) {

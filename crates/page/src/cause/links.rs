@@ -1,7 +1,8 @@
-//! The links between the events of a trace: what caused each, what became of messages and disk
-//! operations, and which steps belong to the clients' operations.
+//! The causal links between the events of a trace: the cause of each event, the outcomes of
+//! messages and disk operations, and the steps that belong to the clients' operations.
 //!
-//! Events are named by their position in the trace.
+//! An event is identified by its position in the trace, and a message by the position of its
+//! sender's step and its index in `sent`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,13 +20,13 @@ pub(crate) struct Links<'a> {
     /// For each step, the fields of its node's state that it changed, with their old values. A
     /// state that is no object is one field without a name.
     pub(crate) changes: Vec<Vec<(&'a str, &'a Value)>>,
-    /// The step in which each message first arrived, by the step that sent it and its place there.
+    /// For each message, the step in which it first arrived.
     pub(crate) arrived: BTreeMap<(usize, usize), usize>,
-    /// The messages that never will, with the fault that took each.
+    /// The messages that never arrive, each with the fault that dropped it.
     pub(crate) undelivered: BTreeMap<(usize, usize), Option<usize>>,
-    /// The steps whose disk operations a fault took, and the step in which it did.
+    /// For each step whose disk operations a fault undid, the step in which that happened, and how.
     pub(crate) undone: BTreeMap<usize, (usize, DiskFate)>,
-    /// The ends of faults, by their beginnings.
+    /// For the event that begins a fault, the event that ends it.
     pub(crate) fault_ends: BTreeMap<usize, usize>,
     /// The events of the history, by the step of a client in which they happened.
     pub(crate) observed: BTreeMap<usize, Vec<(OperationId, &'a Step)>>,
@@ -35,9 +36,9 @@ pub(crate) struct Links<'a> {
     pub(crate) nodes: BTreeSet<u32>,
     /// The nodes that use a disk.
     with_disks: BTreeSet<u32>,
-    /// The nodes with other names than `n` and their number.
+    /// The names of the nodes that are not called `n0`, `n1` and so on.
     names: BTreeMap<u32, String>,
-    /// The messages by sender, receiver and number: their step, and their place in it.
+    /// Maps sender, receiver and sequence number to the message.
     messages: BTreeMap<(u32, u32, u64), (usize, usize)>,
 }
 
@@ -65,17 +66,16 @@ impl<'a> Links<'a> {
         links
     }
 
-    /// The name of a node.
     pub(crate) fn name(&self, node: u32) -> String {
         self.names.get(&node).cloned().unwrap_or_else(|| format!("n{node}"))
     }
 
-    /// Whether a node is neither a client nor anything else with a name and without a disk.
+    /// A node counts as a server if it uses a disk or has no name of its own. Clients have names.
     pub(crate) fn is_server(&self, node: u32) -> bool {
         self.with_disks.contains(&node) || !self.names.contains_key(&node)
     }
 
-    /// The message that arrives in a step, as its sender's step has it.
+    /// The sender's record of the message that arrives in this step.
     pub(crate) fn arrival(&self, position: usize) -> Option<&'a Sent> {
         let event = &self.events[position];
         let Kind::Message { from, number, .. } = event.kind else { return None };
@@ -124,8 +124,8 @@ impl<'a> Links<'a> {
         }
     }
 
-    /// The earlier steps that asked for what a fault took. A loss of power may take the bytes of
-    /// all writes since the file's last sync at once.
+    /// The earlier steps that submitted the operation which a fault has undone. One power loss may
+    /// undo all writes since the file's last sync.
     fn origins(&self, position: usize, taken: &DiskOperation) -> Vec<usize> {
         let bytes = |it: &DiskOperation| {
             let start = it.offset.unwrap_or(0);
@@ -154,7 +154,7 @@ impl<'a> Links<'a> {
         origins
     }
 
-    /// Finds the end of each fault, and the fault behind each message and step that one struck.
+    /// Finds the end of each fault, and the fault that caused each lost message, crash or damage.
     fn link_faults(&mut self) {
         // The faults that have begun, the latest last. One without a duration has no end.
         let mut active: Vec<(usize, &Value, &str)> = Vec::new();
@@ -208,8 +208,8 @@ impl<'a> Links<'a> {
         }
     }
 
-    /// A client records an event in a step at that very time. Where other nodes take a step at the
-    /// same time, the client's node is the one that does so most often.
+    /// Matches the history's events to steps by their time. If several nodes take a step at that
+    /// time, the client's node is the one that coincides with its events most often.
     fn link_operations(&mut self, history: &'a History) {
         let events = self.events;
         let steps_at = |time: u64| {

@@ -1,4 +1,4 @@
-//! Explains a failure by the few steps that it rests on.
+//! Explains a failure by the few steps that led to it.
 
 mod facts;
 pub(crate) mod links;
@@ -13,7 +13,7 @@ use self::sentence::Sentence;
 pub use self::sentence::message_in_words;
 use crate::{Finding, TracedRun, Wording};
 
-/// The steps that a failure rests on. As text it has a line for each.
+/// The steps that led to a failure. `Display` writes a line for each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Explanation {
@@ -25,9 +25,9 @@ pub struct Explanation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ExplainedStep {
-    /// Its position among the trace's events.
+    /// The event's position in the trace.
     pub position: usize,
-    /// Its [number](crate::trace::TraceEvent::step), unless it is an event of the world.
+    /// The [step number](crate::trace::TraceEvent::step); `None` for an event of the world.
     pub step: Option<u64>,
     /// Nanoseconds since the run began.
     pub time: u64,

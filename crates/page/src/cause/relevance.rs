@@ -1,7 +1,7 @@
-//! Chooses the few events that a failure rests on.
+//! Ranks the events of a trace by their relevance to a failure, and chooses the best few.
 //!
-//! Nearly every event happens before the failure, so that relation says little. The search gives
-//! weight to events for these reasons, none of which knows anything of the system:
+//! Nearly every event happens before the failure, so the happens-before relation says little. The
+//! search knows nothing about the system, and gives weight to events for these reasons:
 //!
 //! - the failure shows in them: the last step, or the steps that answered the refuting operations;
 //! - they brought a [fact](super::facts) of the violation to a node, or dealt with it last;
@@ -9,9 +9,9 @@
 //! - they are faults, or lost something to one;
 //! - they repeat without end in a run that has stopped making progress.
 //!
-//! It multiplies each weight by how unusual the event is in this run, takes the best event, and lets
-//! that one pass weight on: to its cause, and to the origins of its own facts. It stops when no
-//! event is left that weighs enough.
+//! An event's score is its weight times its surprise: how unusual it is in this run. The search
+//! takes the best event, which then passes weight on to its cause and to the origins of its facts.
+//! The search stops when no score is above `MIN_SCORE`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,13 +61,14 @@ pub(super) fn choose(
         .collect()
 }
 
-/// What the search knows of the events up to the failure.
+/// The facts and frequencies of the events up to the failure.
 struct Index {
     /// For each event, its facts.
     facts: Vec<Vec<Fact>>,
     /// For each fact and node, the steps that name it.
     mentions: BTreeMap<Fact, BTreeMap<u32, Vec<usize>>>,
-    /// For each event, its pattern: the first event that reads alike but for numbers and names.
+    /// For each event, its pattern: the first event with the same sentence, apart from numbers and
+    /// names.
     patterns: Vec<usize>,
     /// For each event, how unusual it is: from 0 to 1.
     surprise: Vec<f64>,
@@ -117,7 +118,7 @@ impl Index {
         let mut alike = vec![0_u32; sentences.len()];
         index.patterns.iter().for_each(|pattern| alike[*pattern] += 1);
         for (position, worded) in clauses.iter().enumerate() {
-            // A new mixture of usual things is half new.
+            // A rare combination of common clauses counts as partly unusual.
             let rarest = worded.iter().map(|clause| counts[clause]).min().unwrap_or(1);
             let usual = f64::from(rarest).powf(RAREST_CLAUSE_SHARE)
                 * f64::from(alike[index.patterns[position]]).powf(1.0 - RAREST_CLAUSE_SHARE);
@@ -126,7 +127,8 @@ impl Index {
         index
     }
 
-    /// Hands a weight from step to step, of which each unusual one keeps a part.
+    /// Spreads `weight` along `steps`. It decays after each step, by `part` times the step's
+    /// surprise.
     fn fade(
         &self,
         steps: impl Iterator<Item = usize>,
@@ -140,7 +142,7 @@ impl Index {
     }
 }
 
-/// How much an event does, from 0 to 1.
+/// The size of an event's effect, from 0 to 1.
 fn effect(links: &Links<'_>, position: usize) -> f64 {
     let event = &links.events[position];
     let is_message = matches!(event.kind, Kind::Message { .. });
@@ -155,7 +157,7 @@ fn effect(links: &Links<'_>, position: usize) -> f64 {
                 FIRST_BOOT_EFFECT
             }
         }
-        // The server's step at the other end of a message says the same.
+        // The server's step at the other end of the message carries the same information.
         (_, Some(node)) if !links.is_server(node) && is_message == event.sent.is_empty() => {
             CLIENT_EFFECT
         }
@@ -169,7 +171,7 @@ fn effect(links: &Links<'_>, position: usize) -> f64 {
     }
 }
 
-/// Whether a step leaves nothing behind but messages.
+/// Whether a step has no effect other than sending messages.
 fn leaves_nothing(links: &Links<'_>, position: usize) -> bool {
     let event = &links.events[position];
     links.changes[position].is_empty()
@@ -183,9 +185,9 @@ fn leaves_nothing(links: &Links<'_>, position: usize) -> bool {
 struct Search<'a> {
     links: &'a Links<'a>,
     index: &'a Index,
-    /// For each event, how strongly the failure and the chosen events point at it.
+    /// For each event, the weight that it has received from the failure and the chosen events.
     weights: Vec<f64>,
-    /// For each fact, the weights that events have got for naming it.
+    /// For each fact, the weight that each event has received for mentioning it.
     credits: BTreeMap<Fact, Vec<(usize, f64)>>,
     /// The nodes that the failure is about.
     suspects: BTreeSet<u32>,
@@ -195,7 +197,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Takes the steps in which the failure shows, and weighs the others by what it says.
+    /// Chooses the steps in which the failure shows, and weights the others by the finding's facts.
     fn start(&mut self, finding: &Finding) {
         let (links, end) = (self.links, self.weights.len());
         let [violation, rule] = [finding.sentences.first(), finding.sentences.get(1)].map(|text| {
@@ -254,7 +256,8 @@ impl Search<'_> {
         }
     }
 
-    /// The client's step with the wrong answer, and the steps that answered the refuting operations.
+    /// The client's step with the wrong answer, and the steps that answered the refuting
+    /// operations.
     fn answering_steps(&mut self, finding: &Finding) -> Vec<usize> {
         let (links, mut anchors, mut seen) = (self.links, Vec::new(), BTreeSet::new());
         let mut shown: Vec<_> = steps_of(links, &finding.operations).collect();
@@ -276,7 +279,8 @@ impl Search<'_> {
         anchors
     }
 
-    /// The last step, unless the failure was seen later, or is about other nodes and the step is routine.
+    /// The last step, unless the failure was detected later, or the step is routine and its node is
+    /// no suspect.
     fn failing_step(&mut self, finding: &Finding) -> Option<usize> {
         let events = &self.links.events[..self.weights.len()];
         let (last, node) =
@@ -291,8 +295,8 @@ impl Search<'_> {
         })
     }
 
-    /// If nothing new has happened in the last quarter of the run, weighs one of each kind of the
-    /// steps in it: most those that few nodes take. Returns whether that is so.
+    /// Returns whether the run is stuck: nearly nothing new has happened in its last quarter. If
+    /// so, weights one of each kind of repeated step, and favours the kinds that few nodes take.
     fn weigh_repetitions(&mut self) -> bool {
         let (events, patterns) = (&self.links.events[..self.weights.len()], &self.index.patterns);
         let since = events.last().map_or(0, |last| last.time - last.time / 4);
@@ -316,7 +320,7 @@ impl Search<'_> {
             for (node, (last, count)) in &*nodes {
                 let share = self.suspicion(*node).powf(REPETITION_SUSPICION_EXPONENT)
                     / (nodes.len() as f64).powf(REPEATING_NODES_EXPONENT);
-                // A step that changes its node is progress of a kind.
+                // A step that changes its node's state may be progress.
                 let share = share
                     * if self.links.changes[*last].is_empty() || !self.links.is_server(*node) {
                         1.0
@@ -331,7 +335,7 @@ impl Search<'_> {
         true
     }
 
-    /// Shrinking has kept only faults that matter. Among more of them, the late ones count.
+    /// Weights all faults, since shrinking keeps only those that matter. Later faults weigh more.
     fn weigh_faults(&mut self) {
         let (links, mut weight) = (self.links, FAULT_WEIGHT);
         let events = &links.events[..self.weights.len()];
@@ -357,7 +361,7 @@ impl Search<'_> {
         }
     }
 
-    /// Weighs the steps before `end` that brought these facts to a node, or dealt with them last.
+    /// Weighs the steps before `end` that mention these facts first or last at a node.
     fn follow(&mut self, facts: &[Fact], end: usize, nodes: &BTreeSet<u32>, weight: f64) {
         for fact in facts {
             let weight = weight
@@ -375,7 +379,7 @@ impl Search<'_> {
                 let weight = weight * near * (steps.len() as f64).powf(-COMMON_FACT_EXPONENT);
                 let last = self.index.fade(steps.iter().rev().copied(), weight, MENTION_DECAY);
                 for (step, weight) in last.chain([(*first, weight * FIRST_MENTION_SHARE)]) {
-                    // A usual step is unusual if it is one of the few with this fact.
+                    // A common step counts as unusual if few steps mention this fact.
                     let rarity =
                         effect(self.links, step) * (steps.len() as f64).powf(-RARITY_EXPONENT);
                     let is_specific = matches!(fact, Fact::Numbered(..) | Fact::Name(_));
@@ -398,7 +402,7 @@ impl Search<'_> {
         }
     }
 
-    /// The event to take next, and its score. One that reads like a chosen one counts less.
+    /// The event to choose next, and its score. The pattern of a chosen event scores less.
     fn best(&self) -> Option<(usize, f64)> {
         let Index { patterns, surprise, .. } = self.index;
         let score = |position: usize| {
@@ -417,11 +421,11 @@ impl Search<'_> {
             .max_by(|one, other| one.1.total_cmp(&other.1))
     }
 
-    /// Chooses an event, and lets it point at those that it rests on.
+    /// Chooses an event, and passes `weight` on to its causes and consequences.
     fn take(&mut self, position: usize, weight: f64) {
         let (links, event) = (self.links, &self.links.events[position]);
         self.chosen.insert(position);
-        // A fact that one step has explained needs fewer others, but each suspect has its own story.
+        // Other steps with the same facts lose weight, except those at another suspect.
         for fact in &self.index.facts[position] {
             for (step, credit) in self.credits.get_mut(fact).into_iter().flatten() {
                 let node = links.events[*step].node;
@@ -444,7 +448,7 @@ impl Search<'_> {
             (step, passed) = (cause, passed * CAUSE_CHAIN_FACTOR);
         }
         for (_, arrival) in links.arrived.range((position, 0)..(position + 1, 0)) {
-            // What its receivers made of it.
+            // The steps that received the event's messages.
             self.weights
                 .get_mut(*arrival)
                 .into_iter()
@@ -454,7 +458,7 @@ impl Search<'_> {
             self.weights[*origin] += weight * UNDONE_FACTOR;
         }
         if let Some(node) = event.node.filter(|_| event.kind.ends_process()) {
-            // What it did last, and what it comes back with.
+            // The node's restart, and its last steps before it went down.
             let start =
                 (position..self.weights.len()).find(|at| links.causes[*at] == Some(position));
             start.into_iter().for_each(|start| self.weights[start] += weight * RESTART_FACTOR);

@@ -10,19 +10,19 @@ use super::links::Links;
 use crate::Wording;
 use crate::trace::{DiskAction, DiskFate, DiskOperation, Kind, Sent, TraceEvent};
 
-/// Longer texts of a system or a client are cut.
+/// Longer quotations from a system or a client are truncated.
 const MAX_QUOTE_CHARS: usize = 160;
 /// A sentence has at most this many clauses.
 const MAX_CLAUSES: usize = 5;
 
-/// What happened in an event.
+/// The description of one event.
 #[derive(Debug, Default)]
 pub(crate) struct Sentence {
     /// The node's name; empty for an event of the world.
     pub(crate) subject: String,
-    /// Its input first, then what it did, and last the lines that it printed.
+    /// The node's input, then its actions, then the lines that it printed.
     pub(crate) clauses: Vec<String>,
-    /// The situations that it reached.
+    /// The marks that the step reached.
     pub(crate) marks: String,
 }
 
@@ -39,7 +39,8 @@ impl Sentence {
         self.join(&clauses, clauses.len() < self.clauses.len())
     }
 
-    /// The whole sentence but for the `lines` that the node printed; `None` if nothing else is left.
+    /// The sentence without its last `lines` clauses, which are printed output; `None` if no clause
+    /// is left.
     pub(crate) fn without_output(&self, lines: usize) -> Option<String> {
         let clauses = self.clauses[..self.clauses.len().saturating_sub(lines)].iter();
         let clauses: Vec<&str> = clauses.map(String::as_str).collect();
@@ -51,7 +52,7 @@ impl Sentence {
         if !self.marks.is_empty() {
             text += &format!(" ({})", self.marks);
         }
-        // A terminal would carry out control characters.
+        // A terminal would interpret control characters.
         let text = format!("{} {text}", self.subject);
         text.trim_start().chars().map(|it| if it.is_control() { '\u{fffd}' } else { it }).collect()
     }
@@ -77,11 +78,11 @@ pub(crate) fn of_events(links: &Links<'_>, wording: Wording) -> Vec<Sentence> {
 struct Writer<'a> {
     links: &'a Links<'a>,
     wording: Wording,
-    /// The nodes whose notes say better than their state what a step changed.
+    /// The nodes that describe their steps in notes, so that their state changes are left out.
     explained: BTreeSet<u32>,
-    /// The operations that wait for an answer, by the node of their client and the one that it asked.
+    /// The pending operations, by the client's node and the server's.
     open: BTreeMap<(u32, u32), Vec<OperationId>>,
-    /// The messages that each fault took.
+    /// The messages that each fault dropped.
     taken: BTreeMap<usize, Vec<(usize, usize)>>,
 }
 
@@ -98,7 +99,7 @@ impl Writer<'_> {
         }
         clauses.extend(self.of_disk(event.disk.iter().filter(|it| it.fate.is_some())));
         for note in event.notes.iter().map(message_in_words) {
-            // What a note quotes at its end need not be said twice.
+            // Omits a quotation at the note's end if an earlier clause has it.
             let quoted = note.strip_suffix('”').and_then(|note| note.split_once(" “"));
             let said = quoted.filter(|(_, quote)| clauses.iter().any(|it| it.contains(quote)));
             clauses.push(said.map_or(note.as_str(), |(words, _)| words).to_owned());
@@ -128,7 +129,7 @@ impl Writer<'_> {
             (_, []) => clauses.push("runs".to_owned()),
             _ => {}
         }
-        // An answer says more than the marks that count such answers.
+        // A step that answers a client omits its marks, which only count such answers.
         let answers = event.sent.iter().any(|sent| !self.links.is_server(sent.to));
         let marks: BTreeSet<String> =
             event.marks.iter().filter(|_| !answers).map(|mark| mark.replace('-', " ")).collect();
@@ -156,7 +157,7 @@ impl Writer<'_> {
         }]
     }
 
-    /// The messages that a fault took, with one of the rarest kind as an example.
+    /// Describes the messages that a fault dropped, with one of the rarest kind as an example.
     fn of_taken(&self, fault: usize) -> String {
         let Some(taken) = self.taken.get(&fault) else { return String::new() };
         let mut kinds: BTreeMap<String, Vec<(usize, usize)>> = BTreeMap::new();
@@ -178,7 +179,7 @@ impl Writer<'_> {
         }
     }
 
-    /// What a client asks and learns in a step.
+    /// Describes the invocations and completions in a client's step.
     fn of_operations(&mut self, position: usize, node: u32) -> Vec<String> {
         let (links, event) = (self.links, &self.links.events[position]);
         let mut clauses = Vec::new();
@@ -255,7 +256,7 @@ impl Writer<'_> {
         Some(event.error.as_ref().map_or(text.clone(), |error| format!("{text} ({})", cut(error))))
     }
 
-    /// A clause for each file, and for each fate.
+    /// A clause for each pair of file and outcome.
     fn of_disk<'e>(&self, operations: impl Iterator<Item = &'e DiskOperation>) -> Vec<String> {
         type FileAndFate<'a> = (&'a str, Option<DiskFate>);
         let mut files: Vec<(FileAndFate<'_>, Vec<&DiskOperation>)> = Vec::new();
@@ -344,7 +345,7 @@ impl Writer<'_> {
     }
 }
 
-/// A batch of disk operations that is done.
+/// Describes the completion of a batch of disk operations.
 fn of_batch(operations: &[DiskOperation]) -> String {
     let last = |action| operations.iter().rfind(|it| it.action == action && it.fate.is_none());
     match (last(DiskAction::Sync).or(last(DiskAction::SyncDir)), last(DiskAction::Write)) {
@@ -397,7 +398,7 @@ pub(super) fn file_name(path: &str) -> String {
     unpadded.collect()
 }
 
-/// A message for people.
+/// Describes a message.
 pub(crate) fn text_of(sent: &Sent) -> String {
     sent.text.as_deref().map_or_else(|| message_in_words(&sent.message), cut)
 }

@@ -7,7 +7,7 @@ use super::facts::{Fact, of_text};
 use crate::trace::{DiskAction, DiskFate, DiskOperation, Fate, Kind, Output, Sent, TraceEvent};
 use crate::{Finding, TracedRun};
 
-/// Writes a run as a subject without a world does: a millisecond for each event.
+/// Builds a trace without a simulated world, with one event per millisecond.
 struct Script {
     events: Vec<TraceEvent>,
     recorder: Recorder,

@@ -1,6 +1,6 @@
-//! A request on its way to the member, and the wait for its answer.
+//! A request that waits for a leader or for the member's response.
 //!
-//! Thousands of requests wait at once, so this holds little, and nothing of the request itself.
+//! Thousands of requests wait at once, so this state is small, and keeps no copy of the request.
 
 use std::pin::Pin;
 
@@ -10,7 +10,6 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 use crate::driver::handle::{Refusal, Sent};
 use crate::metrics::Metrics;
 
-/// What a service needs to get the answer to a request.
 pub(crate) struct Asked {
     pub(super) way: Way,
     /// The metrics that count a write if its outcome stays unknown; `None` for a read.
@@ -20,7 +19,6 @@ pub(crate) struct Asked {
 
 type Enqueued = Result<Sent, Refusal>;
 
-/// How far a request has come.
 pub(super) enum Way {
     Taken(Enqueued),
     /// The future fails if no leader comes in time.
@@ -34,7 +32,7 @@ impl Asked {
         Ok((header_of(cluster_id, &response), response.body))
     }
 
-    /// The answer as the member gives it.
+    /// The member's response, without etcd's header.
     pub(super) async fn response(self) -> Result<Response, Refusal> {
         let enqueued = match self.way {
             Way::Taken(enqueued) => enqueued,

@@ -21,7 +21,6 @@ use crate::passwords;
 /// How often a login compares the password again if users or roles change in the meantime.
 const ATTEMPTS: u32 = 8;
 
-/// The service at one member.
 #[derive(Clone)]
 pub(crate) struct AuthService {
     pub(crate) api: Api,
@@ -66,8 +65,7 @@ fn refused(error: AuthError) -> Status {
     Refusal::Member(Error::Auth(error)).into()
 }
 
-/// Runs expensive work apart from the requests of others: hashing a password takes tenths of a
-/// second.
+/// Keeps password hashing, which takes tenths of a second, off the threads that serve clients.
 async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Status> {

@@ -1,7 +1,7 @@
-//! The Maintenance service's Snapshot: a backup of the store as of one moment, as a database of etcd's.
+//! The Maintenance service's Snapshot: streams a point-in-time backup in etcd's database format.
 //!
-//! The member's thread reads the history in steps, and twice: first for the database's size, which
-//! precedes its content, and then as fast as the client takes it. So a backup needs no space on the disk.
+//! The member's thread reads the history twice, in steps: first to compute the database's size,
+//! which precedes its content, and then at the client's pace. So a backup needs no disk space.
 
 use std::io::{self, Seek, Write};
 use std::time::Duration;
@@ -19,7 +19,7 @@ use super::{Api, VERSION};
 use crate::net::spawn_blocking;
 
 const PART_BYTES: usize = 256 << 10;
-/// How long to wait for the repair of a damaged change.
+/// The pause before the backup checks again whether a damaged record is repaired.
 const PAUSE: Duration = Duration::from_millis(20);
 
 type Answers = mpsc::Sender<Result<pb::SnapshotResponse, Status>>;
@@ -71,7 +71,7 @@ impl<W: Write + Seek + Send + 'static> Pass<W> {
         Ok(Pass { history, writer: Writer::begin(file, beside).map_err(failed)?, is_done: false })
     }
 
-    /// Writes the next changes, and returns what `take` then gets of the file.
+    /// Writes the next changes, and then calls `take` on the file.
     async fn step<T: Send + 'static>(
         self,
         api: &Api,

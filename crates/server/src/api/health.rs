@@ -1,4 +1,4 @@
-//! gRPC's health service, which load balancers ask.
+//! gRPC's health service, for load balancers.
 
 use quorate_proto::health::health_check_response::ServingStatus;
 use quorate_proto::health::{HealthCheckRequest, HealthCheckResponse};
@@ -8,7 +8,6 @@ use tonic::{Request, Response, Status};
 use super::Api;
 use crate::net::stubs::health::health_server::Health;
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct HealthService(pub(crate) Api);
 

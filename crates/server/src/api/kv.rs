@@ -12,7 +12,6 @@ use super::{Api, Caller, range_stream, status, translate, wrong_kind};
 use crate::driver::cleanups::Cleanup;
 use crate::net::stubs::etcdserverpb::kv_server::Kv;
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct KvService {
     pub(crate) api: Api,
@@ -20,14 +19,14 @@ pub(crate) struct KvService {
     pub(crate) max_operations: usize,
 }
 
-/// A request of the service that has one answer.
+/// A unary request of the KV service.
 pub(crate) trait Unary {
     type Answer;
 
-    /// The request for the member.
+    /// Converts the request to the member's type.
     fn to_member(self, service: &KvService) -> Result<MemberRequest, Status>;
 
-    /// The member's answer for the client.
+    /// Converts the member's response to etcd's message.
     fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer;
 }
 
@@ -155,7 +154,7 @@ impl Unary for pb::TxnRequest {
     type Answer = pb::TxnResponse;
 
     fn to_member(self, service: &KvService) -> Result<MemberRequest, Status> {
-        // As in etcd, too many operations are refused before a mistake in one of them.
+        // As in etcd, the number of operations is checked before the operations themselves.
         let longest = self.compare.len().max(self.success.len()).max(self.failure.len());
         if longest > service.max_operations {
             return Err(status::from_malformed(StoreError::TooManyOperations.into()));

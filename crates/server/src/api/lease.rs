@@ -11,10 +11,8 @@ use super::{Api, Caller, Needs, wrong_kind};
 use crate::driver::handle::Refusal;
 use crate::net::stubs::etcdserverpb::lease_server::Lease;
 
-/// The lease does not exist, or no longer.
 const GONE: Refusal = Refusal::Member(Error::Store(StoreError::LeaseNotFound));
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct LeaseService(pub(crate) Api);
 
@@ -30,8 +28,8 @@ impl LeaseService {
         }
     }
 
-    /// The lease that a request names. No lease has the id 0, which the member is never asked about; so the
-    /// caller's login is checked here.
+    /// Parses a request's lease id. No lease has the id 0, so such a request never reaches the
+    /// member, and the caller's login is checked here.
     async fn named(&self, caller: &Caller, id: i64) -> Result<Option<LeaseId>, Refusal> {
         let id = LeaseId::from_wire(id);
         if id.is_none() {
@@ -40,8 +38,7 @@ impl LeaseService {
         Ok(id)
     }
 
-    /// Renews a lease to its full time. The answer for a missing lease is a time of zero, not an
-    /// error.
+    /// Renews a lease to its full TTL. A missing lease yields a TTL of zero, not an error.
     async fn renew(
         &self,
         caller: &Caller,

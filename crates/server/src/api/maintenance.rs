@@ -12,10 +12,10 @@ use super::{Api, Caller, Needs, VERSION, backup, status, wrong_kind};
 use crate::driver::cleanups::Cleanup;
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
 
-/// The block that the store's directory takes. So no store has the size 0, by which etcdctl would divide.
+/// The size of the store's directory itself. It keeps the reported size above 0: etcdctl divides by
+/// it.
 const DIRECTORY_BYTES: u64 = 4096;
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct MaintenanceService {
     pub(crate) api: Api,
@@ -100,15 +100,15 @@ impl Maintenance for MaintenanceService {
         }))
     }
 
-    /// Members free unused space by themselves, in the background. This frees the rest as well, and answers
-    /// once the space is free, so that an alarm which is disarmed next stays away.
+    /// Members free most unused space in the background. This frees the rest, and responds only
+    /// then, so that a NOSPACE alarm which is disarmed next does not return.
     async fn defragment(
         &self,
         request: Request<pb::DefragmentRequest>,
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
         self.api.authorize(&Caller::of(request.metadata()), Needs::Root).await?;
-        // Another member may have answered the compaction that this one has yet to apply. Without a leader
-        // there is nothing to wait for.
+        // A linearizable read makes this member apply any compaction that another one has
+        // acknowledged. Without a leader the read fails at once.
         let _ = self.api.can_read(false).await;
         self.api.member.clean_up(Cleanup::Defragmentation).await?;
         Ok(Response::new(pb::DefragmentResponse::default()))

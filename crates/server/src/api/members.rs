@@ -14,7 +14,6 @@ use crate::net::stubs::etcdserverpb::cluster_server::Cluster;
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterService(pub(crate) Api);
 
@@ -33,9 +32,9 @@ impl ClusterService {
         }
     }
 
-    /// Waits until the only voter has admitted a second one. The cluster commits nothing until the
-    /// new member runs, not even this change. So the answer has to come earlier: the operator
-    /// starts the new member only after it.
+    /// Waits until the only voter has accepted a second one. The cluster commits nothing until the
+    /// new member runs, not even this change. But the operator starts that member only after the
+    /// response, so the response cannot wait for the commit.
     async fn wait_for_admission(
         &self,
         id: NodeId,
@@ -53,8 +52,8 @@ impl ClusterService {
 
 #[tonic::async_trait]
 impl Cluster for ClusterService {
-    /// Unless the list has to be linearizable, the member answers by itself: an operator needs the list most
-    /// when there is no quorum.
+    /// Unless the list has to be linearizable, the member answers by itself: an operator needs the
+    /// list most when there is no quorum.
     async fn member_list(
         &self,
         request: Request<pb::MemberListRequest>,

@@ -1,7 +1,7 @@
-//! etcd's v3 API: a file for each service, and another one for the translation of messages.
+//! etcd's v3 API, with a file for each service.
 //!
-//! This module owns gRPC: its requests, answers and statuses. The member decides what a store
-//! answers. Every request goes through [`Api`].
+//! The services translate between gRPC's messages and statuses and the member's types; the member
+//! decides the results. Every request goes through [`Api`].
 
 mod asked;
 pub(crate) mod auth;
@@ -45,10 +45,10 @@ use crate::driver::turns::ConnectionId;
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
 
-/// The version of etcd whose API this is. Clients decide by it what a server can do.
+/// The version of etcd whose API the server implements. Clients use it to detect features.
 pub(crate) const VERSION: &str = "3.6.0";
 
-/// How many answers of a stream may wait until the connection takes them.
+/// How many responses of a stream may be queued for its connection.
 pub(crate) const UNREAD: usize = 4;
 
 /// Carries requests to the member and answers back, for all services: it reads the caller's token,
@@ -75,11 +75,11 @@ pub(crate) struct Api {
 struct Caller {
     /// The token that the client got when it logged in.
     token: Option<String>,
-    /// The client wants no answer from a member without a leader.
+    /// etcd's `hasleader`: a member without a leader has to refuse the request.
     needs_leader: bool,
 }
 
-/// What a caller needs for a request, if authentication is on.
+/// The privilege that a request requires, if authentication is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Needs {
     Login,
@@ -95,7 +95,7 @@ impl Caller {
     }
 }
 
-/// A client may write its token as HTTP's `Authorization` has it.
+/// Strips the prefix that a token may have in HTTP's `Authorization` header.
 pub(crate) fn without_scheme(token: &str) -> &str {
     token.strip_prefix("Bearer ").unwrap_or(token)
 }
@@ -111,7 +111,7 @@ impl Api {
         Api { member, metrics, lists: Arc::new(lists), cluster_id, led, learns, patience, grace }
     }
 
-    /// The same for the tasks of the runtime in which this is called.
+    /// A clone for the tasks of the current runtime, with a batcher of its own.
     pub(crate) fn for_this_thread(&self) -> Api {
         Api { member: self.member.for_this_thread(), ..self.clone() }
     }
@@ -125,7 +125,7 @@ impl Api {
         Ok(self.send(Caller::of(metadata), request).answer().await?)
     }
 
-    /// The same for callers that handle a refusal themselves.
+    /// Like [`Api::call`], but returns the `Refusal` instead of a gRPC status.
     async fn ask_for(
         &self,
         caller: &Caller,
@@ -134,7 +134,8 @@ impl Api {
         self.send(caller.clone(), request).answer().await
     }
 
-    /// Sends a request at once if there is a leader. Otherwise it is sent while its answer is awaited.
+    /// Sends a request at once if there is a leader. Otherwise it is sent while its answer is
+    /// awaited.
     fn send(&self, caller: Caller, request: Request) -> Asked {
         self.send_with(caller, request, None)
     }
@@ -165,8 +166,8 @@ impl Api {
         asked::header_of(self.cluster_id, answer)
     }
 
-    /// Waits for a leader: clients do not repeat a request that was refused without one, and mostly
-    /// there is one soon.
+    /// Waits for a leader, since clients do not retry after `NoLeader`, and elections are usually
+    /// short.
     async fn wait_for_leader(&self, caller: &Caller, request: &Request) -> Result<(), Refusal> {
         if caller.needs_leader {
             return Err(Refusal::Member(Error::NoLeader));
@@ -181,7 +182,7 @@ impl Api {
         }
     }
 
-    /// Waits until there has been no leader for too long.
+    /// Waits until there has been no leader for `leaderless_timeout`.
     async fn leaderless(&self) {
         let mut led = self.led.clone();
         loop {
@@ -195,8 +196,8 @@ impl Api {
         }
     }
 
-    /// Answers on a stream until everything is sent, or until the client or the member is gone, or
-    /// the leader if the client needs one.
+    /// Runs `serve` in a task that feeds a response stream. The stream ends early if the client
+    /// leaves, if the member stops, or if `needs_leader` is set and the leader is lost.
     fn stream<T, F>(
         &self,
         needs_leader: bool,
@@ -236,7 +237,8 @@ impl Api {
         self.member.open_stream(connection).await.map_err(|Ended| Refusal::Stopped)
     }
 
-    /// Refuses a caller who lacks what a request needs that the server answers itself. It takes no quorum.
+    /// Checks the caller's privilege for a request that the server answers itself. Works without a
+    /// quorum.
     async fn authorize(&self, caller: &Caller, needs: Needs) -> Result<(), Refusal> {
         if caller.needs_leader && !*self.led.borrow() {
             return Err(Refusal::Member(Error::NoLeader));
@@ -247,15 +249,16 @@ impl Api {
         };
         let mut judged = judge().await?;
         if judged.is_none() {
-            // The token's entry is not applied here. After a linearizable read it is, if it exists.
+            // This member has not applied the token's entry. If the entry exists, a linearizable
+            // read waits for it.
             let _ = self.can_read(false).await;
             judged = judge().await?;
         }
         judged.unwrap_or(Err(Error::Auth(AuthError::InvalidToken))).map_err(Refusal::Member)
     }
 
-    /// Checks whether the member can read its store, and returns what is wrong if not. A refusal
-    /// because of a missing login or an alarm also shows that it can, and a learner can as well.
+    /// Checks that the member, which may be a learner, can read its store. A refusal because of a
+    /// missing login or an alarm counts as success.
     pub(crate) async fn can_read(&self, serializable: bool) -> Result<(), String> {
         let range = RangeRequest {
             key: Bytes::from_static(b"health"),
@@ -289,7 +292,7 @@ impl Api {
     }
 }
 
-/// The answer does not belong to the request, which is a mistake in the member.
+/// Panics because a response does not match its request, which is a bug in the member.
 fn wrong_kind(asked: &str, answer: &ResponseBody) -> ! {
     unreachable!("the member answered a {asked} with {answer:?}")
 }

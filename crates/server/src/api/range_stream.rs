@@ -15,7 +15,7 @@ use super::{Api, Caller, UNREAD, translate, wrong_kind};
 
 type Answers = mpsc::Sender<Result<pb::RangeStreamResponse, Status>>;
 
-/// Answers a range part by part. The caller drops this when the client is gone.
+/// Streams a range. The caller drops the future when the client is gone.
 pub(super) async fn answer(
     api: &Api,
     caller: &Caller,
@@ -55,7 +55,7 @@ async fn send_keys(parts: Vec<ScanPart>, answers: &Answers) {
     }
 }
 
-/// Waits until the queue is empty, since the budget does not cover what lies there.
+/// Sends a part once the queue is empty, since the budget does not cover queued parts.
 async fn send(part: pb::RangeResponse, answers: &Answers) {
     if let Some(place) = answers.reserve_many(UNREAD).await.ok().and_then(|mut all| all.next()) {
         place.send(Ok(pb::RangeStreamResponse { range_response: Some(part) }));

@@ -1,4 +1,4 @@
-//! Makes the services for clients.
+//! The shared state and settings from which the client services are built.
 
 use std::sync::Arc;
 
@@ -9,14 +9,13 @@ use super::maintenance::MaintenanceService;
 use crate::metrics::Metrics;
 use crate::net::Signer;
 
-/// Everything that the services for clients need.
 #[derive(Clone)]
 pub(crate) struct Services {
     pub(crate) api: Api,
     pub(crate) metrics: Metrics,
     pub(crate) signer: Option<Arc<Signer>>,
     pub(crate) bcrypt_cost: u32,
-    /// The origins whose pages may read the answers of plain HTTP.
+    /// The origins that CORS allows.
     pub(crate) cors: Vec<String>,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) max_message: usize,

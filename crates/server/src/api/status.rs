@@ -8,7 +8,6 @@ use tonic::{Code, Status};
 
 use crate::driver::handle::Refusal;
 
-/// The status that the client gets instead of an answer.
 impl From<Refusal> for Status {
     fn from(refusal: Refusal) -> Status {
         from_refusal(refusal)
@@ -57,7 +56,7 @@ fn code(error: Error) -> Code {
         | Error::TooManyLearners
         | Error::NotLearner
         | Error::LearnerNotReady => Code::FailedPrecondition,
-        // The enumeration may grow; what has no code of its own is an unknown error to gRPC.
+        // `Error` is non-exhaustive.
         _ => Code::Unknown,
     }
 }

@@ -1,8 +1,7 @@
 //! The Watch service: many watches on one stream.
 //!
-//! Each stream limits what may be under way to its client. It gives room back to the member once
-//! the client's connection has taken a response. So a client that does not read delays no other
-//! one.
+//! Each stream has flow control: it returns credit to the member once the client's connection has
+//! taken a response. So a client that does not read delays no other one.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -25,13 +24,12 @@ use crate::driver::handle::{Ended, Refusal, WatchStream};
 use crate::driver::turns::ConnectionId;
 use crate::net::stubs::etcdserverpb::watch_server::Watch;
 
-/// How many bytes of responses may be on their way to one client.
+/// How many bytes of responses may be in flight to one client.
 const ROOM: u64 = 1 << 20;
-/// Room is given back in pieces of this size. Doing it for each response would send the member a
-/// message for every watcher and every change.
+/// A stream returns credit once it has used this much. Returning it after each response would send
+/// the member a message for every watcher and every change.
 const PIECE: u64 = ROOM / 4;
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct WatchService(pub(crate) Api);
 
@@ -73,8 +71,8 @@ type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The responses to a stream of watches, until the client or the member is gone.
 ///
-/// The connection's own task drives it: it passes the client's requests to the member whenever it is
-/// asked for the next response. So no further task is woken between a change and its watcher.
+/// The connection's own task polls this stream, and each poll also forwards the client's requests
+/// to the member. So no further task is woken between a change and its watcher.
 pub(crate) struct Responses {
     api: Api,
     stream: WatchStream,
@@ -82,9 +80,9 @@ pub(crate) struct Responses {
     asked: Option<Streaming<pb::WatchRequest>>,
     /// Ends once there has been no leader for too long, if the client needs one.
     leaderless: Option<Work<()>>,
-    /// A request on its way to the member, whose queue may be full.
+    /// A request that waits for space in the member's queue.
     sending: Option<Work<Result<(), Ended>>>,
-    /// How much room the responses have taken since it was last given back.
+    /// The credit that responses have used and that is not returned yet.
     taken: u64,
     is_over: bool,
 }

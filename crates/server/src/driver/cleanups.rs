@@ -1,10 +1,10 @@
-//! Clients that wait until the store has freed space.
+//! Clients that wait until a physical compaction or a defragmentation has freed space.
 
 use quorate_member::Member;
 use quorate_mvcc::Revision;
 use tokio::sync::oneshot;
 
-/// The work for which a client waits.
+/// Work that frees space in the store.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cleanup {
     /// The compaction at this revision, which the member has applied.
@@ -29,7 +29,8 @@ impl Cleanups {
         self.0.push((cleanup, client));
     }
 
-    /// Answers the clients whose work is done, and tells the member once none waits any more.
+    /// Answers the clients whose work is done. Once none waits, compactions return to their normal
+    /// pace.
     pub(super) fn answer(&mut self, member: &mut Member) {
         let is_done = |cleanup| match cleanup {
             Cleanup::Compaction(revision) => member.store().has_carried_out(revision),

@@ -1,10 +1,10 @@
-//! Carries requests of one thread's tasks to the member's thread, and brings its answers back.
+//! Batches the requests from one client thread to the member's thread, and the responses back.
 //!
-//! To wake a sleeping thread costs more than to handle a request. So the requests that tasks make
-//! while their thread is busy travel together, and so do the answers to them: either side is woken
-//! once for many.
+//! Waking a sleeping thread costs more than handling a request. So the requests that tasks make
+//! while their thread is busy form one batch, and so do their responses: each side wakes once per
+//! batch.
 //!
-//! Streams of watches are woken in [turns](crate::driver::turns), between requests and answers.
+//! Between batches, the batcher wakes watch streams as its [`WatchPacer`] allows.
 
 use std::task::Waker;
 
@@ -14,31 +14,30 @@ use tokio::sync::{mpsc, oneshot};
 use crate::driver::handle::QueuedRequest;
 use crate::driver::turns::{ConnectionId, Turns};
 
-/// How many requests travel together.
 const MOST_TOGETHER: usize = 64;
 
 /// Requests of one thread.
 #[derive(Debug)]
 pub(crate) struct Batch {
     pub(crate) requests: Vec<QueuedRequest>,
-    /// The way back to that thread.
+    /// The channel for their responses.
     pub(crate) back: Back,
 }
 
-/// The way from the member to the tasks of one thread.
+/// The channel from the member to the batcher of one thread.
 pub(crate) type Back = mpsc::UnboundedSender<Vec<Delivery>>;
 
-/// Something from the member for one task.
+/// A message from the member for one task.
 #[derive(Debug)]
 pub(crate) enum Delivery {
     /// The answer to a request.
     Answer(oneshot::Sender<Result<Response, Error>>, Result<Response, Error>),
-    /// The task of a stream of watches on this connection has responses in its mailbox.
+    /// A watch stream on this connection has responses in its queue.
     Watch(ConnectionId, Waker),
 }
 
-/// Starts a courier for the tasks of this thread's runtime, and returns the ways to it: for their
-/// requests, and for what the member has for them. It ends once nobody can make requests any more.
+/// Starts a batcher on the current runtime, and returns its senders for requests and for
+/// deliveries. The batcher ends when all senders of requests are dropped.
 pub(crate) fn start(
     member: mpsc::UnboundedSender<Batch>,
 ) -> (mpsc::UnboundedSender<QueuedRequest>, Back) {
@@ -81,16 +80,16 @@ async fn carry(
     }
 }
 
-/// What the member has for other threads, until it is sent.
+/// Collects the member's deliveries for each client thread, until the driver sends them.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox(Vec<(Back, Vec<Delivery>)>);
 
-/// The place of one thread in an [`Outbox`].
+/// Identifies a client thread in an [`Outbox`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Place(usize);
 
 impl Outbox {
-    /// The place of the thread to which this way leads.
+    /// The index of the thread that receives from this channel. Registers the thread if it is new.
     pub(crate) fn place_of(&mut self, back: &Back) -> Place {
         let known = self.0.iter().position(|(known, _)| known.same_channel(back));
         Place(known.unwrap_or_else(|| {
@@ -103,7 +102,7 @@ impl Outbox {
         self.0[place.0].1.push(delivery);
     }
 
-    /// Sends everything on its way.
+    /// Sends each thread its deliveries as one message.
     pub(crate) fn send(&mut self) {
         for (back, deliveries) in self.0.iter_mut().filter(|(_, deliveries)| !deliveries.is_empty())
         {

@@ -1,4 +1,4 @@
-//! The way to the member for the rest of the process: messages to the thread that owns it.
+//! The two ends of the channel to the member: [`MemberHandle`] sends, and [`Inbox`] receives.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -21,32 +21,33 @@ use crate::member_status::MemberStatus;
 /// How many messages of peers and completions of the disk may wait. When the queue is full, their
 /// senders wait.
 const EVENT_QUEUE: usize = 1_024;
-/// How many events are handled in a row while a client waits. A write in a group of three causes
-/// slightly fewer, so that load from clients does not hold up the group itself.
+/// How many events are handled in a row while requests wait. A write in a cluster of three causes
+/// slightly fewer, so that load from clients does not hold up replication.
 const EVENTS_IN_A_ROW: u32 = 8;
-/// How much longer than the member itself a client waits. By then the member has answered if it
-/// runs at all, since it checks its waiting requests regularly.
+/// A client waits this much longer than the member's request timeout. By then a member that runs at
+/// all has reported the timeout itself.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// A client's request on its way to the member.
+/// A client's request that the member has not handled yet.
 #[derive(Debug)]
 pub(crate) struct QueuedRequest {
-    /// The token that the client sent with it.
+    /// The client's auth token.
     pub(crate) credential: Option<String>,
     pub(crate) request: Request,
     pub(crate) answer: oneshot::Sender<Result<Response, Error>>,
     pub(crate) taker: ScanTaker,
 }
 
-/// Where the scan of a large read goes, if its caller can stream it. The answer follows, with only a header.
+/// Hands the scan of a large read to a caller that can stream it. The response then has only a
+/// header.
 pub(crate) type ScanTaker = Option<oneshot::Sender<Box<Scan>>>;
 
-/// A scan after a step.
+/// The result of one step of a scan.
 #[derive(Debug)]
 pub(crate) struct Stepped {
     pub(crate) scan: Box<Scan>,
     pub(crate) parts: Vec<ScanPart>,
-    /// It waits for the repair of a record.
+    /// Whether the scan waits for the repair of a record.
     pub(crate) is_blocked: bool,
 }
 
@@ -72,7 +73,7 @@ pub(crate) enum Event {
     Opened(StreamId, Listener, Back),
     /// A caller asks for the member's state.
     Status(oneshot::Sender<MemberStatus>),
-    /// A caller with this token has to be logged in, and to have the role root if that is set.
+    /// Checks that the token is valid and, if the flag is set, that its user has the role root.
     Authorize(Option<String>, bool, oneshot::Sender<Option<Result<(), Error>>>),
     /// An operator wants the store's unused space freed.
     CleanUp(Cleanup, oneshot::Sender<()>),
@@ -84,7 +85,7 @@ pub(crate) enum Event {
     ReadHistory(HistoryReader, oneshot::Sender<(HistoryReader, Result<Option<Part>, Error>)>),
 }
 
-/// The receiver of the responses to a stream of watches.
+/// The member's end of a watch stream.
 #[derive(Debug)]
 pub(crate) struct Listener {
     pub(crate) mailbox: mailbox::Sender,
@@ -94,11 +95,11 @@ pub(crate) struct Listener {
 /// Sends messages to the member, for the tasks of one thread.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberHandle {
-    /// To the courier of this thread.
+    /// To the batcher of this thread.
     requests: mpsc::UnboundedSender<QueuedRequest>,
-    /// From the member to the courier.
+    /// From the member to the batcher.
     back: Back,
-    /// From the courier to the member.
+    /// From the batcher to the member.
     batches: mpsc::UnboundedSender<Batch>,
     /// The number of this thread's requests whose answers are awaited.
     open: Arc<AtomicUsize>,
@@ -110,11 +111,10 @@ pub(crate) struct MemberHandle {
     patience: Duration,
 }
 
-/// The requests that have not reached the member yet.
+/// Counts the requests of all threads that have not reached the member yet.
 #[derive(Debug)]
 struct Queue {
     waiting: AtomicUsize,
-    /// How many may wait.
     most: usize,
 }
 
@@ -131,9 +131,7 @@ pub(crate) struct Inbox {
 /// A message that arrives at the member.
 #[derive(Debug)]
 pub(crate) enum Arrival {
-    /// An event.
     Event(Event),
-    /// Requests of clients.
     Requests(Batch),
 }
 
@@ -141,8 +139,8 @@ pub(crate) enum Arrival {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Ended;
 
-/// Creates the channel to a member with this configuration, for the tasks of this runtime. As many
-/// requests may wait for the member's thread as may later wait at the member for their answers.
+/// Creates the channel to a member, for the tasks of the current runtime. It holds up to
+/// `Config::max_waiting_requests` requests, in addition to those that wait inside the member.
 pub(crate) fn channel(config: &Config) -> (MemberHandle, Inbox) {
     let (batches, asked) = mpsc::unbounded_channel();
     let (events, happened) = mpsc::channel(EVENT_QUEUE);
@@ -177,7 +175,7 @@ impl Inbox {
             .or_else(|| self.batches.try_recv().ok().map(|batch| self.take_requests(batch)))
     }
 
-    /// The next event, if one is there and it is not the turn of requests.
+    /// The next event, unless `MAX_CONSECUTIVE_EVENTS` is reached or none is queued.
     pub(crate) fn try_event(&mut self) -> Option<Arrival> {
         if self.in_a_row < EVENTS_IN_A_ROW
             && let Ok(event) = self.events.try_recv()
@@ -201,7 +199,7 @@ impl Inbox {
 }
 
 impl MemberHandle {
-    /// The same for the tasks of the runtime in which this is called.
+    /// A clone for the tasks of the current runtime, with a batcher of its own.
     pub(crate) fn for_this_thread(&self) -> MemberHandle {
         let (requests, back) = courier::start(self.batches.clone());
         MemberHandle { requests, back, open: Arc::default(), ..self.clone() }
@@ -230,13 +228,15 @@ impl MemberHandle {
             self.queue.waiting.fetch_sub(1, Ordering::Relaxed);
             return Err(Refusal::Overloaded);
         }
-        // A hash takes as long as the store is large, so only its client's deadline ends it.
+        // The time for a hash grows with the store, so only the client's deadline limits it.
         let patience =
             (!matches!(request, Request::Hash | Request::HashKv(_))).then_some(self.patience);
         let request = QueuedRequest { credential, request, answer, taker };
-        // If the member or the courier has ended, it drops the request, and nobody answers it.
+        // If the member or the batcher has ended, the request is dropped, and its client gets
+        // `Stopped`.
         if self.open.fetch_add(1, Ordering::Relaxed) == 0 {
-            // A request of an idle thread is likely to stay alone, so it does not wait for the courier's turn.
+            // An idle thread is unlikely to have more requests to batch, so this one bypasses the
+            // batcher.
             let _ = self.batches.send(Batch { requests: vec![request], back: self.back.clone() });
         } else {
             let _ = self.requests.send(request);
@@ -244,7 +244,7 @@ impl MemberHandle {
         Ok(Sent { answered, patience, open: self.open.clone() })
     }
 
-    /// Sends an input to the member, and waits for room in the queue if need be.
+    /// Sends an input to the member. Waits while the queue is full.
     pub(crate) async fn notify(&self, input: Input) -> Result<(), Ended> {
         self.events.send(Event::Input(input)).await.map_err(|_| Ended)
     }
@@ -311,7 +311,8 @@ impl MemberHandle {
     }
 }
 
-/// A request that is on its way. The member does not begin it once this is dropped.
+/// Receives the response to a request. If this is dropped, the member skips a request that it has
+/// not begun.
 #[derive(Debug)]
 pub(crate) struct Sent {
     answered: oneshot::Receiver<Result<Response, Error>>,
@@ -326,8 +327,8 @@ impl Drop for Sent {
 }
 
 impl Sent {
-    /// Waits for the request's timeout and one more second, in case that the member's thread is too slow to
-    /// report the timeout itself.
+    /// Waits for the response. It has a timeout of its own, in case the member's thread is too slow
+    /// to report one.
     pub(crate) async fn answer(mut self) -> Result<Response, Refusal> {
         let answered = match self.patience {
             Some(patience) => timeout(patience, &mut self.answered).await,
@@ -363,7 +364,7 @@ impl WatchStream {
         std::future::poll_fn(|context| self.poll_next(context)).await.map(|letter| letter.result)
     }
 
-    /// The same for a task that waits for something else as well.
+    /// Polls for the next response, with the credit that it has used.
     pub(crate) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Letter>> {
         self.responses.poll_next(context)
     }
@@ -383,7 +384,7 @@ mod tests {
     use quorate_mvcc::RangeRequest;
     use quorate_raft::NodeId;
 
-    /// A configuration with room for four waiting requests and a timeout of a tenth of a second.
+    /// A configuration that allows four waiting requests, with a timeout of 100 ms.
     fn config() -> Config {
         Config {
             max_waiting_requests: 4,

@@ -1,7 +1,7 @@
-//! The responses that wait for one stream of watches, between the member's thread and the stream's task.
+//! The queue of responses from the member's thread to the task of one watch stream.
 //!
-//! Changes that arrive while earlier ones of the same watch still wait join their response. So a stream
-//! that gets its turn late costs one message for all of them, and one that keeps up waits for nothing.
+//! New events are merged into the last queued response if it belongs to the same watch. So a stream
+//! that is woken late sends one message for all of them, and one that keeps up is not delayed.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,27 +10,27 @@ use std::task::{Context, Poll, Waker};
 use quorate_member::{Error, StreamResponse};
 use quorate_mvcc::WatchNews;
 
-/// Responses are joined up to this size in bytes, far below that of a fragment and any client's limit.
+/// Responses are merged up to this size, far below that of a fragment and any client's limit.
 const MOST_JOINED: u64 = 32 << 10;
 
 /// A response, or the error that ends the stream.
 #[derive(Debug)]
 pub(crate) struct Letter {
     pub(crate) result: Result<StreamResponse, Error>,
-    /// The room that the member has counted for it, which is the sum for joined responses.
+    /// The flow-control credit that the member has charged; for merged responses, the sum.
     pub(crate) room: u64,
 }
 
 #[derive(Debug, Default)]
 struct Mailbox {
-    /// The stream's room limits them ([`StreamRequest::Room`](quorate_member::StreamRequest::Room)).
+    /// The stream's credit bounds this queue.
     letters: VecDeque<Letter>,
-    /// The stream's task, if it waits and nobody is about to wake it.
+    /// The stream's task, if it is parked and no wake-up is scheduled.
     waiting: Option<Waker>,
     is_closed: bool,
 }
 
-/// The member's end. Dropping it ends the stream behind its last response.
+/// The member's end. Dropping it ends the stream after its last response.
 #[derive(Debug)]
 pub(crate) struct Sender(Arc<Mutex<Mailbox>>);
 
@@ -48,7 +48,7 @@ fn lock(mailbox: &Mutex<Mailbox>) -> MutexGuard<'_, Mailbox> {
 }
 
 impl Sender {
-    /// Adds a response. The caller has to wake the task that it returns, sooner or later.
+    /// Queues a response. The caller has to wake the returned task eventually.
     #[must_use]
     pub(crate) fn send(&self, result: Result<StreamResponse, Error>) -> Option<Waker> {
         let room = result.as_ref().map_or(0, |told| told.response.size() as u64);
@@ -85,7 +85,8 @@ impl Receiver {
 }
 
 impl Letter {
-    /// Takes over the events of the next response, if both are whole and of the same watch.
+    /// Moves the events of `next` into this response, if both belong to one watch and neither is a
+    /// fragment.
     fn join(&mut self, next: &mut Letter) -> bool {
         let (Ok(own), Ok(later)) = (&mut self.result, &mut next.result) else { return false };
         let (
@@ -124,7 +125,8 @@ mod tests {
         told(watch, revision, WatchNews::Events { events, is_fragment })
     }
 
-    /// The header's revision and those of the events of each response that the stream gets of these.
+    /// Sends these responses. Returns the revisions in the header and in the events of each one
+    /// that arrives.
     fn received(sent: Vec<StreamResponse>) -> Vec<(i64, Vec<i64>)> {
         let (sender, mut receiver) = open();
         let mut room: u64 = sent.iter().map(|told| told.response.size() as u64).sum();

@@ -1,11 +1,12 @@
-//! The driver of the member: the one place that owns it.
+//! The driver: the event loop that owns the member.
 //!
 //! It also owns the member's timers and the clients that wait for its answers, and carries out its
 //! outputs in order. It never waits for a disk, a peer or a client: their results come back as
 //! inputs.
 //!
-//! It works in short turns. Due timers come first, then messages of peers and the disk, then requests.
-//! Long work goes on whenever none of these waits, and gets about half of the time if they always do.
+//! It works in short turns. Due timers come first, then messages of peers and the disk, then
+//! requests. Long work continues whenever none of these waits, and gets about half of the time
+//! under full load.
 
 pub(crate) mod cleanups;
 pub(crate) mod courier;
@@ -39,23 +40,23 @@ use crate::roster::Roster;
 
 /// How many bytes of history one step of a backup reads. Other requests wait during the step.
 const HISTORY_STEP: usize = 1 << 20;
-/// After this long the peers' connections, which share the thread, get their turn. The messages of that
-/// time leave in one write for each peer.
+/// After this long the driver yields to the peers' connections, which share its thread. They send
+/// the accumulated messages in one write per peer.
 const MAX_BUSY_TIME: Duration = Duration::from_micros(500);
 
 /// A member with everything that it needs to run.
 pub(crate) struct Driver<R> {
     pub(crate) member: Member,
-    /// The member reads its store through it while the disk's thread writes.
+    /// A second handle on the disk, through which the member reads while the disk's thread writes.
     pub(crate) reader: R,
     pub(crate) clock: Clock,
     pub(crate) timers: Timers,
     pub(crate) links: Links,
     pub(crate) disk: Batches,
     pub(crate) waiting: Waiting,
-    /// The receivers of watch responses, by stream, and where their threads are.
+    /// The open watch streams, each with its client's thread.
     pub(crate) streams: BTreeMap<StreamId, (Listener, Place)>,
-    /// What waits until the current step is done.
+    /// The deliveries that leave at the end of the current turn.
     pub(crate) outbox: Outbox,
     pub(crate) observer: Observer,
     pub(crate) roster: Roster,
@@ -67,7 +68,7 @@ type Client = oneshot::Sender<Result<Response, Error>>;
 /// Clients that wait for an answer.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
-    /// Writes that were on their way to the member when it lost its leader. Later ones wait in the API.
+    /// Writes that were already queued when the member lost its leader. Later ones wait in `Api`.
     for_leader: Vec<(QueuedRequest, Place)>,
     /// Requests that have left the inbox, and that the member has not seen yet.
     for_turn: VecDeque<(QueuedRequest, Place)>,
@@ -91,7 +92,7 @@ pub(crate) enum End {
 enum Turn {
     Timer(Timer),
     Arrival(Arrival),
-    /// It goes on with the requests that an earlier turn has left.
+    /// Continues with the requests that an earlier turn has left over.
     Requests,
 }
 
@@ -185,7 +186,8 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
         if !self.waiting.for_turn.is_empty() {
             return Some(inbox.try_event().map_or(Turn::Requests, Turn::Arrival));
         }
-        // If no request takes its turn, further events do.
+        // `try_next` may skip events in favour of requests. If there is no request, events
+        // continue.
         if let Some(arrival) = inbox.try_next().or_else(|| inbox.try_event()) {
             return Some(Turn::Arrival(arrival));
         }
@@ -247,7 +249,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
         Ok(())
     }
 
-    /// Hands the member waiting requests, until they have caused the work of one step.
+    /// Hands waiting requests to the member, until their work reaches the limit for one step.
     fn handle_requests(&mut self) -> Result<(), HaltReason> {
         let end = self.member.work_done() + Member::DEFAULT_STEP_LIMIT;
         while self.member.work_done() < end
@@ -283,7 +285,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
         let was_caught_up = self.member.is_caught_up();
         self.member.handle(self.clock.now(), input, self.reader.as_ref());
         if !was_caught_up && self.member.is_caught_up() {
-            // The member publishes itself in its next round of upkeep, and is ready only then.
+            // The member is ready only once its maintenance timer has published its name and URLs.
             self.member.handle(self.clock.now(), Input::Timer(Timer::Upkeep), self.reader.as_ref());
         }
         self.hand_over_scans();

@@ -23,12 +23,13 @@ const HOUSEKEEPING: Duration = Duration::from_millis(100);
 
 /// The longest time between two rounds in which the member maintains its store.
 const UPKEEP: Duration = Duration::from_millis(200);
-/// The shortest such time, however often watches want to hear of their progress.
+/// The shortest such time, however short the interval of watch progress notifications is.
 const MIN_UPKEEP: Duration = Duration::from_millis(50);
 
-/// How long a busy member handles inputs between two steps of long work: about as long as a step takes.
+/// How long a busy member handles inputs between two steps of long work: about as long as a step
+/// takes.
 const INPUTS_TURN: Duration = Duration::from_millis(1);
-/// The pause before long work that cannot go on at once tries again.
+/// The pause before blocked long work is retried.
 const COMPACTION: Duration = Duration::from_millis(10);
 /// The pause between two steps for slow watches, in which the member handles other work.
 const WATCHES: Duration = Duration::from_millis(1);
@@ -42,15 +43,15 @@ pub(crate) struct Timers {
 }
 
 impl Timers {
-    /// Watches are told their progress in a round of upkeep, so a whole number of rounds makes up the
-    /// interval `watch_progress`.
+    /// The maintenance timer sends progress notifications to watches, so its interval is chosen to
+    /// divide `watch_progress`.
     pub(crate) fn new(timing: Timing, watch_progress: Duration) -> Timers {
         let rounds = watch_progress.as_nanos().div_ceil(UPKEEP.as_nanos()).max(1);
         let upkeep = u32::try_from(rounds).map_or(UPKEEP, |rounds| watch_progress / rounds);
         Timers { timing, upkeep: upkeep.max(MIN_UPKEEP), deadlines: [None; TIMERS.len()] }
     }
 
-    /// Starts a timer, or restarts it with a new deadline. Long work is never put off.
+    /// Starts or restarts a timer. `Timer::Compaction`, which drives long work, is never postponed.
     pub(crate) fn set(&mut self, timer: Timer, now: Instant) {
         let duration = match timer {
             Timer::Election => self.timing.election_timeout,
@@ -65,7 +66,7 @@ impl Timers {
         *self.deadline(timer) = Some(now + duration);
     }
 
-    /// Long work can go on: its timer is due after one turn of the inputs at the latest.
+    /// Makes the timer of long work due within `INPUT_TIME_SLICE`.
     pub(crate) fn hasten_work(&mut self, now: Instant) {
         let (deadline, latest) = (self.deadline(Timer::Compaction), now + INPUTS_TURN);
         *deadline = Some(deadline.map_or(latest, |deadline| deadline.min(latest)));
@@ -90,7 +91,7 @@ impl Timers {
         self.deadline(Timer::Heartbeat).is_some_and(|due| due + interval < now)
     }
 
-    /// When the next one is due.
+    /// The earliest deadline.
     pub(crate) fn next(&self) -> Option<Instant> {
         self.deadlines.iter().flatten().min().copied()
     }

@@ -1,9 +1,10 @@
-//! The order and the pace in which one thread wakes its streams of watches.
+//! Paces the wake-ups of one thread's watch streams.
 //!
-//! One change may concern thousands of watchers. Their streams take turns, a few connections at a time, and
-//! requests and answers go in between. So a writer does not wait until all watchers have heard of its last
-//! write. A round of turns begins at once unless the last one was large and has only just begun. Meanwhile
-//! changes gather in the [mailboxes](crate::driver::mailbox), and cost each stream one message together.
+//! One change may concern thousands of watchers. A round wakes their streams in turns of a few
+//! connections each, with requests and responses in between. So a writer does not wait until all
+//! watchers have received its last write. The next round begins at once, unless the last one was
+//! large and recent. Meanwhile the [queues](super::watch_queue) merge changes into one message per
+//! stream.
 
 use std::collections::BTreeMap;
 use std::task::Waker;
@@ -11,22 +12,22 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A turn ends with the connection that brings it to this many streams.
+/// A turn wakes whole connections until it has reached this many streams.
 const STREAMS_A_TURN: usize = 64;
-/// The least time from one round's beginning to the next, for each of its streams. That is a few times what
-/// a message costs, so that watchers leave most of a thread to other clients.
+/// Each stream of a round delays the next round by this much. That is a few times the cost of a
+/// message, so that watchers leave most of a thread to other clients.
 const FOR_A_STREAM: Duration = Duration::from_micros(20);
-/// No change waits longer than this for the pace alone.
+/// Pacing delays no change by more than this.
 const LONGEST_WAIT: Duration = Duration::from_millis(20);
-/// Timers wait no shorter than this, so smaller rounds follow each other at once.
+/// The resolution of tokio's timers. A shorter delay is skipped.
 const SHORTEST_WAIT: Duration = Duration::from_millis(1);
 
-/// Tells a client's connection from all others.
+/// Identifies a client's connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ConnectionId(pub(crate) u64);
 
-/// The tasks of streams, by connection. Those of one connection have their turn together, so that their
-/// responses leave in one write.
+/// The tasks of streams, by connection. Those of one connection have their turn together, so that
+/// their responses leave in one write.
 type Round = BTreeMap<ConnectionId, Vec<Waker>>;
 
 /// The streams that wait for their turn.
@@ -58,8 +59,8 @@ impl Turns {
         }
     }
 
-    /// Waits until another turn is due. The runtime runs the tasks that were woken and looks at its sockets
-    /// before that.
+    /// Waits until another turn is due. Before that, the runtime runs the woken tasks and polls its
+    /// sockets.
     pub(crate) async fn next_is_due(&self) {
         match self.not_before {
             _ if self.present.is_empty() && self.next.is_empty() => std::future::pending().await,

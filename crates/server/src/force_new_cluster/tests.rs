@@ -15,7 +15,7 @@ fn members(disk: &MemDisk) -> Configuration {
     start(&mut disk.clone(), None).view().configuration.clone()
 }
 
-/// Appends a change that the member does not know to be committed, behind entries that it does.
+/// Appends an uncommitted change after the committed entries.
 fn append(disk: &mut MemDisk, changes: &[Change]) {
     let directory = DiskPath::new("member/wal").expect("a path");
     let log = Wal::open(disk, &directory, WalOptions::default()).expect("a whole log");
@@ -37,7 +37,7 @@ fn append(disk: &mut MemDisk, changes: &[Change]) {
     DiskOp::execute_all(&wal.take_ops(), disk).expect("a healthy disk");
 }
 
-/// The disk of one of so many founders, after these changes.
+/// The disk of a founder in a cluster of the given size, after these changes.
 fn founded(founders: u64, changes: &[Change]) -> MemDisk {
     let mut disk = MemDisk::new();
     start(&mut disk, Some((1..=founders).map(NodeId).collect()));
@@ -55,7 +55,7 @@ fn the_member_is_left_alone_from_every_kind_of_configuration() {
         &[AddLearner(four)],
         &[AddLearner(OWN)],
         &[Remove(OWN)],
-        // These are joint.
+        // These changes enter a joint configuration.
         &[AddVoter(four), Remove(two), AddLearner(three)],
         &[AddVoter(four), AddLearner(OWN)],
         &[AddVoter(four), Remove(OWN)],
@@ -69,7 +69,7 @@ fn the_member_is_left_alone_from_every_kind_of_configuration() {
 
 #[test]
 fn an_attempt_that_is_cut_off_leaves_a_member_that_starts_and_can_be_forced() {
-    // The removal of so many members takes several sectors.
+    // Removing this many members writes several sectors.
     let before = founded(40, &[]);
     let mut failures = 0;
     for (after, spared) in (0..4).flat_map(|after| (0..8).map(move |spared| (after, spared))) {

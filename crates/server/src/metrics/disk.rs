@@ -1,4 +1,4 @@
-//! Counts the batches of the disk.
+//! Metrics of the disk: the latency of batches, and the bytes written to the log.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A histogram of durations, with bounds that double.
+//! A histogram of durations, with exponential buckets.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -9,8 +9,7 @@ pub(super) const BOUNDS: usize = 14;
 #[derive(Debug)]
 pub(super) struct Histogram {
     first: Duration,
-    /// The number of durations for each bound that exceed the bound before; the last number is for
-    /// those beyond all bounds.
+    /// The count of each bucket, not cumulative. The last bucket is `+Inf`.
     buckets: [AtomicU64; BOUNDS + 1],
     nanos: AtomicU64,
 }
@@ -29,7 +28,7 @@ impl Histogram {
         self.nanos.fetch_add(nanos, Relaxed);
     }
 
-    /// Each bound in seconds, with the number of durations within it.
+    /// Each upper bound in seconds, with its cumulative count.
     pub(super) fn within(&self) -> impl Iterator<Item = (f64, u64)> {
         let mut within = 0;
         self.buckets.iter().enumerate().map(move |(power, bucket)| {

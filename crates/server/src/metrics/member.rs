@@ -1,4 +1,4 @@
-//! Renders the member's state: its place in the cluster, its store, its watches and leases.
+//! Metrics of the member's state: consensus, store, watches and leases.
 
 use quorate_member::{AlarmKind, Version};
 

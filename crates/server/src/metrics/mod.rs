@@ -1,8 +1,10 @@
-//! The metrics of a running server. Names, types and labels are etcd's, so that its dashboards and alerts
-//! work; a name that etcd lacks begins with `quorate_`. The help texts say what quorate measures.
+//! The metrics of a running server. Names, types and labels are etcd's, so that its dashboards and
+//! alerts work; a name that etcd lacks begins with `quorate_`. The help texts say what quorate
+//! measures.
 //!
 //! This module owns the counters, in a file for each kind; the code that does the work reports to
-//! them. `docs/operating/monitoring.md` lists every metric, and a test compares that page with `/metrics`.
+//! them. `docs/operating/monitoring.md` lists every metric, and a test compares that page with
+//! `/metrics`.
 
 mod disk;
 mod health;
@@ -64,7 +66,7 @@ impl Metrics {
         self.0.leader_changes.fetch_add(1, Relaxed);
     }
 
-    /// Counts a write of which the client was told that its outcome is unknown.
+    /// Counts a write that ended with an unknown outcome for its client.
     pub(crate) fn proposal_failed(&self) {
         self.0.failed_proposals.fetch_add(1, Relaxed);
     }

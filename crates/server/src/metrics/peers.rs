@@ -21,7 +21,7 @@ pub(crate) struct PeerCounts {
     received: AtomicU64,
     lost: AtomicU64,
     round_trips: Histogram,
-    /// The number of connections to it that are open, and of those that have ended.
+    /// The number of open connections to the peer.
     connections: AtomicU64,
     disconnections: AtomicU64,
 }
@@ -60,7 +60,7 @@ impl Peers {
         by_peer("etcd_network_disconnected_peers_total", help, &pair, |peer| &peer.disconnections);
         let help = "1 while this member has a connection to the other one, else 0.";
         let mut active = text.gauge("etcd_network_active_peers", help);
-        // A member that was removed is not missing.
+        // A removed member must not appear as an inactive peer.
         let is_member = |id: NodeId| status.members.iter().any(|member| member.id == id);
         for (id, peer) in peers.iter().filter(|(id, _)| is_member(**id)) {
             let is_active = peer.connections.load(Relaxed) > 0;

@@ -1,5 +1,5 @@
-//! The resources that the process uses, as the operating system reports them. A system without `/proc`
-//! has no series for what only `/proc` tells.
+//! The resources that the process uses, as the operating system reports them. Series that come from
+//! `/proc` are missing on systems without it.
 #![expect(clippy::disallowed_methods, reason = "/proc has what the process takes")]
 
 use std::fs;

@@ -1,6 +1,6 @@
 //! Counts calls by method and outcome, and how long their answers took.
 //!
-//! Only the methods of the services are counted, so that requests for invented ones fill no table.
+//! Only known methods are counted, so that clients cannot grow the table by inventing paths.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ pub(crate) struct Method {
     is_stream: bool,
     started: [AtomicU64; CLIENT_VERSIONS.len()],
     by_code: [AtomicU64; CODES],
-    /// The messages of streams. Those of other calls follow from the counts of the calls.
+    /// Counts only the messages of streams. For unary calls, the count of calls is used.
     received: AtomicU64,
     sent: AtomicU64,
     took: Histogram,
@@ -80,22 +80,20 @@ impl Drop for Call {
 }
 
 impl Method {
-    /// Its name within its service.
+    /// The method's name within its service.
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
-    /// Whether it belongs to the service of this full name.
+    /// Whether the method belongs to the service with this full name.
     pub(crate) fn is_of(&self, service: &str) -> bool {
         self.service == service
     }
 
-    /// Whether its request is a stream.
     pub(crate) fn takes_stream(&self) -> bool {
         self.takes_stream
     }
 
-    /// Whether its answer is a stream.
     pub(crate) fn is_stream(&self) -> bool {
         self.is_stream
     }
@@ -173,8 +171,8 @@ impl Requests {
             .value(of("Cluster/MemberPromote").succeeded());
     }
 
-    /// Each counter is there from the start: dashboards subtract one from another, and a series that is
-    /// missing would empty the result.
+    /// Each counter is there from the start: dashboards subtract one from another, and a series
+    /// that is missing would empty the result.
     fn render_grpc(&self, text: &mut Text) {
         let mut by_method = |name, help, count: fn(&Method) -> u64| {
             let mut counter = text.counter(name, help);

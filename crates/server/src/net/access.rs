@@ -1,4 +1,4 @@
-//! Decides which requests a port takes, before any service sees them.
+//! Decides which requests a port accepts, before any service sees them.
 
 use hyper::header::{CONTENT_TYPE, HOST, HeaderValue};
 use hyper::http::uri::Authority;
@@ -30,7 +30,7 @@ impl Access {
         }
     }
 
-    /// The answer to a request that does not belong here.
+    /// The error response, if this port does not accept the request.
     pub(super) fn refusal<B>(&self, request: &Request<B>, is_tls: bool) -> Option<Response<Body>> {
         let not_here =
             |why| Some(refuse(request, (StatusCode::NOT_FOUND, Code::Unimplemented), why));
@@ -62,8 +62,8 @@ impl Access {
     }
 }
 
-/// Whether the request is for a service of gRPC, whose name has a dot. Routes go by the path, so
-/// this does too: a header could claim anything.
+/// Whether the path names a gRPC service, whose name has a dot. This ignores the headers, as
+/// routing does: a client can put anything there.
 fn is_for_grpc<B>(request: &Request<B>) -> bool {
     let mut service = request.uri().path().bytes().skip(1).take_while(|byte| *byte != b'/');
     request.version() == Version::HTTP_2 && service.any(|byte| byte == b'.')

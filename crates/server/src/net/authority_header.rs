@@ -1,10 +1,10 @@
-//! Replaces an `:authority` that is no host and port, before the HTTP/2 library refuses it.
+//! Replaces an invalid `:authority` header, before the HTTP/2 library refuses it.
 //!
 //! etcd's Go clients up to 3.5.0 send a whole URL there, or a list of endpoints, and gRPC's clients
-//! send the path of a Unix socket. etcd does not mind. h2 resets such a stream and has no setting
-//! for it, so this reader changes the bytes on their way there. The new value is as long as the old
-//! one, which keeps both sides' HPACK tables in step. If a connection's first request has a valid
-//! authority, the reader looks no further.
+//! send the path of a Unix socket. etcd accepts these. h2 resets such a stream and has no setting
+//! against that, so this reader rewrites the bytes before h2 sees them. The new value is as long as
+//! the old one, which keeps both sides' HPACK tables in sync. If a connection's first request has a
+//! valid authority, the reader inspects no later one.
 
 use std::io;
 use std::pin::Pin;
@@ -26,7 +26,7 @@ const MAX_FRAME_BYTES: usize = 16 << 10;
 const AUTHORITY_INDEX: usize = 1;
 
 /// HPACK's Huffman code (RFC 7541, appendix B) is canonical, so the symbols of each length, from 5
-/// bits on, define it. The codes of more than 15 bits stand for nothing that is in an address.
+/// bits on, define it. No character of an address has a code of more than 15 bits.
 const SYMBOLS_BY_LENGTH: [&[u8]; 11] = [
     b"012aceiost",
     b" %-./3456789=A_bdfghlmnpru",
@@ -46,7 +46,7 @@ pub(super) struct ValidAuthority<R> {
     reader: R,
     /// Bytes that have been read, and not passed on.
     unread: BytesMut,
-    /// How many bytes pass before the next frame that has not been examined.
+    /// The number of bytes before the next frame that has not been examined.
     examined: usize,
     has_replaced: bool,
     is_needed: bool,
@@ -109,7 +109,7 @@ impl<R: AsyncRead + Unpin> AsyncRead for ValidAuthority<R> {
     }
 }
 
-/// The same frame of headers with a valid authority, if it spells out an invalid one.
+/// Rewrites a HEADERS frame that has an invalid authority as a literal; `None` for any other frame.
 fn with_valid_authority(frame: &[u8]) -> Option<Vec<u8>> {
     let flags = frame[4];
     let padding = if flags & PADDED == 0 { 0 } else { 1 };
@@ -172,7 +172,7 @@ fn take_string(rest: &mut &[u8]) -> Option<Vec<u8>> {
 
 fn huffman_decode(bytes: &[u8]) -> Option<Vec<u8>> {
     let bits = bytes.iter().flat_map(|byte| (0..8).rev().map(move |bit| byte >> bit & 1));
-    // `rank` counts among the codes of this length that no shorter code begins.
+    // `rank` is the index among the codes of this length that have no shorter code as a prefix.
     let (mut text, mut length, mut rank) = (Vec::new(), 0_usize, 0);
     for bit in bits {
         (length, rank) = (length + 1, 2 * rank + usize::from(bit));
@@ -218,7 +218,7 @@ mod tests {
         frame(HEADERS, 4, &[b"\x83\x86\x44\x02/a\x41", authority, b"\x5f\x01b"].concat())
     }
 
-    /// What the reader makes of these frames, if they arrive in pieces of this size.
+    /// The reader's output for these frames, if they arrive in pieces of this size.
     async fn passed(frames: &[u8], piece: usize) -> Vec<u8> {
         let (mut near, far) = tokio::io::duplex(piece);
         let write = async move { near.write_all(&[PREFACE, frames].concat()).await };

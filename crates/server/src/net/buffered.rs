@@ -1,8 +1,8 @@
-//! A connection that gathers small writes, and sends them when its task has nothing more to do.
+//! A socket that buffers small writes, and flushes them when its task has nothing more to do.
 //!
-//! The HTTP/2 library writes the head and the content of a larger answer separately, and flushes behind every
-//! message of a kilobyte or more. So a dozen watchers on one connection would cost two dozen system calls for
-//! what fits into one.
+//! The HTTP/2 library writes the header and the payload of a larger response separately, and
+//! flushes after every message of a kilobyte or more. Without the buffer, a dozen watchers on one
+//! connection would cost two dozen system calls instead of one.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -12,10 +12,10 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// More bytes than these are not copied.
+/// A write that would grow the buffer beyond this goes to the socket without a copy.
 const MAX_HELD_BYTES: usize = 64 << 10;
 
-/// The library has one of these, and the task that drives the library another.
+/// A shared handle: the HTTP/2 library writes through one, and its task flushes through another.
 #[derive(Debug)]
 pub(crate) struct Buffered<C>(Arc<Mutex<Inner<C>>>);
 
@@ -28,13 +28,14 @@ impl<C: AsyncWrite + Unpin> Buffered<C> {
         Buffered(Arc::clone(&self.0))
     }
 
-    /// Polls the work that writes to the connection, and flushes each time. It ends when the work has ended and
-    /// its last bytes have left, or if the connection fails.
+    /// Polls the work that writes to the connection, and flushes each time. It ends when the work
+    /// has ended and its last bytes have left, or if the connection fails.
     pub(crate) async fn drive(&self, work: impl Future) {
         let (mut work, mut is_done) = (std::pin::pin!(work), false);
         std::future::poll_fn(|context| {
             is_done = is_done || work.as_mut().poll(context).is_ready();
-            // The library takes its answer for sent, and may give up a slow client as idle.
+            // The library considers buffered bytes as sent, and may close a slow client's
+            // connection as idle. So the flush has to outlast `work`.
             match Pin::new(&mut *self.lock()).poll_flush(context) {
                 Poll::Ready(Ok(())) if !is_done => Poll::Pending,
                 flushed => flushed.map(drop),
@@ -82,7 +83,7 @@ impl<C: AsyncWrite + Unpin> AsyncWrite for Buffered<C> {
 #[derive(Debug)]
 struct Inner<C> {
     connection: C,
-    /// Nothing, unless a flush is due: idle connections need no memory for it.
+    /// Freed at each flush, so that idle connections hold no buffer.
     held: BytesMut,
 }
 
@@ -192,7 +193,7 @@ mod tests {
         far.read_exact(&mut read).await.expect("it was flushed");
         assert_eq!(&read, b"headmore");
 
-        // The connection takes it in several pieces.
+        // The socket accepts this write in several pieces.
         let large: Vec<u8> = (0..3 * MAX_HELD_BYTES).map(|at| at as u8).collect();
         let write = async {
             inner.write_all(b"head").await.expect("it is held");

@@ -1,7 +1,7 @@
 //! Encodes and decodes the messages of all services.
 //!
-//! tonic's own codec reserves 8 KiB for each request and again for each answer, which costs more than
-//! to encode them. This one begins with as much as most of them need.
+//! tonic's own codec allocates 8 KiB for each request and each response, which costs more than
+//! encoding them. This codec starts with a buffer that fits a typical message.
 
 use std::marker::PhantomData;
 
@@ -13,13 +13,13 @@ use tonic_prost::ProstCodec;
 
 /// A buffer grows by steps of this size.
 const STEP: usize = 512;
-/// Answers of a stream leave together up to this size, as in tonic.
+/// The responses of a stream are batched up to this size, as in tonic.
 const TOGETHER: usize = 32 * 1024;
 
 /// Each message begins with a byte that says whether it is compressed, and with its length.
 pub(crate) const PREFIX: usize = 5;
 
-/// A message as gRPC sends it without compression, for callers that pass tonic by.
+/// Encodes an uncompressed gRPC message with its prefix, for callers that bypass tonic.
 pub(crate) fn framed(message: &impl Message) -> Result<Vec<u8>, Status> {
     let length = message.encoded_len();
     let prefix = prefix(length as u64)?;

@@ -1,6 +1,7 @@
-//! Speaks HTTP/2 or HTTP/1.1 on one connection, within limits.
+//! Serves HTTP/2 or HTTP/1.1 on one connection.
 //!
-//! tonic's own server would copy and wrap the services anew for each request, so hyper calls them directly.
+//! tonic's own server would copy and wrap the services anew for each request, so hyper calls them
+//! directly.
 
 use std::convert::Infallible;
 use std::pin::{Pin, pin};
@@ -80,7 +81,7 @@ impl Service<Request<Incoming>> for ConnectionService {
     }
 }
 
-/// A refusal that makes a client turn to another member.
+/// A refusal that makes a client try another member.
 fn unavailable(request: &Request<Incoming>, why: &str) -> Response<Body> {
     let mut refusal =
         access::refuse(request, (StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable), why);
@@ -90,7 +91,7 @@ fn unavailable(request: &Request<Incoming>, why: &str) -> Response<Body> {
     refusal
 }
 
-/// Serves until the client is gone, or until `stopped` has come and the current requests are done.
+/// Serves until the client is gone, or until `stopped` resolves and the current requests are done.
 pub(super) async fn serve(
     Opened { socket, peer, is_tls, is_http2, is_beyond_limit }: Opened,
     port: Arc<Port>,
@@ -115,9 +116,10 @@ pub(super) async fn serve(
     let idle_timeout = port.connections.keepalive_interval;
     if !is_http2 {
         let mut builder = http1::Builder::new();
-        // This time also runs while the connection is idle.
+        // This timeout also runs while the connection is idle.
         builder.timer(TokioTimer::new()).header_read_timeout(idle_timeout);
-        // Members speak HTTP/2, so this is a stranger, who must not keep a member's connection.
+        // Peers speak HTTP/2, so this caller is none, and must not keep a connection slot of the
+        // peer port.
         builder.keep_alive(port.access.serves != Serves::Peers);
         let connection = builder.serve_connection(TokioIo::new(socket), service).with_upgrades();
         until_closed(connection, stopped, |it| it.graceful_shutdown()).await;
@@ -146,7 +148,7 @@ fn http2_builder(port: &Port) -> http2::Builder<TokioExecutor> {
     let mut builder = http2::Builder::new(TokioExecutor::new());
     builder
         .timer(TokioTimer::new())
-        // The router adds it where it belongs.
+        // Only plain HTTP responses get a date, which `http.rs` adds.
         .auto_date_header(false)
         .max_header_list_size(MAX_HEADER_BYTES)
         .max_concurrent_streams(port.connections.max_concurrent_streams)
@@ -167,8 +169,8 @@ fn http2_builder(port: &Port) -> http2::Builder<TokioExecutor> {
     builder
 }
 
-/// Runs a connection to its end. `stopped` tells whether it has had a request: if not, no answer is
-/// owed, and nothing is awaited from the other side.
+/// Runs a connection to its end. `stopped` yields whether the connection has had a request. If not,
+/// it closes at once, without a graceful shutdown.
 async fn until_closed<C: Future>(
     connection: C,
     stopped: impl Future<Output = bool>,

@@ -1,4 +1,4 @@
-//! Tells browsers which sites' pages may read the answers of plain HTTP (CORS).
+//! CORS: the origins whose web pages may read plain HTTP responses.
 
 use hyper::HeaderMap;
 use hyper::header::{
@@ -6,7 +6,7 @@ use hyper::header::{
     HeaderValue, ORIGIN,
 };
 
-/// The origins of `--cors`. As in etcd, no origin at all stands for any, and so does `*`.
+/// The origins of `--cors`. As in etcd, an empty list or `*` allows any.
 pub(crate) struct Cors(pub(crate) Vec<String>);
 
 impl Cors {
@@ -21,8 +21,8 @@ impl Cors {
         ])
     }
 
-    /// Browsers leave it to the server to refuse a page's WebSocket. Other clients name no origin, or the
-    /// server itself.
+    /// Browsers leave it to the server to refuse a page's WebSocket. Other clients name no origin,
+    /// or the server itself.
     pub(super) fn allows_websocket(&self, request: &HeaderMap) -> bool {
         let text = |name| request.get(name).map(|value| value.to_str().unwrap_or_default());
         let Some(origin) = text(ORIGIN) else { return true };

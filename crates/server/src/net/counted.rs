@@ -1,4 +1,4 @@
-//! A connection that counts: against the limit of connections, and its bytes for the metrics.
+//! A socket that holds a permit of the connection limit, and counts its bytes for the metrics.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -23,7 +23,7 @@ impl Counted {
         Counted { connection, peeked: Vec::new(), traffic, _permit: permit }
     }
 
-    /// Waits for more bytes, and returns all that have come, which reads will return again.
+    /// Waits for more bytes, and returns all that have arrived, without consuming them.
     pub(super) async fn peek_further(&mut self) -> io::Result<&[u8]> {
         self.peeked.reserve(1 << 10);
         match self.connection.read_buf(&mut self.peeked).await? {

@@ -11,7 +11,7 @@ use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
 use tonic::Status;
 use tonic::body::Body;
 
-/// How long the client waits for an answer, if it says so. The error is a text that is no timeout.
+/// Parses the `grpc-timeout` header, if there is one. The error is its malformed value.
 pub(super) fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, String> {
     let Some(text) = headers.get("grpc-timeout").map(|text| text.as_bytes()) else {
         return Ok(None);
@@ -55,7 +55,7 @@ pub(super) async fn within<F: Future>(
 
 /// A stream of answers that ends at the deadline.
 pub(super) struct Limited {
-    /// `None` once the deadline has ended it.
+    /// `None` once the deadline has passed.
     answers: Option<Body>,
     deadline: Option<Pin<Box<Sleep>>>,
 }

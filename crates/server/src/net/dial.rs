@@ -1,7 +1,7 @@
 //! Connects to other members.
 //!
-//! Each step has its own time, so that a slow resolver or a slow handshake keeps no members apart,
-//! while an address that does not answer is soon tried again.
+//! Each stage has its own timeout, so that members connect despite a slow resolver or handshake,
+//! while an address that does not answer is retried soon.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -19,9 +19,9 @@ use super::tls::{self, Certificates};
 use crate::options::Url;
 
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The time for each address of a host: etcd's default.
+/// The timeout for each address of a host: etcd's default.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// etcd's time.
+/// The same as etcd's.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Connects to the endpoint, with or without TLS as its URL says.

@@ -1,8 +1,9 @@
-//! Answers the gRPC calls for keys without tonic's server, which treats each call as a pair of streams. That
-//! costs more than the member's work on a put, and it can send no message that it does not hold whole.
+//! The fast path for unary KV calls. It bypasses tonic's server, which treats each call as a pair
+//! of streams. That costs more than the member's work on a put, and tonic cannot send a message in
+//! chunks.
 //!
-//! Nearly every request is not compressed, and has arrived in one frame along with its headers. tonic
-//! decodes the others, and so refuses whatever is wrong with a message in its own words.
+//! Nearly every request is uncompressed, and arrives in one frame along with its headers. tonic
+//! decodes the others, so a malformed message gets tonic's error.
 
 use std::sync::Arc;
 
@@ -31,7 +32,7 @@ use crate::api::list::{Answered, AskedForList, List};
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
-/// The service for keys, and tonic's server around it.
+/// The KV service, and tonic's server as the fallback.
 pub(crate) struct Direct {
     pub(crate) service: Arc<KvService>,
     /// The size limit of a request, also after it is decompressed.
@@ -99,7 +100,7 @@ impl Direct {
     }
 }
 
-/// What a call needs if its answer is a list.
+/// The context that a call needs to stream a list.
 struct Call {
     service: Arc<KvService>,
     format: &'static Format,
@@ -117,7 +118,7 @@ impl Call {
             }
             (header, Answered::InSteps(scan)) => (header, scan),
         };
-        // Boxed, so that the many small calls do not carry its size.
+        // Boxed, to keep the futures of the many small calls small.
         Box::pin(async move {
             let list = List::begin(self.service.api.clone(), header, scan).await;
             let mut response = respond(lists::body(list, *self.format, self.deadline).await?);
@@ -128,7 +129,7 @@ impl Call {
     }
 }
 
-/// A message, and the status behind it.
+/// A body of one message, with the status OK in its trailers.
 fn whole(message: Vec<u8>) -> Body {
     let status = one_header(Status::GRPC_STATUS, "0");
     let frames = [Frame::data(Bytes::from(message)), Frame::trailers(status)];

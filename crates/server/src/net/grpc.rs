@@ -1,5 +1,4 @@
-//! Admits gRPC calls, takes them to their services, and counts them. A request that is no gRPC call is
-//! refused here, before a service sees it.
+//! Validates gRPC calls, dispatches them to their services, and counts them.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -28,13 +27,13 @@ use crate::descriptors;
 use crate::driver::turns::ConnectionId;
 use crate::metrics::{Call, Method, Metrics};
 
-/// The one method that the descriptors lack: it hands them out.
+/// The reflection method, which serves the descriptors and is not among them.
 const REFLECTION: &str = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
 
 /// The gRPC services of one thread.
 pub(crate) struct Grpc {
     pub(crate) routes: Routes,
-    /// tonic's router costs a request as much as its service does, so requests for keys and watches pass it by.
+    /// tonic's router costs as much as the service does, so KV and Watch calls bypass it.
     pub(crate) kv: Direct,
     pub(crate) watch: WatchServer<WatchService>,
     pub(crate) signer: Option<Arc<Signer>>,
@@ -42,7 +41,7 @@ pub(crate) struct Grpc {
     pub(crate) metrics: Metrics,
 }
 
-/// Whether a client means a request for gRPC, even if it is no valid call.
+/// Whether a request is meant as gRPC, even if it is not a valid call.
 pub(super) fn is_meant<B>(request: &Request<B>) -> bool {
     request.version() == Version::HTTP_2
         && (has_grpc_type(request.headers()) || is_of_a_service(request.uri().path()))
@@ -157,7 +156,7 @@ fn refuse(code: StatusCode, status: Status) -> Answer {
     Box::pin(std::future::ready(Ok(response)))
 }
 
-/// Holds an answer to its deadline, and counts how the call ends.
+/// Enforces the call's deadline, and counts its final status.
 async fn finish(
     answer: Answer,
     deadline: Option<Instant>,

@@ -1,5 +1,5 @@
-//! Opens a connection: finds out whether it speaks TLS, who is at its other end, and which HTTP it
-//! speaks. All of that has one time limit, so that a silent connection holds nothing for long.
+//! Opens a connection: detects TLS, identifies the caller, and detects the HTTP version. One
+//! timeout covers all of that, so that a silent connection cannot hold its permit for long.
 
 use std::io;
 use std::net::SocketAddr;
@@ -21,7 +21,7 @@ const TLS_HANDSHAKE: u8 = 0x16;
 pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The length of the header of a frame of HTTP/2.
 pub(super) const FRAME_HEADER: usize = 9;
-/// How much of the first request's head is awaited here.
+/// The handshake buffers at most about this much of the first request's head.
 const MAX_AWAITED_BYTES: usize = 8 << 10;
 
 /// A connection that is ready for HTTP.
@@ -33,7 +33,7 @@ pub(super) struct Opened {
     pub(super) is_beyond_limit: bool,
 }
 
-/// Returns `None` if the other side has gone by itself, as a probe of the port does.
+/// Returns `None` if the other side has closed the connection, as a port probe does.
 ///
 /// # Errors
 /// The reason why the connection is refused.
@@ -63,7 +63,7 @@ async fn greet(accepted: Accepted, permit: Permit, port: &Port) -> io::Result<Op
     let is_tls = if let [url] = &port.urls[..] {
         url.is_tls()
     } else {
-        // Larger reads pass this buffer by.
+        // Larger reads bypass this buffer.
         let mut peeked = BufReader::with_capacity(1, socket);
         let is_tls = peeked.fill_buf().await? == [TLS_HANDSHAKE];
         socket = Box::new(peeked);
@@ -97,8 +97,8 @@ async fn encrypt(
     Ok((Box::new(socket), name.map_or_else(Peer::default, Peer::named)))
 }
 
-/// Which HTTP begins with these bytes; `None` until the first frame has begun, or the head of the
-/// first request has ended.
+/// Detects the HTTP version from a connection's first bytes; `None` until the first frame has
+/// begun, or the head of the first request has ended.
 fn is_http2(first: &[u8]) -> Option<bool> {
     if first.starts_with(PREFACE) || PREFACE.starts_with(first) {
         return (first.len() >= PREFACE.len() + FRAME_HEADER).then_some(true);

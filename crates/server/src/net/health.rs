@@ -10,7 +10,7 @@ use super::http::in_json;
 use crate::api::Api;
 use crate::metrics::Metrics;
 
-/// What a path asks about the member's health.
+/// The health probe that a path names.
 pub(super) enum Probe {
     Health,
     Checks {
@@ -95,7 +95,7 @@ impl Check {
         }
     }
 
-    /// The error says what the check has found.
+    /// Returns the reason if the check fails.
     async fn run(self, api: &Api) -> Result<(), String> {
         let status = api.member_status().await;
         let (_, status) = status.map_err(|refusal| Status::from(refusal).message().to_owned())?;
@@ -113,7 +113,7 @@ impl Check {
     }
 }
 
-/// The error is the reason, in etcd's words, why the member is not healthy.
+/// Returns the reason, in etcd's words, if the member is not healthy.
 async fn health(api: &Api, query: &str) -> Result<(), String> {
     let (_, status) = api.member_status().await.map_err(|_| "SERVER STOPPED")?;
     let mut alarms = status.alarms.iter().map(|alarm| match alarm.kind {

@@ -1,5 +1,5 @@
-//! Answers plain HTTP on the same port as gRPC: the gateway, the member's health, its version, and its
-//! metrics. Paths, answers and names are etcd's.
+//! Answers plain HTTP on the same port as gRPC: the gateway, the member's health, its version, and
+//! its metrics. Paths, answers and names are etcd's.
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
@@ -16,7 +16,7 @@ use super::router::Client;
 use crate::api::{Api, VERSION};
 use crate::metrics::{self, Metrics};
 
-/// The plain HTTP of an address.
+/// The plain HTTP handler of a port.
 pub(crate) struct Http {
     pub(crate) api: Api,
     pub(crate) metrics: Metrics,
@@ -26,7 +26,7 @@ pub(crate) struct Http {
     pub(crate) cors: Cors,
 }
 
-/// A page that tells of the member.
+/// An endpoint that reports on the member.
 enum Page {
     Probe(Probe),
     Metrics,
@@ -36,7 +36,7 @@ enum Page {
 
 impl Http {
     pub(super) async fn answer(&self, request: Request<Incoming>, client: &Client) -> Response {
-        // No page of a site has business at an address for metrics.
+        // A metrics port sends no CORS headers: web pages have no reason to read it.
         let cors = self.gateway.as_ref().map(|_| self.cors.headers(request.headers()));
         let mut response = match *request.method() {
             Method::OPTIONS => StatusCode::OK.into_response(),
@@ -87,8 +87,8 @@ impl Http {
         answer.unwrap_or_else(|| stopped.into_response())
     }
 
-    /// Whether the client's certificate would log it in over gRPC. As etcd does, the gateway refuses such a
-    /// client rather than take it for somebody else.
+    /// Whether the client's certificate would log it in over gRPC. As in etcd, the gateway refuses
+    /// such a client rather than treat it as another user.
     async fn expects_login_by_certificate(&self, client: &Client) -> bool {
         client.peer.is_named()
             && self.api.member_status().await.is_ok_and(|(_, status)| status.has_auth)
@@ -100,7 +100,7 @@ impl Http {
         Some((kind, self.metrics.render(&status, self.quota_bytes)).into_response())
     }
 
-    /// Those of etcd's variables that do not describe Go's runtime or the command line.
+    /// `/debug/vars`: etcd's variables, without those about Go's runtime and the command line.
     async fn variables(&self) -> Option<Response> {
         let (_, status) = self.api.member_status().await.ok()?;
         let id = |id: Option<NodeId>| format!("{:x}", id.map_or(0, |id| id.0));

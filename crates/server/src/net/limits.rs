@@ -1,7 +1,7 @@
-//! How many connections clients, peers and scrapers of metrics may have.
+//! Limits the connections of clients, peers and metrics scrapers.
 //!
-//! Each has a limit of its own, so that none crowds out another. Together they leave the store the
-//! files that it needs: a member that cannot open a file has to stop.
+//! Each kind has its own limit, so that none crowds out another. Together they leave enough file
+//! descriptors for the store: a member that cannot open a file has to stop.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,16 +11,16 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
-/// The files that no accepted connection gets: the disk keeps up to 320 open, and the rest is for
-/// threads, listeners, connections to peers, certificates and snapshots.
+/// File descriptors that accepted connections may not use: the disk keeps up to 320 open, and the
+/// rest is for threads, listeners, connections to peers, certificates and snapshots.
 const RESERVED_FILES: u64 = 448;
 const MAX_PEER_CONNECTIONS: u64 = 256;
 const MAX_METRICS_CONNECTIONS: u64 = 256;
-/// How many connections beyond a limit are told why they are refused. Further ones are just closed.
+/// How many connections beyond a limit get an error response. Further ones are just closed.
 const MAX_REFUSALS: u64 = 16;
-/// A connection that has been silent for this long since its start makes way for a new one.
+/// At the limit, a new connection evicts those that have been in their handshake for this long.
 const SILENCE_WHEN_FULL: Duration = Duration::from_secs(1);
-/// How long the new one waits for that.
+/// How long the new connection waits for the permit of an evicted one.
 const PERMIT_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Raises the process's limit of open files as far as it may, as Go does for etcd.
@@ -53,7 +53,8 @@ fn reserved(files: u64) -> u64 {
     RESERVED_FILES.min(files / 4 * 3)
 }
 
-/// How many connections of clients, peers and scrapers are served, and how many are being refused.
+/// For clients, peers and scrapers: how many connections may be served, and how many may wait for
+/// their refusal.
 fn divide(files: u64, max_clients: u32) -> [(u64, u64); 3] {
     let free = files - reserved(files);
     let refused = (free / 32).clamp(1, MAX_REFUSALS);
@@ -73,11 +74,11 @@ pub(super) struct ConnectionLimit {
     full: Notify,
 }
 
-/// The right of a connection to its file descriptor.
+/// Allows a connection to hold a file descriptor.
 #[derive(Debug)]
 pub(super) struct Permit {
     _held: OwnedSemaphorePermit,
-    /// Whether the connection is beyond the limit, and only open to be told so.
+    /// Whether the connection is beyond the limit, and stays open only for its error response.
     pub(super) is_refused: bool,
 }
 
@@ -103,7 +104,7 @@ impl ConnectionLimit {
         Some(Permit { _held: held, is_refused: true })
     }
 
-    /// Exchanges the permit of a refused connection if a silent one makes way.
+    /// Upgrades the permit of a refused connection, if an eviction frees one in time.
     pub(super) async fn reconsider(&self, permit: Permit) -> Permit {
         if !permit.is_refused {
             return permit;
@@ -114,7 +115,7 @@ impl ConnectionLimit {
         }
     }
 
-    /// Waits until a connection that starts now, and stays silent, has to make way.
+    /// Resolves when a connection that starts its handshake now is to be evicted.
     pub(super) async fn displaced(&self) {
         sleep(SILENCE_WHEN_FULL).await;
         self.full.notified().await;

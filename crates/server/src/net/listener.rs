@@ -25,7 +25,7 @@ use crate::settings::{Connections, ListenAddress, Serves, Settings};
 const BETWEEN_ACCEPTS: Duration = Duration::from_millis(5);
 /// How long a connection stays open after the member has stopped, for its last answers.
 const LINGER: Duration = Duration::from_secs(1);
-/// How long a connection beyond the limit stays open, to be told so.
+/// How long a connection beyond the limit stays open for its error response.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// All sockets at which a server listens.
@@ -33,7 +33,7 @@ pub(crate) struct Listeners {
     pub(crate) clients: Vec<Listener>,
     pub(crate) peers: Vec<Listener>,
     pub(crate) metrics: Vec<Listener>,
-    /// What the member needs to dial others with TLS.
+    /// The certificates with which the member dials its peers.
     pub(crate) certificates: Option<Arc<Certificates>>,
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct Listener {
     port: Port,
 }
 
-/// How the connections of one listener are treated.
+/// The settings and state that the connections of one listener share.
 pub(super) struct Port {
     /// The URLs, with the real port: one with TLS, one without, or both.
     pub(super) urls: Vec<Url>,
@@ -104,7 +104,7 @@ impl Listeners {
 }
 
 impl Listener {
-    /// Its URLs, unless it serves only the plain HTTP of clients.
+    /// The listener's URLs; none for a port of `--listen-client-http-urls`.
     pub(crate) fn urls(&self) -> Vec<Url> {
         if self.port.access.serves == Serves::Http { Vec::new() } else { self.port.urls.clone() }
     }
@@ -115,8 +115,8 @@ impl Listener {
         self
     }
 
-    /// Accepts in the current runtime. The future serves the connections until `stop` is set, and then until
-    /// the current requests are done.
+    /// Accepts in the current runtime. The future serves the connections until `stop` is set, and
+    /// then until the current requests are done.
     pub(super) fn serve(
         self,
         handler: Arc<dyn Handler>,
@@ -130,7 +130,7 @@ impl Listener {
         }
     }
 
-    /// Shares out its connections to several threads in turns, until `stop` is set.
+    /// Accepts connections until `stop` is set, and distributes them round-robin to `among` queues.
     pub(super) fn share_out(self, among: usize, stop: watch::Receiver<bool>) -> Vec<Share> {
         let (socket, port) = (self.socket, Arc::new(self.port));
         // The limit of connections bounds these queues.
@@ -146,7 +146,7 @@ impl Listener {
                     admitted = port.next(&socket) => drop(giver.send(admitted)),
                 }
             }
-            // The shares end when the givers are gone. By then the address has to be free.
+            // The queues end when their senders are dropped. By then the address has to be free.
             drop(socket);
         });
         shares
@@ -161,7 +161,7 @@ impl Port {
                     Some(permit) => return (accepted, permit),
                     None => self.refusals.add(accepted.remote_address(), &self.too_many()),
                 },
-                // This happens with too many open files, for instance, and would happen again at once.
+                // An error such as too many open files would recur at once.
                 Err(_) => sleep(BETWEEN_ACCEPTS).await,
             }
         }

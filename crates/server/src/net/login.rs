@@ -1,9 +1,8 @@
-//! Identifies callers that show no token of the members' own: by a signed token (JWT), or by the
-//! name in the client's certificate.
+//! Identifies callers by a signed token (JWT), or by the name in their TLS certificate.
 //!
-//! Members trust their own server's statement about it (`quorate_auth::vouched`). The statement
-//! travels from the connection to the service in a header that begins with a secret of this
-//! process, so that no client can forge it.
+//! A member trusts the identity that its own server has verified (`quorate_auth::vouched`). That
+//! identity travels from the connection to the service in a header that begins with a secret of
+//! this process, so that no client can forge it.
 
 use std::sync::OnceLock;
 
@@ -17,12 +16,12 @@ use crate::api::without_scheme;
 /// gRPC transmits binary headers in base64.
 const VOUCHED: &str = "quorate-vouched-bin";
 
-/// The login that the certificate of this connection's client stands for, as a finished header.
+/// The user that the client's certificate names, encoded as the value of the header.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Peer(Option<HeaderValue>);
 
 impl Peer {
-    /// As in etcd, a certificate needs no revision of the users: the owner of its key is the user.
+    /// As in etcd, a certificate needs no auth revision: the owner of its key is the user.
     pub(super) fn named(name: &str) -> Peer {
         Peer(Some(header(&vouched(name, None))))
     }
@@ -32,7 +31,7 @@ impl Peer {
     }
 }
 
-/// The secret at the beginning of every statement of this process.
+/// The secret with which each value of the header begins.
 fn secret() -> &'static [u8; 16] {
     static SECRET: OnceLock<[u8; 16]> = OnceLock::new();
     SECRET.get_or_init(rand::random)
@@ -43,8 +42,8 @@ fn header(statement: &str) -> HeaderValue {
     HeaderValue::from_bytes(value.as_encoded_bytes()).expect("base64 can stand in a header")
 }
 
-/// Adds the statement about the caller, unless it shows a token of a member. A token counts before a
-/// certificate.
+/// Adds the header with the caller's verified identity, unless the caller has a simple token. A
+/// token takes precedence over a certificate.
 pub(crate) fn vouch(headers: &mut HeaderMap, peer: &Peer, signer: Option<&Signer>) {
     if signer.is_none() && !peer.is_named() {
         return;
@@ -54,7 +53,7 @@ pub(crate) fn vouch(headers: &mut HeaderMap, peer: &Peer, signer: Option<&Signer
             let token = token.to_str().ok()?;
             signer.verify(without_scheme(token)).as_deref().map(header)
         }),
-        // A gateway in front of the member shows its own certificate, not its caller's.
+        // A gateway in front of the member presents its own certificate, not its caller's.
         None if headers.contains_key("grpcgateway-accept") => None,
         None => peer.0.clone(),
     };
@@ -63,7 +62,7 @@ pub(crate) fn vouch(headers: &mut HeaderMap, peer: &Peer, signer: Option<&Signer
     }
 }
 
-/// The statement about the caller that [`vouch`] has added.
+/// The identity that [`vouch`] has added.
 pub(crate) fn statement(metadata: &MetadataMap) -> Option<String> {
     let statement = metadata.get_bin(VOUCHED)?.to_bytes().ok()?;
     String::from_utf8(statement.strip_prefix(&secret()[..])?.to_vec()).ok()

@@ -1,5 +1,5 @@
-//! Limits the messages of a gRPC request: their size, the time that each takes to arrive, and their number
-//! if the method takes only one.
+//! Limits the messages of a gRPC request: their size, the time that each takes to arrive, and their
+//! number if the method takes only one.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ impl Limits {
 #[derive(Debug, Default)]
 pub(super) struct Boundaries {
     prefix: [u8; PREFIX],
-    /// How many bytes of the current message have passed, its prefix included.
+    /// The number of bytes consumed of the current message, including its prefix.
     passed: usize,
 }
 
@@ -54,7 +54,8 @@ impl Boundaries {
         ends
     }
 
-    /// Passes over a piece up to the end of the current message, and says where that is, if it is in the piece.
+    /// Consumes `piece` up to the end of the current message. Returns the offset of that end, if it
+    /// is in the piece.
     fn pass(&mut self, piece: &[u8]) -> Option<usize> {
         if let Some(missing) = self.prefix.get_mut(self.passed..) {
             missing.iter_mut().zip(piece).for_each(|(missing, byte)| *missing = *byte);
@@ -68,7 +69,7 @@ impl Boundaries {
         })
     }
 
-    /// The length in the latest prefix. It has a meaning only if that prefix is whole.
+    /// The length in the latest prefix; valid only if that prefix is complete.
     fn length(&self) -> usize {
         let [_, length @ ..] = self.prefix;
         u32::from_be_bytes(length) as usize
@@ -79,15 +80,15 @@ type Piece = Option<Result<Frame<Bytes>, Status>>;
 
 /// The body of a gRPC request, within its limits.
 pub(super) struct Messages<B> {
-    /// `None` once nothing more is read of it.
+    /// `None` after an error, or after the only message.
     body: Option<B>,
     limits: Limits,
     boundaries: Boundaries,
     /// Whether the request ends with its first message. As in etcd, the client need not end it.
     takes_one: bool,
-    /// The method whose counter gets the messages of a stream.
+    /// The method whose metrics count the messages of a stream.
     counted_in: Option<Arc<Method>>,
-    /// Runs while a message is awaited that is due.
+    /// Runs while a message is incomplete, or the message of a unary call is missing.
     timer: Option<Pin<Box<Sleep>>>,
     peeked: Option<Piece>,
 }
@@ -106,12 +107,13 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
         }
     }
 
-    /// The first message alone.
+    /// A body that ends after its first message.
     pub(super) fn first(body: B, limits: Limits) -> Messages<B> {
         Messages { takes_one: true, ..Messages::all(body, limits, None) }
     }
 
-    /// The only message, if it has arrived in one piece and is not compressed. It stays in the body.
+    /// The only message, if it has arrived in one piece and is not compressed. It stays in the
+    /// body.
     pub(super) fn peek(&mut self) -> Option<Bytes> {
         let Poll::Ready(piece) = self.poll_piece(&mut Context::from_waker(Waker::noop())) else {
             return None;
@@ -144,7 +146,7 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
         Poll::Ready(Some(piece))
     }
 
-    /// The part of a piece that the service gets.
+    /// Checks the size limit, and returns the part of `data` that the service gets.
     fn check(&mut self, mut data: Bytes) -> Result<Bytes, Status> {
         let mut checked = 0;
         loop {
@@ -192,7 +194,7 @@ mod tests {
     /// Messages of 2, 0 and 3 bytes.
     const THREE: &[u8] = b"\0\0\0\0\x02ab\0\0\0\0\0\0\0\0\0\x03cde";
 
-    /// A body that sends bytes in pieces of a size, and then neither goes on nor ends.
+    /// A body that sends `bytes` in pieces of `size`, and then stalls.
     fn open(bytes: &'static [u8], size: usize) -> impl Body<Data = Bytes, Error = Status> + Unpin {
         let frames = bytes.chunks(size).map(|piece| Ok(Frame::data(Bytes::from_static(piece))));
         StreamBody::new(tokio_stream::iter(frames).chain(tokio_stream::pending()))

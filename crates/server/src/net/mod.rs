@@ -1,12 +1,12 @@
 //! The real network: sockets, TLS, HTTP and signed tokens, with real threads and the real clock.
 //!
-//! This is the server's one seam. With `--cfg madsim`, `net_simulated.rs` takes this module's place, and offers
-//! the same names.
+//! This is the server's one seam. With `--cfg madsim`, `net_simulated.rs` takes this module's
+//! place, and offers the same names.
 //!
-//! A request comes through [`listener`], [`handshake`], [`connection`], [`access`] and [`router`]. A gRPC call
-//! goes on to [`grpc`], and from there to [`direct`] if it is a plain call for keys, and otherwise to tonic's
-//! [`services`]. Any other request goes to [`http`], which has the [`gateway`] for JSON and the probes of
-//! [`health`].
+//! A request comes through [`listener`], [`handshake`], [`connection`], [`access`] and [`router`].
+//! A gRPC call goes on to [`grpc`], and from there to [`direct`] if it is a plain call for keys,
+//! and otherwise to tonic's [`services`]. Any other request goes to [`http`], which has the
+//! [`gateway`] for JSON and the probes of [`health`].
 
 mod access;
 mod authority_header;

@@ -1,4 +1,4 @@
-//! Logs refused connections, at a rate that no stranger can raise.
+//! Logs rejected connections, with a rate limit, so that callers cannot flood the log.
 
 use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError};
@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::warn;
 
-/// How many lines may follow each other at once.
+/// How many lines may be logged without a pause.
 const BURST: u32 = 10;
 /// The time between further lines.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -21,9 +21,9 @@ pub(super) struct RefusalLog {
 
 #[derive(Debug)]
 struct Rate {
-    /// When the lines so far would have ended, had each taken its interval.
+    /// A leaky bucket: each line moves this time forward by `LINE_INTERVAL`.
     paid_until: Instant,
-    /// How many refusals had no line since the last one.
+    /// The number of refusals that were not logged since the last line.
     omitted: u64,
 }
 

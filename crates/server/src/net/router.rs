@@ -1,4 +1,4 @@
-//! Decides whether a request is one of gRPC or of plain HTTP.
+//! Routes a request to gRPC or to plain HTTP.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::http::Http;
 use super::login::Peer;
 use crate::driver::turns::ConnectionId;
 
-/// The answer to a request, once it begins.
+/// Resolves once the head of the response is ready.
 pub(crate) type Answer = BoxFuture<Response<Body>, Infallible>;
 
 /// All services of an address.

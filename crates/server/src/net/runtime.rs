@@ -1,5 +1,5 @@
-//! Real threads and the real clock. The member, its disk and its clients have threads of their own, so that
-//! none of them waits for the others' work.
+//! Real threads and the real clock. The member, its disk and its clients have threads of their own,
+//! so that none of them waits for the others' work.
 
 use std::future::Future;
 use std::io;

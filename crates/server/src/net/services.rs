@@ -44,8 +44,8 @@ use crate::peer::PeerService;
 use crate::server::Serving;
 use crate::threads;
 
-/// How many threads serve clients: one core is left to the member, which has enough to do when eight
-/// threads bring it requests.
+/// How many threads serve clients. One core is left to the member, which eight such threads
+/// saturate.
 fn threads() -> usize {
     let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
     cores.saturating_sub(1).clamp(1, 8)
@@ -171,7 +171,7 @@ impl Handler for ClientRouter {
     }
 }
 
-/// Describes the services to tools such as grpcurl.
+/// gRPC reflection, for tools such as grpcurl.
 fn described() -> ServerReflectionServer<impl ServerReflection> {
     let builder = tonic_reflection::server::Builder::configure()
         .register_encoded_file_descriptor_set(quorate_proto::SERVICES);

@@ -1,4 +1,4 @@
-//! Signs and verifies tokens (JWT), with the keys and claims that etcd takes.
+//! Signs and verifies JSON Web Tokens, with the keys and claims that etcd accepts.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -133,7 +133,7 @@ impl Signer {
         encode(&Header::new(self.algorithm), &claims, key)
     }
 
-    /// Signs a token for a user, with the revision of the users at which the password was checked.
+    /// Signs a token for a user, with the auth revision at which the password was checked.
     pub(crate) fn sign(&self, user: &str, revision: AuthRevision) -> Result<String, Status> {
         // etcd's text.
         let Some(key) = &self.signs else {
@@ -143,7 +143,7 @@ impl Signer {
             .map_err(|error| Status::internal(format!("the token cannot be signed: {error}")))
     }
 
-    /// The statement for members about the user of a token, if the token is valid.
+    /// Returns the verified identity of the token's user, if the token is valid.
     pub(super) fn verify(&self, token: &str) -> Option<String> {
         let claims = decode::<Claims>(token, &self.verifies, &self.validation).ok()?.claims;
         let now = now().as_secs_f64();

@@ -1,4 +1,4 @@
-//! Listening sockets and their connections, of TCP and of Unix alike.
+//! Listening TCP and Unix sockets, and their accepted connections.
 
 use std::io;
 use std::net::SocketAddr;
@@ -28,7 +28,7 @@ pub(super) enum ListeningSocket {
     Unix(UnixListener, PathBuf),
 }
 
-/// A connection that belongs to no thread yet.
+/// A connection that is not registered with a runtime yet.
 #[derive(Debug)]
 pub(super) enum Accepted {
     Tcp(std::net::TcpStream, SocketAddr),
@@ -114,7 +114,7 @@ impl Accepted {
         }
     }
 
-    /// Gives the connection to the current thread.
+    /// Registers the connection with the current runtime.
     pub(super) fn into_socket(self) -> io::Result<Box<dyn Socket>> {
         Ok(match self {
             Accepted::Tcp(stream, _) => Box::new(TcpStream::from_std(stream)?),

@@ -62,7 +62,7 @@ pub enum TlsError {
     /// The certificate and the key do not belong together, or are refused.
     #[error("{}: {}", .0, in_words(.1))]
     Refused(String, rustls::Error),
-    /// No certificate can be made.
+    /// A self-signed certificate cannot be generated.
     #[error("no certificate can be made: {0}")]
     Made(#[from] rcgen::Error),
 }
@@ -71,7 +71,7 @@ pub enum TlsError {
 #[derive(Debug)]
 pub(crate) struct Certificates {
     tls: TlsSettings,
-    /// The certificate that was made at the start, if no file is named.
+    /// The self-signed certificate that was generated at the start, if no file is named.
     made: Option<Arc<CertifiedKey>>,
     revocations: Option<Arc<Revocations>>,
     current: Mutex<Current>,
@@ -88,8 +88,8 @@ struct Current {
 }
 
 impl Certificates {
-    /// Reads the certificates, or makes one for the addresses at which the member listens. It dials
-    /// from `local_address`.
+    /// Reads the certificates, or generates one for the `addresses` at which the member listens.
+    /// The member dials from `local_address`.
     pub(super) fn open(
         tls: TlsSettings,
         addresses: &[IpAddr],
@@ -271,7 +271,7 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     if found.is_empty() { Err(wrong(pem::Error::NoItemsFound)) } else { Ok(found) }
 }
 
-/// Makes a certificate that only names its addresses.
+/// Generates a self-signed certificate for these addresses and `localhost`.
 fn make(addresses: &[IpAddr]) -> Result<Arc<CertifiedKey>, TlsError> {
     let names = addresses.iter().map(IpAddr::to_string).chain(["localhost".to_owned()]);
     let key = KeyPair::generate()?;

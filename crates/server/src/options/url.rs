@@ -57,8 +57,8 @@ impl Url {
         self.is_tls
     }
 
-    /// The name or address that the server's certificate has to be for. As in etcd, a Unix socket
-    /// whose file is called `HOST:PORT` has that host.
+    /// The host that the server's certificate has to name. As in etcd, a Unix socket whose file is
+    /// called `HOST:PORT` has that host.
     pub(crate) fn host(&self) -> &str {
         match &self.target {
             Target::Tcp { host, .. } => host.trim_matches(['[', ']']),

@@ -1,5 +1,4 @@
-//! Finds out the id of a member that joins a cluster: it asks the members that already belong to
-//! it.
+//! A joining member queries the existing members for its own id and the cluster's.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +15,7 @@ use crate::options::{Founder, Url};
 
 /// How long one member may take to answer, once it is dialled.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(2);
-/// A member that was added a moment ago is not known everywhere yet.
+/// How long a joining member retries: its addition may not have reached all members yet.
 const PATIENCE: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_millis(200);
 
@@ -35,7 +34,7 @@ pub enum JoinError {
     /// No member has answered.
     #[error("no member of the cluster answers{}", .0.as_ref().map_or(String::new(), |why| format!(": {why}")))]
     Alone(Option<String>),
-    /// The members know nobody at these URLs.
+    /// The cluster has no member with these peer URLs.
     #[error("the cluster has no member that is reached at {0}")]
     Unknown(String),
 }

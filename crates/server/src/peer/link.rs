@@ -49,7 +49,7 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often the round-trip time to a peer is measured.
 const BETWEEN_MEASURES: Duration = Duration::from_secs(5);
 
-/// A connection that lasts this long counts as made: the peer has not refused it.
+/// A connection that lasts this long counts as established: the peer has not refused it.
 const SETTLED: Duration = Duration::from_secs(1);
 /// The log reports a peer that could not be reached for this long.
 const UNREACHED: Duration = Duration::from_secs(5);
@@ -226,7 +226,7 @@ impl Queued {
     }
 }
 
-/// Whether a peer is reached, and whether the log has reported that it is not.
+/// Since when a peer has been unreachable, and whether that was logged.
 #[derive(Debug)]
 struct Contact {
     lost: Option<Instant>,
@@ -347,8 +347,9 @@ impl Peer {
         }
     }
 
-    /// Tells the member whether it has started before, for a peer that does not know that question. Such a
-    /// peer lists a member with a name only if that member has published it.
+    /// Answers the member's first-start query on behalf of a peer whose protocol version lacks it.
+    /// The member has started before if that peer lists it with a name, which only the member
+    /// itself can have published.
     async fn answer_first_start(&self, introduced: &Introduced) {
         let Hello { cluster_id, from: own, to: peer } = self.hello;
         if introduced.cluster_id == cluster_id {

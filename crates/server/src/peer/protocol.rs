@@ -1,17 +1,17 @@
-//! The versions of the protocol between members. A member tells those that it speaks with each call and each
-//! answer, so that a cluster can be upgraded member by member.
+//! The versions of the peer protocol. A member sends the range that it supports with each call and
+//! each response, which allows rolling upgrades.
 //!
 //! | version | has |
 //! | --- | --- |
-//! | 1 | the frames of `peer.proto`; members of this version do not tell it |
-//! | 2 | questions about a member's first start |
+//! | 1 | the frames of `peer.proto`; members of this version do not send the header |
+//! | 2 | queries about a member's first start |
 
 use std::fmt;
 
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-/// Its value is the oldest and the newest version, as in `1-2`.
+/// The header with the oldest and the newest version, as in `1-2`.
 const HEADER: &str = "quorate-peer-protocol";
 
 /// The versions that a member speaks.
@@ -24,7 +24,7 @@ pub(super) struct Versions {
 impl Versions {
     pub(super) const OURS: Versions = Versions { oldest: 1, newest: 2 };
 
-    /// The versions that a call or an answer tells.
+    /// Reads the versions from a call or a response.
     pub(super) fn of(metadata: &MetadataMap) -> Versions {
         let told = || {
             let (oldest, newest) = metadata.get(HEADER)?.to_str().ok()?.split_once('-')?;

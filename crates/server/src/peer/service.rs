@@ -24,7 +24,6 @@ use crate::metrics::Metrics;
 use crate::names::Names;
 use crate::net::stubs::quoratepb::peer_server::Peer;
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerService {
     member: MemberHandle,
@@ -151,9 +150,10 @@ fn expelled() -> Status {
 /// The refusals that were logged, and when.
 type Refused = BTreeMap<String, Instant>;
 
-/// A refused peer connects again at once, which is not worth a line each time.
+/// A refused peer reconnects at once, so the same refusal is logged only once in this interval.
 const BETWEEN_REFUSALS: Duration = Duration::from_secs(60);
-/// The largest number of different refusals in that time: any program may connect to a peer's port.
+/// How many different refusals are logged in that interval: any program may connect to the peer
+/// port.
 const MOST_REFUSALS: usize = 32;
 
 #[tonic::async_trait]

@@ -243,8 +243,8 @@ fn from_raft(wire: raftpb::Message) -> Result<PeerMessage, WireError> {
         MessageType::MsgPreVote => Body::PreVote {
             last_index: index,
             last_term: log_term,
-            // No member sends a larger number. Taking it for the highest priority costs an election
-            // at most.
+            // No member sends a larger number. Treating one as the highest priority costs at most
+            // an election.
             priority: u32::try_from(wire.reject_hint).unwrap_or(u32::MAX),
         },
         MessageType::MsgPreVoteResp => {

@@ -1,7 +1,7 @@
-//! Reads the data directory of an etcd that does not run, and changes nothing in it.
+//! Reads the data directory of a stopped etcd, without changing it.
 //!
 //! etcd acknowledges a write once its log has it, and commits its database later. So the database
-//! is a complete backup only if the log has no request behind the last one that was applied.
+//! is a complete backup only if the log has no request after the applied index.
 
 use std::fs::File;
 use std::io;
@@ -55,7 +55,7 @@ pub enum MigrateError {
 }
 
 impl MigrateError {
-    /// What to do about it.
+    /// The remedy.
     #[must_use]
     pub fn remedy(&self) -> &'static str {
         match self {
@@ -98,7 +98,7 @@ pub fn backup_of_etcd(data_dir: &Path) -> Result<Backup, MigrateError> {
 /// A summary of the log in a data directory.
 #[derive(Debug, Default)]
 pub(super) struct EtcdLog {
-    /// Whether it has a seal, so that it is a log of ours after all.
+    /// Whether the log has a seal, which only quorate writes.
     pub(super) is_sealed: bool,
     owner: Option<Metadata>,
     /// The index of the last entry that carries a request, or an index above it. An entry counts
@@ -108,9 +108,9 @@ pub(super) struct EtcdLog {
     snapshot: u64,
     /// The members that the entries of the first term add.
     founders: Vec<Founder>,
-    /// Whether it has any other entry.
+    /// Whether the log has any entry that does not add a founder.
     has_run: bool,
-    /// The first place that cannot be read.
+    /// The location and cause of the first read error.
     unreadable: Option<String>,
 }
 
@@ -144,7 +144,7 @@ impl EtcdLog {
         let is_empty = entry.data.as_ref().is_none_or(|data| data.is_empty());
         self.last_request = match entry.r#type == EntryType::EntryNormal as i32 && !is_empty {
             true => entry.index,
-            // The entry replaces all from its index on.
+            // The entry overwrites all entries from its index on.
             false => self.last_request.min(entry.index.saturating_sub(1)),
         };
         match founder_of(entry) {
@@ -153,8 +153,8 @@ impl EtcdLog {
         }
     }
 
-    /// The member and its cluster, if `etcdutl snapshot restore` has written the log and no etcd has
-    /// added to it. Such a log has an entry for each founder, and a snapshot of just these.
+    /// The member and its cluster, if `etcdutl snapshot restore` has written the log and no etcd
+    /// has added to it. Such a log has an entry for each founder, and a snapshot of just these.
     pub(super) fn restored_identity(self) -> Option<Identity> {
         let Metadata { node_id, cluster_id } = self.owner?;
         let (id, members) = (NodeId(node_id), self.founders);

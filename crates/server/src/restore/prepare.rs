@@ -1,9 +1,9 @@
-//! Looks at a data directory before a member starts in it: refuses an unfinished restore, and
-//! converts what `etcdutl snapshot restore` has made.
+//! Prepares a data directory for a member's start: refuses an unfinished restore, and converts the
+//! output of `etcdutl snapshot restore`.
 //!
 //! A conversion writes our files beside etcd's, and then renames three times:
 //!
-//! | rename | after a crash behind it, the next start |
+//! | rename | after a crash that follows it, the next start |
 //! | --- | --- |
 //! | `.unfinished/member` to `member.converted` | converts again |
 //! | `member` to `member.etcd` | makes the last rename |
@@ -20,7 +20,7 @@ use super::{RestoreError, write_member};
 use crate::options::Options;
 use crate::server::StartError;
 
-/// Our files, complete, while etcd's still have their name.
+/// The converted files, until etcd's have been moved away.
 const CONVERTED: &str = "member.converted";
 /// etcd's files after a conversion.
 const ETCDS: &str = "member.etcd";
@@ -47,19 +47,19 @@ pub(crate) fn prepare(options: &Options) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Whose files a directory has.
+/// Which program has written a data directory.
 #[derive(Debug, PartialEq, Eq)]
 enum Files {
     Ours,
     Etcds,
 }
 
-/// Converts a directory with a database of etcd's, if no etcd has run in it. The member of a cluster
-/// that has run cannot be converted: it could not talk to the others.
+/// Converts a directory with a database of etcd's, if no etcd has run in it. The member of a
+/// cluster that has run cannot be converted: it could not talk to the others.
 fn convert(options: &Options) -> Result<Files, RestoreError> {
     let dir = &options.data_dir;
     let identity = match EtcdLog::read(dir) {
-        // Somebody has put the database beside our files.
+        // etcd's database was copied into a directory of quorate's.
         Ok(log) if log.is_sealed => return Ok(Files::Ours),
         Ok(log) => log.restored_identity(),
         Err(_) => None,

@@ -1,4 +1,4 @@
-//! The directory in which a member's files are written before they get their name.
+//! The staging directory, in which a restore writes a member's files before it publishes them.
 //!
 //! It lies inside the data directory, so that one rename publishes the files even if that is a link
 //! or a mount point. No member starts in a directory that has only unfinished files.
@@ -20,8 +20,8 @@ pub(super) struct Staging {
 }
 
 impl Staging {
-    /// Creates it, or empties the one that an interrupted attempt has left. That one never
-    /// disappears in between, since it is what keeps a member from starting with an empty store.
+    /// Creates the staging directory, or empties that of an interrupted restore. It is never
+    /// removed in between, since it keeps a member from starting with an empty store.
     pub(super) fn begin(data_dir: &Path) -> Result<Staging, RestoreError> {
         let path = data_dir.join(UNFINISHED);
         drop(quorate_disk::FsDisk::open(&path)?);

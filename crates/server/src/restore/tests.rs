@@ -190,7 +190,7 @@ fn what_etcdutl_has_restored_is_converted_with_its_ids_and_keeps_etcds_files() {
     let owner = Member::owner_of(&FsDisk::open(dir).expect("nobody uses it"));
     assert_eq!(owner, Some((0xcdf8_1819_4e3a_8c32, NodeId(0x8e9e_05c5_2164_694d))));
 
-    // A second restore by etcdutl does not cost the files of the first.
+    // A second restore by etcdutl does not overwrite the files of the first.
     fs::remove_dir_all(dir.join(MEMBER)).expect("it is there");
     copy(&testdata("restored"), dir);
     assert_eq!(revision(dir), 1_003);

@@ -137,7 +137,7 @@ async fn a_server_is_ready_when_it_serves_and_not_before() {
     let folder = TempDir::new().expect("a folder");
     let options = cluster(&folder, &["one", "two"]);
     let one = Server::start(&options[0]).await.expect("it starts");
-    // This is time for several elections that it cannot win.
+    // Leaves time for several elections, which the member cannot win alone.
     timeout(Duration::from_secs(2), one.ready()).await.expect_err("nobody leads");
     let two = Server::start(&options[1]).await.expect("it starts");
     for server in [&one, &two] {
@@ -168,7 +168,7 @@ async fn a_peer_that_sends_nothing_is_told_of_its_removal_once_that_is_committed
     let mut members = ClusterClient::connect(url).await.expect("it listens");
     timeout(PATIENCE, one.ready()).await.expect("the two are a quorum");
 
-    // The one that stays leads for a moment, and logs a removal that it cannot commit.
+    // The remaining member leads for a moment, and logs a removal that it cannot commit.
     two.run(async {}).await.expect("it stops");
     let request = members.member_remove(MemberRemoveRequest { id: three.id.0 });
     let _ = timeout(Duration::from_secs(2), request).await;

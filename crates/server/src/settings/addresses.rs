@@ -23,7 +23,7 @@ pub(crate) struct ListenAddress {
 }
 
 impl Settings {
-    /// Checks the settings that have a meaning at every start, and returns the sockets to listen at.
+    /// Checks the settings that apply to every start, and returns the sockets to listen at.
     pub(crate) fn addresses(&self) -> Result<Vec<ListenAddress>, OptionsError> {
         let options = &self.options;
         options.check()?;

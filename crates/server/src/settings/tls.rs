@@ -1,4 +1,4 @@
-//! Which versions of TLS a member speaks, and which certificates it takes.
+//! The TLS settings: versions, cipher suites, and the requirements for certificates.
 
 use std::path::PathBuf;
 
@@ -59,7 +59,7 @@ pub struct TlsProtocol {
     pub min_version: TlsVersion,
     /// The newest version.
     pub max_version: TlsVersion,
-    /// The suites for TLS 1.2, by the names that etcd takes; if there are none, all.
+    /// The suites for TLS 1.2, by etcd's names; an empty list allows all.
     pub cipher_suites: Vec<String>,
 }
 
@@ -71,22 +71,22 @@ pub struct CertificateRules {
     /// Whether callers need a certificate even if [`Tls::trusted_ca_file`] is not set; the system's
     /// authorities then decide. For clients, the common name in it is a login.
     pub client_cert_auth: bool,
-    /// A list of revoked certificates, in DER or PEM. The member reads it again when it has changed.
+    /// A list of revoked certificates, in DER or PEM. The member reads it again when it has
+    /// changed.
     pub crl_file: Option<PathBuf>,
-    /// The common names of which a certificate needs one; if there are none, any will do.
+    /// A certificate needs one of these common names; an empty list allows any.
     pub allowed_common_names: Vec<String>,
-    /// The host names and addresses of which a certificate has to be valid for one; if there are
-    /// none, any will do.
+    /// A certificate has to be valid for one of these hosts; an empty list allows any.
     pub allowed_hostnames: Vec<String>,
 }
 
-/// All about TLS towards clients, or towards peers.
+/// The effective TLS settings for clients, or for peers.
 #[derive(Clone, Debug)]
 pub(crate) struct TlsSettings {
     pub(crate) files: Tls,
     pub(crate) rules: CertificateRules,
     pub(crate) protocol: TlsProtocol,
-    /// The certificate and the key for dialling, if they are others than those for listening.
+    /// The certificate and the key for dialling, if they differ from those for listening.
     pub(crate) dialling_files: Option<(PathBuf, PathBuf)>,
 }
 
@@ -189,7 +189,7 @@ impl Settings {
         self.tls_protocol.check()
     }
 
-    /// A warning for each setting that does not keep out whom it seems to.
+    /// A warning for each setting that restricts access less than it seems to.
     pub(super) fn tls_warnings(&self) -> Vec<String> {
         let options = &self.options;
         let mut warnings = Vec::from_iter(self.tls_protocol.warning());

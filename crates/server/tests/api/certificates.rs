@@ -257,8 +257,8 @@ async fn a_peer_has_to_connect_from_an_address_that_its_certificate_names() {
     }
 }
 
-/// Starts a member that dials a peer with this certificate. If it finishes the handshake, returns the
-/// certificate that it shows, and the address that it comes from.
+/// Starts a member that dials a peer with this certificate. If it finishes the handshake, returns
+/// the certificate that it shows, and the address that it comes from.
 async fn dialled(
     (root, peer): (&Identity, &Identity),
     change: impl FnOnce(&mut Settings, &Path),
@@ -328,7 +328,7 @@ async fn members_form_a_cluster_with_one_self_signed_certificate_or_with_automat
         let folder = TempDir::new().expect("a folder");
         let shared = Identity::self_signed(authority("all"));
         let files = shared.files(folder.path(), &[&shared]);
-        // As in etcd, automatic certificates put the flags about authorities out of force.
+        // As in etcd, automatic certificates override the flags about authorities.
         let automatic = Tls { auto: true, cert_file: None, key_file: None, ..files.clone() };
         let mut members = Vec::new();
         for options in encrypted_members(folder.path(), 2) {

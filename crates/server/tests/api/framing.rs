@@ -1,5 +1,5 @@
-//! A call gets the same answer however its bytes arrive. The server answers those that come in one piece by
-//! itself, and leaves the others to tonic.
+//! A call gets the same answer however its bytes arrive. The server answers those that come in one
+//! piece by itself, and leaves the others to tonic.
 
 use std::time::Duration;
 
@@ -23,8 +23,8 @@ pub(crate) fn framed(message: &impl Message) -> Vec<u8> {
     [&[0][..], &length.to_be_bytes(), &message.encode_to_vec()].concat()
 }
 
-/// The headers, the body and the trailers of the answer to a range whose pieces are sent with a pause
-/// before each.
+/// The headers, the body and the trailers of the answer to a range whose pieces are sent with a
+/// pause before each.
 async fn answer(
     channel: &mut Channel,
     pieces: &[&[u8]],

@@ -1,4 +1,4 @@
-//! Tests the pages that tell of a member's health, in the states in which they differ.
+//! Tests the health endpoints, in the states in which their responses differ.
 
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType};
 use tempfile::TempDir;

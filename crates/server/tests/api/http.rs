@@ -1,4 +1,5 @@
-//! A client of HTTP/1.1 that sends exactly the bytes that a test names, and reads an answer piece by piece.
+//! A client of HTTP/1.1 that sends exactly the bytes that a test names, and reads an answer piece
+//! by piece.
 
 use quorate_server::Url;
 use serde_json::Value;

@@ -1,4 +1,5 @@
-//! Tests that `/metrics` has everything that dashboards and alerts for etcd query, with true values.
+//! Tests that `/metrics` has everything that dashboards and alerts for etcd query, with true
+//! values.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -138,7 +138,8 @@ impl Identity {
         Arc::new(CertifiedKey::new(self.chain.clone(), key).into())
     }
 
-    /// Whether a server whose certificate this authority has signed answers one who shows that.
+    /// Whether a server with a certificate of this authority answers a client with the given
+    /// identity.
     pub(crate) async fn admits(&self, url: &Url, shown: &Identity) -> bool {
         self.admits_with(url, shown, DEFAULT_VERSIONS, provider()).await
     }

@@ -1,4 +1,4 @@
-//! Tests the ways back to a cluster: restored members, and a forced new cluster.
+//! Tests disaster recovery: restored members, and a forced new cluster.
 
 use std::path::Path;
 

@@ -38,7 +38,8 @@ async fn leader_at(server: &Running) -> u64 {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_stops_has_handed_over_and_no_write_fails_meanwhile() {
     let folder = TempDir::new().expect("a folder");
-    // With etcd's times, a busy machine neither causes an election nor delays the hand-over beyond one.
+    // With etcd's times, a busy machine neither causes an election nor delays the hand-over beyond
+    // one.
     let options = founders(&folder).map(|it| Options { timing: Timing::default(), ..it });
     let mut servers = start_all(&options).await;
     let leader = leader_at(&servers[0]).await;

@@ -136,7 +136,7 @@ async fn a_slow_watcher_delays_no_other_client_and_loses_no_event() {
     let mut other = Watching::open(&mut server.client(), &[]).await;
     other.create(prefix("a", "b")).await;
     assert!(other.receive().await.created);
-    // The puts have several times the size of what may be on its way to one client.
+    // Together the puts are several times as large as a stream's flow-control credit.
     const PUTS: usize = 100;
     let mut heard = 0;
     for number in 0..PUTS {

@@ -1,7 +1,8 @@
-//! The memory and the member's time that all lists of a server share.
+//! The budget of memory, and of the member's time, that all lists of a server share.
 //!
-//! The memory is in three pools, so that no list waits for a pool of which it holds a share: half is for
-//! the parts on their way to clients, a quarter for sorts, and a quarter for answers that are kept whole.
+//! The memory is split into three pools, so that no list waits for a pool in which it holds a
+//! reservation: half is for parts in flight to clients, a quarter for sorts, and a quarter for
+//! answers that are cached whole.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -11,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The bytes that a permit stands for.
 const PERMIT_BYTES: u64 = 1 << 10;
-/// How many steps of lists may wait for the member, and so delay a message of a peer.
+/// How many scan steps may be queued at the member, where they delay the messages of peers.
 const MAX_QUEUED_STEPS: usize = 2;
 
 #[derive(Debug)]
@@ -20,7 +21,7 @@ pub(crate) struct ListBudget {
     pub(super) sorts: Pool,
     pub(super) whole_answers: Pool,
     pub(super) steps: Semaphore,
-    /// The most memory that the keys of one step take.
+    /// An upper bound on the memory for the keys of one step.
     pub(super) max_step_bytes: u64,
     /// The size above which a list in one message is refused.
     pub(super) max_list_bytes: Option<u64>,
@@ -43,7 +44,7 @@ impl ListBudget {
     }
 }
 
-/// Memory that lists get in the order in which they ask.
+/// Memory that lists reserve in FIFO order.
 #[derive(Debug)]
 pub(super) struct Pool {
     free: Arc<Semaphore>,
@@ -51,7 +52,7 @@ pub(super) struct Pool {
     waiting: AtomicUsize,
 }
 
-/// Memory of a pool, which returns there when this is dropped.
+/// Reserved memory. Dropping it returns the memory to its pool.
 #[derive(Debug)]
 pub(crate) struct Share(OwnedSemaphorePermit);
 
@@ -66,7 +67,8 @@ impl Pool {
         u64::from(self.permits) * PERMIT_BYTES
     }
 
-    /// Waits for a share. One that is larger than the pool takes all of it.
+    /// Waits until `bytes` are free, and reserves them. A request larger than the pool takes all of
+    /// it.
     pub(super) async fn take(&self, bytes: u64) -> Share {
         struct Waiting<'a>(&'a AtomicUsize);
         impl Drop for Waiting<'_> {
@@ -99,7 +101,7 @@ impl Share {
     }
 }
 
-/// Never more than a semaphore holds on any platform.
+/// The permits for `bytes`, capped at a number that a semaphore can hold on any platform.
 fn permits(bytes: u64) -> u32 {
     bytes.div_ceil(PERMIT_BYTES).min(u64::from(u32::MAX >> 3)) as u32
 }

@@ -1,7 +1,7 @@
-//! A list: a read whose answer is too large to be made at once. Its task fetches the keys from the member
-//! step by step, as fast as its client takes them, within the server's [budget](ListBudget).
+//! Lists: reads whose response is too large to build at once. A list's task fetches the keys from
+//! the member step by step, at its client's pace, within the server's [budget](ListBudget).
 //!
-//! The member keeps nothing of a list, so dropping one ends all its work.
+//! The member keeps no state for a list, so dropping one ends all its work.
 
 mod budget;
 
@@ -22,18 +22,18 @@ use self::budget::Share;
 use super::{Api, Asked, Caller, translate};
 use crate::driver::handle::Refusal;
 
-/// The size of the pieces in which a connection gets a list. It holds a few of them beside the budget.
+/// The size of the chunks that a connection gets. It buffers a few of them outside the budget.
 pub(crate) const PIECE_BYTES: usize = 64 << 10;
-/// One list takes at most this fraction of the pool for sorts, or of that for whole answers.
+/// One list takes at most `1 / MIN_LISTS_PER_POOL` of the pool for sorts or for whole answers.
 const LISTS_A_POOL: u64 = 4;
-/// The memory that a sort gets for each key within its limit.
+/// The memory that a sort reserves for each key, up to the request's limit.
 const SORTED_KEY_BYTES: u64 = 16 << 10;
 /// How long a client may take for the keys of one step while other lists wait for their memory.
 const MAX_STALL: Duration = Duration::from_secs(10);
-/// The pause before a list looks again whether a damaged record is repaired.
+/// The pause before a list checks again whether a damaged record is repaired.
 const REPAIR_PAUSE: Duration = Duration::from_millis(50);
 
-/// A request on its way to the member, whose answer may be a list.
+/// A pending request whose response may be a list.
 pub(crate) struct AskedForList {
     asked: Asked,
     scan: Option<oneshot::Receiver<Box<Scan>>>,
@@ -58,35 +58,36 @@ impl AskedForList {
     }
 }
 
-/// The keys of one step, and their memory.
+/// The keys of one scan step, and their reserved memory.
 pub(crate) struct Step {
     pub(crate) parts: Vec<ScanPart>,
     share: Share,
 }
 
 impl Step {
-    /// A key may keep as many other bytes of a read from the disk alive, or be held with its encoding.
+    /// Counts each key twice: it may keep as many other bytes of a disk read alive, or be held
+    /// together with its encoding.
     fn bytes(&self) -> u64 {
         let bytes = |kv: &KeyValue| 2 * (size_of::<KeyValue>() + kv.key.len() + kv.value.len());
         self.parts.iter().flat_map(|part| &part.kvs).map(bytes).sum::<usize>() as u64
     }
 }
 
-/// What a first pass has learned of a list.
+/// The structure and sizes of a list, as its first pass has measured them.
 pub(crate) struct Outline {
-    /// The answer, in which one empty key stands for all keys of a range that has any.
+    /// The response, with one empty key as a placeholder for the keys of each non-empty range.
     pub(crate) response: Response,
-    /// For each of these ranges, the size of its keys.
+    /// The encoded size of the keys of each non-empty range.
     pub(crate) sizes: Vec<u64>,
 }
 
 pub(crate) struct List {
     api: Api,
     header: ResponseHeader,
-    /// `None` once the member has no more to do with the list.
+    /// `None` once the list needs no more steps of the member.
     scan: Option<Box<Scan>>,
     sort_share: Option<Share>,
-    /// The whole answer, if the first pass could keep it.
+    /// All keys, if the first pass could cache them.
     kept: VecDeque<Step>,
 }
 
@@ -101,8 +102,9 @@ impl List {
         List { api, header, scan: Some(scan), sort_share, kept: VecDeque::new() }
     }
 
-    /// Reads the list once, since a message begins with its length, and the index knows the sizes of
-    /// records only roughly. The keys of a small list are kept if there is room; others are read again.
+    /// The first pass. It is needed because a gRPC message begins with its length, and the index
+    /// knows the sizes of records only roughly. It caches the keys if the budget allows; otherwise
+    /// the second pass reads them again.
     pub(crate) async fn measure(&mut self, size: fn(&KeyValue) -> u64) -> Result<Outline, Refusal> {
         let budget = self.api.lists.clone();
         if let (Some(scan), Some(bytes)) = (&mut self.scan, budget.max_list_bytes) {
@@ -139,7 +141,7 @@ impl List {
         Ok(Outline { response, sizes })
     }
 
-    /// The answer with these keys, after the last step.
+    /// Builds the response with these keys. The scan has to be done.
     pub(super) fn response(&self, parts: Vec<ScanPart>) -> Response {
         match self.scan.as_ref().expect("no step has failed").response(parts) {
             ResponseOp::Range(range) => {
@@ -150,7 +152,7 @@ impl List {
         }
     }
 
-    /// The next keys. The caller has to drop those before, or lists might wait for each other.
+    /// The next keys. The caller has to drop the previous batch first, or lists might deadlock.
     pub(crate) async fn next(&mut self) -> Result<Option<Step>, Refusal> {
         let (budget, mut blocked_since) = (&self.api.lists, None);
         while let Some(scan) = self.scan.take_if(|scan| !scan.is_done()) {
@@ -175,8 +177,8 @@ impl List {
         Ok(self.kept.pop_front())
     }
 
-    /// Waits until the client has taken the keys of a step. It may be as slow as it likes, unless other
-    /// lists wait for the memory that it holds.
+    /// Waits until the client has read a batch. The client may be arbitrarily slow, unless other
+    /// lists wait for the memory that this one holds.
     pub(crate) async fn deliver(&self, sending: impl Future<Output = ()>) -> Result<(), Status> {
         let (mut sending, budget) = (pin!(sending), &self.api.lists);
         while timeout(MAX_STALL, &mut sending).await.is_err() {

@@ -14,7 +14,6 @@ use super::{Waiting, from_recipe};
 use crate::api::{Api, Caller, translate, wrong_kind};
 use crate::net::stubs::v3electionpb::election_server::Election;
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct ElectionService(pub(crate) Api);
 

@@ -1,4 +1,4 @@
-//! The Lock service: one client at a time holds a name, for as long as its lease lasts.
+//! The Lock service: one client at a time holds a named lock, for as long as its lease lasts.
 
 use quorate_member::recipes::{Acquisition, Departure, Place, RecipeError, Step};
 use quorate_member::{Error, Response as Answer};
@@ -9,7 +9,6 @@ use super::{Recipe, Waiting, from_recipe};
 use crate::api::{Api, Caller};
 use crate::net::stubs::v3lockpb::lock_server::Lock;
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct LockService(pub(crate) Api);
 

@@ -21,11 +21,11 @@ use super::{Api, Caller, wrong_kind};
 use crate::driver::handle::{Ended, Refusal};
 use crate::driver::turns::ConnectionId;
 
-/// How long to wait before a request is repeated that the member refused for the moment.
+/// The pause before a request is retried after a transient refusal.
 const RETRY: Duration = Duration::from_millis(100);
-/// The time of a lease for a client that brings none: etcd's default, in seconds.
+/// The TTL of the lease for a client that names none: etcd's default.
 const LEASE_SECONDS: i64 = 60;
-/// Only the first event of a watch matters, so it needs little room.
+/// Only the first event of a watch matters, so it needs little flow-control credit.
 const ROOM: u64 = 1 << 16;
 
 /// The interface of the recipes, each with its own type of outcome.
@@ -37,8 +37,8 @@ pub(super) trait Recipe {
     fn woken(&mut self);
 }
 
-/// A place in the queue for a name. If the client leaves before it holds the name, it loses the
-/// place; otherwise the clients behind it would wait for ever.
+/// Deletes a waiter's key if its client leaves before it holds the lock or leads the election.
+/// Otherwise the waiters behind it would wait for ever.
 pub(super) struct Waiting {
     api: Api,
     caller: Caller,
@@ -60,7 +60,7 @@ impl Drop for Waiting {
         let Some(key) = self.key.take() else { return };
         let (api, caller) = (self.api.clone(), self.caller.clone());
         tokio::spawn(async move {
-            // If this fails, the place ends with its lease.
+            // If this fails, the key expires with its lease.
             let _ = api.run_recipe(&caller, &mut Departure::unlock(key)).await;
         });
     }

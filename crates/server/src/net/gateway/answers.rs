@@ -1,5 +1,5 @@
-//! Turns the answer to a gRPC call into JSON: fields in the order and with the names of the `.proto` files,
-//! bytes in base64, and 64-bit numbers as strings.
+//! Turns the answer to a gRPC call into JSON: fields in the order and with the names of the
+//! `.proto` files, bytes in base64, and 64-bit numbers as strings.
 
 use bytes::Buf;
 use futures_util::stream::{BoxStream, StreamExt as _};
@@ -13,7 +13,7 @@ use tonic::{Code, Status, Streaming};
 /// Each message of an answer in JSON, and then the error that has ended the call, if there is one.
 pub(super) type Answers = BoxStream<'static, Result<String, Status>>;
 
-/// The error is the status of a call that was refused at once, which has it in its headers.
+/// Decodes a response. Fails if the call was refused at once, with a status in its headers.
 pub(super) fn of(kind: MessageDescriptor, response: Response<Body>) -> Result<Answers, Status> {
     if let Some(refusal) = Status::from_header_map(response.headers()) {
         return Err(refusal);
@@ -36,7 +36,7 @@ impl Decoder for ToJson {
 pub(super) fn to_json(kind: &MessageDescriptor, bytes: impl Buf) -> Result<String, Status> {
     let message = DynamicMessage::decode(kind.clone(), bytes);
     let mut message = message.map_err(|error| Status::internal(error.to_string()))?;
-    // etcd's parts of a backup have no header, and scripts match on how they begin.
+    // etcd's snapshot responses have no header, and scripts match on their first bytes.
     if kind.name() == "SnapshotResponse" {
         message.clear_field_by_name("header");
     }
@@ -47,7 +47,7 @@ pub(super) fn to_json(kind: &MessageDescriptor, bytes: impl Buf) -> Result<Strin
     Ok(String::from_utf8(json.into_inner()).expect("JSON is UTF-8"))
 }
 
-/// An answer as a stream has it.
+/// Wraps a stream's message in `result`, or its status in `error`.
 pub(super) fn in_stream(answer: Result<String, Status>) -> String {
     match answer {
         Ok(message) => format!("{{\"result\":{message}}}"),

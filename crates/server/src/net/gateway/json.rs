@@ -1,9 +1,10 @@
 //! Turns a JSON object into a protobuf message, by the message's descriptor.
 //!
-//! It takes what etcd takes, which is more than `prost-reflect` does: both forms of a field's name, numbers in
-//! strings and with exponents, both alphabets of base64 with or without padding and line breaks, null for a
-//! missing field, and unknown fields and enumerators, which it passes over. It writes the wire format at once,
-//! so a request takes no more memory as JSON than over gRPC.
+//! The parser accepts what etcd accepts, which is more than `prost-reflect` does: both forms of a
+//! field's name, numbers in strings and with exponents, both alphabets of base64 with or without
+//! padding and line breaks, null for a missing field, and unknown fields and enumerators, which it
+//! skips. It writes the wire format directly, so a request takes no more memory as JSON than over
+//! gRPC.
 
 use std::fmt;
 
@@ -26,7 +27,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
         .with_decode_allow_trailing_bits(true),
 );
 
-/// The message that an object stands for, with gRPC's prefix.
+/// Encodes a JSON object as a protobuf message with gRPC's prefix.
 pub(super) fn to_message(kind: &MessageDescriptor, object: &[u8]) -> Result<Vec<u8>, Status> {
     let mut bytes = vec![0; PREFIX];
     serde_json::Deserializer::from_slice(object)
@@ -201,7 +202,7 @@ impl<'de> Visitor<'de> for Value<'_> {
     }
 }
 
-/// The integer that a float stands for, if that is certain.
+/// Converts a float to an integer, unless it has a fraction or may have been rounded.
 fn exact(number: f64) -> Option<i128> {
     (number.fract() == 0.0 && number.abs() < MAX_EXACT_FLOAT).then_some(number as i128)
 }

@@ -1,4 +1,4 @@
-//! A list as JSON, with the text that [`answers`](super::answers) would make of it at once.
+//! Encodes a list as JSON in chunks. The output equals that of [`responses`](super::responses).
 
 use std::io::Write as _;
 
@@ -24,7 +24,7 @@ fn surroundings(outline: Outline) -> Result<Surroundings, Status> {
         other => unreachable!("a list has {other:?}"),
     };
     let kind = descriptors::services().get_message_by_name(name).expect("the service has it");
-    // An outline has no text of a user's, and no line break.
+    // An outline contains no user data and no line break, so line breaks can mark the gaps.
     let json = to_json(&kind, &bytes[..])?.replace("\"kvs\":[{}]", "\"kvs\":[\n]");
     Ok(json.lines().map(Vec::from).collect())
 }

@@ -1,8 +1,8 @@
 //! etcd's gateway: every method as JSON over plain HTTP or a WebSocket, on the same port as gRPC.
 //!
-//! It turns a request into a gRPC call of the same services, so it decides nothing about permissions.
-//! [`requests`] cuts a body into JSON objects, [`json`] turns each into a protobuf message, and [`answers`]
-//! turns the service's messages and its status back into JSON.
+//! It turns a request into a gRPC call of the same services, so it decides nothing about
+//! permissions. [`requests`] splits a body into JSON objects, [`json_to_protobuf`] encodes each,
+//! and [`responses`] turns the service's messages and its status back into JSON.
 
 mod answers;
 mod json;
@@ -41,8 +41,8 @@ use crate::driver::turns::ConnectionId;
 #[derive(Clone)]
 pub(crate) struct Gateway {
     pub(crate) grpc: Arc<Grpc>,
-    /// A permit for each call that may be under way, on all threads together. As in etcd, the gateway has the
-    /// limit of one connection.
+    /// A permit for each call that may be under way, on all threads together. As in etcd, the
+    /// gateway has the limit of one connection.
     pub(crate) calls: Arc<Semaphore>,
 }
 
@@ -76,7 +76,7 @@ impl Gateway {
             }
             called => to_answers(&method, called),
         };
-        // The status of HTTP is that of the first answer.
+        // The first response decides the HTTP status.
         let first = answers.next().await;
         if !method.is_server_streaming() {
             return match first {
@@ -98,8 +98,8 @@ impl Gateway {
         }
     }
 
-    /// The limits for one message in JSON, which is larger than in protobuf: base64 adds a third, and fields
-    /// have names.
+    /// The limits for one message in JSON, which is larger than in protobuf: base64 adds a third,
+    /// and fields have names.
     fn limits(&self) -> Limits {
         Limits { max_bytes: self.grpc.limits.max_bytes.saturating_mul(2), ..self.grpc.limits }
     }
@@ -115,7 +115,8 @@ impl Gateway {
         to_answers(method, self.send(method, headers, body, connection, None).await)
     }
 
-    /// The same, but returns the service's response, which streams a list if it has a format for it.
+    /// Like [`Gateway::call`], but returns the raw response. With a `format`, that may stream a
+    /// list.
     async fn send(
         &self,
         method: &MethodDescriptor,
@@ -139,7 +140,7 @@ impl Gateway {
         let mut request = Request::post(path).body(messages).expect("the path is valid");
         *request.headers_mut() = metadata(headers);
         request.extensions_mut().insert(format);
-        // As in etcd, the name in a client's certificate identifies nobody here.
+        // As in etcd, the gateway does not log clients in by their certificates.
         let Ok(response) = self.grpc.call(request, deadline, connection, &Peer::default()).await;
         Ok(response.map(|body| {
             tonic::body::Body::new(body.map_frame(move |frame| {
@@ -163,7 +164,8 @@ fn to_answers(method: &MethodDescriptor, called: Called) -> Answers {
     answers.unwrap_or_else(|refusal| stream::iter([Err(refusal)]).boxed())
 }
 
-/// The metadata of the call: `Authorization`, and each `Grpc-Metadata-…` whose name gRPC does not reserve.
+/// The metadata of the call: `Authorization`, and each `Grpc-Metadata-…` whose name gRPC does not
+/// reserve.
 fn metadata(headers: &HeaderMap) -> HeaderMap {
     let passed_on = headers.iter().filter_map(|(name, value)| {
         let name = match name.as_str().strip_prefix("grpc-metadata-") {

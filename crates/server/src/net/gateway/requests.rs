@@ -1,7 +1,7 @@
-//! Cuts a request's body into JSON objects as it arrives, and hands them on as gRPC messages.
+//! Splits a request's body into JSON objects as it arrives, and converts them to gRPC messages.
 //!
-//! Each byte is scanned once and parsed once, so the time is linear in the body's size. An object's size and
-//! the time that it takes to arrive are limited.
+//! Each byte is scanned once and parsed once, so the time is linear in the body's size. An object's
+//! size and the time that it takes to arrive are limited.
 
 use std::time::Duration;
 
@@ -17,8 +17,8 @@ use tonic::Status;
 use super::json;
 use crate::net::messages::Limits;
 
-/// How long the rest of a refused body is still read. Closing a connection with unread bytes resets it, and a
-/// client that is still sending would lose the refusal.
+/// How long the rest of a refused body is still read. Closing a connection with unread bytes resets
+/// it, and a client that is still sending would lose the refusal.
 pub(super) const LINGER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The messages in a body.
@@ -27,7 +27,7 @@ pub(super) struct Requests {
     kind: MessageDescriptor,
     limits: Limits,
     unread: BytesMut,
-    /// How many bytes were passed over since the last object of a stream.
+    /// The number of bytes consumed since the last object of a stream.
     passed: usize,
 }
 
@@ -36,8 +36,8 @@ impl Requests {
         Requests { body, kind, limits, unread: BytesMut::new(), passed: 0 }
     }
 
-    /// The message for a method that takes one. As in etcd, an empty body stands for an empty message, and
-    /// what follows the first object has no meaning.
+    /// Reads the message of a unary request. As in etcd, an empty body stands for an empty message,
+    /// and anything after the first object is ignored.
     pub(super) async fn only(mut self) -> Result<Body, Status> {
         let limits = self.limits;
         let read = async {
@@ -53,7 +53,8 @@ impl Requests {
         message.map(Body::from).inspect_err(|_| self.linger())
     }
 
-    /// The messages for a method that takes a stream. As in etcd, text behind the last object has no meaning.
+    /// Reads the messages of a client stream. As in etcd, anything after the last object is
+    /// ignored.
     pub(super) fn all(self) -> Body {
         Body::from_stream(stream::try_unfold((self, true), async |(mut requests, is_first)| {
             match requests.next(is_first).await {
@@ -67,7 +68,7 @@ impl Requests {
     }
 
     async fn next(&mut self, is_first: bool) -> Result<Option<Vec<u8>>, Status> {
-        // One piece of a body may hold a hundred thousand objects, and other clients wait meanwhile.
+        // Yields to other clients: one chunk of a body may hold a hundred thousand objects.
         consume_budget().await;
         self.passed = 0;
         match self.peek().await? {
@@ -80,7 +81,7 @@ impl Requests {
         }
     }
 
-    /// Passes over white space, and returns the byte behind it.
+    /// Skips white space, and returns the next byte.
     async fn peek(&mut self) -> Result<Option<u8>, Status> {
         loop {
             let blank = self.unread.len() - self.unread.trim_ascii_start().len();
@@ -126,7 +127,8 @@ impl Requests {
         }
     }
 
-    /// Reads the next piece of the body, unless it has ended. All bytes before it belong to one message.
+    /// Reads the next chunk of the body; false at its end. All buffered bytes belong to one
+    /// message.
     async fn fill(&mut self) -> Result<bool, Status> {
         self.check_size(self.passed + self.unread.len())?;
         let Some(frame) = self.body.frame().await else { return Ok(false) };
@@ -166,7 +168,7 @@ struct Nesting {
 }
 
 impl Nesting {
-    /// Whether the object ends with this, its next byte.
+    /// Consumes a byte, and returns whether it ends the object.
     fn ends(&mut self, byte: u8) -> bool {
         match byte {
             _ if self.is_escaped => self.is_escaped = false,

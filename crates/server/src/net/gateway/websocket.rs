@@ -1,5 +1,6 @@
-//! The gateway over a WebSocket, for clients such as browsers that cannot read and write one HTTP request at
-//! the same time. The client's messages are the body of a call, and each answer is a text message.
+//! The gateway over a WebSocket, for clients such as browsers that cannot read and write one HTTP
+//! request at the same time. The client's messages are the body of a call, and each answer is a
+//! text message.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -33,13 +34,14 @@ use crate::net::router::Client;
 /// The library would reserve 128 KiB for each connection.
 const READ_BUFFER_BYTES: usize = 4 << 10;
 
-/// The work of a connection that has become a WebSocket. The connection's own task does it, so that the
-/// connection is flushed and counted as before.
+/// The future that serves a connection after its upgrade to a WebSocket. The connection's own task
+/// runs it, so that the connection is flushed and counted as before.
 #[derive(Clone, Default)]
 pub(crate) struct Upgrade(Arc<Mutex<Option<BoxFuture<'static, ()>>>>);
 
 impl Upgrade {
-    /// Serves the WebSocket, if a request has asked for one. HTTP has to be over on the connection.
+    /// Serves the WebSocket, if a request has asked for one. Call it after the HTTP connection has
+    /// ended.
     pub(crate) async fn serve(&self) {
         let work = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(work) = work {
@@ -93,8 +95,8 @@ pub(super) fn accept(
     (StatusCode::SWITCHING_PROTOCOLS, switch, accept, protocol, ()).into_response()
 }
 
-/// A browser cannot add headers to the handshake. So etcd takes the token from the cookie `token`, or from
-/// the subprotocols `Bearer, TOKEN`.
+/// A browser cannot add headers to the handshake. So etcd takes the token from the cookie `token`,
+/// or from the subprotocols `Bearer, TOKEN`.
 fn token(headers: &HeaderMap) -> Option<HeaderValue> {
     let cookie = items(headers, COOKIE, ';').find_map(|cookie| cookie.strip_prefix("token="));
     let protocols = items(headers, SEC_WEBSOCKET_PROTOCOL, ',');
@@ -119,7 +121,7 @@ async fn serve(
     let (pieces, body) = mpsc::channel::<Result<Bytes, Status>>(1);
     let count = if method.is_client_streaming() { usize::MAX } else { 1 };
     let body = Body::from_stream(ReceiverStream::new(body).take(count));
-    // The library answers pings and the client's farewell only while it is asked for messages.
+    // The library answers ping and close frames only while it is polled for messages.
     let read = async {
         while let Some(message) = messages.next().await {
             match message {

@@ -1,7 +1,7 @@
-//! Sends a [`List`] as one message, which is encoded piece by piece while the client reads it.
+//! Sends a [`List`] as one message, which is encoded in chunks while the client reads it.
 //!
-//! A task of its own holds the list, since the HTTP library does not poll the body of a client that reads
-//! nothing: the task can free its memory all the same.
+//! A separate task owns the list. The HTTP library does not poll the body of a stalled client, but
+//! the task can still time out and free the list's memory.
 
 mod protobuf;
 
@@ -22,21 +22,21 @@ use super::deadline;
 use crate::api::list::{List, Outline, PIECE_BYTES};
 use crate::api::translate::from_key_value;
 
-/// The room in a piece for the key that fills it, which saves growing it.
+/// Extra capacity for the last key of a chunk, which avoids a reallocation.
 const SPARE_BYTES: usize = PIECE_BYTES / 4;
 
-/// The bytes before, between and behind the ranges that have keys.
+/// The encoded response without its keys: the bytes before, between and after the non-empty ranges.
 pub(super) type Surroundings = Vec<Vec<u8>>;
 
-/// How a list is encoded. A request's extension `Option<&Format>` replaces [`PROTOBUF`]; `None` asks for
-/// a whole message. A response that streams a list has the extension `&Format`.
+/// How a list is encoded. A request's extension `Option<&Format>` replaces [`PROTOBUF`]; `None`
+/// asks for a whole message. A response that streams a list has the extension `&Format`.
 #[derive(Clone, Copy)]
 pub(super) struct Format {
     pub(super) surroundings: fn(Outline) -> Result<Surroundings, Status>,
     pub(super) key_value: fn(&KeyValue, &mut Vec<u8>),
-    /// Stands between two keys of a range.
+    /// Separates two keys of a range.
     pub(super) separator: &'static [u8],
-    /// Whether trailers tell how the answer has ended. Otherwise a failure breaks it off.
+    /// Whether trailers carry the final status. Otherwise a failure aborts the body.
     pub(super) has_trailers: bool,
 }
 
@@ -124,7 +124,7 @@ impl Writer<'_> {
         if (1..=PIECE_BYTES + SPARE_BYTES).contains(&piece.len()) {
             return self.send(piece.into()).await;
         }
-        // A slice in a stalled connection would keep all of a large value alive.
+        // Copies, since a slice in a stalled connection would keep all of a large value alive.
         for smaller in piece.chunks(PIECE_BYTES) {
             self.send(Bytes::copy_from_slice(smaller)).await;
         }

@@ -1,4 +1,4 @@
-//! A list as a gRPC message, with the bytes that encoding it at once would give.
+//! Encodes a list as a gRPC message in chunks. The output equals prost's for the whole message.
 
 use prost::Message as _;
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, message};
@@ -24,7 +24,7 @@ pub(in crate::net) const PROTOBUF: Format = Format {
     has_trailers: true,
 };
 
-/// The size of a key in a message. A field's number takes a byte, and a field that is zero takes none.
+/// The encoded size of a key. A field's tag takes a byte, and a field that is zero is omitted.
 pub(super) fn size(kv: &KeyValue) -> u64 {
     let number = |value: u64| if value == 0 { 0 } else { 1 + encoded_len_varint(value) as u64 };
     let bytes = |len: u64| number(len) + len;
@@ -41,7 +41,7 @@ fn surroundings(outline: Outline) -> Result<Surroundings, Status> {
 /// A message with gaps for keys.
 struct Encoded {
     surroundings: Surroundings,
-    /// With the keys.
+    /// The length including the keys.
     len: u64,
 }
 

@@ -1,6 +1,6 @@
 //! Checks that a peer connects from an address that its certificate names, as etcd does.
 //!
-//! Where clients and peers share an authority, this keeps a client's certificate from the peer port.
+//! Where clients and peers share a CA, this keeps a client's certificate out of the peer port.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use super::x509::Certificate;
 
-/// What a member knows about its own address and those of its peers.
+/// The member's own source address, and the hosts of its peers.
 #[derive(Debug)]
 pub(crate) struct PeerAddresses {
     /// The address from which the member dials, so that its peers find it in its certificate.
@@ -32,8 +32,8 @@ impl PeerAddresses {
         self.dialled.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A certificate passes if it names no host at all, if it names the address, if one of its names
-    /// resolves to the address, or if the address resolves to one of its names.
+    /// A certificate passes if it names no host at all, if it names the address, if one of its
+    /// names resolves to the address, or if the address resolves to one of its names.
     pub(crate) async fn check(&self, shown: &Certificate<'_>, from: IpAddr) -> Result<(), String> {
         let from = from.to_canonical();
         let names: Vec<&str> = shown.dns_names().collect();
@@ -42,8 +42,8 @@ impl PeerAddresses {
         {
             return Ok(());
         }
-        // The system's resolver tells only one name of an address, where Go's tells all, and a pod
-        // has one for each of its services. So a wildcard is also tried with the members' names.
+        // The system's reverse lookup returns only one name, where Go's returns all, and a pod has
+        // one for each of its services. So a wildcard is also tried with the peers' host names.
         let mut hosts: BTreeSet<String> = self.dialled().clone();
         hosts.retain(|host| shown.is_valid_for(host));
         hosts.extend(names.iter().filter(|it| !it.starts_with("*.")).map(|it| (*it).to_owned()));
@@ -74,8 +74,8 @@ impl PeerAddresses {
     }
 }
 
-/// Whether an address's name is one of a certificate. Here etcd lets a wildcard stand for several
-/// labels.
+/// Whether the result of a reverse lookup matches a certificate's name. Here etcd lets a wildcard
+/// match several labels.
 fn matches(pattern: &str, name: &str) -> bool {
     let name = name.trim_end_matches('.');
     match pattern.strip_prefix('*').filter(|suffix| suffix.starts_with('.')) {

@@ -1,8 +1,8 @@
-//! Decides whether a trusted authority vouches for a certificate.
+//! Verifies a certificate's chain against the trusted certificate authorities.
 //!
-//! webpki builds the chain and checks its signatures and name constraints. Where its rules are not
-//! Go's, this module applies Go's: to the form of the first certificate, and to the authority's own
-//! dates and permissions, which webpki does not look at.
+//! webpki builds the chain and checks its signatures and name constraints. Where its rules differ
+//! from Go's, this module applies Go's: to the form of the leaf certificate, and to the root's
+//! validity period and constraints, which webpki ignores.
 
 use std::cell::Cell;
 use std::path::Path;
@@ -23,7 +23,7 @@ use super::x509::{Certificate, Usage, VERIFIED_KEYS};
 #[derive(Debug, Default)]
 pub(super) struct Authorities {
     certificates: Vec<CertificateDer<'static>>,
-    /// The same in webpki's form, in the same order.
+    /// `certificates` in webpki's form, in the same order.
     anchors: Vec<TrustAnchor<'static>>,
 }
 
@@ -49,7 +49,7 @@ impl Authorities {
             for error in found.errors {
                 warn!("cannot read all of the system's authorities: {error}");
             }
-            // One certificate that cannot be read does not spoil the others.
+            // Skips certificates that cannot be parsed.
             found.certs.into_iter().for_each(|certificate| drop(authorities.add(certificate)));
             authorities
         })

@@ -1,7 +1,8 @@
 //! A list of revoked certificates, which may be replaced while the member runs.
 //!
 //! As in etcd, only serial numbers count: the operator has put the file there, so neither its
-//! signature nor its dates are checked. While the file cannot be read, all certificates are refused.
+//! signature nor its dates are checked. While the file cannot be read, all certificates are
+//! refused.
 #![expect(clippy::disallowed_methods, reason = "the list is a file")]
 
 use std::collections::BTreeSet;

@@ -19,13 +19,13 @@ use super::revocation::Revocations;
 use super::x509::{Certificate, Usage, VERIFIED_KEYS};
 use crate::settings::CertificateRules;
 
-/// Whose signature a certificate needs.
+/// The authorities that may sign a certificate.
 #[derive(Debug)]
 pub(super) enum Trust {
     Named(Authorities),
     System,
-    /// Members make their own certificates. Their traffic is encrypted, but another machine could
-    /// answer in a member's place.
+    /// Members have self-signed certificates. Their traffic is encrypted, but another machine could
+    /// impersonate a member.
     Anybody,
 }
 

@@ -1,4 +1,4 @@
-//! Reads certificates as Go's library does, since etcd's users have made theirs for it.
+//! Parses and checks certificates as Go's library does, since etcd's users have made theirs for it.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -11,10 +11,10 @@ use x509_parser::oid_registry::OID_X509_EXT_BASIC_CONSTRAINTS;
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::{SubjectPublicKeyInfo, X509Version};
 
-/// The keys with which the library of cryptography can sign.
+/// For error messages: the keys with which ring can sign.
 pub(crate) const OWN_KEYS: &str =
     "A member's own key can be RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519";
-/// The keys and signatures that it can verify.
+/// For error messages: the keys and signatures that ring can verify.
 pub(super) const VERIFIED_KEYS: &str = "A member verifies RSA of 2048 to 8192 bits with SHA-2, ECDSA on \
                                         P-256 or P-384 with SHA-256 or SHA-384, and Ed25519";
 
@@ -25,7 +25,7 @@ const VERSION_3: [u8; 5] = [0xa0, 3, 2, 1, 2];
 /// How much of a name goes into a message. Anybody can send a certificate, with any name.
 const MAX_SHOWN_CHARS: usize = 200;
 
-/// The side of a connection that a certificate is shown for.
+/// The side of a connection that presents a certificate.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Usage {
     Client,
@@ -44,7 +44,7 @@ pub(super) struct EndEntity<'a> {
     pub(super) der: Vec<u8>,
     /// The part of `der` that a signature would cover.
     pub(super) rewritten: Vec<u8>,
-    /// What the issuer has signed in its place.
+    /// The original bytes, which the issuer has signed.
     pub(super) signed: &'a [u8],
 }
 
@@ -100,14 +100,14 @@ impl<'a> Certificate<'a> {
         })
     }
 
-    /// The names and addresses that it is valid for, for messages.
+    /// The certificate's subject alternative names, for messages.
     pub(super) fn hosts(&self) -> String {
         let addresses = self.addresses().map(|address| address.to_string());
         let hosts: Vec<String> = self.dns_names().map(str::to_owned).chain(addresses).collect();
         if hosts.is_empty() { "no host".to_owned() } else { quoted(&hosts.join(", ")) }
     }
 
-    /// Whether it is valid for a name or an address. The common name does not count.
+    /// Whether the certificate is valid for a name or an address. The common name does not count.
     pub(super) fn is_valid_for(&self, host: &str) -> bool {
         if let Ok(address) = host.trim_matches(['[', ']']).parse::<IpAddr>() {
             return self.addresses().any(|own| own == address.to_canonical());
@@ -120,7 +120,7 @@ impl<'a> Certificate<'a> {
         })
     }
 
-    /// Checks what every certificate of a chain needs: it is valid now, and for this usage.
+    /// Checks the validity period and the extended key usage, as for every certificate of a chain.
     pub(super) fn check(&self, usage: Usage, now: UnixTime) -> Result<(), String> {
         let (validity, now) = (self.parsed.validity(), now.as_secs() as i64);
         if now < validity.not_before.timestamp() {
@@ -142,7 +142,7 @@ impl<'a> Certificate<'a> {
         }
     }
 
-    /// Checks that it may sign a chain that has so many further authorities below it.
+    /// Checks that the certificate is a CA whose path length allows `below` intermediates.
     pub(super) fn check_authority(&self, below: usize) -> Result<(), String> {
         let unreadable = |error| format!("{self}: {error}");
         let constraints = self.parsed.basic_constraints().map_err(unreadable)?.map(|it| it.value);
@@ -165,7 +165,7 @@ impl<'a> Certificate<'a> {
         kind_of_key(self.parsed.public_key())
     }
 
-    /// The algorithm with which it is signed, for messages.
+    /// The signature algorithm, for messages.
     pub(super) fn kind_of_signature(&self) -> String {
         let id = &self.parsed.signature_algorithm.algorithm;
         oid2sn(id, oid_registry()).map_or_else(|_| quoted(&id.to_id_string()), str::to_owned)
@@ -217,7 +217,7 @@ pub(crate) fn kind_of_key(key: &SubjectPublicKeyInfo<'_>) -> String {
     name.to_owned()
 }
 
-/// A stranger's text, fit for one line of the log.
+/// Truncates and escapes an untrusted string for the log.
 fn quoted(text: &str) -> String {
     let shown: String = text.chars().take(MAX_SHOWN_CHARS).collect();
     format!("'{}'", shown.escape_debug())

@@ -1,10 +1,11 @@
-//! What each method demands of its caller in etcd 3.7.1. Its server checks this in `v3rpc/maintenance.go`,
-//! `v3rpc/key.go`, `v3rpc/watch.go`, `v3_server.go`, `server.go` and `apply/auth.go`.
+//! What each method demands of its caller in etcd 3.7.1. Its server checks this in
+//! `v3rpc/maintenance.go`, `v3rpc/key.go`, `v3rpc/watch.go`, `v3_server.go`, `server.go` and
+//! `apply/auth.go`.
 //!
-//! In base64, `aw==` is the key `k`, `ay9h` to `ay9l` are `k/a` to `k/e`, and `ay9lLzE=` is `k/e/1`. The user
-//! `ann` may read and write all keys that begin with `k`, and has the role `owner`. Lease 7 holds `k/a`, lease 8 is
-//! for locks, and `k/e` has a leader. Changes of members and users name ones that do not exist, so that an admitted
-//! call changes nothing.
+//! In base64, `aw==` is the key `k`, `ay9h` to `ay9l` are `k/a` to `k/e`, and `ay9lLzE=` is
+//! `k/e/1`. The user `ann` may read and write all keys that begin with `k`, and has the role
+//! `owner`. Lease 7 holds `k/a`, lease 8 is for locks, and `k/e` has a leader. Changes of members
+//! and users name ones that do not exist, so that an admitted call changes nothing.
 
 /// Who is admitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,5 +1,6 @@
-//! Calls every method through every door as every kind of caller, and compares who is admitted with etcd. The
-//! methods come from the services' descriptors, so a new one fails here until it has a row in [`cases`].
+//! Calls every method by every route as every kind of caller, and compares who is admitted with
+//! etcd. The methods come from the services' descriptors, so a new one fails here until it has a
+//! row in [`cases`].
 
 #[rustfmt::skip]
 mod cases;
@@ -23,10 +24,10 @@ use crate::framing::framed;
 use crate::support::{PATIENCE, Running, alone};
 use crate::transport::{Authority, channel, encrypted, files};
 
-/// The way by which a request reaches its service.
+/// The route by which a request reaches its service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Door {
-    /// The server answers the plainest calls for keys itself.
+    /// The fast path for unary KV calls.
     Direct,
     /// A call that names its encoding always goes through tonic.
     Tonic,
@@ -97,7 +98,7 @@ struct Caller {
 /// The callers, and the state of the store that the cases describe.
 struct Walk {
     methods: BTreeMap<String, MethodDescriptor>,
-    /// A connection that is nobody's.
+    /// An anonymous connection.
     channel: Channel,
     tokens: BTreeMap<Identity, String>,
 }
@@ -154,7 +155,8 @@ impl Walk {
         serde_json::from_str(&answer).expect(&answer)
     }
 
-    /// The status of a call, or else the beginning of its answer, where a refused watch has its reason.
+    /// The status of a call, or else the beginning of its answer, where a refused watch has its
+    /// reason.
     async fn call(
         &self,
         by: &Caller,
@@ -281,7 +283,7 @@ async fn each_door_admits_the_certificates_that_etcd_admits() {
     let mut callers = by_token(&nameless);
     for (named, name) in USERS {
         let (channel, certificate) = (connect(name).await, Some(named));
-        // A token counts before a certificate, even if it allows less.
+        // A token takes precedence over a certificate, even if it allows less.
         for token in [Identity::Nobody, Identity::InvalidToken, Identity::WithoutPermission] {
             if token == Identity::Nobody || named == Identity::Root {
                 callers.push(Caller { channel: channel.clone(), certificate, token });

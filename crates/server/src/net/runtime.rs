@@ -6,6 +6,7 @@ use std::io;
 use std::sync::Arc;
 
 use quorate_member::Time;
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 pub(crate) use tokio::task::spawn_blocking;
 use tracing::dispatcher;
@@ -13,37 +14,28 @@ use tracing::subscriber::NoSubscriber;
 
 use crate::threads::{self, Thread};
 
-/// Starts a thread that lives until its future ends. It has no sockets.
-///
-/// # Errors
-/// If the operating system refuses.
+/// Starts a thread without sockets, which lives until its future ends.
 pub(crate) fn spawn<F>(name: &str, future: F) -> io::Result<Thread<F::Output>>
 where
     F: Future<Output: Send> + Send + 'static,
 {
-    // Without sockets it sleeps on a lock, which others pass for free while it is awake.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+    // Without an I/O driver the thread parks on a lock, so notifying it is free while it is awake.
+    let runtime = Builder::new_current_thread().enable_time().build()?;
     let (end, ended) = oneshot::channel();
-    let run = move || {
-        // The receiver may be gone.
-        let _ = end.send(runtime.block_on(future));
-    };
-    std::thread::Builder::new().name(name.to_owned()).spawn(run)?;
+    // The receiver may be gone.
+    start_thread(name, move || drop(end.send(runtime.block_on(future))))?;
     Ok(Thread(ended))
 }
 
-/// Starts a thread with sockets. It lives until its future ends or [`Thread`] is dropped, and its
-/// connections end with it.
-///
-/// # Errors
-/// If the operating system refuses.
+/// Starts a thread with sockets. The thread and its connections end when the future ends or the
+/// handle is dropped.
 pub(crate) fn spawn_with_sockets<F>(name: &str, future: F) -> io::Result<Thread<F::Output>>
 where
     F: Future<Output: Send> + Send + 'static,
 {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = runtime_with_sockets()?;
     let (mut end, ended) = oneshot::channel();
-    let run = move || {
+    start_thread(name, move || {
         let result = runtime.block_on(async {
             tokio::select! {
                 result = future => Some(result),
@@ -53,9 +45,22 @@ where
         drop(runtime);
         // The receiver may be gone.
         let _ = result.map(|result| end.send(result));
-    };
-    std::thread::Builder::new().name(name.to_owned()).spawn(run)?;
+    })?;
     Ok(Thread(ended))
+}
+
+fn runtime_with_sockets() -> io::Result<Runtime> {
+    Builder::new_current_thread().enable_all().build()
+}
+
+/// Starts a thread that logs to the caller's subscriber, which may be local to the caller's thread.
+fn start_thread(name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    let log = dispatcher::get_default(|log| (!log.is::<NoSubscriber>()).then(|| log.clone()));
+    std::thread::Builder::new().name(name.to_owned()).spawn(move || {
+        let _guard = log.as_ref().map(dispatcher::set_default);
+        run();
+    })?;
+    Ok(())
 }
 
 /// Starts tasks on a thread with sockets. The thread and its tasks end with the last clone.
@@ -66,18 +71,11 @@ pub(crate) struct Spawner {
 }
 
 impl Spawner {
-    /// # Errors
-    /// If the operating system refuses a thread.
     pub(crate) fn start(name: &str) -> io::Result<Spawner> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let runtime = runtime_with_sockets()?;
         let (alive, dropped) = oneshot::channel();
         let spawner = Spawner { runtime: runtime.handle().clone(), _alive: Arc::new(alive) };
-        // The tasks log where their starter does, which may have a subscriber for its thread alone.
-        let log = dispatcher::get_default(|log| (!log.is::<NoSubscriber>()).then(|| log.clone()));
-        std::thread::Builder::new().name(name.to_owned()).spawn(move || {
-            let _guard = log.as_ref().map(dispatcher::set_default);
-            runtime.block_on(dropped)
-        })?;
+        start_thread(name, move || drop(runtime.block_on(dropped)))?;
         Ok(spawner)
     }
 

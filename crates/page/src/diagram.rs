@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use crate::cause::Explanation;
-use crate::cause::links::{Links, nodes_of};
-use crate::cause::sentence::Sentence;
-use crate::data::Texts;
+use crate::explanation::Explanation;
+use crate::explanation::causal_links::{Links, nodes_of};
+use crate::explanation::sentence::Sentence;
+use crate::string_table::Texts;
 use crate::trace::{DiskAction, Kind, Output, TraceEvent};
 
 /// Rows and lanes are identified by their indexes.

@@ -2,19 +2,27 @@
 //! [explanation](TracedRun::explain) of its failure, and a page, which is one file of HTML that
 //! opens from disk and needs nothing else.
 //!
-//! The page's time line (`page.js`) has rows of clients with their operations as bars, faults as
+//! The page's time line (`timeline.js`) has rows of clients with their operations as bars, faults as
 //! bands, and a lane for each member of a simulated cluster; for an invalid history it opens at the
 //! contradiction. A run also has a space-time diagram (`diagram.js`), which opens on the
 //! explanation. Both draw no more than can be seen. Anomalies of transactions are drawn as cycles
 //! (`anomalies.js`).
+//!
+//! | module | owns |
+//! | --- | --- |
+//! | [`trace`] | the typed events of a run |
+//! | `explanation` | the search for the steps that led to a failure, and their sentences |
+//! | `wording` | descriptions of operations and values |
+//! | `page_data` | the scripts' data, with parts from `timeline_lanes`, `diagram` and `anomaly` |
+//! | `perfetto_and_mermaid` | exports for other tools |
 
 mod anomaly;
-mod cause;
-mod data;
 mod diagram;
-mod etcd_wording;
-mod exports;
-mod lanes;
+mod explanation;
+mod page_data;
+mod perfetto_and_mermaid;
+mod string_table;
+mod timeline_lanes;
 pub mod trace;
 mod wording;
 
@@ -28,7 +36,7 @@ use quorate_history::{History, OperationId};
 use serde_json::Value as Json;
 
 pub use anomaly::Anomaly;
-pub use cause::{ExplainedStep, Explanation, message_in_words};
+pub use explanation::{ExplainedStep, Explanation, message_in_words};
 use trace::TraceEvent;
 pub use wording::{NO_ANSWER, Wording, format_of};
 
@@ -128,7 +136,7 @@ impl<'a> TracedRun<'a> {
     /// The few steps that led to the failure; none if the run has passed.
     #[must_use]
     pub fn explain(&self) -> Explanation {
-        cause::explain(self)
+        explanation::explain(self)
     }
 
     /// Writes the page, which opens on the [explanation](TracedRun::explain).
@@ -136,7 +144,7 @@ impl<'a> TracedRun<'a> {
     /// # Errors
     /// If `out` cannot be written.
     pub fn write_page(&self, out: &mut impl Write) -> io::Result<()> {
-        let data = serde_json::to_vec(&data::with_diagram(self))?;
+        let data = serde_json::to_vec(&page_data::with_diagram(self))?;
         let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
         packed.write_all(&data)?;
         let packed = STANDARD.encode(packed.finish()?);
@@ -147,7 +155,7 @@ impl<'a> TracedRun<'a> {
             ("DATA", &packed),
             ("DIAGRAM", include_str!("diagram.js")),
             ("ANOMALIES", include_str!("anomalies.js")),
-            ("SCRIPT", include_str!("page.js")),
+            ("SCRIPT", include_str!("timeline.js")),
         ];
         let mut rest = include_str!("page.html");
         for (name, part) in parts {

@@ -76,7 +76,7 @@ fn a_page_without_its_data_is_small() {
         include_str!("diagram.js"),
         include_str!("page.html"),
         include_str!("page.css"),
-        include_str!("page.js"),
+        include_str!("timeline.js"),
     ];
     assert!(own.iter().map(|part| part.len()).sum::<usize>() < 100_000);
 }

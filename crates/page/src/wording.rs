@@ -1,15 +1,15 @@
 //! Describes operations and values as people write them: `read 2`, `cas 2 → 3`. Jepsen's lists,
 //! sets, locks and queues have the names that Jepsen gives them.
 
+mod etcd;
+mod shorten;
+
 use quorate_history::{
     Data, EtcdOp, EtcdResponse, EventKind, History, KvOp, KvResult, Model, Op, OpResult,
     RegisterOp, RegisterResult, Step, Value, WatchResponse, WorkloadKind,
 };
 
-use crate::etcd_wording;
-
-/// Longer strings lose their middle, since they usually differ at their ends.
-const LONGEST: usize = 24;
+use self::shorten::short;
 
 /// An anomaly shows this many elements of a list: all that Elle's workload appends to a key by
 /// default.
@@ -138,9 +138,9 @@ impl Wording {
     pub fn request(self, op: &Op) -> String {
         let text = || self.operation(op, Some(&Step::Invoke(op.clone())));
         match (op, key_of(op)) {
-            (Op::Etcd(op), _) => etcd_wording::request(op),
+            (Op::Etcd(op), _) => etcd::request(op),
             (_, Some(key)) if self != Self::Queues => {
-                let (text, key) = (text(), etcd_wording::data(key));
+                let (text, key) = (text(), etcd::data(key));
                 match text.split_once(' ') {
                     Some(("write", value)) => format!("write {key} = {value}"),
                     Some((verb, rest)) => format!("{verb} {key} {rest}"),
@@ -155,7 +155,7 @@ impl Wording {
     #[must_use]
     pub fn answer(self, result: &OpResult) -> String {
         match result {
-            OpResult::Etcd(result) => etcd_wording::answer(result),
+            OpResult::Etcd(result) => etcd::answer(result),
             OpResult::Register(RegisterResult::Read { value: Some(value) }) => self.value(value),
             OpResult::Register(RegisterResult::Add { value: Some(value) }) => value.to_string(),
             OpResult::Register(RegisterResult::Cas { succeeded: Some(false) }) => "no".to_owned(),
@@ -232,7 +232,7 @@ impl Wording {
     /// Describes a watch response: `put k1 = v7 at revision 9`.
     #[must_use]
     pub fn watch_response(self, response: &WatchResponse) -> String {
-        etcd_wording::watch_response(response)
+        etcd::watch_response(response)
     }
 
     /// The request and, if it is known, the answer, in short. `end` is the last event of the
@@ -376,16 +376,4 @@ fn list(text: &Data) -> String {
     let elements: Vec<&str> = text.split_whitespace().collect();
     let (earlier, last) = elements.split_at(elements.len().saturating_sub(MAX_ELEMENTS));
     format!("[{}{}]", if earlier.is_empty() { "" } else { "… " }, last.join(" "))
-}
-
-/// Replaces the middle of a long string by an ellipsis.
-pub(crate) fn short(text: &str) -> String {
-    let length = text.chars().count();
-    if length <= LONGEST {
-        return text.to_owned();
-    }
-    let half = (LONGEST - 1) / 2;
-    let start: String = text.chars().take(half).collect();
-    let end: String = text.chars().skip(length - half).collect();
-    format!("{start}…{end}")
 }

@@ -3,24 +3,41 @@
 //! It owns real time, threads, sockets and signals, and carries out the member's outputs; the
 //! member decides. The async runtime stays inside: [`serve`] is an ordinary function.
 //!
-//! # What runs where
+//! # Threads
 //! ```text
-//!  clients ─── net ── api ── courier ┐ requests (bounded; a full queue refuses), streams of watches
-//!     a few threads share them out   ▼
-//!  peers ─── gRPC ─── peer/service ── events ──► driver: one thread, owns the member
-//!                                          ▲       │        │
-//!                                 completions      │        └─ peer/link: one task a peer
-//!                                          │       ▼
-//!                                        disk: one thread, owns the disk
+//!  clients ── frontend ── api ── batcher ┐ requests (a full queue refuses), watch streams
+//!           (a few threads)              ▼
+//!  peers ── frontend ── peer/service ─► driver: one thread, owns the member
+//!                                        ▲    │      │
+//!                               completions   │      └─ peer/link: one task per peer
+//!                                        │    ▼
+//!                                      driver/disk_thread: owns the disk
 //! ```
-//! `peer/service` and `peer/link` run on the driver's thread, between its turns.
-//! The driver never waits for a disk, a peer or a client. While the disk is busy, the writes of
-//! clients gather at the member and become the next batch: group commit. Requests and answers
-//! travel between threads by the dozen.
+//! `peer/service` and `peer/link` run on the driver's thread, between its turns. The driver never
+//! waits for a disk, a peer or a client. While the disk is busy, writes accumulate at the member
+//! and form the next batch: group commit.
 //!
-//! With `--cfg madsim` services, peers and driver run in a simulation of time and network, where
-//! the threads are tasks. It leaves out all of `net` (sockets, TLS, HTTP, the JSON gateway, signed
-//! tokens), `process`, and the services for locks, elections and health.
+//! # Modules
+//! The main modules, each of which imports only later ones:
+//!
+//! | module | owns |
+//! | --- | --- |
+//! | `process` | [`serve`]: the runtime, signals, restarts |
+//! | `server` | [`Server`]: startup and shutdown |
+//! | `frontend` | listeners, connections, gRPC dispatch, plain HTTP, the JSON gateway |
+//! | `error` | [`StartError`], [`RunError`] and their remedies |
+//! | `api` | etcd's services |
+//! | `driver` | the member's event loop, its timers and its disk thread |
+//! | `peer` | the transport between members |
+//! | `channel` | the queues to and from the member's thread |
+//! | `net` | gRPC stubs, dialling, TLS, signed tokens, threads, the clock |
+//! | `metrics` | counters, and their Prometheus format |
+//! | `restore`, `offline_backup` | a data directory from a backup, and the reverse |
+//! | `settings`, `options` | the configuration and its validation |
+//!
+//! With `--cfg madsim`, services, peers and driver run in a simulation of time and network, where
+//! threads are tasks. `simulated/` then replaces `frontend` and `net`. The simulation leaves out
+//! `process`, `client`, and the services for locks, elections and health.
 
 #![cfg_attr(
     madsim,
@@ -33,43 +50,42 @@
 )]
 
 mod api;
+mod channel;
 #[cfg(not(madsim))]
 pub mod client;
 mod cluster_file;
-mod descriptors;
-mod disk;
+mod credentials;
 mod driver;
-mod faults;
-mod force_new_cluster;
-mod handover;
-mod identity;
+mod error;
+mod fault_injection;
+#[cfg_attr(madsim, path = "simulated/frontend.rs")]
+mod frontend;
+mod ids;
+mod join_handle;
+mod member_registry;
 mod member_status;
 mod metrics;
-mod names;
-#[cfg_attr(madsim, path = "net_simulated.rs")]
+#[cfg_attr(madsim, path = "simulated/net.rs")]
 mod net;
-mod observer;
-mod offline;
+mod offline_backup;
 mod options;
-mod passwords;
 mod peer;
 #[cfg(not(madsim))]
 mod process;
-mod remedy;
+mod proto_descriptors;
 mod restore;
-mod roster;
 mod server;
 mod settings;
 #[cfg(all(test, madsim))]
 mod simulation_tests;
 mod systemd;
-mod threads;
 
 pub use quorate_member::Retention;
 
-pub use faults::Faults;
+pub use error::{RunError, StartError};
+pub use fault_injection::Faults;
 pub use net::{LoginError, TlsError};
-pub use offline::{OfflineError, backup_of};
+pub use offline_backup::{OfflineError, backup_of};
 pub use options::{
     InitialCluster, InitialState, Limits, LoginTokens, Options, OptionsError, SignedTokens, Timing,
     Tls, Url,
@@ -78,8 +94,8 @@ pub use peer::JoinError;
 #[cfg(not(madsim))]
 pub use process::{ServeError, serve, serve_with};
 pub use restore::{MigrateError, RestoreError, Restored, backup_of_etcd, restore};
-pub use server::{About, RunError, Server, StartError};
+pub use server::{About, Server};
 pub use settings::{CertificateRules, Connections, Settings, TlsProtocol, TlsVersion};
 
-/// The version of etcd whose API a server has. Clients decide by it what a server can do.
-pub const ETCD_VERSION: &str = api::VERSION;
+/// The version of etcd whose API the server implements. Clients use it to detect features.
+pub const ETCD_VERSION: &str = "3.6.0";

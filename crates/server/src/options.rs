@@ -12,7 +12,7 @@ use std::time::Duration;
 use quorate_member::{Attributes, Config, Retention, Version};
 use quorate_raft::NodeId;
 
-use crate::identity;
+use crate::ids;
 pub use tokens::{LoginTokens, SignedTokens};
 pub(crate) use url::SocketAddress;
 pub use url::Url;
@@ -338,7 +338,7 @@ impl Options {
         let members = &self.initial_cluster.0;
         let id_of = |urls: &[Url]| {
             let urls: Vec<String> = urls.iter().map(Url::to_string).collect();
-            identity::member_id(&urls, &self.initial_cluster_token)
+            ids::member_id(&urls, &self.initial_cluster_token)
         };
         let founders: Vec<Founder> = members
             .iter()
@@ -359,7 +359,7 @@ impl Options {
         }
         Ok(Identity {
             id: id_of(urls),
-            cluster_id: identity::cluster_id(ids),
+            cluster_id: ids::cluster_id(ids),
             members: founders,
             joins: self.initial_state == InitialState::Existing,
         })

@@ -9,8 +9,9 @@ use quorate_member::HaltReason;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing::{info, warn};
 
+use crate::error::{RunError, StartError};
 use crate::options::Options;
-use crate::server::{About, RunError, Server, StartError};
+use crate::server::{About, Server};
 use crate::settings::Settings;
 use crate::systemd;
 
@@ -75,7 +76,7 @@ fn run_process(
     started: &dyn Fn(&About),
     ready: &dyn Fn(&About),
 ) -> Result<(), ServeError> {
-    crate::net::raise_file_limit();
+    crate::frontend::raise_file_limit();
     // The callbacks run on this thread and may block, so other threads have to accept connections.
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(StartError::System)?;

@@ -5,11 +5,8 @@
     reason = "a data directory is made of a file"
 )]
 
-mod etcd_dir;
-mod prepare;
-mod staging;
-#[cfg(test)]
-mod tests;
+pub(crate) mod etcd_dir;
+pub(crate) mod staging;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,10 +20,10 @@ use quorate_vfs::{Disk, DiskOp, DiskPath};
 use quorate_wal::{Wal, WalError, WalOptions};
 
 pub use self::etcd_dir::{MigrateError, backup_of_etcd};
-pub(crate) use self::prepare::prepare;
 use self::staging::{MEMBER, Staging, UNFINISHED, unwritable};
+use crate::cluster_file;
+use crate::ids;
 use crate::options::{Identity, Options, OptionsError};
-use crate::{cluster_file, identity};
 
 /// Entries that do not count as data: a file system's `lost+found`, the lock file on NFS, and the
 /// remains of an interrupted restore.
@@ -145,7 +142,7 @@ pub fn restore(options: &Options, backup: &Backup) -> Result<Restored, RestoreEr
 }
 
 /// Writes the files of a founder whose store is the backup's. They are durable on return.
-fn write_member(
+pub(crate) fn write_member(
     options: &Options,
     mut identity: Identity,
     backup: &Backup,
@@ -153,7 +150,7 @@ fn write_member(
 ) -> Result<Restored, RestoreError> {
     // A single founder has no peer whose data could differ, so it keeps etcd's cluster id.
     if identity.members.len() > 1 {
-        identity.cluster_id = identity::restored_cluster_id(identity.cluster_id, &backup.digest()?);
+        identity.cluster_id = ids::restored_cluster_id(identity.cluster_id, &backup.digest()?);
     }
     let mut disk = FsDisk::open(dir)?;
     cluster_file::write(&mut disk, identity.cluster_id, &identity.members)
@@ -205,3 +202,6 @@ fn begin_log_at_snapshot(disk: &mut dyn Disk, options: WalOptions) -> Result<(),
     wal.append(Some(hard_state), [] as [Entry; 0]);
     Ok(DiskOp::execute_all(&wal.take_ops(), disk)?)
 }
+
+#[cfg(test)]
+mod tests;

@@ -12,11 +12,11 @@ use quorate_proto::etcdserverpb as pb;
 use quorate_proto::etcdserverpb::ResponseHeader;
 use tonic::{Request, Response, Status};
 
-use super::{Api, Caller, status, wrong_kind};
-use crate::driver::handle::Refusal;
+use super::{Api, Caller, error_codes, wrong_kind};
+use crate::channel::Refusal;
+use crate::credentials;
 use crate::net::Signer;
 use crate::net::stubs::etcdserverpb::auth_server::Auth;
-use crate::passwords;
 
 /// How often a login compares the password again if users or roles change in the meantime.
 const ATTEMPTS: u32 = 8;
@@ -88,7 +88,7 @@ async fn hash(
         return Ok(Some(hashed));
     }
     let salt: [u8; 16] = rand::random();
-    run_blocking(move || passwords::hash(&password, salt, cost)).await?.map(Some)
+    run_blocking(move || credentials::hash(&password, salt, cost)).await?.map(Some)
 }
 
 #[tonic::async_trait]
@@ -106,7 +106,7 @@ impl Auth for AuthService {
             };
             let hash = hash.ok_or_else(|| refused(AuthError::AuthenticationFailed))?;
             let password = password.clone();
-            if !run_blocking(move || passwords::verify(&password, &hash)).await? {
+            if !run_blocking(move || credentials::verify(&password, &hash)).await? {
                 return Err(refused(AuthError::AuthenticationFailed));
             }
             if let Some(signer) = &self.signer {
@@ -230,7 +230,8 @@ impl Auth for AuthService {
             let value = permission.perm_type;
             Permission::from_wire(permission).ok_or(Malformed::Permission { value })
         };
-        let permission = perm.map(to_permission).transpose().map_err(status::from_malformed)?;
+        let permission =
+            perm.map(to_permission).transpose().map_err(error_codes::from_malformed)?;
         let grant = AuthRequest::RoleGrantPermission { name, permission };
         let (header, _) = self.ask_for(&caller, grant).await?;
         Ok(Response::new(pb::AuthRoleGrantPermissionResponse { header: Some(header) }))

@@ -15,7 +15,8 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tonic::Status;
 
-use super::{Api, VERSION};
+use super::Api;
+use crate::ETCD_VERSION;
 use crate::net::spawn_blocking;
 
 const PART_BYTES: usize = 256 << 10;
@@ -105,8 +106,12 @@ impl Client {
             let blob = bytes.split_to(PART_BYTES.min(bytes.len()));
             self.remaining_bytes = self.remaining_bytes.saturating_sub(blob.len() as u64);
             let (header, remaining_bytes) = (Some(self.header), self.remaining_bytes);
-            let part =
-                pb::SnapshotResponse { header, remaining_bytes, blob, version: VERSION.to_owned() };
+            let part = pb::SnapshotResponse {
+                header,
+                remaining_bytes,
+                blob,
+                version: ETCD_VERSION.to_owned(),
+            };
             // If the client has left, `Api::stream` drops the whole backup.
             let _ = self.answers.send(Ok(part)).await;
         }

@@ -8,8 +8,8 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
 use super::list::AskedForList;
-use super::{Api, Caller, range_stream, status, translate, wrong_kind};
-use crate::driver::cleanups::Cleanup;
+use super::{Api, Caller, error_codes, kv_responses, range_stream, wrong_kind};
+use crate::channel::Cleanup;
 use crate::net::stubs::etcdserverpb::kv_server::Kv;
 
 #[derive(Clone, Debug)]
@@ -64,7 +64,7 @@ impl Kv for KvService {
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<Self::RangeStreamStream>, Status> {
         let (metadata, _, range) = request.into_parts();
-        let range = wire::to_range(range).map_err(status::from_malformed)?;
+        let range = wire::to_range(range).map_err(error_codes::from_malformed)?;
         let (api, caller) = (self.api.clone(), Caller::of(&metadata));
         Ok(self.api.stream(caller.needs_leader, |answers| async move {
             range_stream::answer(&api, &caller, range, &answers).await
@@ -109,12 +109,12 @@ impl Unary for pb::RangeRequest {
     type Answer = pb::RangeResponse;
 
     fn to_member(self, _: &KvService) -> Result<MemberRequest, Status> {
-        wire::to_range(self).map(MemberRequest::Range).map_err(status::from_malformed)
+        wire::to_range(self).map(MemberRequest::Range).map_err(error_codes::from_malformed)
     }
 
     fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer {
         match body {
-            ResponseBody::Range(answer) => translate::from_range(header, answer),
+            ResponseBody::Range(answer) => kv_responses::from_range(header, answer),
             other => wrong_kind("range", &other),
         }
     }
@@ -129,7 +129,7 @@ impl Unary for pb::PutRequest {
 
     fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer {
         match body {
-            ResponseBody::Put(answer) => translate::from_put(header, answer),
+            ResponseBody::Put(answer) => kv_responses::from_put(header, answer),
             other => wrong_kind("put", &other),
         }
     }
@@ -144,7 +144,7 @@ impl Unary for pb::DeleteRangeRequest {
 
     fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer {
         match body {
-            ResponseBody::DeleteRange(answer) => translate::from_delete_range(header, answer),
+            ResponseBody::DeleteRange(answer) => kv_responses::from_delete_range(header, answer),
             other => wrong_kind("delete_range", &other),
         }
     }
@@ -157,14 +157,14 @@ impl Unary for pb::TxnRequest {
         // As in etcd, the number of operations is checked before the operations themselves.
         let longest = self.compare.len().max(self.success.len()).max(self.failure.len());
         if longest > service.max_operations {
-            return Err(status::from_malformed(StoreError::TooManyOperations.into()));
+            return Err(error_codes::from_malformed(StoreError::TooManyOperations.into()));
         }
-        wire::to_txn(self).map(MemberRequest::Txn).map_err(status::from_malformed)
+        wire::to_txn(self).map(MemberRequest::Txn).map_err(error_codes::from_malformed)
     }
 
     fn to_client(header: pb::ResponseHeader, body: ResponseBody) -> Self::Answer {
         match body {
-            ResponseBody::Txn(answer) => translate::from_txn(header, answer),
+            ResponseBody::Txn(answer) => kv_responses::from_txn(header, answer),
             other => wrong_kind("txn", &other),
         }
     }

@@ -8,7 +8,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{Api, Caller, Needs, wrong_kind};
-use crate::driver::handle::Refusal;
+use crate::channel::Refusal;
 use crate::net::stubs::etcdserverpb::lease_server::Lease;
 
 const GONE: Refusal = Refusal::Member(Error::Store(StoreError::LeaseNotFound));

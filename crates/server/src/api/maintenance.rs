@@ -8,8 +8,9 @@ use quorate_raft::NodeId;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{Api, Caller, Needs, VERSION, backup, status, wrong_kind};
-use crate::driver::cleanups::Cleanup;
+use super::{Api, Caller, Needs, backup, error_codes, wrong_kind};
+use crate::ETCD_VERSION;
+use crate::channel::Cleanup;
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
 
 /// The size of the store's directory itself. It keeps the reported size above 0: etcdctl divides by
@@ -54,7 +55,7 @@ impl Maintenance for MaintenanceService {
         }
         let asked = match is_about_none {
             true => AlarmRequest::List(None),
-            false => alarms::to_request(&asked).map_err(status::from_malformed)?,
+            false => alarms::to_request(&asked).map_err(error_codes::from_malformed)?,
         };
         match self.api.ask(&metadata, MemberRequest::Alarm(asked)).await? {
             (header, ResponseBody::Alarm { alarms, .. }) => {
@@ -86,8 +87,8 @@ impl Maintenance for MaintenanceService {
         }
         Ok(Response::new(pb::StatusResponse {
             header: Some(header),
-            storage_version: VERSION.to_owned(),
-            version: VERSION.to_owned(),
+            storage_version: ETCD_VERSION.to_owned(),
+            version: ETCD_VERSION.to_owned(),
             db_size: to_wire(DIRECTORY_BYTES + status.bytes),
             db_size_in_use: to_wire(DIRECTORY_BYTES + status.live_bytes),
             db_size_quota: to_wire(self.quota_bytes.unwrap_or(0)),

@@ -3,22 +3,22 @@
 //! The services translate between gRPC's messages and statuses and the member's types; the member
 //! decides the results. Every request goes through [`Api`].
 
-mod asked;
 pub(crate) mod auth;
 mod backup;
+pub(crate) mod cluster;
+#[cfg(not(madsim))]
+pub(crate) mod concurrency;
+mod error_codes;
 #[cfg(not(madsim))]
 pub(crate) mod health;
 pub(crate) mod kv;
+pub(crate) mod kv_responses;
 pub(crate) mod lease;
 pub(crate) mod list;
 pub(crate) mod maintenance;
-pub(crate) mod members;
+mod pending_request;
 mod range_stream;
-#[cfg(not(madsim))]
-pub(crate) mod recipes;
 mod services;
-mod status;
-pub(crate) mod translate;
 pub(crate) mod watch;
 
 use std::sync::Arc;
@@ -36,17 +36,14 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-pub(crate) use self::asked::Asked;
-use self::asked::Way;
 use self::list::ListBudget;
+pub(crate) use self::pending_request::Asked;
+use self::pending_request::Way;
 pub(crate) use self::services::Services;
-use crate::driver::handle::{Ended, MemberHandle, Refusal, ScanTaker, Sent, WatchStream};
-use crate::driver::turns::ConnectionId;
+use crate::channel::{ConnectionId, Ended, MemberHandle, Refusal, ScanTaker, Sent, WatchStream};
+use crate::credentials::without_scheme;
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
-
-/// The version of etcd whose API the server implements. Clients use it to detect features.
-pub(crate) const VERSION: &str = "3.6.0";
 
 /// How many responses of a stream may be queued for its connection.
 pub(crate) const UNREAD: usize = 4;
@@ -93,11 +90,6 @@ impl Caller {
         let token = crate::net::statement(metadata).or_else(|| token().map(str::to_owned));
         Caller { token, needs_leader: text("hasleader") == Some("true") }
     }
-}
-
-/// Strips the prefix that a token may have in HTTP's `Authorization` header.
-pub(crate) fn without_scheme(token: &str) -> &str {
-    token.strip_prefix("Bearer ").unwrap_or(token)
 }
 
 impl Api {
@@ -163,7 +155,7 @@ impl Api {
     }
 
     fn header_of(&self, answer: &Response) -> ResponseHeader {
-        asked::header_of(self.cluster_id, answer)
+        pending_request::header_of(self.cluster_id, answer)
     }
 
     /// Waits for a leader, since clients do not retry after `NoLeader`, and elections are usually

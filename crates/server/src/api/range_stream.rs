@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tonic::Status;
 
 use super::list::{Answered, AskedForList, List, PIECE_BYTES};
-use super::{Api, Caller, UNREAD, translate, wrong_kind};
+use super::{Api, Caller, UNREAD, kv_responses, wrong_kind};
 
 type Answers = mpsc::Sender<Result<pb::RangeStreamResponse, Status>>;
 
@@ -25,7 +25,7 @@ pub(super) async fn answer(
     let asked = AskedForList::send(api, caller.clone(), Request::Range(asked));
     let last = match asked.answer().await? {
         (header, Answered::Whole(ResponseBody::Range(range))) => {
-            translate::from_range(header, range)
+            kv_responses::from_range(header, range)
         }
         (_, Answered::Whole(other)) => wrong_kind("range", &other),
         (header, Answered::InSteps(scan)) => {
@@ -49,7 +49,7 @@ async fn send_keys(parts: Vec<ScanPart>, answers: &Answers) {
         let (mut part, mut bytes) = (pb::RangeResponse::default(), 0);
         while let Some(kv) = kvs.next_if(|_| bytes < PIECE_BYTES) {
             bytes += size_of_val(&kv) + kv.key.len() + kv.value.len();
-            part.kvs.push(translate::from_key_value(kv));
+            part.kvs.push(kv_responses::from_key_value(kv));
         }
         send(part, answers).await;
     }

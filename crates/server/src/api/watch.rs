@@ -19,9 +19,8 @@ use quorate_proto::mvccpb::event::EventType;
 use tokio_stream::Stream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::{Api, Caller, translate};
-use crate::driver::handle::{Ended, Refusal, WatchStream};
-use crate::driver::turns::ConnectionId;
+use super::{Api, Caller, kv_responses};
+use crate::channel::{ConnectionId, Ended, Refusal, WatchStream};
 use crate::net::stubs::etcdserverpb::watch_server::Watch;
 
 /// How many bytes of responses may be in flight to one client.
@@ -211,7 +210,7 @@ fn from_event(event: &Event) -> mvccpb::Event {
     };
     mvccpb::Event {
         r#type: kind as i32,
-        kv: Some(translate::from_key_value(event.kv.clone())),
-        prev_kv: event.prev_kv.clone().map(translate::from_key_value),
+        kv: Some(kv_responses::from_key_value(event.kv.clone())),
+        prev_kv: event.prev_kv.clone().map(kv_responses::from_key_value),
     }
 }

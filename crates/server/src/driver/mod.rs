@@ -8,12 +8,11 @@
 //! requests. Long work continues whenever none of these waits, and gets about half of the time
 //! under full load.
 
-pub(crate) mod cleanups;
-pub(crate) mod courier;
-pub(crate) mod handle;
-pub(crate) mod mailbox;
+mod compaction_waiters;
+pub(crate) mod disk_thread;
+pub(crate) mod event_logger;
+pub(crate) mod membership;
 pub(crate) mod timers;
-pub(crate) mod turns;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -26,17 +25,18 @@ use quorate_vfs::Disk;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use self::cleanups::Cleanups;
-use self::courier::{Delivery, Outbox, Place};
-use self::handle::{Arrival, Event, Inbox, Listener, QueuedRequest, ScanTaker, Stepped};
+use self::compaction_waiters::Cleanups;
+use self::disk_thread::{Batch, Batches};
+use self::event_logger::Observer;
+use self::membership::Roster;
 use self::timers::Timers;
-use crate::disk::{Batch, Batches};
-use crate::faults::Faults;
+use crate::channel::{
+    Arrival, Delivery, Event, Inbox, Listener, Outbox, Place, QueuedRequest, ScanTaker, Stepped,
+};
+use crate::fault_injection::Faults;
 use crate::member_status::MemberStatus;
 use crate::net::Clock;
-use crate::observer::Observer;
 use crate::peer::Links;
-use crate::roster::Roster;
 
 /// How many bytes of history one step of a backup reads. Other requests wait during the step.
 const HISTORY_STEP: usize = 1 << 20;

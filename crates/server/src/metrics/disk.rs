@@ -7,7 +7,7 @@ use quorate_member::Member;
 use quorate_vfs::DiskOp;
 
 use super::histogram::Histogram;
-use super::text::Text;
+use super::prometheus_format::Text;
 
 #[derive(Debug)]
 pub(super) struct DiskCounts {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
 
-use super::text::Text;
+use super::prometheus_format::Text;
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthCounts {

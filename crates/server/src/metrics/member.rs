@@ -2,8 +2,8 @@
 
 use quorate_member::{AlarmKind, Version};
 
-use super::text::Text;
-use crate::api::VERSION;
+use super::prometheus_format::Text;
+use crate::ETCD_VERSION;
 use crate::member_status::{MemberStatus, Statistics};
 
 pub(super) fn render(status: &MemberStatus, quota_bytes: Option<u64>, text: &mut Text) {
@@ -21,7 +21,7 @@ fn of_identity(status: &MemberStatus, text: &mut Text) {
     text.gauge("etcd_server_id", help).labeled_value(format!("server_id=\"{id:x}\""), 1);
     let help = "Always 1; the label names the version of etcd's API that this member serves.";
     text.gauge("etcd_server_version", help)
-        .labeled_value(format!("server_version=\"{VERSION}\""), 1);
+        .labeled_value(format!("server_version=\"{ETCD_VERSION}\""), 1);
     let help = "Always 1; the label names the version that all members speak, once it is decided.";
     let mut version = text.gauge("etcd_cluster_version", help);
     if let Some(Version { major, minor }) = status.statistics.cluster_version {

@@ -12,8 +12,8 @@ mod histogram;
 mod member;
 mod peers;
 mod process;
+mod prometheus_format;
 mod requests;
-mod text;
 mod traffic;
 
 use std::sync::Arc;
@@ -26,8 +26,8 @@ use quorate_vfs::DiskOp;
 pub(crate) use self::health::HealthCounts;
 pub(crate) use self::peers::PeerCounts;
 pub(crate) use self::process::max_open_files;
+use self::prometheus_format::Text;
 pub(crate) use self::requests::{Call, Method};
-use self::text::Text;
 pub(crate) use self::traffic::Traffic;
 use crate::member_status::MemberStatus;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_raft::NodeId;
 
 use super::histogram::Histogram;
-use super::text::Text;
+use super::prometheus_format::Text;
 use crate::member_status::MemberStatus;
 
 #[derive(Debug, Default)]

@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use tonic::Code;
 
 use super::histogram::Histogram;
-use super::text::Text;
-use crate::descriptors::services;
+use super::prometheus_format::Text;
+use crate::proto_descriptors::services;
 
 /// The number of status codes in gRPC.
 const CODES: usize = 17;

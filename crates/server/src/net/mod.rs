@@ -1,50 +1,21 @@
-//! The real network: sockets, TLS, HTTP and signed tokens, with real threads and the real clock.
+//! The real network and runtime below the services: gRPC stubs, dialling, TLS, signed tokens,
+//! threads and the clock.
 //!
-//! This is the server's one seam. With `--cfg madsim`, `net_simulated.rs` takes this module's
-//! place, and offers the same names.
-//!
-//! A request comes through [`listener`], [`handshake`], [`connection`], [`access`] and [`router`].
-//! A gRPC call goes on to [`grpc`], and from there to [`direct`] if it is a plain call for keys,
-//! and otherwise to tonic's [`services`]. Any other request goes to [`http`], which has the
-//! [`gateway`] for JSON and the probes of [`health`].
+//! With `--cfg madsim`, `simulated/net.rs` replaces this module.
 
-mod access;
-mod authority_header;
-mod buffered;
-mod codec;
-mod connection;
-mod cors;
-mod counted;
-mod deadline;
+pub(crate) mod caller_identity;
+pub(crate) mod codec;
 mod dial;
-mod direct;
-mod gateway;
-mod grpc;
-mod handshake;
-mod health;
-mod http;
-mod limits;
-mod listener;
-mod lists;
-mod login;
-mod messages;
-mod refusals;
-mod router;
+mod jwt;
 mod runtime;
-mod services;
-mod signer;
-mod socket;
-mod tls;
+pub(crate) mod tls;
 
+pub(crate) use caller_identity::statement;
 pub(crate) use codec::Codec;
-pub(crate) use dial::dial;
-pub(crate) use limits::raise_file_limit;
-pub(crate) use listener::{Listener, Listeners};
-pub(crate) use login::statement;
-pub(crate) use runtime::{Clock, Spawner, spawn, spawn_blocking};
-pub(crate) use services::serve_peers;
-pub use signer::LoginError;
-pub(crate) use signer::Signer;
+pub(crate) use dial::{Socket, dial};
+pub use jwt::LoginError;
+pub(crate) use jwt::Signer;
+pub(crate) use runtime::{Clock, Spawner, spawn, spawn_blocking, spawn_with_sockets};
 pub(crate) use tls::Certificates;
 pub use tls::TlsError;
 

@@ -12,7 +12,7 @@ pub(crate) use tokio::task::spawn_blocking;
 use tracing::dispatcher;
 use tracing::subscriber::NoSubscriber;
 
-use crate::threads::{self, Thread};
+use crate::join_handle::{self, Thread};
 
 /// Starts a thread without sockets, which lives until its future ends.
 pub(crate) fn spawn<F>(name: &str, future: F) -> io::Result<Thread<F::Output>>
@@ -84,7 +84,7 @@ impl Spawner {
         F: Future<Output: Send> + Send + 'static,
     {
         let _entered = self.runtime.enter();
-        threads::spawn_task(task)
+        join_handle::spawn_task(task)
     }
 }
 

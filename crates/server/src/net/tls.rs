@@ -4,11 +4,11 @@
 //! Each connection checks whether the files have changed, and reads them again if so. If the new
 //! files cannot be used, the old certificates stay in use, and the log reports that once.
 
-mod address;
 mod authorities;
+mod peer_address;
 mod revocation;
 mod verifier;
-pub(super) mod x509;
+pub(crate) mod x509;
 
 use std::io;
 use std::net::IpAddr;
@@ -29,8 +29,8 @@ use tokio_rustls::rustls::{
 use tracing::{info, warn};
 
 use crate::settings::{TlsSettings, TlsVersion};
-use address::PeerAddresses;
 use authorities::Authorities;
+use peer_address::PeerAddresses;
 use revocation::Revocations;
 use verifier::{Trust, Verifier};
 use x509::Certificate;
@@ -75,7 +75,7 @@ pub(crate) struct Certificates {
     made: Option<Arc<CertifiedKey>>,
     revocations: Option<Arc<Revocations>>,
     current: Mutex<Current>,
-    pub(super) peer_addresses: PeerAddresses,
+    pub(crate) peer_addresses: PeerAddresses,
 }
 
 #[derive(Debug)]
@@ -90,7 +90,7 @@ struct Current {
 impl Certificates {
     /// Reads the certificates, or generates one for the `addresses` at which the member listens.
     /// The member dials from `local_address`.
-    pub(super) fn open(
+    pub(crate) fn open(
         tls: TlsSettings,
         addresses: &[IpAddr],
         local_address: Option<IpAddr>,
@@ -103,7 +103,7 @@ impl Certificates {
         Ok(Arc::new(Certificates { tls, made, revocations, current, peer_addresses }))
     }
 
-    pub(super) fn server(&self) -> Arc<ServerConfig> {
+    pub(crate) fn server(&self) -> Arc<ServerConfig> {
         self.renewed().server.clone().expect("URLs with TLS need a certificate")
     }
 
@@ -129,7 +129,7 @@ impl Certificates {
 }
 
 /// Why a handshake has failed.
-pub(super) fn reason(error: &io::Error) -> String {
+pub(crate) fn reason(error: &io::Error) -> String {
     let of_tls = error.get_ref().and_then(|inner| inner.downcast_ref());
     of_tls.map_or_else(|| error.to_string(), in_words)
 }

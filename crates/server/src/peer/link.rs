@@ -22,12 +22,12 @@ use tonic::Code;
 use tonic::transport::{self, Channel, Endpoint};
 use tracing::{info, warn};
 
-use super::protocol::Versions;
+use super::protocol_version::Versions;
 use super::wire;
-use crate::driver::handle::MemberHandle;
-use crate::faults::Faults;
+use crate::channel::MemberHandle;
+use crate::fault_injection::Faults;
+use crate::member_registry::{Name, Names};
 use crate::metrics::{Metrics, PeerCounts};
-use crate::names::{Name, Names};
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
 use crate::net::{self, Certificates, Spawner};
 use crate::options::{Founder, Url};
@@ -407,7 +407,7 @@ mod tests {
     async fn store_messages_neither_displace_nor_precede_consensus() {
         let (queue, mut queued) = queue();
         let config = quorate_member::Config::new(NodeId(1), 1, None, 0);
-        let (member, _) = crate::driver::handle::channel(&config);
+        let (member, _) = crate::channel::open(&config);
         let mut links = Links::open(
             (1, NodeId(1)),
             &[],

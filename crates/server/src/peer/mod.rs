@@ -3,13 +3,13 @@
 //! This module owns the connections and their frames. It may lose messages, as consensus expects of
 //! a network, and never changes one.
 
-mod introduction;
+mod join;
 mod link;
-mod protocol;
+mod protocol_version;
 mod service;
 mod wire;
 
-pub use introduction::JoinError;
-pub(crate) use introduction::{KnownCluster, introduce};
+pub use join::JoinError;
+pub(crate) use join::{KnownCluster, introduce};
 pub(crate) use link::Links;
 pub(crate) use service::PeerService;

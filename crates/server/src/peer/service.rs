@@ -16,12 +16,12 @@ use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::warn;
 
 use super::link::EXPELLED;
-use super::protocol::Versions;
+use super::protocol_version::Versions;
 use super::wire;
-use crate::driver::handle::MemberHandle;
-use crate::faults::Faults;
+use crate::channel::MemberHandle;
+use crate::fault_injection::Faults;
+use crate::member_registry::Names;
 use crate::metrics::Metrics;
-use crate::names::Names;
 use crate::net::stubs::quoratepb::peer_server::Peer;
 
 #[derive(Clone, Debug)]

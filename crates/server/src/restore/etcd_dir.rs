@@ -23,7 +23,7 @@ use super::staging::MEMBER;
 use crate::options::{Founder, Identity};
 
 /// The path of etcd's store below its data directory.
-pub(super) const DATABASE: &str = "member/snap/db";
+pub(crate) const DATABASE: &str = "member/snap/db";
 
 /// Why the data directory of an etcd gives no backup.
 #[derive(Debug, thiserror::Error)]
@@ -97,9 +97,9 @@ pub fn backup_of_etcd(data_dir: &Path) -> Result<Backup, MigrateError> {
 
 /// A summary of the log in a data directory.
 #[derive(Debug, Default)]
-pub(super) struct EtcdLog {
+pub(crate) struct EtcdLog {
     /// Whether the log has a seal, which only quorate writes.
-    pub(super) is_sealed: bool,
+    pub(crate) is_sealed: bool,
     owner: Option<Metadata>,
     /// The index of the last entry that carries a request, or an index above it. An entry counts
     /// whether it is known to be committed or not: etcd does not sync a new commit index.
@@ -115,7 +115,7 @@ pub(super) struct EtcdLog {
 }
 
 impl EtcdLog {
-    pub(super) fn read(data_dir: &Path) -> Result<EtcdLog, MigrateError> {
+    pub(crate) fn read(data_dir: &Path) -> Result<EtcdLog, MigrateError> {
         // The caller may hold the lock of the data directory itself.
         let disk = ReadOnlyDisk::open(data_dir.join(MEMBER))
             .map_err(|error| MigrateError::Log(error.to_string()))?;
@@ -155,7 +155,7 @@ impl EtcdLog {
 
     /// The member and its cluster, if `etcdutl snapshot restore` has written the log and no etcd
     /// has added to it. Such a log has an entry for each founder, and a snapshot of just these.
-    pub(super) fn restored_identity(self) -> Option<Identity> {
+    pub(crate) fn restored_identity(self) -> Option<Identity> {
         let Metadata { node_id, cluster_id } = self.owner?;
         let (id, members) = (NodeId(node_id), self.founders);
         let is_restored = !self.has_run

@@ -10,19 +10,19 @@ use std::path::{Path, PathBuf};
 use super::RestoreError;
 
 /// The directory with a member's files, in a data directory.
-pub(super) const MEMBER: &str = "member";
-pub(super) const UNFINISHED: &str = ".unfinished";
+pub(crate) const MEMBER: &str = "member";
+pub(crate) const UNFINISHED: &str = ".unfinished";
 
 /// Unfinished files in a data directory, whose lock the caller holds.
 #[derive(Debug)]
-pub(super) struct Staging {
+pub(crate) struct Staging {
     path: PathBuf,
 }
 
 impl Staging {
     /// Creates the staging directory, or empties that of an interrupted restore. It is never
     /// removed in between, since it keeps a member from starting with an empty store.
-    pub(super) fn begin(data_dir: &Path) -> Result<Staging, RestoreError> {
+    pub(crate) fn begin(data_dir: &Path) -> Result<Staging, RestoreError> {
         let path = data_dir.join(UNFINISHED);
         drop(quorate_disk::FsDisk::open(&path)?);
         remove_all(&path.join(MEMBER))?;
@@ -30,19 +30,19 @@ impl Staging {
     }
 
     /// The data directory of the unfinished member.
-    pub(super) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
     /// Moves the member's files, which have to be durable, to their place in the data directory.
-    pub(super) fn publish(self, to: &Path) -> Result<(), RestoreError> {
+    pub(crate) fn publish(self, to: &Path) -> Result<(), RestoreError> {
         rename(&self.path.join(MEMBER), to)?;
         remove_all(&self.path)
     }
 }
 
 /// Renames a directory durably.
-pub(super) fn rename(from: &Path, to: &Path) -> Result<(), RestoreError> {
+pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), RestoreError> {
     fs::rename(from, to).map_err(unwritable(to))?;
     for parent in [to, from].into_iter().filter_map(Path::parent) {
         File::open(parent).and_then(|dir| dir.sync_all()).map_err(unwritable(parent))?;
@@ -51,13 +51,13 @@ pub(super) fn rename(from: &Path, to: &Path) -> Result<(), RestoreError> {
 }
 
 /// Removes a directory with all that is in it, if it exists.
-pub(super) fn remove_all(dir: &Path) -> Result<(), RestoreError> {
+pub(crate) fn remove_all(dir: &Path) -> Result<(), RestoreError> {
     match fs::remove_dir_all(dir) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(unwritable(dir)(error)),
         _ => Ok(()),
     }
 }
 
-pub(super) fn unwritable<E: ToString>(path: &Path) -> impl Fn(E) -> RestoreError {
+pub(crate) fn unwritable<E: ToString>(path: &Path) -> impl Fn(E) -> RestoreError {
     move |error| RestoreError::Write { path: path.to_owned(), error: error.to_string() }
 }

@@ -9,6 +9,7 @@ use quorate_raft::NodeId;
 use tempfile::TempDir;
 
 use super::*;
+use crate::server::prepare;
 use crate::{InitialCluster, StartError, Url};
 
 const SEGMENT: &str = "member/wal/0000000000000000-0000000000000000.wal";

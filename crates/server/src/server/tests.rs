@@ -1,7 +1,8 @@
-use std::io::Write;
+use std::io::{self, Write};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
+use quorate_member::Config;
 use quorate_proto::etcdserverpb::{MemberRemoveRequest, PutRequest};
 use quorate_proto::quoratepb::{Forward, Frame, Hello, frame};
 use tempfile::TempDir;
@@ -9,6 +10,7 @@ use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
+use super::startup::{ENTRY_OVERHEAD, max_frame};
 use super::*;
 use crate::net::stubs::etcdserverpb::cluster_client::ClusterClient;
 use crate::net::stubs::etcdserverpb::kv_client::KvClient;

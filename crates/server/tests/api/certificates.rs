@@ -21,7 +21,7 @@ use tokio_rustls::rustls::{CipherSuite, RootCertStore, ServerConfig};
 use crate::cluster::encrypted_members;
 use crate::pki::{Identity, authority, local, named, pem, provider, with};
 use crate::support::{PATIENCE, Running, alone, put};
-use crate::transport::{encrypted, write};
+use crate::tls_and_http::{encrypted, write};
 
 /// A member whose clients need a certificate of one of these authorities; the first signs its own.
 fn for_clients(folder: &Path, trusted: &[&Identity]) -> Settings {

@@ -16,7 +16,7 @@ use tonic::{Code, Request};
 
 use crate::pki::{Identity, authority, local, named, with};
 use crate::support::{Client, PATIENCE, Running, alone, free_urls, get, put, refusal, until_ok};
-use crate::transport::{ask, encrypted, write};
+use crate::tls_and_http::{ask, encrypted, write};
 
 /// The preface of HTTP/2, and a frame without settings.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";

@@ -12,7 +12,7 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 
-use crate::http::{Answer, Connection, connect, request};
+use crate::http_client::{Answer, Connection, connect, request};
 use crate::metrics::until_metric;
 use crate::support::{PATIENCE, Running, alone, put};
 

@@ -4,7 +4,7 @@ use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType};
 use tempfile::TempDir;
 
 use crate::cluster::members;
-use crate::http::{get, request};
+use crate::http_client::{get, request};
 use crate::metrics::until_metric;
 use crate::support::{Running, alone};
 

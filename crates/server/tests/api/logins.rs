@@ -14,7 +14,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request};
 
 use crate::support::{PATIENCE, Running, alone, get, put, refusal};
-use crate::transport::{Authority, channel, encrypted, files, write};
+use crate::tls_and_http::{Authority, channel, encrypted, files, write};
 
 /// Adds `root`, who may do everything, and `ann`, who may do nothing, and enables auth.
 pub(crate) async fn add_users(auth: &mut AuthClient<Channel>) {

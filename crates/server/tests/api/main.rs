@@ -2,28 +2,28 @@
 //! etcd's own client.
 #![cfg(not(madsim))]
 
-mod calls;
+mod auth;
 mod certificates;
 mod cluster;
 mod connections;
-mod framing;
+mod disaster_recovery;
 mod gateway;
+mod grpc_framing;
+mod grpc_validation;
 mod health;
-mod http;
+mod http_client;
+mod jwt;
 mod kv;
+mod large_ranges;
 mod leases;
-mod lists;
 mod locks;
 mod logins;
 mod maintenance;
 mod membership;
 mod metrics;
+mod operator_tasks;
 mod permissions;
 mod pki;
-mod recovery;
-mod routine;
 mod support;
-mod tokens;
-mod transport;
-mod users;
+mod tls_and_http;
 mod watches;

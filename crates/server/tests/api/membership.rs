@@ -73,7 +73,7 @@ async fn a_cluster_grows_is_led_by_a_newcomer_and_shrinks_again() {
     let read = learner.range(support::get("from")).await;
     let unsupported = "etcdserver: rpc not supported for learner".to_owned();
     assert_eq!(refusal(read), (Code::FailedPrecondition, unsupported));
-    let ready = crate::http::get(&third_server.client_url, "/readyz").await.body;
+    let ready = crate::http_client::get(&third_server.client_url, "/readyz").await.body;
     assert!(ready.contains("[-]non_learner failed") && !ready.contains("rpc not"), "{ready}");
     until_ok(|| {
         let mut members = members_of(&first);

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use tonic::Code;
 
 use crate::cluster::members;
-use crate::http::{get, request};
+use crate::http_client::{get, request};
 use crate::support::{PATIENCE, Running, alone, put, refusal, until_ok};
 use crate::watches::{Watching, prefix};
 

@@ -22,7 +22,7 @@ use tokio_rustls::rustls::{
 };
 
 use crate::support::PATIENCE;
-use crate::transport::write;
+use crate::tls_and_http::write;
 
 /// A certificate with its key, and the authorities between it and the root.
 pub(crate) struct Identity {

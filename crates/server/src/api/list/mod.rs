@@ -19,8 +19,8 @@ use tonic::Status;
 
 pub(crate) use self::budget::ListBudget;
 use self::budget::Share;
-use super::{Api, Asked, Caller, translate};
-use crate::driver::handle::Refusal;
+use super::{Api, Asked, Caller, kv_responses};
+use crate::channel::Refusal;
 
 /// The size of the chunks that a connection gets. It buffers a few of them outside the budget.
 pub(crate) const PIECE_BYTES: usize = 64 << 10;
@@ -145,9 +145,9 @@ impl List {
     pub(super) fn response(&self, parts: Vec<ScanPart>) -> Response {
         match self.scan.as_ref().expect("no step has failed").response(parts) {
             ResponseOp::Range(range) => {
-                Response::ResponseRange(translate::from_range(self.header, range))
+                Response::ResponseRange(kv_responses::from_range(self.header, range))
             }
-            ResponseOp::Txn(txn) => Response::ResponseTxn(translate::from_txn(self.header, txn)),
+            ResponseOp::Txn(txn) => Response::ResponseTxn(kv_responses::from_txn(self.header, txn)),
             other => unreachable!("a scan answered with {other:?}"),
         }
     }

@@ -20,9 +20,9 @@ use tonic::codegen::Service as _;
 use tonic::transport::Channel;
 
 use self::cases::{METHODS, Needs};
-use crate::framing::framed;
+use crate::grpc_framing::framed;
 use crate::support::{PATIENCE, Running, alone};
-use crate::transport::{Authority, channel, encrypted, files};
+use crate::tls_and_http::{Authority, channel, encrypted, files};
 
 /// The route by which a request reaches its service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,0 +1,74 @@
+//! Explains a failure by the few steps that led to it.
+
+pub(crate) mod causal_links;
+mod facts;
+mod relevance;
+pub(crate) mod sentence;
+mod weights;
+
+use std::fmt;
+
+use self::causal_links::Links;
+use self::sentence::Sentence;
+pub use self::sentence::message_in_words;
+use crate::{Finding, TracedRun, Wording};
+
+/// The steps that led to a failure. `Display` writes a line for each.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Explanation {
+    /// The steps, in the order of time.
+    pub steps: Vec<ExplainedStep>,
+}
+
+/// One event of an explanation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ExplainedStep {
+    /// The event's position in the trace.
+    pub position: usize,
+    /// The [step number](crate::trace::TraceEvent::step); `None` for an event of the world.
+    pub step: Option<u64>,
+    /// Nanoseconds since the run began.
+    pub time: u64,
+    /// What happened, in a sentence.
+    pub text: String,
+}
+
+impl fmt::Display for Explanation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.steps.iter().try_for_each(|ExplainedStep { time, text, .. }| {
+            let micros = time / 1_000;
+            writeln!(f, "  {:>3}.{:06} s  {text}", micros / 1_000_000, micros % 1_000_000)
+        })
+    }
+}
+
+pub(crate) fn explain(run: &TracedRun<'_>) -> Explanation {
+    let links = Links::new(run.events, run.history);
+    let sentences = sentence::of_events(&links, Wording::of(run.history));
+    of_finding(&links, &sentences, run.finding.as_ref())
+}
+
+pub(crate) fn of_finding(
+    links: &Links<'_>,
+    sentences: &[Sentence],
+    finding: Option<&Finding>,
+) -> Explanation {
+    let Some(finding) = finding.filter(|finding| !finding.is_sound) else {
+        return Explanation::default();
+    };
+    let named = facts::of_text(&finding.sentences.join(" "));
+    let shared =
+        |clause: &str| facts::of_text(clause).iter().filter(|it| named.contains(it)).count();
+    let steps =
+        relevance::choose(links, sentences, finding).into_iter().map(|(position, times)| {
+            let (event, mut text) = (&links.events[position], sentences[position].to_text(shared));
+            text.extend(times.map(|times| format!(" [{times} times]")));
+            ExplainedStep { position, step: event.step, time: event.time, text }
+        });
+    Explanation { steps: steps.collect() }
+}
+
+#[cfg(test)]
+mod tests;

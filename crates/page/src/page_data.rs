@@ -1,0 +1,249 @@
+//! The data for the page's script: columns of numbers, since a million objects would take seconds
+//! to read.
+
+use std::collections::BTreeMap;
+
+use quorate_history::{EtcdOp, EtcdResponse, EventKind, History, Op, OpResult, OperationId, Step};
+use serde::Serialize;
+
+use crate::diagram::{self, Diagram};
+use crate::explanation::causal_links::Links;
+use crate::explanation::{self, sentence};
+use crate::string_table::Texts;
+use crate::timeline_lanes::{self, Member, Span};
+use crate::trace::Kind;
+use crate::wording::key_of as key;
+use crate::{Anomaly, TracedRun, Wording};
+
+/// All times are in nanoseconds.
+#[derive(Debug, Serialize)]
+pub(crate) struct PageData {
+    title: String,
+    finding: Option<Finding>,
+    anomalies: Vec<Anomaly>,
+    operations: Columns,
+    /// The distinct descriptions of operations. `Columns::text` has indexes into them.
+    texts: Vec<String>,
+    pub(crate) faults: Vec<Span>,
+    leases: Vec<Span>,
+    notes: Vec<Span>,
+    pub(crate) members: Vec<Member>,
+    diagram: Option<Diagram>,
+    /// When the trace ends.
+    pub(crate) until: u64,
+    /// Whether the times are real, and not just the order of events.
+    is_timed: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct Finding {
+    sentences: Vec<String>,
+    /// Positions in the columns of operations.
+    operations: Vec<usize>,
+    wrong: Option<usize>,
+    valid_until: Option<u64>,
+    at: Option<u64>,
+    is_sound: bool,
+}
+
+/// One entry for each operation, in order of invocation.
+#[derive(Debug, Default, Serialize)]
+struct Columns {
+    /// Delta-encoded, like `line`, which halves the size of the page.
+    id: Vec<i64>,
+    client: Vec<u64>,
+    /// The time since the operation before was invoked.
+    after: Vec<u64>,
+    /// How long the operation took; -1 without an end.
+    took: Vec<i64>,
+    /// 0 answered, 1 failed, 2 unknown, 3 a watch.
+    outcome: Vec<u8>,
+    text: Vec<u32>,
+    /// The line in the history's file, or 0; delta-encoded.
+    line: Vec<i64>,
+    /// The revision at which a store answered; 0 without one.
+    revision: Vec<u64>,
+}
+
+/// One operation, read back from the columns.
+pub(crate) struct Operation<'t> {
+    pub(crate) client: u64,
+    pub(crate) from: u64,
+    pub(crate) to: Option<u64>,
+    pub(crate) text: &'t str,
+}
+
+impl PageData {
+    pub(crate) fn each_operation(&self) -> impl Iterator<Item = Operation<'_>> {
+        let Columns { client, after, took, text, .. } = &self.operations;
+        let mut from = 0;
+        (0..client.len()).map(move |at| {
+            from += after[at];
+            let to = u64::try_from(took[at]).ok().map(|took| from + took);
+            Operation { client: client[at], from, to, text: &self.texts[text[at] as usize] }
+        })
+    }
+}
+
+struct Found<'h> {
+    at: usize,
+    client: u64,
+    op: &'h Op,
+    end: Option<(u64, &'h Step)>,
+}
+
+/// All data of the page.
+pub(crate) fn with_diagram(run: &TracedRun<'_>) -> PageData {
+    let diagram = (!run.events.is_empty()).then(|| {
+        let links = Links::new(run.events, run.history);
+        let sentences = sentence::of_events(&links, Wording::of(run.history));
+        let explanation = explanation::of_finding(&links, &sentences, run.finding.as_ref());
+        diagram::of(&links, &sentences, explanation)
+    });
+    PageData { diagram, ..of(run) }
+}
+
+/// The data of the time line.
+pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
+    let history = page.history;
+    let mut found: BTreeMap<OperationId, usize> = BTreeMap::new();
+    let mut operations: Vec<(OperationId, Found<'_>)> = Vec::new();
+    let (mut faults, mut notes) = (Vec::new(), Vec::new());
+    for (at, event) in history.events().iter().enumerate() {
+        match &event.kind {
+            EventKind::Operation { client, id, step: Step::Invoke(op) } => {
+                found.insert(*id, operations.len());
+                operations.push((*id, Found { at, client: client.0, op, end: None }));
+            }
+            EventKind::Operation { id, step, .. } => {
+                if let Some(place) = found.get(id) {
+                    operations[*place].1.end = Some((event.time.0, step));
+                }
+            }
+            // The trace knows when planned faults struck, and which nodes.
+            EventKind::Fault(fault) if page.events.is_empty() || fault["at_ns"].is_null() => {
+                faults.extend(timeline_lanes::fault(event.time.0, fault));
+            }
+            EventKind::Fault(_) => {}
+            EventKind::Note(text) => {
+                notes.push(Span { from: event.time.0, to: None, text: text.clone() });
+            }
+        }
+    }
+    for event in page.events {
+        if let Kind::Fault { fault, .. } = &event.kind {
+            faults.extend(timeline_lanes::fault(event.time, fault));
+        }
+    }
+    let mut texts = Texts::default();
+    // Descriptions omit the key if the history has only one.
+    let mut keys = operations.iter().filter_map(|(_, found)| key(found.op));
+    let first = keys.next();
+    let has_keys = keys.any(|key| Some(key) != first);
+    let wording = Wording::of(history);
+    let mut columns = Columns::default();
+    let (mut before, mut last) = (0, (0, 0));
+    for (id, Found { at, client, op, end }) in &operations {
+        let begun = history.events()[*at].time.0;
+        let is_watch = matches!(op, Op::Etcd(EtcdOp::Watch(_)));
+        let line = history.place(*at).map_or(0, |place| i64::from(place.line));
+        columns.id.push((id.0 as i64).wrapping_sub(last.0));
+        columns.line.push(line - last.1);
+        last = (id.0 as i64, line);
+        columns.client.push(*client);
+        columns.after.push(begun.saturating_sub(before));
+        before = before.max(begun);
+        let took = end.map(|(ended, _)| i64::try_from(ended.saturating_sub(begun)));
+        columns.took.push(took.and_then(Result::ok).unwrap_or(-1));
+        columns.outcome.push(match end {
+            _ if is_watch => 3,
+            Some((_, Step::Ok(_))) => 0,
+            Some((_, Step::Fail(_))) => 1,
+            _ => 2,
+        });
+        let (_, end) = end.unzip();
+        let text = match (op, end) {
+            // In a run, the time line and the explanation use the same words.
+            (Op::Etcd(_), Some(Step::Ok(answer))) if !page.events.is_empty() => {
+                format!("{} → {}", wording.request(op), wording.answer(answer))
+            }
+            (Op::Etcd(_), Some(Step::Fail(error) | Step::Info(error)))
+                if !page.events.is_empty() =>
+            {
+                format!("{} → {error}", wording.request(op))
+            }
+            _ => wording.operation(op, end),
+        };
+        columns.text.push(texts.place_of(&match key(op) {
+            Some(key) if has_keys => match str::from_utf8(key) {
+                Ok(key) => format!("{key}: {text}"),
+                Err(_) => format!("{}: {text}", wording.key(key)),
+            },
+            _ => text,
+        }));
+        columns.revision.push(match end {
+            Some(Step::Ok(OpResult::Etcd(answer))) => answer.revision.map_or(0, |it| it.0),
+            _ => 0,
+        });
+    }
+    let place = |id: &OperationId| found.get(id).copied();
+    let finding = page.finding.as_ref().map(|finding| Finding {
+        sentences: finding.sentences.clone(),
+        operations: finding.operations.iter().filter_map(place).collect(),
+        wrong: finding.wrong.as_ref().and_then(place),
+        valid_until: finding.valid_until,
+        at: finding.at,
+        is_sound: finding.is_sound,
+    });
+    PageData {
+        title: page.title.clone(),
+        diagram: None,
+        finding,
+        anomalies: page.anomalies.clone(),
+        leases: leases(history),
+        operations: columns,
+        texts: texts.all,
+        faults,
+        notes,
+        members: timeline_lanes::members(page.events),
+        until: page.events.last().map_or(0, |event| event.time),
+        is_timed: history.place(0).is_none_or(|place| place.is_timed),
+    }
+}
+
+/// The interval in which each lease existed, according to the responses to clients.
+fn leases(history: &History) -> Vec<Span> {
+    let mut asked: BTreeMap<OperationId, &EtcdOp> = BTreeMap::new();
+    let mut leases: BTreeMap<i64, (u64, u64)> = BTreeMap::new();
+    for event in history.events() {
+        let EventKind::Operation { id, step, .. } = &event.kind else { continue };
+        let (now, second) = (event.time.0, 1_000_000_000);
+        match step {
+            Step::Invoke(Op::Etcd(
+                op @ (EtcdOp::LeaseGrant { .. }
+                | EtcdOp::LeaseKeepAlive { .. }
+                | EtcdOp::LeaseRevoke { .. }),
+            )) => {
+                asked.insert(*id, op);
+            }
+            Step::Ok(OpResult::Etcd(answer)) => match (asked.remove(id), &answer.response) {
+                (Some(EtcdOp::LeaseRevoke { id }), _) => {
+                    leases.entry(id.0).and_modify(|lease| lease.1 = now);
+                }
+                (Some(_), EtcdResponse::Lease(lease)) => {
+                    let (Some(id), Some(ttl)) = (lease.id, lease.ttl) else { continue };
+                    let until = now.saturating_add(ttl.max(0).unsigned_abs() * second);
+                    leases.entry(id.0).or_insert((now, until)).1 = until;
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+    }
+    let spans = leases.into_iter().map(|(id, (from, to))| Span {
+        from,
+        to: Some(to),
+        text: format!("lease {id}"),
+    });
+    spans.collect()
+}

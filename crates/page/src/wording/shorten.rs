@@ -1,0 +1,16 @@
+//! Shortens long keys and values.
+
+/// Longer strings lose their middle, since they usually differ at their ends.
+const LONGEST: usize = 24;
+
+/// Replaces the middle of a long string by an ellipsis.
+pub(crate) fn short(text: &str) -> String {
+    let length = text.chars().count();
+    if length <= LONGEST {
+        return text.to_owned();
+    }
+    let half = (LONGEST - 1) / 2;
+    let start: String = text.chars().take(half).collect();
+    let end: String = text.chars().skip(length - half).collect();
+    format!("{start}…{end}")
+}

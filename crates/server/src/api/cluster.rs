@@ -1,0 +1,129 @@
+//! The Cluster service: lists the members, and changes them.
+
+use std::time::Duration;
+
+use quorate_member::{KnownMember, MembersRequest, Request as MemberRequest, ResponseBody};
+use quorate_proto::etcdserverpb as pb;
+use quorate_raft::NodeId;
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Response, Status};
+
+use super::{Api, Caller, Needs, wrong_kind};
+use crate::channel::Refusal;
+use crate::net::stubs::etcdserverpb::cluster_server::Cluster;
+
+const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
+
+#[derive(Clone, Debug)]
+pub(crate) struct ClusterService(pub(crate) Api);
+
+impl ClusterService {
+    /// Sends a request whose answer is the list of members.
+    async fn ask(
+        &self,
+        metadata: &MetadataMap,
+        request: MembersRequest,
+    ) -> Result<(Option<pb::ResponseHeader>, Vec<pb::Member>), Status> {
+        match self.0.ask(metadata, MemberRequest::Members(request)).await? {
+            (header, ResponseBody::Members { members, .. }) => {
+                Ok((Some(header), members.into_iter().map(to_wire).collect()))
+            }
+            (_, other) => wrong_kind("request about members", &other),
+        }
+    }
+
+    /// Waits until the only voter has accepted a second one. The cluster commits nothing until the
+    /// new member runs, not even this change. But the operator starts that member only after the
+    /// response, so the response cannot wait for the commit.
+    async fn wait_for_admission(
+        &self,
+        id: NodeId,
+    ) -> (Option<pb::ResponseHeader>, Vec<pb::Member>) {
+        loop {
+            tokio::time::sleep(BETWEEN_LOOKS).await;
+            let Ok((header, status)) = self.0.member_status().await else { continue };
+            if status.newcomer.as_ref().is_some_and(|newcomer| newcomer.id == id) {
+                let members = status.members.into_iter().chain(status.newcomer);
+                return (Some(header), members.map(to_wire).collect());
+            }
+        }
+    }
+}
+
+#[tonic::async_trait]
+impl Cluster for ClusterService {
+    /// Unless the list has to be linearizable, the member answers by itself: an operator needs the
+    /// list most when there is no quorum.
+    async fn member_list(
+        &self,
+        request: Request<pb::MemberListRequest>,
+    ) -> Result<Response<pb::MemberListResponse>, Status> {
+        match request.get_ref().linearizable {
+            true => drop(self.ask(request.metadata(), MembersRequest::List).await?),
+            false if *self.0.learns.borrow() => return Err(Refusal::Learner.into()),
+            false => self.0.authorize(&Caller::of(request.metadata()), Needs::Login).await?,
+        }
+        let (header, status) = self.0.member_status().await?;
+        let members = status.members.into_iter().chain(status.newcomer).map(to_wire).collect();
+        Ok(Response::new(pb::MemberListResponse { header: Some(header), members }))
+    }
+
+    async fn member_add(
+        &self,
+        request: Request<pb::MemberAddRequest>,
+    ) -> Result<Response<pb::MemberAddResponse>, Status> {
+        let (metadata, _, asked) = request.into_parts();
+        // The id is random, so no member has or ever had it.
+        let id = NodeId(rand::random::<u64>().max(1));
+        let (peer_urls, is_learner) = (asked.peer_ur_ls, asked.is_learner);
+        let add = MembersRequest::Add { id, peer_urls, is_learner };
+        let (header, members) = tokio::select! {
+            biased;
+            answer = self.ask(&metadata, add) => answer?,
+            admitted = self.wait_for_admission(id) => admitted,
+        };
+        let member = members.iter().find(|member| member.id == id.0).cloned();
+        Ok(Response::new(pb::MemberAddResponse { header, member, members }))
+    }
+
+    async fn member_remove(
+        &self,
+        request: Request<pb::MemberRemoveRequest>,
+    ) -> Result<Response<pb::MemberRemoveResponse>, Status> {
+        let (metadata, _, asked) = request.into_parts();
+        let remove = MembersRequest::Remove(NodeId(asked.id));
+        let (header, members) = self.ask(&metadata, remove).await?;
+        Ok(Response::new(pb::MemberRemoveResponse { header, members }))
+    }
+
+    async fn member_update(
+        &self,
+        request: Request<pb::MemberUpdateRequest>,
+    ) -> Result<Response<pb::MemberUpdateResponse>, Status> {
+        let (metadata, _, asked) = request.into_parts();
+        let update = MembersRequest::Update { id: NodeId(asked.id), peer_urls: asked.peer_ur_ls };
+        let (header, members) = self.ask(&metadata, update).await?;
+        Ok(Response::new(pb::MemberUpdateResponse { header, members }))
+    }
+
+    async fn member_promote(
+        &self,
+        request: Request<pb::MemberPromoteRequest>,
+    ) -> Result<Response<pb::MemberPromoteResponse>, Status> {
+        let (metadata, _, asked) = request.into_parts();
+        let promote = MembersRequest::Promote(NodeId(asked.id));
+        let (header, members) = self.ask(&metadata, promote).await?;
+        Ok(Response::new(pb::MemberPromoteResponse { header, members }))
+    }
+}
+
+fn to_wire(member: KnownMember) -> pb::Member {
+    let KnownMember { id, is_learner, attributes } = member;
+    pb::Member {
+        id: id.0,
+        name: attributes.name,
+        peer_ur_ls: attributes.peer_urls,
+        client_ur_ls: attributes.client_urls,
+        is_learner,
+    }
+}

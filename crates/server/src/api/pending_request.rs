@@ -1,0 +1,62 @@
+//! A request that waits for a leader or for the member's response.
+//!
+//! Thousands of requests wait at once, so this state is small, and keeps no copy of the request.
+
+use std::pin::Pin;
+
+use quorate_member::{Error, Response, ResponseBody};
+use quorate_proto::etcdserverpb::ResponseHeader;
+
+use crate::channel::{Refusal, Sent};
+use crate::metrics::Metrics;
+
+pub(crate) struct Asked {
+    pub(super) way: Way,
+    /// The metrics that count a write if its outcome stays unknown; `None` for a read.
+    pub(super) metrics: Option<Metrics>,
+    pub(super) cluster_id: u64,
+}
+
+type Enqueued = Result<Sent, Refusal>;
+
+pub(super) enum Way {
+    Taken(Enqueued),
+    /// The future fails if no leader comes in time.
+    AwaitsLeader(Pin<Box<dyn Future<Output = Result<Enqueued, Refusal>> + Send>>),
+}
+
+impl Asked {
+    pub(crate) async fn answer(self) -> Result<(ResponseHeader, ResponseBody), Refusal> {
+        let cluster_id = self.cluster_id;
+        let response = self.response().await?;
+        Ok((header_of(cluster_id, &response), response.body))
+    }
+
+    /// The member's response, without etcd's header.
+    pub(super) async fn response(self) -> Result<Response, Refusal> {
+        let enqueued = match self.way {
+            Way::Taken(enqueued) => enqueued,
+            Way::AwaitsLeader(waiting) => waiting.await?,
+        };
+        let answer = match enqueued {
+            Ok(sent) => sent.answer().await,
+            Err(refusal) => Err(refusal),
+        };
+        if let Some(metrics) = self.metrics
+            && matches!(answer, Err(Refusal::Stopped | Refusal::Member(Error::TimedOut)))
+        {
+            metrics.proposal_failed();
+        }
+        answer
+    }
+}
+
+pub(super) fn header_of(cluster_id: u64, response: &Response) -> ResponseHeader {
+    let Response { member, term, body } = response;
+    ResponseHeader {
+        cluster_id,
+        member_id: member.0,
+        revision: body.revision().0,
+        raft_term: term.0,
+    }
+}

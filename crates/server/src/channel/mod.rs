@@ -1,0 +1,17 @@
+//! The channel between the member's thread and the rest of the process.
+//!
+//! Services, peers and the disk's thread send through a [`MemberHandle`]; the driver receives from
+//! the [`Inbox`]. Each client thread has a [`batcher`] for its requests and their responses. Watch
+//! responses wait in a [`watch_queue`] until the [`watch_pacer`] wakes their stream.
+
+mod batcher;
+mod member_handle;
+mod watch_pacer;
+mod watch_queue;
+
+pub(crate) use batcher::{Delivery, Outbox, Place, QueuedRequest, ScanTaker};
+pub(crate) use member_handle::{
+    Arrival, Cleanup, Ended, Event, Inbox, Listener, MemberHandle, Refusal, Sent, Stepped,
+    WatchStream, open,
+};
+pub(crate) use watch_pacer::ConnectionId;

@@ -1,0 +1,297 @@
+//! Logs the events of a member for operators, and tracks whether it is ready.
+//!
+//! It compares the member's state after each event or batch of requests, and logs a line for each
+//! change. It decides nothing, and logs little: frequent events are only counted.
+
+use std::time::Duration;
+
+use quorate_member::{Alarm, AlarmKind, Health, Member};
+use quorate_raft::{LogIndex, NodeId, Role, Term};
+use tokio::sync::watch;
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+use crate::member_registry::Names;
+use crate::metrics::Metrics;
+
+/// The minimum time between two log lines about damage, since there may be much of it.
+const BETWEEN_DAMAGE: Duration = Duration::from_secs(5);
+
+/// Watches one member.
+#[derive(Debug)]
+pub(crate) struct Observer {
+    names: Names,
+    metrics: Metrics,
+    /// After this time, the observer logs why the member is not ready.
+    patience: Duration,
+    /// Why the member is not ready, and since when; the time is `None` once that was logged.
+    lacks: (Lack, Option<Instant>),
+    ready: watch::Sender<bool>,
+    /// Whether the member knows a leader.
+    led: watch::Sender<bool>,
+    /// Whether the member is a learner.
+    learns: watch::Sender<bool>,
+    leadership: Leadership,
+    snapshot: LogIndex,
+    applied: LogIndex,
+    abstains: bool,
+    health: Health,
+    damage_logged: Option<Instant>,
+    alarms: Vec<Alarm>,
+}
+
+/// The leader that a member knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Leadership {
+    Nobody,
+    Itself(Term),
+    Other(NodeId, Term),
+}
+
+/// What a member that is not ready waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Lack {
+    /// A leader, whose election needs a quorum of the voters.
+    Leader { quorum: usize, voters: usize },
+    /// The leader's confirmation of how far the member has to catch up, or the entries up to there.
+    Entries { leader: NodeId },
+    /// The confirmation of its followers, if the member leads.
+    Followers,
+}
+
+impl Lack {
+    fn of(member: &Member) -> Lack {
+        let view = member.view();
+        match view.leader {
+            Some(leader) if leader == view.id => Lack::Followers,
+            Some(leader) => Lack::Entries { leader },
+            None => {
+                let voters = view.configuration.voters.len();
+                Lack::Leader { quorum: voters / 2 + 1, voters }
+            }
+        }
+    }
+}
+
+impl Observer {
+    pub(crate) fn new(
+        member: &Member,
+        names: Names,
+        election_timeout: Duration,
+        (ready, led, learns): (watch::Sender<bool>, watch::Sender<bool>, watch::Sender<bool>),
+        metrics: Metrics,
+    ) -> Observer {
+        let view = member.view();
+        Observer {
+            names,
+            metrics,
+            patience: 2 * election_timeout,
+            lacks: (Lack::of(member), Some(Instant::now())),
+            ready,
+            led,
+            learns,
+            leadership: Leadership::Nobody,
+            snapshot: view.snapshot.index,
+            applied: member.applied(),
+            abstains: view.abstains,
+            health: Health::default(),
+            damage_logged: None,
+            alarms: Vec::new(),
+        }
+    }
+
+    pub(crate) fn metrics(&self) -> &Metrics {
+        &self.metrics
+    }
+
+    /// Compares the member with its last state, and logs the changes.
+    pub(crate) fn observe(&mut self, member: &Member, now: Instant) {
+        self.log_leader(member);
+        self.log_vote(member);
+        self.log_readiness(member, now);
+        self.log_snapshot(member);
+        self.log_recovered_log(member);
+        self.log_damage_changes(member, now);
+        self.log_alarms(member);
+    }
+
+    fn log_alarms(&mut self, member: &Member) {
+        let active = member.cluster_state().alarms();
+        if active.list(None).eq(self.alarms.iter().copied()) {
+            return;
+        }
+        let active: Vec<Alarm> = active.list(None).collect();
+        for Alarm { member, kind } in active.iter().filter(|alarm| !self.alarms.contains(alarm)) {
+            let whose = self.names.name(*member);
+            match kind {
+                AlarmKind::NoSpace => warn!(
+                    "{whose} has raised the alarm NOSPACE: writes that need space are refused until \
+                     somebody has deleted keys, and run etcdctl's 'compact', 'defrag' and 'alarm disarm'"
+                ),
+                AlarmKind::Corrupt => warn!(
+                    "the alarm CORRUPT is active for {whose}: its store differs from the others', \
+                     and the cluster serves nobody until the alarm is ended"
+                ),
+            }
+        }
+        for Alarm { member, .. } in self.alarms.iter().filter(|alarm| !active.contains(alarm)) {
+            info!("the alarm of {} is ended", self.names.name(*member));
+        }
+        self.alarms = active;
+    }
+
+    fn log_leader(&mut self, member: &Member) {
+        let view = member.view();
+        let leadership = match view.leader {
+            _ if view.role == Role::Leader => Leadership::Itself(view.term),
+            Some(leader) if !view.leader_silent => Leadership::Other(leader, view.term),
+            _ => Leadership::Nobody,
+        };
+        if leadership == self.leadership {
+            return;
+        }
+        match leadership {
+            Leadership::Itself(term) => info!("leads the cluster in term {term}"),
+            Leadership::Other(leader, term) => {
+                info!("follows {} in term {term}", self.names.name(leader));
+            }
+            Leadership::Nobody => warn!("has no leader any more"),
+        }
+        if leadership != Leadership::Nobody {
+            self.metrics.leader_changed();
+        }
+        self.led.send_replace(leadership != Leadership::Nobody);
+        self.leadership = leadership;
+    }
+
+    fn log_vote(&mut self, member: &Member) {
+        let view = member.view();
+        let learns = view.configuration.learners.contains(&view.id);
+        if learns != *self.learns.borrow() {
+            self.learns.send_replace(learns);
+            match learns {
+                true => info!("is a learner: it has no vote until somebody promotes it"),
+                false => info!("is a voting member"),
+            }
+        }
+    }
+
+    fn log_readiness(&mut self, member: &Member, now: Instant) {
+        if *self.ready.borrow() {
+            return;
+        }
+        if member.is_caught_up() && member.is_published() {
+            self.ready.send_replace(true);
+            return;
+        }
+        let lack = Lack::of(member);
+        if lack != self.lacks.0 {
+            self.lacks = (lack, Some(now));
+        }
+        if self.lacks.1.is_none_or(|since| now.duration_since(since) < self.patience) {
+            return;
+        }
+        match lack {
+            Lack::Leader { quorum, voters } => info!(
+                "not ready: waits for a leader, for which {quorum} of {voters} voting members have \
+                 to run and to reach each other"
+            ),
+            Lack::Entries { leader } => {
+                info!("not ready: catches up with {}", self.names.name(leader));
+            }
+            Lack::Followers => info!("not ready: waits for a majority to confirm that it leads"),
+        }
+        self.lacks.1 = None;
+    }
+
+    fn log_snapshot(&mut self, member: &Member) {
+        let index = member.view().snapshot.index;
+        if index > self.snapshot {
+            // A snapshot beyond the applied index can only have come from another member.
+            if index > self.applied {
+                self.metrics.snapshot_received();
+                info!("received a snapshot, as of entry {index}");
+            } else {
+                self.metrics.snapshot_taken();
+                info!("took a snapshot, as of entry {index}");
+            }
+            self.snapshot = index;
+        }
+        self.applied = member.applied();
+    }
+
+    fn log_recovered_log(&mut self, member: &Member) {
+        let abstains = member.view().abstains;
+        if self.abstains && !abstains {
+            info!("has again what its log had lost, and takes part in elections");
+        }
+        self.abstains = abstains;
+    }
+
+    fn log_damage_changes(&mut self, member: &Member, now: Instant) {
+        // A completed scrub is not logged.
+        let health = Health { scrubs: 0, ..member.health() };
+        let too_soon =
+            self.damage_logged.is_some_and(|logged| now.duration_since(logged) < BETWEEN_DAMAGE);
+        if health == self.health || too_soon {
+            return;
+        }
+        let (found, repaired) =
+            (health.found - self.health.found, health.repaired - self.health.repaired);
+        let left = member.damage().count();
+        match member.damage().last() {
+            _ if found == 0 => {}
+            None => warn!("found damage in {} of the store, and repaired it", places(found)),
+            Some(last) if left == 1 => {
+                warn!("found damage in the store: {last}; {}", repair_source(member));
+            }
+            Some(last) => warn!(
+                "found damage in the store; {} are not repaired yet, the last of them: {last}; {}",
+                places(left as u64),
+                repair_source(member)
+            ),
+        }
+        if repaired > 0 && left > 0 {
+            info!("repaired {} of the store; {left} to go", places(repaired));
+        } else if repaired > 0 && found == 0 {
+            info!("repaired {} of the store: all that was damaged", places(repaired));
+        }
+        if health.fetched > self.health.fetched {
+            info!("took over another member's store, since its own could not be repaired");
+        }
+        if health.logs_damaged > self.health.logs_damaged
+            && let Some(damage) = member.log_damage()
+        {
+            warn!("found damage in the log: {damage}; new snapshots are taken to do without it");
+        }
+        if health.logs_renewed > self.health.logs_renewed {
+            info!("the log is sound again: what was damaged of it is not needed any more");
+        }
+        let rewritten = health.snapshots_rewritten - self.health.snapshots_rewritten;
+        if rewritten > 0 {
+            warn!("found damage in the files of snapshots, {rewritten} times, and wrote them anew");
+        }
+        if health.snapshots_replaced > self.health.snapshots_replaced {
+            warn!(
+                "found damage in files that only a snapshot needs; another one is taken without them"
+            );
+        }
+        (self.health, self.damage_logged) = (health, Some(now));
+    }
+}
+
+fn places(count: u64) -> String {
+    match count {
+        1 => "one place".to_owned(),
+        count => format!("{count} places"),
+    }
+}
+
+fn repair_source(member: &Member) -> &'static str {
+    let view = member.view();
+    if view.configuration.members() == [view.id] {
+        "it is looked for in the log and in the older snapshot"
+    } else {
+        "the other members are asked for it"
+    }
+}

@@ -1,0 +1,111 @@
+//! The remedy for each error that stops a server, to show beside its message.
+//!
+//! Some messages of the core already name the remedy; then there is none here.
+
+use std::io;
+
+use quorate_member::{HaltReason, RecoveryError};
+use quorate_mvcc::OpenError;
+use quorate_vfs::DiskError;
+use quorate_wal::WalError;
+
+use super::{RunError, StartError};
+use crate::peer::JoinError;
+
+const REPLACE: &str = "in a cluster, remove this member, empty its data directory and add it anew; \
+                       alone, restore a backup";
+const FREE_SPACE: &str = "free some space, then start it again";
+
+impl StartError {
+    /// The remedy, unless the message names it.
+    #[must_use]
+    pub fn remedy(&self) -> Option<String> {
+        match self {
+            StartError::Options(error) => error.remedy(),
+            StartError::Listen { source, .. } | StartError::ListenUnix { source, .. } if source.kind() == io::ErrorKind::AddrInUse => {
+                Some("stop what listens there, or choose another address".to_owned())
+            }
+            StartError::Tls(_) => Some(
+                "name files in PEM: a certificate with those that it is signed with, and its own key"
+                    .to_owned(),
+            ),
+            StartError::Join(JoinError::Unknown(urls)) => Some(format!(
+                "add it first, with 'etcdctl member add NAME --peer-urls={urls}' at another member"
+            )),
+            StartError::Join(JoinError::Alone(_)) => Some(
+                "name members that run in --initial-cluster, beside this one, with their peer URLs"
+                    .to_owned(),
+            ),
+            StartError::OtherMember { owner, name, .. } => Some(format!(
+                "name the --data-dir of '{name}', or start the member with --name '{owner}'"
+            )),
+            StartError::Listen { .. } | StartError::ListenUnix { .. } | StartError::System(_) => None,
+            StartError::Login(_) => None,
+            StartError::Restore { error, .. } => error.remedy(),
+            StartError::CannotForce { .. } => Some(
+                "force another member, or keep what this one has with 'quorate restore DIR \
+                 --data-dir NEW'"
+                    .to_owned(),
+            ),
+            StartError::DataDir(error) => error.remedy().map(str::to_owned),
+            StartError::Recovery { error, .. } => of_recovery(error).map(str::to_owned),
+        }
+    }
+}
+
+fn of_recovery(error: &RecoveryError) -> Option<&'static str> {
+    match error {
+        RecoveryError::Wal(WalError::Disk(DiskError::NoSpace { .. }))
+        | RecoveryError::Store { error: OpenError::Disk(DiskError::NoSpace { .. }), .. } => {
+            Some(FREE_SPACE)
+        }
+        RecoveryError::OfEtcd => {
+            Some("choose another --data-dir, and move the data there with 'quorate migrate'")
+        }
+        RecoveryError::Metadata(_)
+        | RecoveryError::Gap { .. }
+        | RecoveryError::EntryType { .. }
+        | RecoveryError::Change { .. }
+        | RecoveryError::Manifest { .. }
+        | RecoveryError::Store { error: OpenError::Incoherent { .. }, .. }
+        | RecoveryError::State(_) => Some(REPLACE),
+        // These messages name the remedy themselves.
+        _ => None,
+    }
+}
+
+impl RunError {
+    /// The remedy, unless the message names it.
+    #[must_use]
+    pub fn remedy(&self) -> Option<String> {
+        match self {
+            RunError::Halted { reason, .. } => of_halt(reason).map(str::to_owned),
+            RunError::Removed => Some(
+                "to have it back, add it again and start it with an empty --data-dir and \
+                 --initial-cluster-state existing"
+                    .to_owned(),
+            ),
+            RunError::Panicked(_) => Some("please report it with the command line".to_owned()),
+            RunError::Listen(_) => None,
+        }
+    }
+}
+
+fn of_halt(reason: &HaltReason) -> Option<&'static str> {
+    match reason {
+        HaltReason::Disk(DiskError::NoSpace { .. })
+        | HaltReason::Snapshot(OpenError::Disk(DiskError::NoSpace { .. })) => Some(FREE_SPACE),
+        HaltReason::Disk(_) | HaltReason::Snapshot(_) => {
+            Some("start it again: what the disk holds is known only after a restart")
+        }
+        HaltReason::Unrepairable(_) => Some(
+            "start it again: it goes on from an older snapshot, or with what another member has",
+        ),
+        HaltReason::AlreadyStarted(_) => Some(
+            "name its own --data-dir; if that is lost, remove the member ('etcdctl member remove'), \
+             add it anew ('etcdctl member add'), and start it with --initial-cluster-state existing",
+        ),
+        // The other messages name the remedy themselves.
+        _ => None,
+    }
+}

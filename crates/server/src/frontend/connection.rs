@@ -1,0 +1,190 @@
+//! Serves HTTP/2 or HTTP/1.1 on one connection.
+//!
+//! tonic's own server would copy and wrap the services anew for each request, so hyper calls them
+//! directly.
+
+use std::convert::Infallible;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use hyper::body::Incoming;
+use hyper::header::{CONNECTION, HeaderValue};
+use hyper::server::conn::{http1, http2};
+use hyper::service::Service;
+use hyper::{Request, Response, StatusCode, Version};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use tokio::sync::oneshot;
+use tonic::Code;
+use tonic::body::Body;
+
+use super::authority_header::ValidAuthority;
+use super::buffered_socket::Buffered;
+use super::gateway::Upgrade;
+use super::handshake::Opened;
+use super::listener::Port;
+use super::port_access;
+use super::router::{Answer, Client};
+use crate::channel::ConnectionId;
+use crate::settings::Serves;
+
+/// How many requests a client may cancel at once before the connection counts as an attack. etcd
+/// has no limit. A client that gives up a burst of requests reaches h2's own limit of 20, and would
+/// lose all its other requests with the connection.
+const CANCELLED_AT_ONCE: usize = 10_000;
+/// The size of all headers of a request, which are a call's metadata.
+const MAX_HEADER_BYTES: u32 = 256 << 10;
+/// How many calls a connection for peers or metrics may have under way. A peer needs two.
+const MAX_OTHER_STREAMS: u32 = 64;
+/// How many bytes a peer may send before the first ones are processed: a full append, so that a
+/// message does not take a round trip for each 64 KiB.
+const PEER_WINDOW: u32 = 4 << 20;
+/// A silent peer gets a ping after this long, and has as long to answer. On a slow link the answer
+/// waits behind a whole window.
+const PEER_KEEPALIVE: Duration = Duration::from_secs(60);
+
+/// Streams whose connection is not known share the number 0.
+static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
+
+/// Answers the requests at a port.
+pub(super) trait Handler: Send + Sync {
+    fn answer(&self, request: Request<Incoming>, client: &Client) -> Answer;
+}
+
+/// Takes the requests of one connection.
+struct ConnectionService {
+    port: Arc<Port>,
+    handler: Arc<dyn Handler>,
+    client: Client,
+    is_tls: bool,
+    is_beyond_limit: bool,
+    /// Set by the first request.
+    is_used: Arc<AtomicBool>,
+}
+
+impl Service<Request<Incoming>> for ConnectionService {
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = Answer;
+
+    fn call(&self, request: Request<Incoming>) -> Answer {
+        self.is_used.store(true, Relaxed);
+        let refusal = match self.is_beyond_limit {
+            true => Some(unavailable(&request, &self.port.too_many())),
+            false => self.port.access.refusal(&request, self.is_tls),
+        };
+        match refusal {
+            None => self.handler.answer(request, &self.client),
+            Some(refusal) => Box::pin(async { Ok(refusal) }),
+        }
+    }
+}
+
+/// A refusal that makes a client try another member.
+fn unavailable(request: &Request<Incoming>, why: &str) -> Response<Body> {
+    let mut refusal =
+        port_access::refuse(request, (StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable), why);
+    if request.version() != Version::HTTP_2 {
+        refusal.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    refusal
+}
+
+/// Serves until the client is gone, or until `stopped` resolves and the current requests are done.
+pub(super) async fn serve(
+    Opened { socket, peer, is_tls, is_http2, is_beyond_limit }: Opened,
+    port: Arc<Port>,
+    handler: Arc<dyn Handler>,
+    stopped: impl Future<Output = ()>,
+) {
+    let connection = ConnectionId(NEXT_CONNECTION.fetch_add(1, Relaxed));
+    let client = Client { connection, peer, upgrade: Upgrade::default() };
+    let (upgrade, is_used) = (client.upgrade.clone(), Arc::new(AtomicBool::new(false)));
+    let service = ConnectionService {
+        port: Arc::clone(&port),
+        handler,
+        client,
+        is_tls,
+        is_beyond_limit,
+        is_used: Arc::clone(&is_used),
+    };
+    let stopped = async {
+        stopped.await;
+        is_used.load(Relaxed)
+    };
+    let idle_timeout = port.connections.keepalive_interval;
+    if !is_http2 {
+        let mut builder = http1::Builder::new();
+        // This timeout also runs while the connection is idle.
+        builder.timer(TokioTimer::new()).header_read_timeout(idle_timeout);
+        // Peers speak HTTP/2, so this caller is none, and must not keep a connection slot of the
+        // peer port.
+        builder.keep_alive(port.access.serves != Serves::Peers);
+        let connection = builder.serve_connection(TokioIo::new(socket), service).with_upgrades();
+        until_closed(connection, stopped, |it| it.graceful_shutdown()).await;
+        return upgrade.serve().await;
+    }
+    let socket = Buffered::new(socket);
+    let halves = tokio::io::join(ValidAuthority::new(socket.share()), socket.share());
+    let connection = http2_builder(&port).serve_connection(TokioIo::new(halves), service);
+    let (working, ended) = oneshot::channel::<()>();
+    let work = async {
+        until_closed(connection, stopped, |it| it.graceful_shutdown()).await;
+        drop(working);
+    };
+    let last_bytes_unread = async {
+        let _ = ended.await;
+        tokio::time::sleep(idle_timeout).await;
+    };
+    tokio::select! {
+        biased;
+        () = socket.drive(work) => {}
+        () = last_bytes_unread => {}
+    }
+}
+
+fn http2_builder(port: &Port) -> http2::Builder<TokioExecutor> {
+    let mut builder = http2::Builder::new(TokioExecutor::new());
+    builder
+        .timer(TokioTimer::new())
+        // Only plain HTTP responses get a date, which `http.rs` adds.
+        .auto_date_header(false)
+        .max_header_list_size(MAX_HEADER_BYTES)
+        .max_concurrent_streams(port.connections.max_concurrent_streams)
+        .max_local_error_reset_streams(None)
+        .max_pending_accept_reset_streams(CANCELLED_AT_ONCE)
+        .keep_alive_interval(port.connections.keepalive_interval)
+        .keep_alive_timeout(port.connections.keepalive_timeout);
+    match port.access.serves {
+        Serves::GrpcAndHttp | Serves::Grpc | Serves::Http => &mut builder,
+        Serves::Metrics => builder.max_concurrent_streams(MAX_OTHER_STREAMS),
+        Serves::Peers => builder
+            .max_concurrent_streams(MAX_OTHER_STREAMS)
+            .initial_stream_window_size(PEER_WINDOW)
+            .initial_connection_window_size(PEER_WINDOW)
+            .keep_alive_interval(PEER_KEEPALIVE)
+            .keep_alive_timeout(PEER_KEEPALIVE),
+    };
+    builder
+}
+
+/// Runs a connection to its end. `stopped` yields whether the connection has had a request. If not,
+/// it closes at once, without a graceful shutdown.
+async fn until_closed<C: Future>(
+    connection: C,
+    stopped: impl Future<Output = bool>,
+    shut_down: impl FnOnce(Pin<&mut C>),
+) {
+    let mut connection = pin!(connection);
+    // An error concerns this client alone.
+    let is_used = tokio::select! {
+        biased;
+        _ = &mut connection => return,
+        is_used = stopped => is_used,
+    };
+    if is_used {
+        shut_down(connection.as_mut());
+        connection.await;
+    }
+}

@@ -1,0 +1,198 @@
+//! etcd's gateway: every method as JSON over plain HTTP or a WebSocket, on the same port as gRPC.
+//!
+//! It turns a request into a gRPC call of the same services, so it decides nothing about
+//! permissions. [`requests`] splits a body into JSON objects, [`json_to_protobuf`] encodes each,
+//! and [`responses`] turns the service's messages and its status back into JSON.
+
+mod json_to_protobuf;
+mod list_encoding;
+mod paths;
+mod requests;
+mod responses;
+mod websocket;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::response::Response;
+use futures_util::{StreamExt as _, stream};
+use http_body_util::BodyExt as _;
+use hyper::header::{AUTHORIZATION, HeaderName, WWW_AUTHENTICATE};
+use hyper::{HeaderMap, Method, Request, StatusCode};
+use prost_reflect::MethodDescriptor;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout};
+use tonic::Status;
+
+use self::requests::Requests;
+use self::responses::Answers;
+pub(crate) use self::websocket::{Upgrade, is_websocket};
+use super::grpc::Grpc;
+use super::grpc_deadline;
+use super::http::in_json;
+use super::list_encoding::Format;
+use super::message_limits::Limits;
+use super::router::Client;
+use crate::channel::ConnectionId;
+use crate::net::caller_identity::Peer;
+
+/// The gateway to the services of one thread.
+#[derive(Clone)]
+pub(crate) struct Gateway {
+    pub(crate) grpc: Arc<Grpc>,
+    /// A permit for each call that may be under way, on all threads together. As in etcd, the
+    /// gateway has the limit of one connection.
+    pub(crate) calls: Arc<Semaphore>,
+}
+
+/// The part of a path that names a method, if the path is one of the gateway's.
+pub(super) fn method_path(path: &str) -> Option<&str> {
+    path.strip_prefix("/v3/").or_else(|| path.strip_prefix("/v3beta/"))
+}
+
+impl Gateway {
+    /// Answers a request for one of the gateway's paths.
+    pub(super) async fn answer(&self, request: Request<Body>, client: &Client) -> Response {
+        let path = method_path(request.uri().path()).unwrap_or_default();
+        let method = match paths::method_at(path) {
+            Some(method) => method,
+            None if path == "maintenance/downgrade" => {
+                return refusal(&Status::unimplemented("quorate cannot downgrade a cluster"));
+            }
+            None => return refusal(&Status::not_found("Not Found")),
+        };
+        if is_websocket(request.headers()) {
+            return websocket::accept(self.clone(), method, request, client);
+        }
+        if request.method() != Method::POST {
+            return refusal(&Status::unimplemented("Method Not Allowed"));
+        }
+        let (head, body) = request.into_parts();
+        let called =
+            self.send(&method, &head.headers, body, client.connection, Some(&list_encoding::JSON));
+        let mut answers = match called.await {
+            Ok(list) if list.extensions().get::<&Format>().is_some() => {
+                return success(Body::new(list.into_body()));
+            }
+            called => to_answers(&method, called),
+        };
+        // The first response decides the HTTP status.
+        let first = answers.next().await;
+        if !method.is_server_streaming() {
+            return match first {
+                Some(Ok(answer)) => success(answer),
+                Some(Err(status)) => refusal(&status),
+                None => refusal(&Status::internal("the method has answered nothing")),
+            };
+        }
+        let code =
+            first.as_ref().and_then(|first| first.as_ref().err()).map(responses::http_status);
+        let lines = stream::iter(first).chain(answers).map(|answer| {
+            let mut line = responses::in_stream(answer);
+            line.push('\n');
+            Ok::<_, Infallible>(line)
+        });
+        let lines = Body::from_stream(lines);
+        match code {
+            Some(code) => in_json(code, lines),
+            None => success(lines),
+        }
+    }
+
+    /// The limits for one message in JSON, which is larger than in protobuf: base64 adds a third,
+    /// and fields have names.
+    fn limits(&self) -> Limits {
+        Limits { max_bytes: self.grpc.limits.max_bytes.saturating_mul(2), ..self.grpc.limits }
+    }
+
+    /// Calls a method with the messages in a body.
+    async fn call(
+        &self,
+        method: &MethodDescriptor,
+        headers: &HeaderMap,
+        body: Body,
+        connection: ConnectionId,
+    ) -> Answers {
+        to_answers(method, self.send(method, headers, body, connection, None).await)
+    }
+
+    /// Like [`Gateway::call`], but returns the raw response. With a `format`, that may stream a
+    /// list.
+    async fn send(
+        &self,
+        method: &MethodDescriptor,
+        headers: &HeaderMap,
+        body: Body,
+        connection: ConnectionId,
+        format: Option<&'static Format>,
+    ) -> Called {
+        let timeout = grpc_deadline::timeout(headers)
+            .map_err(|text| Status::invalid_argument(format!("invalid grpc-timeout: {text}")))?;
+        // In etcd's gateway, zero stands for no timeout.
+        let timeout = timeout.filter(|timeout| !timeout.is_zero());
+        let deadline = timeout.map(|timeout| Instant::now() + timeout);
+        let requests = Requests::new(body, method.input(), self.limits());
+        let messages = match method.is_client_streaming() {
+            true => requests.all(),
+            false => grpc_deadline::within(deadline, requests.only()).await??,
+        };
+        let permit = grpc_deadline::within(deadline, self.wait_for_permit()).await??;
+        let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
+        let mut request = Request::post(path).body(messages).expect("the path is valid");
+        *request.headers_mut() = metadata(headers);
+        request.extensions_mut().insert(format);
+        // As in etcd, the gateway does not log clients in by their certificates.
+        let Ok(response) = self.grpc.call(request, deadline, connection, &Peer::default()).await;
+        Ok(response.map(|body| {
+            tonic::body::Body::new(body.map_frame(move |frame| {
+                let _held_by_the_body = &permit;
+                frame
+            }))
+        }))
+    }
+
+    async fn wait_for_permit(&self) -> Result<OwnedSemaphorePermit, Status> {
+        let permit = timeout(self.grpc.limits.timeout, Arc::clone(&self.calls).acquire_owned());
+        let what = "the gateway has as many calls under way as --max-concurrent-streams allows";
+        permit.await.ok().and_then(Result::ok).ok_or_else(|| Status::resource_exhausted(what))
+    }
+}
+
+type Called = Result<hyper::Response<tonic::body::Body>, Status>;
+
+fn to_answers(method: &MethodDescriptor, called: Called) -> Answers {
+    let answers = called.and_then(|response| responses::of(method.output(), response));
+    answers.unwrap_or_else(|refusal| stream::iter([Err(refusal)]).boxed())
+}
+
+/// The metadata of the call: `Authorization`, and each `Grpc-Metadata-…` whose name gRPC does not
+/// reserve.
+fn metadata(headers: &HeaderMap) -> HeaderMap {
+    let passed_on = headers.iter().filter_map(|(name, value)| {
+        let name = match name.as_str().strip_prefix("grpc-metadata-") {
+            Some(name) if !name.starts_with("grpc-") => HeaderName::try_from(name).ok()?,
+            _ if name == AUTHORIZATION => AUTHORIZATION,
+            _ => return None,
+        };
+        Some((name, value.clone()))
+    });
+    passed_on.collect()
+}
+
+fn success(body: impl Into<Body>) -> Response {
+    let mut response = in_json(StatusCode::OK, body);
+    let kind = "application/grpc".parse().expect("it can stand in a header");
+    response.headers_mut().insert("grpc-metadata-content-type", kind);
+    response
+}
+
+fn refusal(status: &Status) -> Response {
+    let mut response = in_json(responses::http_status(status), responses::error(status));
+    if response.status() == StatusCode::UNAUTHORIZED
+        && let Ok(challenge) = status.message().parse()
+    {
+        response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+    }
+    response
+}

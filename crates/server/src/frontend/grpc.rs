@@ -1,0 +1,189 @@
+//! Validates gRPC calls, dispatches them to their services, and counts them.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
+use hyper::body::{Body as HttpBody, Incoming};
+use hyper::header::CONTENT_TYPE;
+use hyper::{HeaderMap, Method as HttpMethod, Request, Response, StatusCode, Version};
+use tokio::time::Instant;
+use tonic::body::Body;
+use tonic::codegen::{Service as _, StdError};
+use tonic::service::Routes;
+use tonic::{Code, Status};
+
+use super::grpc_deadline;
+use super::kv_fast_path::Direct;
+use super::message_limits::{Boundaries, Limits, Messages};
+use super::router::{Answer, Client};
+use crate::api::watch::WatchService;
+use crate::channel::ConnectionId;
+use crate::metrics::{Call, Method, Metrics};
+use crate::net::Signer;
+use crate::net::caller_identity::{self, Peer};
+use crate::net::stubs::etcdserverpb::kv_server;
+use crate::net::stubs::etcdserverpb::watch_server::{self, WatchServer};
+use crate::proto_descriptors;
+
+/// The reflection method, which serves the descriptors and is not among them.
+const REFLECTION: &str = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
+
+/// The gRPC services of one thread.
+pub(crate) struct Grpc {
+    pub(crate) routes: Routes,
+    /// tonic's router costs as much as the service does, so KV and Watch calls bypass it.
+    pub(crate) kv: Direct,
+    pub(crate) watch: WatchServer<WatchService>,
+    pub(crate) signer: Option<Arc<Signer>>,
+    pub(crate) limits: Limits,
+    pub(crate) metrics: Metrics,
+}
+
+/// Whether a request is meant as gRPC, even if it is not a valid call.
+pub(super) fn is_meant<B>(request: &Request<B>) -> bool {
+    request.version() == Version::HTTP_2
+        && (has_grpc_type(request.headers()) || is_of_a_service(request.uri().path()))
+}
+
+fn has_grpc_type(headers: &HeaderMap) -> bool {
+    let kind = headers.get(CONTENT_TYPE).map(|kind| kind.as_bytes());
+    let subtype = kind.and_then(|kind| kind.strip_prefix(b"application/grpc"));
+    matches!(subtype, Some([] | [b'+' | b';', ..]))
+}
+
+fn is_of_a_service(path: &str) -> bool {
+    proto_descriptors::services().get_service_by_name(split(path).0).is_some()
+}
+
+/// The service and the method that a path names.
+fn split(path: &str) -> (&str, &str) {
+    let path = path.trim_start_matches('/');
+    path.rsplit_once('/').unwrap_or((path, ""))
+}
+
+impl Grpc {
+    /// Answers a request that a client has sent as gRPC.
+    pub(super) fn answer(&self, request: Request<Incoming>, client: &Client) -> Answer {
+        match admit(&request) {
+            Ok(deadline) => self.call(request, deadline, client.connection, &client.peer),
+            Err((code, status)) => refuse(code, status),
+        }
+    }
+
+    /// Identifies the caller and calls a method. Every call of every client comes through here.
+    pub(super) fn call<B>(
+        &self,
+        mut request: Request<B>,
+        deadline: Option<Instant>,
+        connection: ConnectionId,
+        peer: &Peer,
+    ) -> Answer
+    where
+        B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
+    {
+        caller_identity::vouch(request.headers_mut(), peer, self.signer.as_deref());
+        let path = request.uri().path();
+        let method = self.metrics.of_method(path);
+        if method.is_none() && path != REFLECTION {
+            return refuse(StatusCode::OK, unknown(path));
+        }
+        let version = request.headers().get("client-api-version").map(|value| value.as_bytes());
+        let call = method.map(|method| Call::begin(Arc::clone(method), version));
+        let request = request.map(|body| match method {
+            Some(method) if !method.takes_stream() => Messages::first(body, self.limits),
+            _ => Messages::all(body, self.limits, method.cloned()),
+        });
+        let answer = self.route(request, method.map(|method| &**method), deadline, connection);
+        Box::pin(finish(answer, deadline, call))
+    }
+
+    fn route<B>(
+        &self,
+        mut request: Request<Messages<B>>,
+        method: Option<&Method>,
+        deadline: Option<Instant>,
+        connection: ConnectionId,
+    ) -> Answer
+    where
+        B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
+    {
+        if let Some(method) = method.filter(|method| method.is_of(kv_server::SERVICE_NAME)) {
+            return self.kv.answer(method.name(), request, deadline);
+        }
+        request.extensions_mut().insert(connection);
+        if method.is_some_and(|method| method.is_of(watch_server::SERVICE_NAME)) {
+            return self.watch.clone().call(request.map(Body::new));
+        }
+        Box::pin(self.routes.clone().call(request.map(Body::new)))
+    }
+}
+
+/// The deadline of a valid call, or the refusal that etcd has for any other request.
+fn admit<B>(request: &Request<B>) -> Result<Option<Instant>, (StatusCode, Status)> {
+    let headers = request.headers();
+    if !has_grpc_type(headers) {
+        let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
+        let what = format!("invalid gRPC request content-type {:?}", kind.unwrap_or_default());
+        return Err((StatusCode::UNSUPPORTED_MEDIA_TYPE, Status::invalid_argument(what)));
+    }
+    let timeout = grpc_deadline::timeout(headers).map_err(|text| {
+        let what = format!("malformed grpc-timeout: {text:?} is not 1 to 8 digits and a unit");
+        (StatusCode::BAD_REQUEST, Status::internal(what))
+    })?;
+    if request.method() != HttpMethod::POST {
+        let what = format!("a gRPC request has the method POST, not {}", request.method());
+        return Err((StatusCode::METHOD_NOT_ALLOWED, Status::internal(what)));
+    }
+    match timeout.map(|timeout| Instant::now() + timeout) {
+        Some(deadline) if deadline <= Instant::now() => {
+            Err((StatusCode::OK, grpc_deadline::exceeded()))
+        }
+        deadline => Ok(deadline),
+    }
+}
+
+fn unknown(path: &str) -> Status {
+    let (service, method) = split(path);
+    Status::unimplemented(match is_of_a_service(path) {
+        true => format!("unknown method {method} for service {service}"),
+        false => format!("unknown service {service}"),
+    })
+}
+
+fn refuse(code: StatusCode, status: Status) -> Answer {
+    let mut response = status.into_http();
+    *response.status_mut() = code;
+    Box::pin(std::future::ready(Ok(response)))
+}
+
+/// Enforces the call's deadline, and counts its final status.
+async fn finish(
+    answer: Answer,
+    deadline: Option<Instant>,
+    call: Option<Call>,
+) -> Result<Response<Body>, Infallible> {
+    let Ok(response) = grpc_deadline::within(deadline, answer)
+        .await
+        .unwrap_or_else(|exceeded| Ok(exceeded.into_http()));
+    let limited = |body| grpc_deadline::Limited::new(body, deadline);
+    let Some(mut call) = call else { return Ok(response.map(|body| Body::new(limited(body)))) };
+    // A refusal has the status in its headers.
+    let refusal = Status::from_header_map(response.headers());
+    if refusal.is_some() || !call.method().is_stream() {
+        call.ends_with(refusal.map_or(Code::Ok, |refusal| refusal.code()));
+        return Ok(response);
+    }
+    let mut boundaries = Boundaries::default();
+    Ok(response.map(|body| {
+        Body::new(limited(body).map_frame(move |frame| {
+            if let Some(data) = frame.data_ref() {
+                call.method().sent(boundaries.count_ends(data));
+            } else if let Some(status) = frame.trailers_ref().and_then(Status::from_header_map) {
+                call.ends_with(status.code());
+            }
+            frame
+        }))
+    }))
+}

@@ -1,0 +1,150 @@
+//! The fast path for unary KV calls. It bypasses tonic's server, which treats each call as a pair
+//! of streams. That costs more than the member's work on a put, and tonic cannot send a message in
+//! chunks.
+//!
+//! Nearly every request is uncompressed, and arrives in one frame along with its headers. tonic
+//! decodes the others, so a malformed message gets tonic's error.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http_body_util::StreamBody;
+use hyper::body::{Body as HttpBody, Frame};
+use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
+use hyper::{HeaderMap, Request, Response};
+use prost::Message;
+use quorate_proto::etcdserverpb as pb;
+use tokio::time::Instant;
+use tokio_stream::StreamExt;
+use tonic::body::Body;
+use tonic::codec::{Codec as _, CompressionEncoding};
+use tonic::codegen::{Service, StdError};
+use tonic::metadata::MetadataMap;
+use tonic::{Status, Streaming};
+
+use super::list_encoding::{self, Format, PROTOBUF};
+use super::message_limits::Messages;
+use super::router::Answer;
+use crate::api::kv::{KvService, Unary};
+use crate::api::list::{Answered, AskedForList, List};
+use crate::net::codec::{Codec, framed};
+use crate::net::stubs::etcdserverpb::kv_server::KvServer;
+
+const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+
+/// The KV service, and tonic's server as the fallback.
+pub(crate) struct Direct {
+    pub(crate) service: Arc<KvService>,
+    /// The size limit of a request, also after it is decompressed.
+    pub(crate) max_message: usize,
+    pub(crate) server: KvServer<KvService>,
+}
+
+impl Direct {
+    /// Answers a call of one of the service's methods.
+    pub(super) fn answer<B>(
+        &self,
+        method: &str,
+        request: Request<Messages<B>>,
+        deadline: Option<Instant>,
+    ) -> Answer
+    where
+        B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
+    {
+        let format = request.extensions().get().copied().unwrap_or(Some(&PROTOBUF));
+        let Some(format) = format else { return self.server.clone().call(request.map(Body::new)) };
+        let call = Call { service: Arc::clone(&self.service), format, deadline };
+        let encoding = match request.headers().get(ENCODING).map(HeaderValue::as_bytes) {
+            None | Some(b"identity") => None,
+            Some(b"gzip") => Some(CompressionEncoding::Gzip),
+            Some(_) => return self.server.clone().call(request.map(Body::new)),
+        };
+        match method {
+            "Range" => self.call::<pb::RangeRequest, B>(request, encoding, call),
+            "Put" => self.call::<pb::PutRequest, B>(request, encoding, call),
+            "Txn" => self.call::<pb::TxnRequest, B>(request, encoding, call),
+            "DeleteRange" => self.call::<pb::DeleteRangeRequest, B>(request, encoding, call),
+            _ => self.server.clone().call(request.map(Body::new)),
+        }
+    }
+
+    fn call<U, B>(
+        &self,
+        request: Request<Messages<B>>,
+        encoding: Option<CompressionEncoding>,
+        call: Call,
+    ) -> Answer
+    where
+        U: Unary<Answer: Message> + Message + Default + 'static,
+        B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
+    {
+        let (head, mut body) = request.into_parts();
+        let metadata = MetadataMap::from_headers(head.headers);
+        if let Some(message) = body.peek().and_then(|message| U::decode(message).ok()) {
+            let asked = self.service.send(&metadata, message);
+            return Box::pin(async move {
+                Ok(call.answer::<U>(asked).await.unwrap_or_else(Status::into_http))
+            });
+        }
+        let decoder = Codec::<(), U>::default().decoder();
+        let mut messages =
+            Streaming::new_request(decoder, Body::new(body), encoding, Some(self.max_message));
+        Box::pin(async move {
+            let message = messages.next().await;
+            drop(messages);
+            let message =
+                message.unwrap_or_else(|| Err(Status::internal("Missing request message.")));
+            let asked = message.and_then(|message| call.service.send(&metadata, message));
+            Ok(call.answer::<U>(asked).await.unwrap_or_else(Status::into_http))
+        })
+    }
+}
+
+/// The context that a call needs to stream a list.
+struct Call {
+    service: Arc<KvService>,
+    format: &'static Format,
+    deadline: Option<Instant>,
+}
+
+impl Call {
+    async fn answer<U: Unary<Answer: Message>>(
+        self,
+        asked: Result<AskedForList, Status>,
+    ) -> Result<Response<Body>, Status> {
+        let (header, scan) = match asked?.answer().await? {
+            (header, Answered::Whole(body)) => {
+                return Ok(respond(whole(framed(&U::to_client(header, body))?)));
+            }
+            (header, Answered::InSteps(scan)) => (header, scan),
+        };
+        // Boxed, to keep the futures of the many small calls small.
+        Box::pin(async move {
+            let list = List::begin(self.service.api.clone(), header, scan).await;
+            let mut response =
+                respond(list_encoding::body(list, *self.format, self.deadline).await?);
+            response.extensions_mut().insert(self.format);
+            Ok(response)
+        })
+        .await
+    }
+}
+
+/// A body of one message, with the status OK in its trailers.
+fn whole(message: Vec<u8>) -> Body {
+    let status = one_header(Status::GRPC_STATUS, "0");
+    let frames = [Frame::data(Bytes::from(message)), Frame::trailers(status)];
+    Body::new(StreamBody::new(tokio_stream::iter(frames).map(Ok::<_, Status>)))
+}
+
+fn respond(body: Body) -> Response<Body> {
+    let mut response = Response::new(body);
+    *response.headers_mut() = one_header(CONTENT_TYPE, "application/grpc");
+    response
+}
+
+fn one_header(name: HeaderName, value: &'static str) -> HeaderMap {
+    let mut headers = HeaderMap::with_capacity(1);
+    headers.insert(name, HeaderValue::from_static(value));
+    headers
+}

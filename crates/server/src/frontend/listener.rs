@@ -1,0 +1,250 @@
+//! Listens at the member's addresses, and hands each connection to a thread.
+
+use std::net::IpAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::connection::{self, Handler};
+use super::connection_limits::{self, ConnectionLimit, Permit};
+use super::handshake;
+use super::listening_socket::{Accepted, ListeningSocket};
+use super::port_access::Access;
+use super::rejection_log::RefusalLog;
+use crate::error::StartError;
+use crate::metrics::Traffic;
+use crate::net::tls::Certificates;
+use crate::options::{SocketAddress, Url};
+use crate::settings::{Connections, ListenAddress, Serves, Settings};
+
+/// The pause after a connection that could not be accepted.
+const BETWEEN_ACCEPTS: Duration = Duration::from_millis(5);
+/// How long a connection stays open after the member has stopped, for its last answers.
+const LINGER: Duration = Duration::from_secs(1);
+/// How long a connection beyond the limit stays open for its error response.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// All sockets at which a server listens.
+pub(crate) struct Listeners {
+    pub(crate) clients: Vec<Listener>,
+    pub(crate) peers: Vec<Listener>,
+    pub(crate) metrics: Vec<Listener>,
+    /// The certificates with which the member dials its peers.
+    pub(crate) certificates: Option<Arc<Certificates>>,
+}
+
+/// A socket that listens at an address.
+pub(crate) struct Listener {
+    socket: ListeningSocket,
+    port: Port,
+}
+
+/// The settings and state that the connections of one listener share.
+pub(super) struct Port {
+    /// The URLs, with the real port: one with TLS, one without, or both.
+    pub(super) urls: Vec<Url>,
+    pub(super) access: Access,
+    pub(super) connections: Connections,
+    pub(super) certificates: Arc<Certificates>,
+    /// Whether a caller's certificate has to name the address that it comes from.
+    pub(super) checks_address: bool,
+    pub(super) traffic: Traffic,
+    pub(super) limit: Arc<ConnectionLimit>,
+    refusals: Arc<RefusalLog>,
+}
+
+impl Listeners {
+    pub(crate) async fn bind(
+        settings: &Settings,
+        addresses: &[ListenAddress],
+    ) -> Result<Listeners, StartError> {
+        let ips = |of_peers: bool| -> Vec<IpAddr> {
+            let own = addresses.iter().filter(|it| (it.serves == Serves::Peers) == of_peers);
+            let ips = own.filter_map(|address| match address.socket {
+                SocketAddress::Tcp(address) => Some(address.ip()),
+                SocketAddress::Unix(_) => None,
+            });
+            ips.collect()
+        };
+        let of_clients = Certificates::open(settings.client_tls(), &ips(false), None)?;
+        let of_peers =
+            Certificates::open(settings.peer_tls(), &ips(true), settings.peer_local_address)?;
+        let limits = connection_limits::of_process(settings.connections.max_client_connections)
+            .map(Arc::new);
+        let refusals = ["client", "peer", "metrics"].map(RefusalLog::new).map(Arc::new);
+        let mut listeners = [Vec::new(), Vec::new(), Vec::new()];
+        for ListenAddress { socket, urls, serves } in addresses {
+            let (kind, certificates) = match serves {
+                Serves::GrpcAndHttp | Serves::Grpc | Serves::Http => (0, &of_clients),
+                Serves::Peers => (1, &of_peers),
+                Serves::Metrics => (2, &of_clients),
+            };
+            let socket = ListeningSocket::bind(socket, settings.connections.reuse_port).await?;
+            let bound =
+                |url: &Url| socket.address().map_or(url.clone(), Url::of).with_tls(url.is_tls());
+            let port = Port {
+                urls: urls.iter().map(bound).collect(),
+                access: Access::new(*serves, settings),
+                connections: settings.connections.clone(),
+                certificates: Arc::clone(certificates),
+                checks_address: *serves == Serves::Peers
+                    && !settings.peer_skip_client_san_verification,
+                traffic: Traffic::default(),
+                limit: Arc::clone(&limits[kind]),
+                refusals: Arc::clone(&refusals[kind]),
+            };
+            listeners[kind].push(Listener { socket, port });
+        }
+        let [clients, peers, metrics] = listeners;
+        Ok(Listeners { clients, peers, metrics, certificates: Some(of_peers) })
+    }
+}
+
+impl Listener {
+    /// The listener's URLs; none for a port of `--listen-client-http-urls`.
+    pub(crate) fn urls(&self) -> Vec<Url> {
+        if self.port.access.serves == Serves::Http { Vec::new() } else { self.port.urls.clone() }
+    }
+
+    /// Sets the counter for the bytes of its connections.
+    pub(super) fn counted_in(mut self, traffic: Traffic) -> Listener {
+        self.port.traffic = traffic;
+        self
+    }
+
+    /// Accepts in the current runtime. The future serves the connections until `stop` is set, and
+    /// then until the current requests are done.
+    pub(super) fn serve(
+        self,
+        handler: Arc<dyn Handler>,
+        stop: &watch::Receiver<bool>,
+    ) -> impl Future<Output = Result<(), tonic::transport::Error>> + use<> {
+        let mut shares = self.share_out(1, stop.clone());
+        let serving = shares.remove(0).serve(handler, stop.clone());
+        async {
+            serving.await;
+            Ok(())
+        }
+    }
+
+    /// Accepts connections until `stop` is set, and distributes them round-robin to `among` queues.
+    pub(super) fn share_out(self, among: usize, stop: watch::Receiver<bool>) -> Vec<Share> {
+        let (socket, port) = (self.socket, Arc::new(self.port));
+        // The limit of connections bounds these queues.
+        let (givers, takers): (Vec<_>, Vec<_>) =
+            (0..among).map(|_| mpsc::unbounded_channel()).unzip();
+        let share = |connections| Share { connections, port: Arc::clone(&port) };
+        let shares = takers.into_iter().map(share).collect();
+        tokio::spawn(async move {
+            for giver in givers.iter().cycle() {
+                tokio::select! {
+                    () = stopped(stop.clone()) => break,
+                    // The thread may have ended.
+                    admitted = port.next(&socket) => drop(giver.send(admitted)),
+                }
+            }
+            // The queues end when their senders are dropped. By then the address has to be free.
+            drop(socket);
+        });
+        shares
+    }
+}
+
+impl Port {
+    async fn next(&self, socket: &ListeningSocket) -> (Accepted, Permit) {
+        loop {
+            match socket.accept().await {
+                Ok(accepted) => match self.limit.admit() {
+                    Some(permit) => return (accepted, permit),
+                    None => self.refusals.add(accepted.remote_address(), &self.too_many()),
+                },
+                // An error such as too many open files would recur at once.
+                Err(_) => sleep(BETWEEN_ACCEPTS).await,
+            }
+        }
+    }
+
+    pub(super) fn too_many(&self) -> String {
+        let max = self.limit.max;
+        match self.access.serves {
+            Serves::Peers | Serves::Metrics => {
+                format!("too many connections: this port takes {max}")
+            }
+            _ => format!(
+                "too many connections: this member takes {max} of clients; close some, or raise \
+                 --max-client-connections and the limit of open files"
+            ),
+        }
+    }
+
+    /// Serves one connection, from its first byte to its end.
+    async fn serve(
+        self: Arc<Port>,
+        (accepted, permit): (Accepted, Permit),
+        handler: Arc<dyn Handler>,
+        stop: watch::Receiver<bool>,
+    ) {
+        let from = accepted.remote_address();
+        let permit = self.limit.reconsider(permit).await;
+        let is_refused = permit.is_refused;
+        let serving = pin!(Arc::clone(&self).open_and_serve((accepted, permit), handler, stop));
+        if is_refused {
+            self.refusals.add(from, &self.too_many());
+            let _ = timeout(REFUSAL_TIMEOUT, serving).await;
+        } else {
+            serving.await;
+        }
+    }
+
+    async fn open_and_serve(
+        self: Arc<Port>,
+        (accepted, permit): (Accepted, Permit),
+        handler: Arc<dyn Handler>,
+        stop: watch::Receiver<bool>,
+    ) {
+        let from = accepted.remote_address();
+        let opened = tokio::select! {
+            // Boxed, so that an open connection does not keep the memory of its handshake.
+            opened = Box::pin(handshake::open(accepted, permit, &self)) => opened,
+            () = stopped(stop.clone()) => return,
+        };
+        match opened {
+            Ok(Some(opened)) => connection::serve(opened, self, handler, stopped(stop)).await,
+            Ok(None) => {}
+            Err(why) => self.refusals.add(from, &why),
+        }
+    }
+}
+
+/// The connections of a listener that one thread serves.
+pub(super) struct Share {
+    connections: mpsc::UnboundedReceiver<(Accepted, Permit)>,
+    port: Arc<Port>,
+}
+
+impl Share {
+    /// Serves until `stop` is set, and then until the current requests are done.
+    pub(super) async fn serve(mut self, handler: Arc<dyn Handler>, stop: watch::Receiver<bool>) {
+        let mut open = JoinSet::new();
+        loop {
+            let admitted = tokio::select! {
+                Some(_) = open.join_next() => continue,
+                admitted = self.connections.recv() => admitted,
+            };
+            let Some(admitted) = admitted else { break };
+            open.spawn(Arc::clone(&self.port).serve(admitted, handler.clone(), stop.clone()));
+        }
+        // A client that does not answer must not keep the member from stopping.
+        let _ = timeout(LINGER, async { while open.join_next().await.is_some() {} }).await;
+        open.shutdown().await;
+    }
+}
+
+async fn stopped(mut stop: watch::Receiver<bool>) {
+    // If the sender is gone, the server stops as well.
+    let _ = stop.wait_for(|stop| *stop).await;
+}

@@ -1,0 +1,243 @@
+//! Limits the messages of a gRPC request: their size, the time that each takes to arrive, and their
+//! number if the method takes only one.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::body::{Body, Frame};
+use tokio::time::{Sleep, sleep};
+use tonic::Status;
+use tonic::codegen::StdError;
+
+use crate::metrics::Method;
+use crate::net::codec::PREFIX;
+
+/// How long a client may take to send one message.
+const MESSAGE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The limits for one message of a client.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    pub(super) max_bytes: usize,
+    pub(super) timeout: Duration,
+}
+
+impl Limits {
+    pub(super) fn new(max_bytes: usize) -> Limits {
+        Limits { max_bytes, timeout: MESSAGE_TIMEOUT }
+    }
+
+    pub(super) fn too_slow(self) -> Status {
+        let timeout = self.timeout;
+        Status::deadline_exceeded(format!("the request has not arrived in full within {timeout:?}"))
+    }
+}
+
+/// Finds the ends of messages in the pieces of a gRPC stream.
+#[derive(Debug, Default)]
+pub(super) struct Boundaries {
+    prefix: [u8; PREFIX],
+    /// The number of bytes consumed of the current message, including its prefix.
+    passed: usize,
+}
+
+impl Boundaries {
+    /// How many messages end in the next piece.
+    pub(super) fn count_ends(&mut self, mut piece: &[u8]) -> u64 {
+        let mut ends = 0;
+        while let Some(end) = self.pass(piece) {
+            (ends, piece) = (ends + 1, &piece[end..]);
+        }
+        ends
+    }
+
+    /// Consumes `piece` up to the end of the current message. Returns the offset of that end, if it
+    /// is in the piece.
+    fn pass(&mut self, piece: &[u8]) -> Option<usize> {
+        if let Some(missing) = self.prefix.get_mut(self.passed..) {
+            missing.iter_mut().zip(piece).for_each(|(missing, byte)| *missing = *byte);
+        }
+        let before = self.passed;
+        self.passed += piece.len();
+        let whole = PREFIX.saturating_add(self.length());
+        (self.passed >= whole).then(|| {
+            self.passed = 0;
+            whole - before
+        })
+    }
+
+    /// The length in the latest prefix; valid only if that prefix is complete.
+    fn length(&self) -> usize {
+        let [_, length @ ..] = self.prefix;
+        u32::from_be_bytes(length) as usize
+    }
+}
+
+type Piece = Option<Result<Frame<Bytes>, Status>>;
+
+/// The body of a gRPC request, within its limits.
+pub(super) struct Messages<B> {
+    /// `None` after an error, or after the only message.
+    body: Option<B>,
+    limits: Limits,
+    boundaries: Boundaries,
+    /// Whether the request ends with its first message. As in etcd, the client need not end it.
+    takes_one: bool,
+    /// The method whose metrics count the messages of a stream.
+    counted_in: Option<Arc<Method>>,
+    /// Runs while a message is incomplete, or the message of a unary call is missing.
+    timer: Option<Pin<Box<Sleep>>>,
+    peeked: Option<Piece>,
+}
+
+impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
+    /// A stream of messages. The client may pause between them as long as it likes.
+    pub(super) fn all(body: B, limits: Limits, counted_in: Option<Arc<Method>>) -> Messages<B> {
+        Messages {
+            body: Some(body),
+            limits,
+            boundaries: Boundaries::default(),
+            takes_one: false,
+            counted_in,
+            timer: None,
+            peeked: None,
+        }
+    }
+
+    /// A body that ends after its first message.
+    pub(super) fn first(body: B, limits: Limits) -> Messages<B> {
+        Messages { takes_one: true, ..Messages::all(body, limits, None) }
+    }
+
+    /// The only message, if it has arrived in one piece and is not compressed. It stays in the
+    /// body.
+    pub(super) fn peek(&mut self) -> Option<Bytes> {
+        let Poll::Ready(piece) = self.poll_piece(&mut Context::from_waker(Waker::noop())) else {
+            return None;
+        };
+        let bytes = self.peeked.insert(piece).as_ref()?.as_ref().ok()?.data_ref()?;
+        (self.body.is_none() && bytes[0] == 0).then(|| bytes.slice(PREFIX..))
+    }
+
+    fn poll_piece(&mut self, context: &mut Context<'_>) -> Poll<Piece> {
+        let Some(body) = &mut self.body else { return Poll::Ready(None) };
+        let piece = match Pin::new(body).poll_frame(context) {
+            Poll::Ready(None) => return Poll::Ready(None),
+            Poll::Ready(Some(Ok(frame))) => match frame.into_data() {
+                Ok(data) => self.check(data).map(Frame::data),
+                Err(trailers) => Ok(trailers),
+            },
+            Poll::Ready(Some(Err(error))) => Err(Status::from_error(error.into())),
+            Poll::Pending if !self.takes_one && self.boundaries.passed == 0 => {
+                return Poll::Pending;
+            }
+            Poll::Pending => {
+                let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(self.limits.timeout)));
+                ready!(timer.as_mut().poll(context));
+                Err(self.limits.too_slow())
+            }
+        };
+        if piece.is_err() {
+            self.body = None;
+        }
+        Poll::Ready(Some(piece))
+    }
+
+    /// Checks the size limit, and returns the part of `data` that the service gets.
+    fn check(&mut self, mut data: Bytes) -> Result<Bytes, Status> {
+        let mut checked = 0;
+        loop {
+            let end = self.boundaries.pass(&data[checked..]);
+            let (length, max) = (self.boundaries.length(), self.limits.max_bytes);
+            if length > max && (end.is_some() || self.boundaries.passed >= PREFIX) {
+                // etcd's text.
+                let what = format!("grpc: received message larger than max ({length} vs. {max})");
+                return Err(Status::resource_exhausted(what));
+            }
+            let Some(end) = end else { return Ok(data) };
+            checked += end;
+            self.timer = None;
+            if self.takes_one {
+                self.body = None;
+                data.truncate(checked);
+                return Ok(data);
+            }
+            self.counted_in.iter().for_each(|method| method.received());
+        }
+    }
+}
+
+impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Body for Messages<B> {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Piece> {
+        match self.peeked.take() {
+            Some(piece) => Poll::Ready(piece),
+            None => self.poll_piece(context),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::{BodyExt as _, StreamBody};
+    use tokio_stream::StreamExt as _;
+    use tonic::Code;
+
+    use super::*;
+
+    const LIMITS: Limits = Limits { max_bytes: 3, timeout: Duration::from_millis(10) };
+    /// Messages of 2, 0 and 3 bytes.
+    const THREE: &[u8] = b"\0\0\0\0\x02ab\0\0\0\0\0\0\0\0\0\x03cde";
+
+    /// A body that sends `bytes` in pieces of `size`, and then stalls.
+    fn open(bytes: &'static [u8], size: usize) -> impl Body<Data = Bytes, Error = Status> + Unpin {
+        let frames = bytes.chunks(size).map(|piece| Ok(Frame::data(Bytes::from_static(piece))));
+        StreamBody::new(tokio_stream::iter(frames).chain(tokio_stream::pending()))
+    }
+
+    async fn read(body: impl Body<Error = Status>) -> Result<Bytes, Code> {
+        body.collect().await.map(|all| all.to_bytes()).map_err(|status| status.code())
+    }
+
+    #[tokio::test]
+    async fn messages_are_told_apart_however_they_are_cut() {
+        for size in 1..=THREE.len() {
+            let mut boundaries = Boundaries::default();
+            assert_eq!(
+                THREE.chunks(size).map(|piece| boundaries.count_ends(piece)).sum::<u64>(),
+                3
+            );
+            let mut first = Messages::first(open(THREE, size), LIMITS);
+            assert_eq!(first.peek().as_deref(), (size >= 7).then_some(&b"ab"[..]), "{size}");
+            assert_eq!(read(first).await.as_deref(), Ok(&THREE[..7]), "{size}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_large_message_is_refused_by_its_prefix() {
+        for size in 1..=10 {
+            let second_is_large = open(b"\0\0\0\0\0\0\0\0\0\x04", size);
+            let all = Messages::all(second_is_large, LIMITS, None);
+            assert_eq!(read(all).await, Err(Code::ResourceExhausted));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_message_that_is_due_has_a_time_limit_and_a_pause_in_a_stream_has_none() {
+        for due in [&b""[..], &THREE[..3], &THREE[..6]] {
+            assert_eq!(
+                read(Messages::first(open(due, 1), LIMITS)).await,
+                Err(Code::DeadlineExceeded)
+            );
+        }
+        let begun = Messages::all(open(&THREE[..8], 1), LIMITS, None);
+        assert_eq!(read(begun).await, Err(Code::DeadlineExceeded));
+        let paused = read(Messages::all(open(THREE, 1), LIMITS, None));
+        assert!(tokio::time::timeout(10 * LIMITS.timeout, paused).await.is_err());
+    }
+}

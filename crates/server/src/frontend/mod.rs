@@ -1,0 +1,33 @@
+//! Accepts connections, and takes their requests to the services.
+//!
+//! A request passes [`listener`], [`handshake`], [`connection`], [`port_access`] and [`router`]. A
+//! gRPC call goes on to [`grpc`], and from there to [`kv_fast_path`] or to tonic's [`services`].
+//! Any other request goes to [`http`], which has the JSON [`gateway`] and the [`health_probes`].
+//!
+//! With `--cfg madsim`, `simulated/frontend.rs` replaces this module.
+
+mod authority_header;
+mod buffered_socket;
+mod connection;
+mod connection_limits;
+mod cors;
+mod counted_socket;
+mod gateway;
+mod grpc;
+mod grpc_deadline;
+mod handshake;
+mod health_probes;
+mod http;
+mod kv_fast_path;
+mod list_encoding;
+mod listener;
+mod listening_socket;
+mod message_limits;
+mod port_access;
+mod rejection_log;
+mod router;
+mod services;
+
+pub(crate) use connection_limits::raise_file_limit;
+pub(crate) use listener::{Listener, Listeners};
+pub(crate) use services::serve_peers;

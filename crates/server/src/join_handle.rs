@@ -1,0 +1,42 @@
+//! A join handle for both threads and tasks, since madsim's simulation runs threads as tasks.
+
+use std::future::Future;
+
+use tokio::sync::oneshot;
+
+/// Receives the result of a thread or a task.
+#[derive(Debug)]
+pub(crate) struct Thread<T>(pub(crate) oneshot::Receiver<T>);
+
+/// A thread or task that serves the connections of listeners.
+pub(crate) type Serving = Thread<Result<(), tonic::transport::Error>>;
+
+/// The thread panicked, or its task was killed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Died;
+
+impl<T> Thread<T> {
+    /// Waits until the thread has ended. After it has returned a result, it must not be called
+    /// again.
+    pub(crate) async fn ended(&mut self) -> Result<T, Died> {
+        (&mut self.0).await.map_err(|_| Died)
+    }
+
+    /// Whether [`JoinHandle::ended`] has returned.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.0.is_terminated()
+    }
+}
+
+/// Starts a task of the current runtime. It lives until its future ends.
+pub(crate) fn spawn_task<F>(future: F) -> Thread<F::Output>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    let (end, ended) = oneshot::channel();
+    tokio::spawn(async move {
+        // The receiver may be gone.
+        let _ = end.send(future.await);
+    });
+    Thread(ended)
+}

@@ -1,0 +1,94 @@
+//! Prepares a data directory for a member's start: refuses an unfinished restore, and converts the
+//! output of `etcdutl snapshot restore`.
+//!
+//! A conversion writes our files beside etcd's, and then renames three times:
+//!
+//! | rename | after a crash that follows it, the next start |
+//! | --- | --- |
+//! | `.unfinished/member` to `member.converted` | converts again |
+//! | `member` to `member.etcd` | makes the last rename |
+//! | `member.converted` to `member` | finds a member of ours |
+
+use std::path::{Path, PathBuf};
+
+use quorate_member::RecoveryError;
+use tracing::info;
+
+use crate::error::StartError;
+use crate::options::Options;
+use crate::restore::etcd_dir::{DATABASE, EtcdLog, MigrateError, backup_of_etcd};
+use crate::restore::staging::{self, MEMBER, Staging, UNFINISHED};
+use crate::restore::{RestoreError, write_member};
+
+/// The converted files, until etcd's have been moved away.
+const CONVERTED: &str = "member.converted";
+/// etcd's files after a conversion.
+const ETCDS: &str = "member.etcd";
+
+/// Makes [`Options::data_dir`], whose lock the caller holds, ready for a member's start.
+pub(crate) fn prepare(options: &Options) -> Result<(), StartError> {
+    let dir = &options.data_dir;
+    let failed = |error| StartError::Restore { data_dir: dir.display().to_string(), error };
+    let (member, converted) = (dir.join(MEMBER), dir.join(CONVERTED));
+    if dir.join(DATABASE).exists() && convert(options).map_err(failed)? == Files::Etcds {
+        let data_dir = dir.display().to_string();
+        return Err(StartError::Recovery { data_dir, error: RecoveryError::OfEtcd });
+    }
+    if converted.exists() && !member.exists() {
+        staging::rename(&converted, &member).map_err(failed)?;
+    }
+    let unfinished = dir.join(UNFINISHED);
+    if unfinished.exists() {
+        if !member.exists() {
+            return Err(failed(RestoreError::Unfinished));
+        }
+        staging::remove_all(&unfinished).map_err(failed)?;
+    }
+    Ok(())
+}
+
+/// Which program has written a data directory.
+#[derive(Debug, PartialEq, Eq)]
+enum Files {
+    Ours,
+    Etcds,
+}
+
+/// Converts a directory with a database of etcd's, if no etcd has run in it. The member of a
+/// cluster that has run cannot be converted: it could not talk to the others.
+fn convert(options: &Options) -> Result<Files, RestoreError> {
+    let dir = &options.data_dir;
+    let identity = match EtcdLog::read(dir) {
+        // etcd's database was copied into a directory of quorate's.
+        Ok(log) if log.is_sealed => return Ok(Files::Ours),
+        Ok(log) => log.restored_identity(),
+        Err(_) => None,
+    };
+    let Some(identity) = identity else { return Ok(Files::Etcds) };
+    let backup = match backup_of_etcd(dir) {
+        Ok(backup) => backup,
+        Err(MigrateError::Database(error)) => return Err(error.into()),
+        Err(_) => return Ok(Files::Etcds),
+    };
+    info!("converts what etcdutl has restored into {}", dir.display());
+    let (member, converted, etcds) = (dir.join(MEMBER), dir.join(CONVERTED), free_name(dir));
+    staging::remove_all(&converted)?;
+    let staging = Staging::begin(dir)?;
+    let restored = write_member(options, identity, &backup, staging.path())
+        .inspect_err(|_| drop(staging::remove_all(staging.path())))?;
+    staging.publish(&converted)?;
+    staging::rename(&member, &etcds)?;
+    staging::rename(&converted, &member)?;
+    let (revision, etcds) = (restored.revision.0, etcds.display());
+    info!(
+        "converted the store at revision {revision}; etcd's files are in {etcds}, which you may delete"
+    );
+    Ok(Files::Ours)
+}
+
+/// A name for etcd's files that no earlier conversion has taken.
+fn free_name(dir: &Path) -> PathBuf {
+    let numbered = (2_u64..).map(|number| format!("{ETCDS}.{number}"));
+    let mut names = std::iter::once(ETCDS.to_owned()).chain(numbered).map(|name| dir.join(name));
+    names.find(|name| name.symlink_metadata().is_err()).expect("the numbers do not end")
+}

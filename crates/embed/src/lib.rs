@@ -26,9 +26,9 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 /// How long members may take until they serve clients.
-const PATIENCE: Duration = Duration::from_secs(30);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often a start tries new ports, if another process has taken one meanwhile.
-const ATTEMPTS: usize = 5;
+const MAX_START_ATTEMPTS: usize = 5;
 
 /// Why a cluster or a member does not run.
 #[derive(Debug, thiserror::Error)]
@@ -41,7 +41,7 @@ pub enum Error {
     #[error(transparent)]
     Run(#[from] RunError),
     /// The member has started, but does not serve clients.
-    #[error("member {0} has not become ready within {PATIENCE:?}: without a quorum none does")]
+    #[error("member {0} has not become ready within {READY_TIMEOUT:?}: without a quorum none does")]
     NotReady(usize),
     /// Loopback has no free port.
     #[error("no port is free on loopback: {0}")]
@@ -76,7 +76,7 @@ impl Cluster {
         loop {
             attempts += 1;
             match Cluster::try_start(members).await {
-                Err(Error::Start(StartError::Listen { .. })) if attempts < ATTEMPTS => {}
+                Err(Error::Start(StartError::Listen { .. })) if attempts < MAX_START_ATTEMPTS => {}
                 started => return started,
             }
         }
@@ -89,7 +89,7 @@ impl Cluster {
             ready.push(member.start().await?);
         }
         for (number, ready) in ready.into_iter().enumerate() {
-            timeout(PATIENCE, ready).await.map_err(|_| Error::NotReady(number))?;
+            timeout(READY_TIMEOUT, ready).await.map_err(|_| Error::NotReady(number))?;
         }
         Ok(cluster)
     }
@@ -126,7 +126,7 @@ impl Cluster {
             return Ok(());
         }
         let ready = self.0[member].start().await?;
-        timeout(PATIENCE, ready).await.map_err(|_| Error::NotReady(member))
+        timeout(READY_TIMEOUT, ready).await.map_err(|_| Error::NotReady(member))
     }
 
     /// Pauses a member, as SIGSTOP does to a process. Its clients wait.

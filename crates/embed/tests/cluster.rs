@@ -8,10 +8,10 @@ use quorate_server::client::{self, KvClient};
 use tonic::Status;
 use tonic::transport::Channel;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 fn connect(endpoint: &str) -> KvClient<Channel> {
-    KvClient::new(client::connect(endpoint, PATIENCE).expect("it is a URL"))
+    KvClient::new(client::connect(endpoint, TEST_TIMEOUT).expect("it is a URL"))
 }
 
 async fn put(kv: &KvClient<Channel>, key: &str) -> Result<i64, Status> {

@@ -130,8 +130,8 @@ function showDiagram({ lanes, rows, texts, undelivered, faults, cause }, members
     const shown = isShown.filter(Boolean).length;
     laneWidth = Math.min(76, (scroller.clientWidth * 0.36) / Math.max(shown, 1));
     width = Math.ceil(laneWidth * shown + 12);
-    let place = 0;
-    xs = isShown.map((is) => (is ? 6 + laneWidth * (place++ + 0.5) : NaN));
+    let position = 0;
+    xs = isShown.map((is) => (is ? 6 + laneWidth * (position++ + 0.5) : NaN));
     sheet.style.setProperty("--lanes", `${width + 4}px`);
     const names = lanes.flatMap(({ name }, lane) => (isShown[lane] ? [{ name, left: xs[lane] }] : []));
     $("lanes").classList.toggle("crowded", names.some(({ name }) => name.length * 6.5 > laneWidth));
@@ -162,7 +162,7 @@ function showDiagram({ lanes, rows, texts, undelivered, faults, cause }, members
     for (let at = 1; at < fixed.length; at++) {
       const [[from, top], [to, low]] = [fixed[at - 1], fixed[at]];
       const between = ends.filter((row) => row > from && row < to);
-      points.push(...between.map((row, place) => [row, top + ((low - top) * (place + 1)) / (between.length + 1)]), fixed[at]);
+      points.push(...between.map((row, position) => [row, top + ((low - top) * (position + 1)) / (between.length + 1)]), fixed[at]);
       const stride = Math.ceil((to - from) / MAX_DIM_ROWS_IN_A_GAP);
       for (let row = from + 1; row < to; row += stride) dim.push(row);
     }
@@ -191,8 +191,8 @@ function showDiagram({ lanes, rows, texts, undelivered, faults, cause }, members
     canvas.style.top = `${scroller.scrollTop}px`;
     /** @param {number} row */
     const y = (row) => {
-      const place = placeOf(row);
-      return (place + (listed[place] === row ? 0.5 : 0)) * ROW_HEIGHT - top;
+      const position = positionOf(row);
+      return (position + (listed[position] === row ? 0.5 : 0)) * ROW_HEIGHT - top;
     };
     return { y, dim: visible.filter((row) => !isStrong(row)), strong: visible.filter(isStrong), height };
   }
@@ -204,8 +204,8 @@ function showDiagram({ lanes, rows, texts, undelivered, faults, cause }, members
   }
 
   /** @param {number} row */
-  function placeOf(row) {
-    return lower(listed.length, (place) => listed[place] >= row);
+  function positionOf(row) {
+    return lower(listed.length, (position) => listed[position] >= row);
   }
 
   /**
@@ -388,7 +388,7 @@ function showDiagram({ lanes, rows, texts, undelivered, faults, cause }, members
 
   /** @param {number} row */
   function reveal(row) {
-    const top = placeOf(row) * ROW_HEIGHT, seen = scroller.scrollTop * scale();
+    const top = positionOf(row) * ROW_HEIGHT, seen = scroller.scrollTop * scale();
     if (top < seen || top + ROW_HEIGHT > seen + scroller.clientHeight) scroller.scrollTop = (top - scroller.clientHeight / 2) / scale();
     render();
   }
@@ -424,7 +424,7 @@ function showDiagram({ lanes, rows, texts, undelivered, faults, cause }, members
     const by = { ArrowUp: -1, ArrowDown: 1 }[event.key];
     if (!by || view !== "events") return;
     event.preventDefault();
-    const row = listed[chosen < 0 ? 0 : placeOf(chosen) + by];
+    const row = listed[chosen < 0 ? 0 : positionOf(chosen) + by];
     if (row !== undefined) choose(row);
   });
   words.addEventListener("input", () => {

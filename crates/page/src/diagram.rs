@@ -3,9 +3,9 @@
 use serde::Serialize;
 
 use crate::explanation::Explanation;
-use crate::explanation::causal_links::{Links, nodes_of};
+use crate::explanation::causal_links::{CausalLinks, nodes_of};
 use crate::explanation::sentence::Sentence;
-use crate::string_table::Texts;
+use crate::string_table::StringTable;
 use crate::trace::{DiskAction, Kind, Output, TraceEvent};
 
 /// Rows and lanes are identified by their indexes.
@@ -72,14 +72,18 @@ struct Fault {
     lanes: Vec<usize>,
 }
 
-pub(crate) fn of(links: &Links<'_>, sentences: &[Sentence], explanation: Explanation) -> Diagram {
+pub(crate) fn of(
+    links: &CausalLinks<'_>,
+    sentences: &[Sentence],
+    explanation: Explanation,
+) -> Diagram {
     let nodes: Vec<u32> = links.nodes.iter().copied().collect();
     let lane = |node: u32| nodes.binary_search(&node).ok();
     let lanes = nodes
         .iter()
         .map(|node| Lane { name: links.name(*node), is_server: links.is_server(*node) });
     let mut diagram = Diagram { lanes: lanes.collect(), ..Diagram::default() };
-    let (mut texts, mut row_of) = (Texts::default(), Vec::with_capacity(links.events.len()));
+    let (mut texts, mut row_of) = (StringTable::default(), Vec::with_capacity(links.events.len()));
     let (mut time, mut step) = (0, 0);
     for (position, (event, sentence)) in links.events.iter().zip(sentences).enumerate() {
         let rows = &mut diagram.rows;
@@ -102,16 +106,16 @@ pub(crate) fn of(links: &Links<'_>, sentences: &[Sentence], explanation: Explana
             rows.lane.push(event.node.and_then(lane).map_or(-1, |lane| lane as i64));
             rows.mark.push(mark as u8);
             rows.sender.push(sender);
-            rows.text.push(texts.place_of(&text));
+            rows.text.push(texts.intern(&text));
             (time, step) = (time.max(event.time), number);
         }
     }
     for (position, event) in links.events.iter().enumerate() {
-        for (place, sent) in event.sent.iter().enumerate() {
+        for (index, sent) in event.sent.iter().enumerate() {
             if let Some(lane) =
-                lane(sent.to).filter(|_| !links.arrived.contains_key(&(position, place)))
+                lane(sent.to).filter(|_| !links.arrived.contains_key(&(position, index)))
             {
-                let is_lost = links.undelivered.contains_key(&(position, place));
+                let is_lost = links.undelivered.contains_key(&(position, index));
                 diagram.undelivered.push(Undelivered { row: row_of[position], lane, is_lost });
             }
         }

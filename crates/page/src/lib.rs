@@ -2,9 +2,9 @@
 //! [explanation](TracedRun::explain) of its failure, and a page, which is one file of HTML that
 //! opens from disk and needs nothing else.
 //!
-//! The page's time line (`timeline.js`) has rows of clients with their operations as bars, faults as
-//! bands, and a lane for each member of a simulated cluster; for an invalid history it opens at the
-//! contradiction. A run also has a space-time diagram (`diagram.js`), which opens on the
+//! The page's time line (`timeline.js`) has rows of clients with their operations as bars, faults
+//! as bands, and a lane for each member of a simulated cluster; for an invalid history it opens at
+//! the contradiction. A run also has a space-time diagram (`diagram.js`), which opens on the
 //! explanation. Both draw no more than can be seen. Anomalies of transactions are drawn as cycles
 //! (`anomalies.js`).
 //!
@@ -160,7 +160,8 @@ impl<'a> TracedRun<'a> {
         let mut rest = include_str!("page.html");
         for (name, part) in parts {
             let mark = format!("<!--{name}-->");
-            let (before, behind) = rest.split_once(&mark).expect("the page has a place for each");
+            let (before, behind) =
+                rest.split_once(&mark).expect("the page has a placeholder for each part");
             out.write_all(before.as_bytes())?;
             out.write_all(part.as_bytes())?;
             rest = behind;

@@ -7,9 +7,9 @@ use quorate_history::{EtcdOp, EtcdResponse, EventKind, History, Op, OpResult, Op
 use serde::Serialize;
 
 use crate::diagram::{self, Diagram};
-use crate::explanation::causal_links::Links;
+use crate::explanation::causal_links::CausalLinks;
 use crate::explanation::{self, sentence};
-use crate::string_table::Texts;
+use crate::string_table::StringTable;
 use crate::timeline_lanes::{self, Member, Span};
 use crate::trace::Kind;
 use crate::wording::key_of as key;
@@ -85,7 +85,7 @@ impl PageData {
     }
 }
 
-struct Found<'h> {
+struct HistoryOperation<'h> {
     at: usize,
     client: u64,
     op: &'h Op,
@@ -95,7 +95,7 @@ struct Found<'h> {
 /// All data of the page.
 pub(crate) fn with_diagram(run: &TracedRun<'_>) -> PageData {
     let diagram = (!run.events.is_empty()).then(|| {
-        let links = Links::new(run.events, run.history);
+        let links = CausalLinks::new(run.events, run.history);
         let sentences = sentence::of_events(&links, Wording::of(run.history));
         let explanation = explanation::of_finding(&links, &sentences, run.finding.as_ref());
         diagram::of(&links, &sentences, explanation)
@@ -107,13 +107,13 @@ pub(crate) fn with_diagram(run: &TracedRun<'_>) -> PageData {
 pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
     let history = page.history;
     let mut found: BTreeMap<OperationId, usize> = BTreeMap::new();
-    let mut operations: Vec<(OperationId, Found<'_>)> = Vec::new();
+    let mut operations: Vec<(OperationId, HistoryOperation<'_>)> = Vec::new();
     let (mut faults, mut notes) = (Vec::new(), Vec::new());
     for (at, event) in history.events().iter().enumerate() {
         match &event.kind {
             EventKind::Operation { client, id, step: Step::Invoke(op) } => {
                 found.insert(*id, operations.len());
-                operations.push((*id, Found { at, client: client.0, op, end: None }));
+                operations.push((*id, HistoryOperation { at, client: client.0, op, end: None }));
             }
             EventKind::Operation { id, step, .. } => {
                 if let Some(place) = found.get(id) {
@@ -135,7 +135,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
             faults.extend(timeline_lanes::fault(event.time, fault));
         }
     }
-    let mut texts = Texts::default();
+    let mut texts = StringTable::default();
     // Descriptions omit the key if the history has only one.
     let mut keys = operations.iter().filter_map(|(_, found)| key(found.op));
     let first = keys.next();
@@ -143,7 +143,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
     let wording = Wording::of(history);
     let mut columns = Columns::default();
     let (mut before, mut last) = (0, (0, 0));
-    for (id, Found { at, client, op, end }) in &operations {
+    for (id, HistoryOperation { at, client, op, end }) in &operations {
         let begun = history.events()[*at].time.0;
         let is_watch = matches!(op, Op::Etcd(EtcdOp::Watch(_)));
         let line = history.place(*at).map_or(0, |place| i64::from(place.line));
@@ -174,7 +174,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
             }
             _ => wording.operation(op, end),
         };
-        columns.text.push(texts.place_of(&match key(op) {
+        columns.text.push(texts.intern(&match key(op) {
             Some(key) if has_keys => match str::from_utf8(key) {
                 Ok(key) => format!("{key}: {text}"),
                 Err(_) => format!("{}: {text}", wording.key(key)),
@@ -213,7 +213,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
 
 /// The interval in which each lease existed, according to the responses to clients.
 fn leases(history: &History) -> Vec<Span> {
-    let mut asked: BTreeMap<OperationId, &EtcdOp> = BTreeMap::new();
+    let mut requested: BTreeMap<OperationId, &EtcdOp> = BTreeMap::new();
     let mut leases: BTreeMap<i64, (u64, u64)> = BTreeMap::new();
     for event in history.events() {
         let EventKind::Operation { id, step, .. } = &event.kind else { continue };
@@ -224,9 +224,9 @@ fn leases(history: &History) -> Vec<Span> {
                 | EtcdOp::LeaseKeepAlive { .. }
                 | EtcdOp::LeaseRevoke { .. }),
             )) => {
-                asked.insert(*id, op);
+                requested.insert(*id, op);
             }
-            Step::Ok(OpResult::Etcd(answer)) => match (asked.remove(id), &answer.response) {
+            Step::Ok(OpResult::Etcd(answer)) => match (requested.remove(id), &answer.response) {
                 (Some(EtcdOp::LeaseRevoke { id }), _) => {
                     leases.entry(id.0).and_modify(|lease| lease.1 = now);
                 }

@@ -8,7 +8,7 @@ use crate::trace::Kind;
 use crate::{TracedRun, page_data};
 
 /// A diagram has at most this many messages of a run, the last ones.
-const MOST_MESSAGES: usize = 60;
+const MAX_MERMAID_LINES: usize = 60;
 
 impl TracedRun<'_> {
     /// A trace that <https://ui.perfetto.dev> opens. Each member and each client is a process
@@ -84,7 +84,7 @@ impl TracedRun<'_> {
         for member in &members {
             let _ = writeln!(text, "  participant n{member}");
         }
-        for line in &lines[lines.len().saturating_sub(MOST_MESSAGES)..] {
+        for line in &lines[lines.len().saturating_sub(MAX_MERMAID_LINES)..] {
             let _ = writeln!(text, "  {line}");
         }
         if let Some(finding) = &self.finding

@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 
 #[derive(Default)]
-pub(crate) struct Texts {
+pub(crate) struct StringTable {
     pub(crate) all: Vec<String>,
-    places: BTreeMap<String, u32>,
+    indexes: BTreeMap<String, u32>,
 }
 
-impl Texts {
-    pub(crate) fn place_of(&mut self, text: &str) -> u32 {
-        if let Some(place) = self.places.get(text) {
-            return *place;
+impl StringTable {
+    pub(crate) fn intern(&mut self, text: &str) -> u32 {
+        if let Some(index) = self.indexes.get(text) {
+            return *index;
         }
-        let place = self.all.len() as u32;
+        let index = self.all.len() as u32;
         self.all.push(text.to_owned());
-        self.places.insert(text.to_owned(), place);
-        place
+        self.indexes.insert(text.to_owned(), index);
+        index
     }
 }

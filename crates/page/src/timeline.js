@@ -2,8 +2,8 @@
 "use strict";
 (async () => {
   const $ = (id) => document.getElementById(id);
-  const told = await unpack($("data").textContent.trim());
-  const { operations, texts, finding, members } = told;
+  const pageData = await unpack($("data").textContent.trim());
+  const { operations, texts, finding, members } = pageData;
   const count = operations.id.length;
 
   // ---- The data, in typed columns: each key stroke searches up to a million operations.
@@ -17,36 +17,36 @@
     first = Math.min(first, now);
     last = Math.max(last, now, ended[i] < Infinity ? ended[i] : 0);
   }
-  for (const span of [...told.faults, ...told.notes]) {
+  for (const span of [...pageData.faults, ...pageData.notes]) {
     first = Math.min(first, span.from);
     last = Math.max(last, span.from);
   }
-  last = Math.max(last, told.until, finding?.at ?? 0);
+  last = Math.max(last, pageData.until, finding?.at ?? 0);
   for (const { roles } of members) first = Math.min(first, roles[0][0]);
   if (!(last > first)) [first, last] = [first < Infinity ? first : 0, (first < Infinity ? first : 0) + 1];
-  const placeOfId = new Map();
-  if (count < 2e5) operations.id.forEach((id, i) => placeOfId.set(id, i));
-  const placeOf = (id) => (placeOfId.size ? placeOfId.get(id) : operations.id.indexOf(id));
+  const positionOfId = new Map();
+  if (count < 2e5) operations.id.forEach((id, i) => positionOfId.set(id, i));
+  const positionOf = (id) => (positionOfId.size ? positionOfId.get(id) : operations.id.indexOf(id));
 
   // ---- Lanes, from top to bottom. Overlapping spans get rows of their own.
   const BAR = 18, MEMBER = 34;
   const lanes = [];
   for (const member of members) lanes.push({ kind: "member", name: member.name, member, height: MEMBER });
-  stack("fault", told.faults);
-  stack("lease", told.leases);
+  stack("fault", pageData.faults);
+  stack("lease", pageData.leases);
   const clients = new Map();
   for (let i = 0; i < count; i++) {
     const client = operations.client[i];
     if (!clients.has(client)) clients.set(client, []);
     const rows = clients.get(client);
     let row = rows.find((row) => row.until <= begun[i]);
-    if (!row) rows.push((row = { places: [], until: 0 }));
-    row.places.push(i);
+    if (!row) rows.push((row = { positions: [], until: 0 }));
+    row.positions.push(i);
     row.until = ended[i];
   }
   for (const [client, rows] of [...clients].sort(([one], [other]) => one - other)) {
     rows.forEach((row, at) => lanes.push({
-      kind: "client", name: at ? "" : nameOf(client), places: Uint32Array.from(row.places), height: BAR,
+      kind: "client", name: at ? "" : nameOf(client), positions: Uint32Array.from(row.positions), height: BAR,
     }));
   }
   let height = 0;
@@ -88,8 +88,8 @@
   const time = (at) => view.from + ((at - gutter) / (wide - gutter)) * (view.to - view.from);
 
   function show(from, to) {
-    const least = told.is_timed ? 1000 : 2, whole = Math.max((last - first) * 1.06, least);
-    const span = Math.min(Math.max(to - from, least), whole);
+    const minSpan = pageData.is_timed ? 1000 : 2, whole = Math.max((last - first) * 1.06, minSpan);
+    const span = Math.min(Math.max(to - from, minSpan), whole);
     const middle = Math.min(Math.max((from + to) / 2, first), last);
     view.from = middle - span / 2;
     view.to = middle + span / 2;
@@ -135,7 +135,7 @@
     pen.beginPath();
     pen.rect(0, AXIS, wide, high - AXIS);
     pen.clip();
-    for (const fault of told.faults) {
+    for (const fault of pageData.faults) {
       if (fault.to == null || fault.from > view.to || fault.to < view.from) continue;
       pen.globalAlpha = 0.07;
       pen.fillStyle = colors.fault;
@@ -170,42 +170,42 @@
     drawAxis();
   }
 
-  function drawClient({ places }, top) {
-    let at = behind(places, view.from);
-    while (at < places.length && begun[places[at]] <= view.to) {
-      const left = drawBar(places[at], top);
+  function drawClient({ positions }, top) {
+    let at = behind(positions, view.from);
+    while (at < positions.length && begun[positions[at]] <= view.to) {
+      const left = drawBar(positions[at], top);
       // Operations within one pixel are drawn once.
-      at = left < 1 ? Math.max(at + 1, behind(places, time(x(begun[places[at]]) + 1))) : at + 1;
+      at = left < 1 ? Math.max(at + 1, behind(positions, time(x(begun[positions[at]]) + 1))) : at + 1;
     }
     const marked = [...forcing, chosen].concat(matches.length <= 5000 ? matches : []);
-    for (const place of marked) {
-      if (place >= 0 && rowOf(place) === places) drawBar(place, top, true);
+    for (const position of marked) {
+      if (position >= 0 && rowOf(position) === positions) drawBar(position, top, true);
     }
   }
 
   /// Draws an operation's bar, and returns its width.
-  function drawBar(place, top, isMarked = false) {
-    const from = Math.max(x(begun[place]), gutter), to = Math.min(x(Math.min(ended[place], last)), wide);
+  function drawBar(position, top, isMarked = false) {
+    const from = Math.max(x(begun[position]), gutter), to = Math.min(x(Math.min(ended[position], last)), wide);
     const width = to - from;
     pen.globalAlpha = isDim && !isMarked ? 0.28 : 1;
-    const color = colors[!forcing.has(place) ? OUTCOMES[operations.outcome[place]] : place === finding.wrong ? "wrong" : "forcing"];
+    const color = colors[!forcing.has(position) ? OUTCOMES[operations.outcome[position]] : position === finding.wrong ? "wrong" : "forcing"];
     pen.fillStyle = color;
     pen.fillRect(from, top + 2, Math.max(width - 0.5, 1.5), BAR - 5);
-    if (operations.outcome[place] === 2 && width > 6) {
+    if (operations.outcome[position] === 2 && width > 6) {
       // An open end: it may take effect at any later time.
       pen.fillStyle = colors.paper;
       for (let y = top + 3; y < top + BAR - 4; y += 4) pen.fillRect(to - 3, y, 3, 2);
     }
     if (width > 34 && pen.globalAlpha === 1) {
       pen.fillStyle = inkOn(color);
-      label(texts[operations.text[place]], from + 4, top + BAR / 2 - 0.5, width - 8);
+      label(texts[operations.text[position]], from + 4, top + BAR / 2 - 0.5, width - 8);
     }
     pen.globalAlpha = 1;
-    if (place === chosen || (matches.length && place === matches[matchAt])) {
+    if (position === chosen || (matches.length && position === matches[matchAt])) {
       pen.strokeStyle = colors.ink;
       pen.lineWidth = 2;
       pen.strokeRect(from - 1, top + 1, Math.max(width, 3) + 1.5, BAR - 3);
-    } else if (isMarked && !forcing.has(place)) {
+    } else if (isMarked && !forcing.has(position)) {
       pen.strokeStyle = colors.ink;
       pen.lineWidth = 1;
       pen.strokeRect(from - 0.5, top + 1.5, Math.max(width, 3) + 0.5, BAR - 4);
@@ -214,10 +214,10 @@
   }
 
   /// Draws a label, clipped to `maxWidth`.
-  function label(text, left, middle, room) {
+  function label(text, left, middle, maxWidth) {
     pen.save();
     pen.beginPath();
-    pen.rect(left, middle - 10, room, 20);
+    pen.rect(left, middle - 10, maxWidth, 20);
     pen.clip();
     pen.fillText(text, left, middle);
     pen.restore();
@@ -237,14 +237,14 @@
     });
     roles(true);
     // How much of the common log the member has applied.
-    const most = Math.max(1, ...members.map(({ logs }) => (logs.length ? logs[logs.length - 1][1][0] : 0)));
+    const maxIndex = Math.max(1, ...members.map(({ logs }) => (logs.length ? logs[logs.length - 1][1][0] : 0)));
     pen.strokeStyle = colors.faint;
     pen.lineWidth = 1;
     pen.beginPath();
     let height = top + MEMBER - 2;
     eachSpan(member.logs, (from, to, log) => {
       pen.moveTo(from, height);
-      height = top + MEMBER - 2 - (log[3] / most) * 13;
+      height = top + MEMBER - 2 - (log[3] / maxIndex) * 13;
       pen.lineTo(from, height);
       pen.lineTo(to, height);
     });
@@ -270,8 +270,8 @@
       pen.globalAlpha = 1;
       pen.fillStyle = span.to == null ? colors.ink : "#000000";
       const free = spans[at + 1] ? x(spans[at + 1].from) - from : wide - from;
-      const room = (span.to == null ? Math.min(free, 130) : to - Math.max(from, gutter)) - 6;
-      if (room > 26) label(span.text, Math.max(from, gutter) + 4, top + 8, room);
+      const maxWidth = (span.to == null ? Math.min(free, 130) : to - Math.max(from, gutter)) - 6;
+      if (maxWidth > 26) label(span.text, Math.max(from, gutter) + 4, top + 8, maxWidth);
     }
   }
 
@@ -291,23 +291,23 @@
   }
 
   // ---- Looking things up.
-  const behind = (places, time) => lower(places.length, (at) => ended[places[at]] >= time);
+  const behind = (positions, time) => lower(positions.length, (at) => ended[positions[at]] >= time);
   const rows = lanes.filter(({ kind }) => kind === "client");
   const rowsOf = new Map();
-  for (const { places } of rows) {
-    const client = operations.client[places[0]];
+  for (const { positions } of rows) {
+    const client = operations.client[positions[0]];
     if (!rowsOf.has(client)) rowsOf.set(client, []);
-    rowsOf.get(client).push(places);
+    rowsOf.get(client).push(positions);
   }
-  function rowOf(place) {
-    return rowsOf.get(operations.client[place]).find((places) => {
-      const at = lower(places.length, (at) => places[at] >= place);
-      return places[at] === place;
+  function rowOf(position) {
+    return rowsOf.get(operations.client[position]).find((positions) => {
+      const at = lower(positions.length, (at) => positions[at] >= position);
+      return positions[at] === position;
     });
   }
 
   function inWords(nanos, step = 1) {
-    if (!told.is_timed) return "event " + Math.round(nanos);
+    if (!pageData.is_timed) return "event " + Math.round(nanos);
     if (!nanos) return "0";
     const [unit, name] = [[6e10, "min"], [1e9, "s"], [1e6, "ms"], [1e3, "µs"], [1, "ns"]]
       .find(([unit]) => Math.abs(nanos) >= unit && (unit < 6e10 || step >= 1e9)) || [1, "ns"];
@@ -315,33 +315,33 @@
     return (nanos / unit).toFixed(Math.min(digits, 9)) + " " + name;
   }
 
-  function describe(place) {
-    const parts = ["#" + operations.id[place], nameOf(operations.client[place])];
-    if (operations.line[place]) parts.push("line " + operations.line[place]);
-    const took = operations.took[place];
+  function describe(position) {
+    const parts = ["#" + operations.id[position], nameOf(operations.client[position])];
+    if (operations.line[position]) parts.push("line " + operations.line[position]);
+    const took = operations.took[position];
     const fine = Math.max((view.to - view.from) / 1e4, 1);
-    parts.push(told.is_timed
-      ? "at " + inWords(begun[place], fine) + (took < 0 ? ", no answer" : ", took " + inWords(took, took / 100))
+    parts.push(pageData.is_timed
+      ? "at " + inWords(begun[position], fine) + (took < 0 ? ", no answer" : ", took " + inWords(took, took / 100))
       : "");
-    return parts.filter(Boolean).join(" · ") + " — " + texts[operations.text[place]];
+    return parts.filter(Boolean).join(" · ") + " — " + texts[operations.text[position]];
   }
 
-  function choose(place, isShown = false) {
-    chosen = place;
-    $("detail").textContent = place < 0 ? help : describe(place);
-    history.replaceState(null, "", place < 0 ? location.pathname + location.search : "#op-" + operations.id[place]);
-    if (place >= 0 && isShown) reveal([place]);
+  function choose(position, isShown = false) {
+    chosen = position;
+    $("detail").textContent = position < 0 ? help : describe(position);
+    history.replaceState(null, "", position < 0 ? location.pathname + location.search : "#op-" + operations.id[position]);
+    if (position >= 0 && isShown) reveal([position]);
     redraw();
   }
 
   /// Moves the view to these operations, with a margin around them.
-  function reveal(places, isNear = false) {
-    const from = Math.min(...places.map((place) => begun[place]));
-    const to = Math.max(...places.map((place) => (ended[place] < Infinity ? ended[place] : begun[place])));
-    const around = Math.max((to - from) * 0.35, (last - first) * 1e-5, told.is_timed ? 500 : 1);
+  function reveal(positions, isNear = false) {
+    const from = Math.min(...positions.map((position) => begun[position]));
+    const to = Math.max(...positions.map((position) => (ended[position] < Infinity ? ended[position] : begun[position])));
+    const around = Math.max((to - from) * 0.35, (last - first) * 1e-5, pageData.is_timed ? 500 : 1);
     const isSeen = !isNear && from >= view.from && to <= view.to && to - from > (view.to - view.from) / 200;
     if (!isSeen) show(from - around, to + around);
-    const row = rowOf(places[places.length - 1]), lane = lanes.find(({ places }) => places === row);
+    const row = rowOf(positions[positions.length - 1]), lane = lanes.find(({ positions }) => positions === row);
     if (lane.top < view.top || lane.top > view.top + high - AXIS - 2 * BAR) {
       view.top = 0;
       scroll(lane.top - high / 2);
@@ -356,7 +356,7 @@
   function pick({ left, lane }) {
     if (!lane || lane.kind !== "client") return -1;
     const near = time(left + 3) - time(left);
-    const found = lane.places[behind(lane.places, time(left) - near)];
+    const found = lane.positions[behind(lane.positions, time(left) - near)];
     return found != null && begun[found] <= time(left) + near ? found : -1;
   }
   function hint({ left, lane }) {
@@ -382,8 +382,8 @@
     matches = [];
     matchAt = -1;
     if (id) {
-      const place = placeOf(Number(id));
-      if (place != null && place >= 0) matches = [place];
+      const position = positionOf(Number(id));
+      if (position != null && position >= 0) matches = [position];
     } else if (query) {
       const word = query.toLowerCase(), fits = texts.map((text) => text.toLowerCase().includes(word));
       for (let i = 0; i < count; i++) {
@@ -413,7 +413,7 @@
   canvas.addEventListener("pointermove", (event) => {
     const before = pointers.get(event.pointerId);
     if (!before) {
-      const place = pick(at(event)), text = place >= 0 ? describe(place) : hint(at(event));
+      const position = pick(at(event)), text = position >= 0 ? describe(position) : hint(at(event));
       $("detail").textContent = text || (chosen >= 0 ? describe(chosen) : help);
       return;
     }
@@ -453,10 +453,10 @@
   }, { passive: false });
   canvas.addEventListener("dblclick", (event) => zoom(0.25, event.clientX - canvas.getBoundingClientRect().left));
 
-  const diagram = told.diagram && showDiagram(told.diagram, members, finding && !finding.is_sound ? finding.sentences[0] : null);
+  const diagram = pageData.diagram && showDiagram(pageData.diagram, members, finding && !finding.is_sound ? finding.sentences[0] : null);
   const open = diagram ? diagram.open : showView;
   for (const button of $("views").children) button.onclick = () => open(button.dataset.view);
-  showAnomalies(told.anomalies, (id) => { open("timeline"); measure(); choose(placeOf(id), true); });
+  showAnomalies(pageData.anomalies, (id) => { open("timeline"); measure(); choose(positionOf(id), true); });
   // Shows as much time before the violation as its explanation takes.
   const near = diagram?.firstCause ?? null;
   const goWrong = () => {
@@ -469,8 +469,8 @@
   const toggleDim = () => { isDim = !isDim; $("dim").setAttribute("aria-pressed", isDim); redraw(); };
   const step = (by) => {
     if (chosen < 0) return;
-    const places = rowOf(chosen), place = places[lower(places.length, (at) => places[at] >= chosen) + by];
-    if (place != null) choose(place, true);
+    const positions = rowOf(chosen), position = positions[lower(positions.length, (at) => positions[at] >= chosen) + by];
+    if (position != null) choose(position, true);
   };
   const keys = {
     ArrowLeft: () => move(-0.1), ArrowRight: () => move(0.1), ArrowUp: () => scroll(-BAR * 2), ArrowDown: () => scroll(BAR * 2),
@@ -499,7 +499,7 @@
   const help = matchMedia("(pointer: coarse)").matches
     ? "Drag to move, pinch to zoom, tap an operation."
     : "Drag or scroll to move. Zoom with Ctrl and the wheel, or with the keys + and −. Click an operation; the keys “,” and “.” go to its neighbours, “/” searches.";
-  $("title").textContent = told.title;
+  $("title").textContent = pageData.title;
   const legend = count ? [["ok", "answered"], ["failed", "failed"], ["unknown", "no answer"]] : [];
   if (operations.outcome.includes(3)) legend.push(["watch", "watch, lease"]);
   if (finding?.wrong != null) legend.push(["wrong", "wrong answer"]);
@@ -517,12 +517,12 @@
     $("finding").classList.toggle("sound", finding.is_sound);
     $("headline").textContent = finding.sentences[0] || "";
     $("reasons").textContent = finding.sentences.slice(1).join(" ");
-    for (const place of [...forcing].sort((one, other) => one - other).slice(0, 12)) {
+    for (const position of [...forcing].sort((one, other) => one - other).slice(0, 12)) {
       const item = document.createElement("li"), button = document.createElement("button");
       button.type = "button";
-      button.className = place === finding.wrong ? "wrong" : "";
-      button.textContent = (place === finding.wrong ? "✗ " : "") + `${nameOf(operations.client[place])}: ${texts[operations.text[place]]}`;
-      button.onclick = () => choose(place, true);
+      button.className = position === finding.wrong ? "wrong" : "";
+      button.textContent = (position === finding.wrong ? "✗ " : "") + `${nameOf(operations.client[position])}: ${texts[operations.text[position]]}`;
+      button.onclick = () => choose(position, true);
       item.append(button);
       $("forcing").append(item);
     }
@@ -533,10 +533,10 @@
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", measure);
   measure();
   const follow = () => {
-    const [, id] = location.hash.match(/^#op-(\d+)$/) || [], place = id ? placeOf(Number(id)) : -1;
-    if (place >= 0) open("timeline");
-    if (place >= 0) choose(place, true);
-    return place >= 0;
+    const [, id] = location.hash.match(/^#op-(\d+)$/) || [], position = id ? positionOf(Number(id)) : -1;
+    if (position >= 0) open("timeline");
+    if (position >= 0) choose(position, true);
+    return position >= 0;
   };
   window.addEventListener("hashchange", follow);
   window.addEventListener("message", ({ data }) => {
@@ -547,7 +547,7 @@
   $("detail").textContent = help;
   if (!follow()) {
     goWrong();
-    if (told.anomalies.length) open("anomalies");
+    if (pageData.anomalies.length) open("anomalies");
     diagram?.start();
   }
   document.documentElement.dataset.ready = "";

@@ -3,10 +3,10 @@
 //! Anything that runs nodes can make a trace, and gets explanations and pages for it:
 //!
 //! ```
-//! use quorate_page::trace::{DiskAction, DiskOperation, Fate, Kind, Sent, TraceEvent};
+//! use quorate_page::trace::{DiskAction, DiskOperation, Kind, SendOutcome, Sent, TraceEvent};
 //!
 //! let mut asks = TraceEvent::of_node(1_000, 0, 1, Kind::Run);
-//! asks.sent.push(Sent::new(0, 0, Fate::Sent, "SET x 1"));
+//! asks.sent.push(Sent::new(0, 0, SendOutcome::Sent, "SET x 1"));
 //! let mut writes = TraceEvent::of_node(2_000, 1, 0, Kind::message(1, 0));
 //! writes.disk.push(DiskOperation::write("appendonly.aof", 0, 27));
 //! writes.disk.push(DiskOperation::new(DiskAction::Sync, "appendonly.aof"));
@@ -18,6 +18,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+#[deprecated(note = "use `DiskOutcome`")]
+pub use self::DiskOutcome as DiskFate;
+#[deprecated(note = "use `SendOutcome`")]
+pub use self::SendOutcome as Fate;
 
 /// A step of a node, or an event of the world between steps.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -184,7 +189,7 @@ pub struct Sent {
     pub number: u64,
     /// What the network does with the message.
     #[serde(default)]
-    pub fate: Fate,
+    pub fate: SendOutcome,
     /// The message's contents.
     #[serde(default)]
     pub message: Value,
@@ -197,7 +202,7 @@ pub struct Sent {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum Fate {
+pub enum SendOutcome {
     /// The message is in flight, and may still be [dropped](Kind::Dropped).
     #[default]
     Sent,
@@ -235,7 +240,7 @@ pub struct DiskOperation {
     /// What a fault did to the operation. An explanation finds the step that submitted it by its
     /// action, path and byte range.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub fate: Option<DiskFate>,
+    pub fate: Option<DiskOutcome>,
 }
 
 /// The kinds of disk operations.
@@ -263,7 +268,7 @@ pub enum DiskAction {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum DiskFate {
+pub enum DiskOutcome {
     /// The disk reported an error.
     Failed,
     /// The operation never ran: the process died, or an earlier operation failed.
@@ -322,7 +327,7 @@ impl Kind {
 impl Sent {
     /// A message, whose contents are a short text or any JSON.
     #[must_use]
-    pub fn new(to: u32, number: u64, fate: Fate, message: impl Into<Value>) -> Sent {
+    pub fn new(to: u32, number: u64, fate: SendOutcome, message: impl Into<Value>) -> Sent {
         Sent { to, number, fate, message: message.into(), text: None }
     }
 }
@@ -356,8 +361,15 @@ impl DiskOperation {
 
     /// The same operation, struck by a fault.
     #[must_use]
-    pub fn with_fate(self, fate: DiskFate) -> DiskOperation {
+    pub fn with_outcome(self, fate: DiskOutcome) -> DiskOperation {
         DiskOperation { fate: Some(fate), ..self }
+    }
+
+    /// The old name of [`DiskOperation::with_outcome`].
+    #[deprecated(note = "use `with_outcome`")]
+    #[must_use]
+    pub fn with_fate(self, fate: DiskOutcome) -> DiskOperation {
+        self.with_outcome(fate)
     }
 }
 

@@ -11,21 +11,21 @@ use quorate_raft::NodeId;
 use quorate_vfs::{Disk, DiskError, DiskPath, ReadDisk};
 use sha1::{Digest, Sha1};
 
-use crate::options::Founder;
+use crate::options::InitialMember;
 
 const DIRECTORY: &str = "member";
 const FILE: &str = "cluster";
 /// The file is written under this name and then renamed, so that no reader sees half of it.
-const UNFINISHED: &str = "cluster.unfinished";
+const TEMPORARY_FILE: &str = "cluster.unfinished";
 /// The file begins with the SHA-1 of the protobuf message that follows.
-const SUM: usize = 20;
+const CHECKSUM_BYTES: usize = 20;
 
 /// Writes the file durably. A first start that died before it created a log may have left one,
 /// which this replaces.
 pub(crate) fn write(
     disk: &mut impl Disk,
     cluster_id: u64,
-    members: &[Founder],
+    members: &[InitialMember],
 ) -> Result<(), DiskError> {
     let members = members.iter().map(|member| Acquaintance {
         id: member.id.0,
@@ -34,7 +34,7 @@ pub(crate) fn write(
     });
     let message = Introduced { cluster_id, members: members.collect() }.encode_to_vec();
     let directory = DiskPath::root().join(DIRECTORY);
-    let unfinished = directory.join(UNFINISHED);
+    let unfinished = directory.join(TEMPORARY_FILE);
     disk.create_dir(&directory)?;
     disk.sync_dir(&DiskPath::root())?;
     match disk.create(&unfinished) {
@@ -49,16 +49,16 @@ pub(crate) fn write(
 
 /// Reads the members. Returns `None` if the file is damaged, belongs to another cluster, or is
 /// missing, as in the directories of older versions.
-pub(crate) fn read(disk: &impl ReadDisk, cluster_id: u64) -> Option<Vec<Founder>> {
+pub(crate) fn read(disk: &impl ReadDisk, cluster_id: u64) -> Option<Vec<InitialMember>> {
     let file = DiskPath::root().join(DIRECTORY).join(FILE);
     let len = usize::try_from(disk.len(&file).ok()?).ok()?;
     let bytes = disk.read(&file, 0, len).ok()?;
-    let (sum, message) = bytes.split_at_checked(SUM)?;
+    let (sum, message) = bytes.split_at_checked(CHECKSUM_BYTES)?;
     if sum != &Sha1::digest(message)[..] {
         return None;
     }
     let known = Introduced::decode(message).ok().filter(|known| known.cluster_id == cluster_id)?;
-    let members = known.members.into_iter().map(|member| Founder {
+    let members = known.members.into_iter().map(|member| InitialMember {
         id: NodeId(member.id),
         name: member.name,
         peer_urls: member.peer_urls.iter().filter_map(|url| url.parse().ok()).collect(),
@@ -78,14 +78,14 @@ mod tests {
         assert_eq!(read(&disk, 7), None);
         let members = |name: &str| {
             let peer_urls = vec!["http://one.example:2380".parse().expect("a URL")];
-            vec![Founder { id: NodeId(1), name: name.to_owned(), peer_urls }]
+            vec![InitialMember { id: NodeId(1), name: name.to_owned(), peer_urls }]
         };
-        write(&mut disk, 7, &members("a long name")).expect("there is room");
-        write(&mut disk, 7, &members("one")).expect("there is room");
+        write(&mut disk, 7, &members("a long name")).expect("there is space");
+        write(&mut disk, 7, &members("one")).expect("there is space");
         assert_eq!(read(&disk, 7), Some(members("one")));
         assert_eq!(read(&disk, 8), None, "it is of another cluster");
         let file = DiskPath::root().join(DIRECTORY).join(FILE);
-        disk.write(&file, SUM as u64 + 3, b"x").expect("there is room");
+        disk.write(&file, CHECKSUM_BYTES as u64 + 3, b"x").expect("there is space");
         assert_eq!(read(&disk, 7), None);
     }
 }

@@ -6,20 +6,20 @@ use tokio::sync::oneshot;
 
 /// Receives the result of a thread or a task.
 #[derive(Debug)]
-pub(crate) struct Thread<T>(pub(crate) oneshot::Receiver<T>);
+pub(crate) struct JoinHandle<T>(pub(crate) oneshot::Receiver<T>);
 
 /// A thread or task that serves the connections of listeners.
-pub(crate) type Serving = Thread<Result<(), tonic::transport::Error>>;
+pub(crate) type Serving = JoinHandle<Result<(), tonic::transport::Error>>;
 
 /// The thread panicked, or its task was killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Died;
+pub(crate) struct Panicked;
 
-impl<T> Thread<T> {
+impl<T> JoinHandle<T> {
     /// Waits until the thread has ended. After it has returned a result, it must not be called
     /// again.
-    pub(crate) async fn ended(&mut self) -> Result<T, Died> {
-        (&mut self.0).await.map_err(|_| Died)
+    pub(crate) async fn ended(&mut self) -> Result<T, Panicked> {
+        (&mut self.0).await.map_err(|_| Panicked)
     }
 
     /// Whether [`JoinHandle::ended`] has returned.
@@ -29,7 +29,7 @@ impl<T> Thread<T> {
 }
 
 /// Starts a task of the current runtime. It lives until its future ends.
-pub(crate) fn spawn_task<F>(future: F) -> Thread<F::Output>
+pub(crate) fn spawn_task<F>(future: F) -> JoinHandle<F::Output>
 where
     F: Future<Output: Send> + Send + 'static,
 {
@@ -38,5 +38,5 @@ where
         // The receiver may be gone.
         let _ = end.send(future.await);
     });
-    Thread(ended)
+    JoinHandle(ended)
 }

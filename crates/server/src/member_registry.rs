@@ -7,20 +7,20 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use quorate_raft::NodeId;
 use tokio::sync::watch;
 
-use crate::options::Founder;
+use crate::options::InitialMember;
 
 /// The driver updates the registry; the peer service and the log read it.
 #[derive(Clone, Debug)]
-pub(crate) struct Names {
+pub(crate) struct MemberRegistry {
     names: Arc<RwLock<BTreeMap<NodeId, String>>>,
     /// The members whose removal this one knows to be committed.
     removed: watch::Sender<BTreeSet<NodeId>>,
 }
 
-impl Names {
-    pub(crate) fn of(members: &[Founder]) -> Names {
+impl MemberRegistry {
+    pub(crate) fn of(members: &[InitialMember]) -> MemberRegistry {
         let names = members.iter().map(|member| (member.id, member.name.clone())).collect();
-        Names { names: Arc::new(RwLock::new(names)), removed: watch::Sender::default() }
+        MemberRegistry { names: Arc::new(RwLock::new(names)), removed: watch::Sender::default() }
     }
 
     fn read(&self) -> RwLockReadGuard<'_, BTreeMap<NodeId, String>> {
@@ -58,20 +58,20 @@ impl Names {
     }
 
     /// The member's name for messages.
-    pub(crate) fn name(&self, member: NodeId) -> Name {
+    pub(crate) fn name(&self, member: NodeId) -> MemberName {
         let name = self.read().get(&member).cloned().filter(|name| !name.is_empty());
-        Name { id: member, name }
+        MemberName { id: member, name }
     }
 }
 
 /// Displays as `member 8e9e05c52164694d (one)`.
 #[derive(Clone, Debug)]
-pub(crate) struct Name {
+pub(crate) struct MemberName {
     id: NodeId,
     name: Option<String>,
 }
 
-impl fmt::Display for Name {
+impl fmt::Display for MemberName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "member {:x}", self.id.0)?;
         self.name.as_ref().map_or(Ok(()), |name| write!(f, " ({name})"))

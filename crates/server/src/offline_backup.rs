@@ -16,7 +16,7 @@ use quorate_raft::{Body, List, Message, Term};
 use quorate_vfs::{Disk, DiskOp};
 
 /// The number of bytes that are read at once.
-const STEP: usize = 1 << 20;
+const READ_STEP_BYTES: usize = 1 << 20;
 
 /// Why a data directory gives no backup.
 #[derive(Debug, thiserror::Error)]
@@ -60,7 +60,7 @@ pub fn backup_of(data_dir: &Path) -> Result<Backup, OfflineError> {
     let beside = Beside { compacted: history.compacted(), leases, auth, applied, voters };
     let mut writer: Writer<File> = Writer::begin(tempfile::tempfile_in(data_dir)?, beside)?;
     loop {
-        let part = member.read_history(&mut history, STEP, &disk);
+        let part = member.read_history(&mut history, READ_STEP_BYTES, &disk);
         let part = part.expect("nobody compacts it meanwhile");
         let Part { changes, is_last } = part.ok_or(OfflineError::Damaged)?;
         changes.iter().try_for_each(|change| writer.add(change))?;

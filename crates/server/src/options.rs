@@ -138,7 +138,7 @@ pub struct Timing {
 }
 
 /// etcd's limit.
-const LONGEST_ELECTION_TIMEOUT: Duration = Duration::from_secs(50);
+const MAX_ELECTION_TIMEOUT: Duration = Duration::from_secs(50);
 
 /// Whether the cluster exists when a member starts for the first time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -240,7 +240,7 @@ impl OptionsError {
             OptionsError::SharedUrls => "give each its own".to_owned(),
             OptionsError::Timing { least, .. } => format!("make it at least {least:?}"),
             OptionsError::LongElection(_) => {
-                format!("make it at most {LONGEST_ELECTION_TIMEOUT:?}")
+                format!("make it at most {MAX_ELECTION_TIMEOUT:?}")
             }
             OptionsError::SharedSocket(_) => "give each list its own ports".to_owned(),
             OptionsError::CipherSuite(_) => {
@@ -256,7 +256,7 @@ impl OptionsError {
 
 /// A member of the cluster, as the others know it before it runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Founder {
+pub(crate) struct InitialMember {
     pub(crate) id: NodeId,
     pub(crate) name: String,
     pub(crate) peer_urls: Vec<Url>,
@@ -268,7 +268,7 @@ pub(crate) struct Identity {
     pub(crate) id: NodeId,
     pub(crate) cluster_id: u64,
     /// The members that are known before the log is read.
-    pub(crate) members: Vec<Founder>,
+    pub(crate) members: Vec<InitialMember>,
     /// Whether the member joins the cluster, instead of founding it.
     pub(crate) joins: bool,
 }
@@ -340,9 +340,9 @@ impl Options {
             let urls: Vec<String> = urls.iter().map(Url::to_string).collect();
             ids::member_id(&urls, &self.initial_cluster_token)
         };
-        let founders: Vec<Founder> = members
+        let founders: Vec<InitialMember> = members
             .iter()
-            .map(|(name, urls)| Founder {
+            .map(|(name, urls)| InitialMember {
                 id: id_of(urls),
                 name: name.clone(),
                 peer_urls: urls.clone(),
@@ -376,7 +376,7 @@ impl Options {
     }
 
     /// Those of the advertised peer URLs at which this member does not listen itself.
-    pub(crate) fn unheard_of(&self, mut advertised: Vec<Url>) -> Vec<Url> {
+    pub(crate) fn without_listener(&self, mut advertised: Vec<Url>) -> Vec<Url> {
         advertised.retain(|url| !self.listen_peer_urls.iter().any(|listens| listens.covers(url)));
         advertised
     }
@@ -426,7 +426,7 @@ impl Timing {
         if heartbeat.is_zero() {
             return Err(OptionsError::Zero("the heartbeat interval, in milliseconds,"));
         }
-        if election > LONGEST_ELECTION_TIMEOUT {
+        if election > MAX_ELECTION_TIMEOUT {
             return Err(OptionsError::LongElection(election));
         }
         let least = heartbeat.saturating_mul(5);
@@ -532,7 +532,7 @@ mod tests {
             options.listen_peer_urls = vec![listens.parse().expect("a URL")];
             let own: Url = own.parse().expect("a URL");
             let unheard = if is_covered { vec![] } else { vec![own.clone()] };
-            assert_eq!(options.unheard_of(vec![own.clone()]), unheard, "{listens} and {own}");
+            assert_eq!(options.without_listener(vec![own.clone()]), unheard, "{listens} and {own}");
         }
     }
 

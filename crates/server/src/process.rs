@@ -17,7 +17,7 @@ use crate::systemd;
 
 /// How often a process restarts its member. After each restart fewer snapshots are left to start
 /// from, and further restarts would only hide a problem that needs a person.
-const MOST_NEW_STARTS: u32 = 3;
+const MAX_RESTARTS: u32 = 3;
 
 /// Why [`serve`] has failed.
 #[derive(Debug, thiserror::Error)]
@@ -81,9 +81,9 @@ fn run_process(
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(StartError::System)?;
     let served = runtime.block_on(async {
-        let stop = Stop::listen().map_err(StartError::System)?;
+        let stop = StopSignals::listen().map_err(StartError::System)?;
         let mut stopped = pin!(stop.received());
-        let mut new_starts = 0;
+        let mut restarts = 0;
         loop {
             let served = serve_once(settings, stopped.as_mut(), started, ready).await;
             let Err(ServeError::Run(RunError::Halted {
@@ -93,10 +93,10 @@ fn run_process(
             else {
                 return served;
             };
-            if new_starts == MOST_NEW_STARTS {
+            if restarts == MAX_RESTARTS {
                 return served;
             }
-            new_starts += 1;
+            restarts += 1;
             warn!("{reason}; starts anew, to pass it over");
         }
     });
@@ -143,14 +143,14 @@ async fn serve_once(
     Ok(ran?)
 }
 
-struct Stop {
+struct StopSignals {
     interrupt: Signal,
     terminate: Signal,
 }
 
-impl Stop {
-    fn listen() -> io::Result<Stop> {
-        Ok(Stop {
+impl StopSignals {
+    fn listen() -> io::Result<StopSignals> {
+        Ok(StopSignals {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
         })

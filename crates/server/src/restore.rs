@@ -27,7 +27,7 @@ use crate::options::{Identity, Options, OptionsError};
 
 /// Entries that do not count as data: a file system's `lost+found`, the lock file on NFS, and the
 /// remains of an interrupted restore.
-const NO_DATA: [&str; 3] = ["lost+found", "lock", UNFINISHED];
+const IGNORED_ENTRIES: [&str; 3] = ["lost+found", "lock", UNFINISHED];
 
 /// Why a restore has failed. A failed restore leaves no partial data directory.
 #[derive(Debug, thiserror::Error)]
@@ -119,7 +119,7 @@ pub fn restore(options: &Options, backup: &Backup) -> Result<Restored, RestoreEr
     })?;
     for entry in fs::read_dir(dir).map_err(unwritable(dir))? {
         let name = entry.map_err(unwritable(dir))?.file_name();
-        if !NO_DATA.iter().any(|harmless| name == *harmless) {
+        if !IGNORED_ENTRIES.iter().any(|harmless| name == *harmless) {
             return Err(RestoreError::Exists(dir.clone()));
         }
     }

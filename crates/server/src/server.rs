@@ -17,17 +17,17 @@ use self::member_identity::identify;
 pub(crate) use self::prepare_data_dir::prepare;
 use self::startup::assemble;
 use crate::channel::MemberHandle;
-use crate::driver::End;
+use crate::driver::DriverExit;
 use crate::error::{RunError, StartError};
 use crate::fault_injection::Faults;
 use crate::frontend::Listeners;
-use crate::join_handle::{self, Serving, Thread};
+use crate::join_handle::{self, JoinHandle, Serving};
 use crate::net;
 use crate::options::{Options, Url};
 use crate::settings::Settings;
 
 /// How long stopping may take: time to answer the current requests, and for the disk to finish.
-const GRACE: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A running member with its services.
 #[derive(Debug)]
@@ -40,8 +40,8 @@ pub struct Server {
     election_timeout: Duration,
     ready: watch::Receiver<bool>,
     stop: watch::Sender<bool>,
-    driver: Thread<End>,
-    disk: Thread<Option<DiskError>>,
+    driver: JoinHandle<DriverExit>,
+    disk: JoinHandle<Option<DiskError>>,
     listeners: Vec<Serving>,
     /// Keeps the peers' connections alive after the driver's end, until they are closed in order.
     _member_thread: net::Spawner,
@@ -160,12 +160,12 @@ impl Server {
     /// # Errors
     /// If the disk fails, the member is removed, or a thread panics.
     pub async fn run(mut self, shutdown: impl Future<Output = ()>) -> Result<(), RunError> {
-        let mut ended = Ended::default();
+        let mut ended = EndedThreads::default();
         let halted = |reason| RunError::Halted { data_dir: self.data_dir.clone(), reason };
         let result = tokio::select! {
             biased;
             () = shutdown => {
-                leader_transfer::hand_over(&self.member, self.election_timeout).await;
+                leader_transfer::transfer_leadership(&self.member, self.election_timeout).await;
                 Ok(())
             }
             end = self.driver.ended() => {
@@ -182,18 +182,18 @@ impl Server {
                         ended.driver = true;
                         of_driver(self.driver.ended().await, halted)
                     }
-                    Err(join_handle::Died) => Err(RunError::Panicked("disk")),
+                    Err(join_handle::Panicked) => Err(RunError::Panicked("disk")),
                 }
             }
             error = failed(&mut self.listeners) => Err(error),
         };
         self.stop.send_replace(true);
         // A slower shutdown is abandoned: the log survives that like a crash.
-        let _ = tokio::time::timeout(GRACE, self.shut_down(ended)).await;
+        let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, self.shut_down(ended)).await;
         result
     }
 
-    async fn shut_down(mut self, ended: Ended) {
+    async fn shut_down(mut self, ended: EndedThreads) {
         if !ended.driver {
             let _ = self.driver.ended().await;
         }
@@ -210,21 +210,21 @@ impl Server {
 
 /// The threads that have already ended.
 #[derive(Debug, Default)]
-struct Ended {
+struct EndedThreads {
     driver: bool,
     disk: bool,
 }
 
 /// The reason why the member's thread has ended without being asked to.
 fn of_driver(
-    end: Result<End, join_handle::Died>,
+    end: Result<DriverExit, join_handle::Panicked>,
     halted: impl Fn(HaltReason) -> RunError,
 ) -> Result<(), RunError> {
     match end {
-        Ok(End::Halted(reason)) => Err(halted(reason)),
-        Ok(End::Removed) => Err(RunError::Removed),
-        Ok(End::Stopped) => unreachable!("nobody has told the member to stop"),
-        Err(join_handle::Died) => Err(RunError::Panicked("member")),
+        Ok(DriverExit::Halted(reason)) => Err(halted(reason)),
+        Ok(DriverExit::Removed) => Err(RunError::Removed),
+        Ok(DriverExit::Stopped) => unreachable!("the member stops only at shutdown"),
+        Err(join_handle::Panicked) => Err(RunError::Panicked("member")),
     }
 }
 
@@ -240,7 +240,7 @@ async fn failed(listeners: &mut [Serving]) -> RunError {
     });
     match polled.await {
         Ok(Err(error)) => RunError::Listen(error),
-        Ok(Ok(())) => unreachable!("a listener ends only when it is told to"),
+        Ok(Ok(())) => unreachable!("a listener ends only at shutdown"),
         Err(_) => RunError::Panicked("listener"),
     }
 }

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::options::{Options, Url};
-pub(crate) use addresses::{ListenAddress, Serves};
+pub(crate) use addresses::{ListenAddress, PortKind};
 pub(crate) use tls::TlsSettings;
 pub use tls::{CertificateRules, TlsProtocol, TlsVersion};
 

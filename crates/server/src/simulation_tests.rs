@@ -28,7 +28,7 @@ use crate::{InitialCluster, Options, Server, Url};
 
 const MEMBERS: usize = 3;
 /// Longer than an election and a request's timeout together.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Three members, each on its own machine with its own disk, and a machine for clients.
 struct Cluster {
@@ -98,7 +98,7 @@ impl Cluster {
 
     /// Runs a client on its machine.
     async fn client<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> T {
-        let work = self.clients.spawn(timeout(PATIENCE, work));
+        let work = self.clients.spawn(timeout(TEST_TIMEOUT, work));
         work.await.expect("it does not panic").expect("it is over in time")
     }
 
@@ -276,7 +276,7 @@ async fn watch_until(member: usize, last: &'static str) -> Vec<(i64, Bytes)> {
     let (mut member, mut seen) = (member, Vec::<(i64, Bytes)>::new());
     loop {
         let next = seen.last().map_or(1, |(revision, _)| revision + 1);
-        let ended = timeout(PATIENCE, watch_from(member, next, last, &mut seen)).await;
+        let ended = timeout(TEST_TIMEOUT, watch_from(member, next, last, &mut seen)).await;
         if ended.expect("a watch hears something") {
             return seen;
         }
@@ -323,8 +323,10 @@ fn watchers_receive_each_write_once_even_if_members_die() {
         }
         let mut all = Vec::new();
         for watcher in watchers {
-            let seen =
-                timeout(PATIENCE, watcher).await.expect("it hears the last one").expect("no panic");
+            let seen = timeout(TEST_TIMEOUT, watcher)
+                .await
+                .expect("it hears the last one")
+                .expect("no panic");
             assert!(seen.windows(2).all(|pair| pair[0].0 < pair[1].0), "{seen:?}");
             all.push(seen);
         }

@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_history::{ClientId, EventKind, History, Op, OperationId, Step};
 use serde_json::Value;
 
-use crate::trace::{DiskAction, DiskFate, DiskOperation, Fate, Kind, Sent, TraceEvent};
+use crate::trace::{DiskAction, DiskOperation, DiskOutcome, Kind, SendOutcome, Sent, TraceEvent};
 
 /// A trace and its history, with the links between their events.
-pub(crate) struct Links<'a> {
+pub(crate) struct CausalLinks<'a> {
     pub(crate) events: &'a [TraceEvent],
     /// For each event, the step that sent its message, armed its timer or submitted its disk
     /// operations; the fault that struck it; or the end of the process that starts again.
@@ -25,7 +25,7 @@ pub(crate) struct Links<'a> {
     /// The messages that never arrive, each with the fault that dropped it.
     pub(crate) undelivered: BTreeMap<(usize, usize), Option<usize>>,
     /// For each step whose disk operations a fault undid, the step in which that happened, and how.
-    pub(crate) undone: BTreeMap<usize, (usize, DiskFate)>,
+    pub(crate) undone: BTreeMap<usize, (usize, DiskOutcome)>,
     /// For the event that begins a fault, the event that ends it.
     pub(crate) fault_ends: BTreeMap<usize, usize>,
     /// The events of the history, by the step of a client in which they happened.
@@ -42,10 +42,10 @@ pub(crate) struct Links<'a> {
     messages: BTreeMap<(u32, u32, u64), (usize, usize)>,
 }
 
-impl<'a> Links<'a> {
-    pub(crate) fn new(events: &'a [TraceEvent], history: &'a History) -> Links<'a> {
+impl<'a> CausalLinks<'a> {
+    pub(crate) fn new(events: &'a [TraceEvent], history: &'a History) -> CausalLinks<'a> {
         let on_disk = events.iter().filter(|event| !event.disk.is_empty());
-        let mut links = Links {
+        let mut links = CausalLinks {
             events,
             with_disks: on_disk.filter_map(|event| event.node).collect(),
             arrived: BTreeMap::new(),
@@ -79,8 +79,8 @@ impl<'a> Links<'a> {
     pub(crate) fn arrival(&self, position: usize) -> Option<&'a Sent> {
         let event = &self.events[position];
         let Kind::Message { from, number, .. } = event.kind else { return None };
-        let (step, place) = self.messages.get(&(from, event.node?, number))?;
-        Some(&self.events[*step].sent[*place])
+        let (step, index) = self.messages.get(&(from, event.node?, number))?;
+        Some(&self.events[*step].sent[*index])
     }
 
     fn link_steps(&mut self) {
@@ -107,14 +107,16 @@ impl<'a> Links<'a> {
                 ended.insert(node, position);
             }
             steps.extend(event.step.map(|step| (step, position)));
-            for (place, sent) in event.sent.iter().enumerate() {
-                self.messages.insert((node, sent.to, sent.number), (position, place));
+            for (index, sent) in event.sent.iter().enumerate() {
+                self.messages.insert((node, sent.to, sent.number), (position, index));
             }
             for operation in &event.disk {
                 let Some(fate) = operation.fate else { continue };
                 let origins = match (fate, &event.kind) {
-                    (DiskFate::Failed, Kind::Disk { .. }) => Vec::from_iter(self.causes[position]),
-                    (DiskFate::Failed, _) => Vec::new(),
+                    (DiskOutcome::Failed, Kind::Disk { .. }) => {
+                        Vec::from_iter(self.causes[position])
+                    }
+                    (DiskOutcome::Failed, _) => Vec::new(),
                     _ => self.origins(position, operation),
                 };
                 for origin in origins {
@@ -126,27 +128,29 @@ impl<'a> Links<'a> {
 
     /// The earlier steps that submitted the operation which a fault has undone. One power loss may
     /// undo all writes since the file's last sync.
-    fn origins(&self, position: usize, taken: &DiskOperation) -> Vec<usize> {
+    fn origins(&self, position: usize, dropped: &DiskOperation) -> Vec<usize> {
         let bytes = |it: &DiskOperation| {
             let start = it.offset.unwrap_or(0);
             start..start.saturating_add(it.bytes.unwrap_or(u64::MAX))
         };
-        let is_it = |it: &DiskOperation| {
-            let is_renamed = taken.action != DiskAction::Write && it.action == DiskAction::Rename;
-            let overlaps = bytes(it).start < bytes(taken).end && bytes(taken).start < bytes(it).end;
-            it.action == taken.action && (overlaps || it.action != DiskAction::Write) || is_renamed
+        let is_origin = |it: &DiskOperation| {
+            let is_renamed = dropped.action != DiskAction::Write && it.action == DiskAction::Rename;
+            let overlaps =
+                bytes(it).start < bytes(dropped).end && bytes(dropped).start < bytes(it).end;
+            it.action == dropped.action && (overlaps || it.action != DiskAction::Write)
+                || is_renamed
         };
         let earlier = self.events[..position].iter().enumerate().rev();
         let earlier = earlier.filter(|(_, event)| event.node == self.events[position].node);
-        let asked = earlier.flat_map(|(at, event)| event.disk.iter().map(move |it| (at, it)));
-        let asked = asked.filter(|(_, it)| {
-            it.fate.is_none() && (it.path == taken.path || it.to.as_ref() == Some(&taken.path))
+        let submitted = earlier.flat_map(|(at, event)| event.disk.iter().map(move |it| (at, it)));
+        let submitted = submitted.filter(|(_, it)| {
+            it.fate.is_none() && (it.path == dropped.path || it.to.as_ref() == Some(&dropped.path))
         });
-        let (is_lost, mut origins) = (taken.fate == Some(DiskFate::Lost), Vec::new());
-        for (at, operation) in asked {
-            if is_it(operation) {
+        let (is_lost, mut origins) = (dropped.fate == Some(DiskOutcome::Lost), Vec::new());
+        for (at, operation) in submitted {
+            if is_origin(operation) {
                 origins.push(at);
-                if !is_lost || bytes(operation).start <= bytes(taken).start {
+                if !is_lost || bytes(operation).start <= bytes(dropped).start {
                     break;
                 }
             }
@@ -172,13 +176,13 @@ impl<'a> Links<'a> {
                     .or_else(|| latest(&["intercept"], &[to]))
             };
             let node = event.node.unwrap_or_default();
-            for (place, sent) in event.sent.iter().enumerate() {
+            for (index, sent) in event.sent.iter().enumerate() {
                 let fault = match sent.fate {
-                    Fate::Blocked => blocker(node, sent.to),
-                    Fate::Lost => latest(&["noise"], &[]),
+                    SendOutcome::Blocked => blocker(node, sent.to),
+                    SendOutcome::Lost => latest(&["noise"], &[]),
                     _ => continue,
                 };
-                self.undelivered.insert((position, place), fault);
+                self.undelivered.insert((position, index), fault);
             }
             let fault = match &event.kind {
                 Kind::Crash => latest(&["crash"], &[node]),
@@ -197,8 +201,8 @@ impl<'a> Links<'a> {
                     continue;
                 }
                 Kind::FaultOver { text, .. } => {
-                    if let Some(place) = active.iter().position(|(.., begun)| begun == text) {
-                        self.fault_ends.insert(active.remove(place).0, position);
+                    if let Some(index) = active.iter().position(|(.., begun)| begun == text) {
+                        self.fault_ends.insert(active.remove(index).0, position);
                     }
                     continue;
                 }

@@ -13,7 +13,7 @@ const MAX_RANGE: u64 = 64;
 const STEM_LETTERS: usize = 5;
 
 /// Words that are too common to be facts.
-const FILLERS: [&str; 44] = [
+const STOP_WORDS: [&str; 44] = [
     "after", "all", "and", "another", "any", "are", "been", "before", "but", "can", "does", "each",
     "every", "for", "from", "get", "gets", "had", "has", "have", "instead", "its", "may", "none",
     "not", "one", "only", "other", "send", "sends", "some", "than", "that", "the", "then", "there",
@@ -62,8 +62,8 @@ pub(super) fn of_text(text: &str) -> Vec<Fact> {
                 (noun, last, from) = (None, None, None);
             } else if !word.eq_ignore_ascii_case("id") {
                 let word = word.to_lowercase();
-                let is_filler = word.chars().count() < 3 || FILLERS.contains(&word.as_str());
-                (noun, last, from) = ((!is_filler).then(|| stem(&word)), None, None);
+                let is_stop_word = word.chars().count() < 3 || STOP_WORDS.contains(&word.as_str());
+                (noun, last, from) = ((!is_stop_word).then(|| stem(&word)), None, None);
                 facts.extend(noun.clone().map(Fact::Word));
             }
         }

@@ -8,7 +8,7 @@ mod weights;
 
 use std::fmt;
 
-use self::causal_links::Links;
+use self::causal_links::CausalLinks;
 use self::sentence::Sentence;
 pub use self::sentence::message_in_words;
 use crate::{Finding, TracedRun, Wording};
@@ -45,13 +45,13 @@ impl fmt::Display for Explanation {
 }
 
 pub(crate) fn explain(run: &TracedRun<'_>) -> Explanation {
-    let links = Links::new(run.events, run.history);
+    let links = CausalLinks::new(run.events, run.history);
     let sentences = sentence::of_events(&links, Wording::of(run.history));
     of_finding(&links, &sentences, run.finding.as_ref())
 }
 
 pub(crate) fn of_finding(
-    links: &Links<'_>,
+    links: &CausalLinks<'_>,
     sentences: &[Sentence],
     finding: Option<&Finding>,
 ) -> Explanation {

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_history::{OperationId, Step};
 
-use super::causal_links::{Links, nodes_of};
+use super::causal_links::{CausalLinks, nodes_of};
 use super::facts::{self, Fact};
 use super::sentence::Sentence;
 #[allow(clippy::wildcard_imports, reason = "the module holds only the numbers of this search")]
@@ -31,7 +31,7 @@ pub(super) const MAX_STEPS: usize = 15;
 /// The positions of the events that explain a finding, in order; each with the number of times that
 /// its node has taken such a step, if it is part of an endless repetition.
 pub(super) fn choose(
-    links: &Links<'_>,
+    links: &CausalLinks<'_>,
     sentences: &[Sentence],
     finding: &Finding,
 ) -> Vec<(usize, Option<usize>)> {
@@ -75,7 +75,7 @@ struct Index {
 }
 
 impl Index {
-    fn new(links: &Links<'_>, sentences: &[Sentence]) -> Index {
+    fn new(links: &CausalLinks<'_>, sentences: &[Sentence]) -> Index {
         let mut index = Index {
             facts: Vec::new(),
             mentions: BTreeMap::new(),
@@ -143,7 +143,7 @@ impl Index {
 }
 
 /// The size of an event's effect, from 0 to 1.
-fn effect(links: &Links<'_>, position: usize) -> f64 {
+fn effect(links: &CausalLinks<'_>, position: usize) -> f64 {
     let event = &links.events[position];
     let is_message = matches!(event.kind, Kind::Message { .. });
     match (&event.kind, event.node) {
@@ -164,7 +164,7 @@ fn effect(links: &Links<'_>, position: usize) -> f64 {
         (_, Some(node)) if !links.is_server(node) && is_message => CLIENT_REACTION_EFFECT,
         _ if links.observed.contains_key(&position) => 1.0,
         (_, Some(node)) if !links.is_server(node) => 0.0,
-        _ if !leaves_nothing(links, position) => 1.0,
+        _ if !only_sends(links, position) => 1.0,
         _ if !event.sent.is_empty() => SENDING_EFFECT,
         _ if is_message => IGNORING_EFFECT,
         _ => IDLE_EFFECT,
@@ -172,7 +172,7 @@ fn effect(links: &Links<'_>, position: usize) -> f64 {
 }
 
 /// Whether a step has no effect other than sending messages.
-fn leaves_nothing(links: &Links<'_>, position: usize) -> bool {
+fn only_sends(links: &CausalLinks<'_>, position: usize) -> bool {
     let event = &links.events[position];
     links.changes[position].is_empty()
         && event.error.is_none()
@@ -183,7 +183,7 @@ fn leaves_nothing(links: &Links<'_>, position: usize) -> bool {
 }
 
 struct Search<'a> {
-    links: &'a Links<'a>,
+    links: &'a CausalLinks<'a>,
     index: &'a Index,
     /// For each event, the weight that it has received from the failure and the chosen events.
     weights: Vec<f64>,
@@ -228,7 +228,7 @@ impl Search<'_> {
             anchors.extend(self.failing_step(finding));
             if anchors.iter().all(|last| {
                 let answers = links.events[*last].sent.iter().any(|sent| !links.is_server(sent.to));
-                leaves_nothing(links, *last)
+                only_sends(links, *last)
                     && !answers
                     && self.index.surprise[*last] < MAX_ROUTINE_SURPRISE
             }) && self.weigh_repetitions()
@@ -475,7 +475,7 @@ impl Search<'_> {
 
 /// The steps of clients in which these operations had an event.
 fn steps_of<'a>(
-    links: &'a Links<'a>,
+    links: &'a CausalLinks<'a>,
     operations: &'a [OperationId],
 ) -> impl Iterator<Item = (usize, OperationId, &'a Step)> {
     let all =

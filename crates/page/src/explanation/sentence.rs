@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_history::{EtcdOp, Op, OperationId, Step};
 use serde_json::Value;
 
-use super::causal_links::Links;
+use super::causal_links::CausalLinks;
 use crate::Wording;
-use crate::trace::{DiskAction, DiskFate, DiskOperation, Kind, Sent, TraceEvent};
+use crate::trace::{DiskAction, DiskOperation, DiskOutcome, Kind, Sent, TraceEvent};
 
 /// Longer quotations from a system or a client are truncated.
 const MAX_QUOTE_CHARS: usize = 160;
@@ -59,7 +59,7 @@ impl Sentence {
 }
 
 /// A sentence for each event of a trace.
-pub(crate) fn of_events(links: &Links<'_>, wording: Wording) -> Vec<Sentence> {
+pub(crate) fn of_events(links: &CausalLinks<'_>, wording: Wording) -> Vec<Sentence> {
     let explained = links.events.iter().filter(|event| event.notes.iter().any(Value::is_string));
 
     let mut writer = Writer {
@@ -67,23 +67,23 @@ pub(crate) fn of_events(links: &Links<'_>, wording: Wording) -> Vec<Sentence> {
         wording,
         explained: explained.filter_map(|event| event.node).collect(),
         open: BTreeMap::new(),
-        taken: BTreeMap::new(),
+        dropped: BTreeMap::new(),
     };
     for (message, fault) in &links.undelivered {
-        fault.iter().for_each(|fault| writer.taken.entry(*fault).or_default().push(*message));
+        fault.iter().for_each(|fault| writer.dropped.entry(*fault).or_default().push(*message));
     }
     (0..links.events.len()).map(|position| writer.sentence(position)).collect()
 }
 
 struct Writer<'a> {
-    links: &'a Links<'a>,
+    links: &'a CausalLinks<'a>,
     wording: Wording,
     /// The nodes that describe their steps in notes, so that their state changes are left out.
     explained: BTreeSet<u32>,
     /// The pending operations, by the client's node and the server's.
     open: BTreeMap<(u32, u32), Vec<OperationId>>,
     /// The messages that each fault dropped.
-    taken: BTreeMap<usize, Vec<(usize, usize)>>,
+    dropped: BTreeMap<usize, Vec<(usize, usize)>>,
 }
 
 impl Writer<'_> {
@@ -107,17 +107,18 @@ impl Writer<'_> {
         if self.links.is_server(node) && !self.explained.contains(&node) {
             clauses.extend(self.links.changes[position].iter().map(|it| of_change(event, it)));
         }
-        let mut asked = self.of_disk(event.disk.iter().filter(|it| it.fate.is_none()));
-        if let (Some(last), Some((_, fate))) = (asked.last_mut(), self.links.undone.get(&position))
+        let mut submitted = self.of_disk(event.disk.iter().filter(|it| it.fate.is_none()));
+        if let (Some(last), Some((_, fate))) =
+            (submitted.last_mut(), self.links.undone.get(&position))
         {
             *last += match fate {
-                DiskFate::Lost => " (lost with the power, since no sync completes)",
-                DiskFate::Cancelled => " (which the disk never finishes)",
-                DiskFate::Failed => " (which fails)",
-                DiskFate::Damaged => " (which is damaged later)",
+                DiskOutcome::Lost => " (lost with the power, since no sync completes)",
+                DiskOutcome::Cancelled => " (which the disk never finishes)",
+                DiskOutcome::Failed => " (which fails)",
+                DiskOutcome::Damaged => " (which is damaged later)",
             };
         }
-        clauses.extend(asked);
+        clauses.extend(submitted);
         if !has_operations {
             clauses.extend(self.of_messages(position, node, &clauses));
         }
@@ -142,7 +143,7 @@ impl Writer<'_> {
 
     fn of_world(&self, position: usize) -> Vec<String> {
         vec![match &self.links.events[position].kind {
-            Kind::Fault { text, .. } => format!("fault: {text}{}", self.of_taken(position)),
+            Kind::Fault { text, .. } => format!("fault: {text}{}", self.of_dropped(position)),
             Kind::FaultOver { text, .. } => format!("over: {text}"),
             Kind::Dropped { from, to, .. } => {
                 format!(
@@ -158,22 +159,22 @@ impl Writer<'_> {
     }
 
     /// Describes the messages that a fault dropped, with one of the rarest kind as an example.
-    fn of_taken(&self, fault: usize) -> String {
-        let Some(taken) = self.taken.get(&fault) else { return String::new() };
+    fn of_dropped(&self, fault: usize) -> String {
+        let Some(dropped) = self.dropped.get(&fault) else { return String::new() };
         let mut kinds: BTreeMap<String, Vec<(usize, usize)>> = BTreeMap::new();
-        for (step, place) in taken {
-            let text = text_of(&self.links.events[*step].sent[*place]);
+        for (step, index) in dropped {
+            let text = text_of(&self.links.events[*step].sent[*index]);
             kinds
                 .entry(text.replace(|it: char| it.is_ascii_digit(), ""))
                 .or_default()
-                .push((*step, *place));
+                .push((*step, *index));
         }
-        let (step, place) =
-            kinds.values().min_by_key(|all| all.len()).map_or(taken[0], |all| all[0]);
+        let (step, index) =
+            kinds.values().min_by_key(|all| all.len()).map_or(dropped[0], |all| all[0]);
         let (event, name) = (&self.links.events[step], |node| self.links.name(node));
-        let (sent, from) = (&event.sent[place], name(event.node.unwrap_or_default()));
+        let (sent, from) = (&event.sent[index], name(event.node.unwrap_or_default()));
         let example = format!("{} from {from} to {}", quote(&text_of(sent)), name(sent.to));
-        match taken.len() {
+        match dropped.len() {
             1 => format!("; it takes {example}"),
             count => format!("; it takes {count} messages, among them {example}"),
         }
@@ -200,10 +201,10 @@ impl Writer<'_> {
                 (Step::Ok(result), _) => {
                     format!("gets {}{from} for its {request}", quote(&self.wording.answer(result)))
                 }
-                (Step::Watch(told), _) => {
+                (Step::Watch(response), _) => {
                     format!(
                         "gets {}{from} for its {request}",
-                        quote(&self.wording.watch_response(told))
+                        quote(&self.wording.watch_response(response))
                     )
                 }
                 (Step::Fail(error), _) => {
@@ -214,8 +215,8 @@ impl Writer<'_> {
                 }
             });
             if matches!(step, Step::Ok(_) | Step::Fail(_) | Step::Info(_)) {
-                let asked = self.open.range_mut((node, 0)..=(node, u32::MAX));
-                asked.for_each(|(_, open)| open.retain(|open| open != id));
+                let submitted = self.open.range_mut((node, 0)..=(node, u32::MAX));
+                submitted.for_each(|(_, open)| open.retain(|open| open != id));
             }
         }
         clauses
@@ -258,8 +259,8 @@ impl Writer<'_> {
 
     /// A clause for each pair of file and outcome.
     fn of_disk<'e>(&self, operations: impl Iterator<Item = &'e DiskOperation>) -> Vec<String> {
-        type FileAndFate<'a> = (&'a str, Option<DiskFate>);
-        let mut files: Vec<(FileAndFate<'_>, Vec<&DiskOperation>)> = Vec::new();
+        type FileAndOutcome<'a> = (&'a str, Option<DiskOutcome>);
+        let mut files: Vec<(FileAndOutcome<'_>, Vec<&DiskOperation>)> = Vec::new();
         for operation in operations {
             let key = (operation.path.as_str(), operation.fate);
             match files.iter_mut().find(|(other, _)| *other == key) {
@@ -268,7 +269,7 @@ impl Writer<'_> {
                 None => files.push((key, vec![operation])),
             }
         }
-        let clause = |((path, fate), all): ((&str, Option<DiskFate>), Vec<&DiskOperation>)| {
+        let clause = |((path, fate), all): ((&str, Option<DiskOutcome>), Vec<&DiskOperation>)| {
             let (path, first) = (file_name(path), all[0]);
             let join = |word: fn(DiskAction) -> &'static str| {
                 list(&Vec::from_iter(all.iter().map(|it| word(it.action))), " and ")
@@ -277,22 +278,22 @@ impl Writer<'_> {
             let to = to.map_or_else(String::new, |to| format!(" to {to}"));
             match (fate, first.offset.zip(first.bytes)) {
                 (None, _) => format!("{} {path}{to}", join(verb)),
-                (Some(DiskFate::Damaged), Some((offset, 1))) => {
+                (Some(DiskOutcome::Damaged), Some((offset, 1))) => {
                     format!("has byte {offset} of {path} changed")
                 }
-                (Some(DiskFate::Damaged), Some((offset, bytes))) => {
+                (Some(DiskOutcome::Damaged), Some((offset, bytes))) => {
                     format!(
                         "has bytes {offset} to {} of {path} changed",
                         offset.saturating_add(bytes).saturating_sub(1)
                     )
                 }
-                (Some(DiskFate::Lost), Some((_, bytes))) => {
+                (Some(DiskOutcome::Lost), Some((_, bytes))) => {
                     format!("loses {bytes} unsynced bytes of {path}")
                 }
-                (Some(DiskFate::Lost), None) => {
+                (Some(DiskOutcome::Lost), None) => {
                     format!("loses the unsynced {} of {path}", join(noun))
                 }
-                (Some(DiskFate::Cancelled), _) => {
+                (Some(DiskOutcome::Cancelled), _) => {
                     format!("never finishes the {} of {path}", join(noun))
                 }
                 (Some(_), _) => format!("fails in the {} of {path}", join(noun)),
@@ -305,11 +306,11 @@ impl Writer<'_> {
     fn of_messages(&self, position: usize, node: u32, earlier: &[String]) -> Vec<String> {
         let links = self.links;
         let (mut clauses, mut groups) = (Vec::new(), Vec::<(String, Vec<String>)>::new());
-        for (place, sent) in links.events[position].sent.iter().enumerate() {
-            let is_lost = links.undelivered.contains_key(&(position, place));
+        for (index, sent) in links.events[position].sent.iter().enumerate() {
+            let is_lost = links.undelivered.contains_key(&(position, index));
             let (text, to) = (quote(&text_of(sent)), links.name(sent.to));
             let lost = if is_lost { " (never arrives)" } else { "" };
-            let answered = match links.arrived.get(&(position, place)) {
+            let answered = match links.arrived.get(&(position, index)) {
                 Some(arrival) => links
                     .observed
                     .get(arrival)

@@ -4,7 +4,9 @@ use quorate_history::{
 use serde_json::json;
 
 use super::facts::{Fact, of_text};
-use crate::trace::{DiskAction, DiskFate, DiskOperation, Fate, Kind, Output, Sent, TraceEvent};
+use crate::trace::{
+    DiskAction, DiskOperation, DiskOutcome, Kind, Output, SendOutcome, Sent, TraceEvent,
+};
 use crate::{Finding, TracedRun};
 
 /// Builds a trace without a simulated world, with one event per millisecond.
@@ -42,7 +44,7 @@ impl Script {
     fn send(&mut self, to: u32, text: &str) -> &mut TraceEvent {
         let number = self.events.len() as u64;
         let last = self.events.last_mut().expect("there is a step");
-        last.sent.push(Sent::new(to, number, Fate::Sent, text));
+        last.sent.push(Sent::new(to, number, SendOutcome::Sent, text));
         let from = last.node.expect("it is a step");
         self.step(to, Kind::message(from, number))
     }
@@ -81,10 +83,10 @@ impl Script {
 }
 
 #[track_caller]
-fn assert_in_order(told: &[String], expected: &[&str]) {
-    let mut rest = told.iter();
+fn assert_in_order(response: &[String], expected: &[&str]) {
+    let mut rest = response.iter();
     for text in expected {
-        assert!(rest.any(|line| line == text), "{text:?} is missing or too early in {told:#?}");
+        assert!(rest.any(|line| line == text), "{text:?} is missing or too early in {response:#?}");
     }
 }
 
@@ -106,8 +108,8 @@ fn a_lost_write_leads_to_the_missing_sync_among_thousands_of_events() {
     let lost = write(500, false);
     script.ping(0, 1, 300);
     script.fault(json!({ "kind": "power_loss", "nodes": [0] }), "cut the power of n0");
-    let taken = DiskOperation::write("data/log", 5_000, 10).with_fate(DiskFate::Lost);
-    script.step(0, Kind::PowerLoss).disk.push(taken);
+    let dropped = DiskOperation::write("data/log", 5_000, 10).with_outcome(DiskOutcome::Lost);
+    script.step(0, Kind::PowerLoss).disk.push(dropped);
     let start = script.step(0, Kind::Boot { incarnation: 2, name: None });
     start.output.push(Output::Stderr("loaded 500 records\u{1b}[2J".to_owned()));
     script.ping(0, 1, 300);
@@ -115,9 +117,9 @@ fn a_lost_write_leads_to_the_missing_sync_among_thousands_of_events() {
     let read = script.ask(RegisterOp::Read { key: "key0".into() }, stale, |_| {});
     script.ping(0, 1, 300);
     let finding = Finding::of_violation("linearizability", "a read is stale", None);
-    let told = script.explain(Finding { operations: vec![lost, read], ..finding });
+    let response = script.explain(Finding { operations: vec![lost, read], ..finding });
     assert_in_order(
-        &told,
+        &response,
         &[
             "n0 gets “request” from client 7, writes log (lost with the power, since no sync completes), and answers client 7's “write key0 = 500” with “reply”",
             "n0 loses power, and loses 10 unsynced bytes of log",
@@ -126,8 +128,8 @@ fn a_lost_write_leads_to_the_missing_sync_among_thousands_of_events() {
         ],
     );
     assert!(
-        told.iter().filter(|line| line.contains("“p")).count() <= 2,
-        "pings are routine: {told:#?}"
+        response.iter().filter(|line| line.contains("“p")).count() <= 2,
+        "pings are routine: {response:#?}"
     );
 }
 
@@ -143,10 +145,10 @@ fn the_numbers_of_a_violation_lead_to_the_steps_that_changed_them() {
     (0..200).for_each(|lock| grant(lock, 1 + lock as u32 % 2, 1 + lock as u32 % 2));
     grant(40, 2, 1);
     let at = script.events.last().map(|event| event.time);
-    let told =
+    let response =
         script.explain(Finding::of_violation("Exclusion", "n1 and n2 both hold lock 40", at));
     assert_in_order(
-        &told,
+        &response,
         &[
             "n1 gets “take lock 40” from n0, and changes lock from 38 to 40",
             "n0 gets “want lock 40” from n2, changes holder from 2 to 1, and sends “take lock 40” to n2",
@@ -160,7 +162,7 @@ fn a_run_without_progress_shows_the_fault_and_what_repeats() {
     let mut script = Script::new(3);
     script.ping(0, 1, 50);
     script.fault(json!({ "kind": "partition", "groups": [[0], [2]] }), "partition n0 | n2");
-    let offer = Sent::new(2, 0, Fate::Blocked, "offer of the state");
+    let offer = Sent::new(2, 0, SendOutcome::Blocked, "offer of the state");
     script.step(0, Kind::Run).sent.push(offer);
     for _ in 0..100 {
         script.ping(0, 1, 3);
@@ -168,9 +170,9 @@ fn a_run_without_progress_shows_the_fault_and_what_repeats() {
         script.send(0, "where is the state?");
     }
     let at = Some(script.now());
-    let told = script.explain(Finding::of_violation("Liveness", "n2 has not caught up", at));
+    let response = script.explain(Finding::of_violation("Liveness", "n2 has not caught up", at));
     assert_in_order(
-        &told,
+        &response,
         &[
             "fault: partition n0 | n2; it takes “offer of the state” from n0 to n2",
             "n2 wakes on its retry timer, and sends “where is the state?” to n0 [100 times]",
@@ -183,9 +185,9 @@ fn a_run_without_progress_shows_the_fault_and_what_repeats() {
 fn a_trace_that_contradicts_itself_is_explained_all_the_same() {
     let mut script = Script::new(1);
     script.step(9, Kind::message(5, 77)).cause = Some(u64::MAX);
-    let huge = DiskOperation::write("", u64::MAX, u64::MAX).with_fate(DiskFate::Damaged);
+    let huge = DiskOperation::write("", u64::MAX, u64::MAX).with_outcome(DiskOutcome::Damaged);
     script.step(u32::MAX, Kind::Disk { token: 1 }).disk.push(huge);
-    script.step(0, Kind::Unknown).sent.push(Sent::new(4, 0, Fate::Lost, json!([{}])));
+    script.step(0, Kind::Unknown).sent.push(Sent::new(4, 0, SendOutcome::Lost, json!([{}])));
     script.events[1].time = u64::MAX;
     let finding = Finding::of_violation("Any", "entries 0 to 18446744073709551615 é", None);
     assert!(!script.explain(Finding { operations: vec![OperationId(3)], ..finding }).is_empty());

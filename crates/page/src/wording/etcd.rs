@@ -21,12 +21,12 @@ pub(crate) fn request(op: &EtcdOp) -> String {
                 flag(put.prev_kv, "prev_kv"),
             ],
         ),
-        EtcdOp::Range(asked) => range(asked),
+        EtcdOp::Range(requested) => range(requested),
         EtcdOp::DeleteRange(delete) => with_options(
             format!("delete {}", keys(&delete.key, delete.range_end.as_ref())),
             [flag(delete.prev_kv, "prev_kv")],
         ),
-        EtcdOp::Txn(asked) => txn(asked),
+        EtcdOp::Txn(requested) => txn(requested),
         EtcdOp::Compact { at } => format!("compact at revision {at}"),
         EtcdOp::Alarm { action, member, alarm } => with_options(
             format!("{action:?} alarm").to_lowercase(),
@@ -172,15 +172,15 @@ fn response(answer: &EtcdResponse) -> String {
     }
 }
 
-pub(crate) fn watch_response(told: &WatchResponse) -> String {
-    let events = listed(&told.events, |event| {
+pub(crate) fn watch_response(response: &WatchResponse) -> String {
+    let events = listed(&response.events, |event| {
         let at = event.kv.modified.map_or_else(String::new, |at| format!(" at revision {at}"));
         match event.kind {
             WatchEventKind::Put => format!("put {}{at}", pair(&event.kv)),
             WatchEventKind::Delete => format!("delete {}{at}", data(&event.kv.key)),
         }
     });
-    match (told.compact_revision, told.revision) {
+    match (response.compact_revision, response.revision) {
         (Some(compacted), _) => format!("compacted at revision {compacted}"),
         (None, Some(revision)) if events.is_empty() => {
             format!("no event up to revision {revision}")

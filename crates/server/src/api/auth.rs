@@ -19,7 +19,7 @@ use crate::net::Signer;
 use crate::net::stubs::etcdserverpb::auth_server::Auth;
 
 /// How often a login compares the password again if users or roles change in the meantime.
-const ATTEMPTS: u32 = 8;
+const MAX_LOGIN_ATTEMPTS: u32 = 8;
 
 #[derive(Clone)]
 pub(crate) struct AuthService {
@@ -30,22 +30,22 @@ pub(crate) struct AuthService {
 }
 
 impl AuthService {
-    async fn ask<T>(
+    async fn call<T>(
         &self,
         request: &Request<T>,
-        asked: AuthRequest,
+        message: AuthRequest,
     ) -> Result<(ResponseHeader, AuthResponse), Status> {
-        Ok(self.ask_for(&Caller::of(request.metadata()), asked).await?)
+        Ok(self.call_as(&Caller::of(request.metadata()), message).await?)
     }
 
-    async fn ask_for(
+    async fn call_as(
         &self,
         caller: &Caller,
-        asked: AuthRequest,
+        message: AuthRequest,
     ) -> Result<(ResponseHeader, AuthResponse), Refusal> {
-        match self.api.ask_for(caller, MemberRequest::Auth(asked)).await? {
+        match self.api.call_as(caller, MemberRequest::Auth(message)).await? {
             (header, ResponseBody::Auth { response, .. }) => Ok((header, response)),
-            (_, other) => wrong_kind("question about users", &other),
+            (_, other) => wrong_kind("query about users", &other),
         }
     }
 
@@ -56,7 +56,7 @@ impl AuthService {
         to_change: impl FnOnce(T) -> AuthRequest,
     ) -> Result<Option<ResponseHeader>, Status> {
         let caller = Caller::of(request.metadata());
-        let (header, _) = self.ask_for(&caller, to_change(request.into_inner())).await?;
+        let (header, _) = self.call_as(&caller, to_change(request.into_inner())).await?;
         Ok(Some(header))
     }
 }
@@ -70,7 +70,7 @@ async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Status> {
     let done = crate::net::spawn_blocking(work).await;
-    done.map_err(|_| Status::internal("a password could not be looked at"))
+    done.map_err(|_| Status::internal("the task that hashes the password has failed"))
 }
 
 /// The hash of a password. `None` if the user has no password; a hash that the client sends is used
@@ -99,8 +99,8 @@ impl Auth for AuthService {
     ) -> Result<Response<pb::AuthenticateResponse>, Status> {
         let caller = Caller { token: None, ..Caller::of(request.metadata()) };
         let pb::AuthenticateRequest { name, password } = request.into_inner();
-        for _ in 0..ATTEMPTS {
-            let known = self.ask_for(&caller, AuthRequest::Password { name: name.clone() }).await?;
+        for _ in 0..MAX_LOGIN_ATTEMPTS {
+            let known = self.call_as(&caller, AuthRequest::Password { name: name.clone() }).await?;
             let (header, AuthResponse::Password { hash, revision: checked }) = known else {
                 unreachable!("a password is answered with its hash")
             };
@@ -115,7 +115,7 @@ impl Auth for AuthService {
             }
             let nonce = format!("{:016x}", rand::random::<u64>());
             let login = AuthRequest::Authenticate { name: name.clone(), checked, nonce };
-            match self.ask_for(&caller, login).await {
+            match self.call_as(&caller, login).await {
                 Ok((header, AuthResponse::Token(token))) => {
                     let header = Some(header);
                     return Ok(Response::new(pb::AuthenticateResponse { header, token }));
@@ -133,7 +133,7 @@ impl Auth for AuthService {
         &self,
         request: Request<pb::AuthStatusRequest>,
     ) -> Result<Response<pb::AuthStatusResponse>, Status> {
-        match self.ask(&request, AuthRequest::Status).await? {
+        match self.call(&request, AuthRequest::Status).await? {
             (header, AuthResponse::Status { enabled, revision }) => {
                 let (header, auth_revision) = (Some(header), revision.0);
                 Ok(Response::new(pb::AuthStatusResponse { header, enabled, auth_revision }))
@@ -151,7 +151,7 @@ impl Auth for AuthService {
             request.into_inner();
         let has_none = options.is_some_and(|options| options.no_password);
         let password = hash(password, hashed_password, has_none, self.bcrypt_cost).await?;
-        let (header, _) = self.ask_for(&caller, AuthRequest::UserAdd { name, password }).await?;
+        let (header, _) = self.call_as(&caller, AuthRequest::UserAdd { name, password }).await?;
         Ok(Response::new(pb::AuthUserAddResponse { header: Some(header) }))
     }
 
@@ -165,7 +165,7 @@ impl Auth for AuthService {
         let password =
             hash(password, hashed_password, false, self.bcrypt_cost).await?.unwrap_or_default();
         let change = AuthRequest::UserChangePassword { name, password };
-        let (header, _) = self.ask_for(&caller, change).await?;
+        let (header, _) = self.call_as(&caller, change).await?;
         Ok(Response::new(pb::AuthUserChangePasswordResponse { header: Some(header) }))
     }
 
@@ -174,7 +174,7 @@ impl Auth for AuthService {
         request: Request<pb::AuthUserGetRequest>,
     ) -> Result<Response<pb::AuthUserGetResponse>, Status> {
         let name = request.get_ref().name.clone();
-        match self.ask(&request, AuthRequest::UserGet { name }).await? {
+        match self.call(&request, AuthRequest::UserGet { name }).await? {
             (header, AuthResponse::User(roles)) => {
                 Ok(Response::new(pb::AuthUserGetResponse { header: Some(header), roles }))
             }
@@ -186,7 +186,7 @@ impl Auth for AuthService {
         &self,
         request: Request<pb::AuthUserListRequest>,
     ) -> Result<Response<pb::AuthUserListResponse>, Status> {
-        match self.ask(&request, AuthRequest::UserList).await? {
+        match self.call(&request, AuthRequest::UserList).await? {
             (header, AuthResponse::Users(users)) => {
                 Ok(Response::new(pb::AuthUserListResponse { header: Some(header), users }))
             }
@@ -199,7 +199,7 @@ impl Auth for AuthService {
         request: Request<pb::AuthRoleGetRequest>,
     ) -> Result<Response<pb::AuthRoleGetResponse>, Status> {
         let name = request.get_ref().role.clone();
-        match self.ask(&request, AuthRequest::RoleGet { name }).await? {
+        match self.call(&request, AuthRequest::RoleGet { name }).await? {
             (header, AuthResponse::Role(permissions)) => {
                 let perm = permissions.iter().map(Permission::to_wire).collect();
                 Ok(Response::new(pb::AuthRoleGetResponse { header: Some(header), perm }))
@@ -212,7 +212,7 @@ impl Auth for AuthService {
         &self,
         request: Request<pb::AuthRoleListRequest>,
     ) -> Result<Response<pb::AuthRoleListResponse>, Status> {
-        match self.ask(&request, AuthRequest::RoleList).await? {
+        match self.call(&request, AuthRequest::RoleList).await? {
             (header, AuthResponse::Roles(roles)) => {
                 Ok(Response::new(pb::AuthRoleListResponse { header: Some(header), roles }))
             }
@@ -233,7 +233,7 @@ impl Auth for AuthService {
         let permission =
             perm.map(to_permission).transpose().map_err(error_codes::from_malformed)?;
         let grant = AuthRequest::RoleGrantPermission { name, permission };
-        let (header, _) = self.ask_for(&caller, grant).await?;
+        let (header, _) = self.call_as(&caller, grant).await?;
         Ok(Response::new(pb::AuthRoleGrantPermissionResponse { header: Some(header) }))
     }
 
@@ -258,7 +258,7 @@ impl Auth for AuthService {
         request: Request<pb::AuthUserDeleteRequest>,
     ) -> Result<Response<pb::AuthUserDeleteResponse>, Status> {
         let header =
-            self.change(request, |asked| AuthRequest::UserDelete { name: asked.name }).await?;
+            self.change(request, |message| AuthRequest::UserDelete { name: message.name }).await?;
         Ok(Response::new(pb::AuthUserDeleteResponse { header }))
     }
 
@@ -267,9 +267,9 @@ impl Auth for AuthService {
         request: Request<pb::AuthUserGrantRoleRequest>,
     ) -> Result<Response<pb::AuthUserGrantRoleResponse>, Status> {
         let header = self
-            .change(request, |asked| AuthRequest::UserGrantRole {
-                name: asked.user,
-                role: asked.role,
+            .change(request, |message| AuthRequest::UserGrantRole {
+                name: message.user,
+                role: message.role,
             })
             .await?;
         Ok(Response::new(pb::AuthUserGrantRoleResponse { header }))
@@ -280,9 +280,9 @@ impl Auth for AuthService {
         request: Request<pb::AuthUserRevokeRoleRequest>,
     ) -> Result<Response<pb::AuthUserRevokeRoleResponse>, Status> {
         let header = self
-            .change(request, |asked| AuthRequest::UserRevokeRole {
-                name: asked.name,
-                role: asked.role,
+            .change(request, |message| AuthRequest::UserRevokeRole {
+                name: message.name,
+                role: message.role,
             })
             .await?;
         Ok(Response::new(pb::AuthUserRevokeRoleResponse { header }))
@@ -293,7 +293,7 @@ impl Auth for AuthService {
         request: Request<pb::AuthRoleAddRequest>,
     ) -> Result<Response<pb::AuthRoleAddResponse>, Status> {
         let header =
-            self.change(request, |asked| AuthRequest::RoleAdd { name: asked.name }).await?;
+            self.change(request, |message| AuthRequest::RoleAdd { name: message.name }).await?;
         Ok(Response::new(pb::AuthRoleAddResponse { header }))
     }
 
@@ -302,7 +302,7 @@ impl Auth for AuthService {
         request: Request<pb::AuthRoleDeleteRequest>,
     ) -> Result<Response<pb::AuthRoleDeleteResponse>, Status> {
         let header =
-            self.change(request, |asked| AuthRequest::RoleDelete { name: asked.role }).await?;
+            self.change(request, |message| AuthRequest::RoleDelete { name: message.role }).await?;
         Ok(Response::new(pb::AuthRoleDeleteResponse { header }))
     }
 
@@ -311,10 +311,10 @@ impl Auth for AuthService {
         request: Request<pb::AuthRoleRevokePermissionRequest>,
     ) -> Result<Response<pb::AuthRoleRevokePermissionResponse>, Status> {
         let header = self
-            .change(request, |asked| AuthRequest::RoleRevokePermission {
-                name: asked.role,
-                key: asked.key,
-                range_end: asked.range_end,
+            .change(request, |message| AuthRequest::RoleRevokePermission {
+                name: message.role,
+                key: message.key,
+                range_end: message.range_end,
             })
             .await?;
         Ok(Response::new(pb::AuthRoleRevokePermissionResponse { header }))

@@ -21,16 +21,16 @@ use crate::net::spawn_blocking;
 
 const PART_BYTES: usize = 256 << 10;
 /// The pause before the backup checks again whether a damaged record is repaired.
-const PAUSE: Duration = Duration::from_millis(20);
+const REPAIR_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-type Answers = mpsc::Sender<Result<pb::SnapshotResponse, Status>>;
+type ResponseSender = mpsc::Sender<Result<pb::SnapshotResponse, Status>>;
 
 /// Sends a backup part by part, and its checksum at the end.
 pub(super) async fn send(
     api: Api,
     start: BackupStart,
     header: pb::ResponseHeader,
-    answers: Answers,
+    answers: ResponseSender,
 ) -> Result<(), Status> {
     let BackupStart { history, leases, auth, applied, voters } = start;
     let beside = Beside { compacted: history.compacted(), leases, auth, applied, voters };
@@ -41,7 +41,7 @@ pub(super) async fn send(
     }
     let layout = blocking(|| pass.writer.finish()).await?;
 
-    let mut client = Client { answers, header, remaining_bytes: layout.size() };
+    let mut client = SnapshotSender { answers, header, remaining_bytes: layout.size() };
     let mut pass = Pass::begin(Stream::new(layout), history, beside)?;
     let mut unsent = Vec::new();
     while !pass.is_done {
@@ -81,7 +81,7 @@ impl<W: Write + Seek + Send + 'static> Pass<W> {
         let Pass { history, mut writer, .. } = self;
         let (history, part) = api.member.read_history(history).await?;
         if part.is_none() {
-            sleep(PAUSE).await;
+            sleep(REPAIR_POLL_INTERVAL).await;
         }
         let Part { changes, is_last } = part.unwrap_or_default();
         blocking(move || {
@@ -93,14 +93,14 @@ impl<W: Write + Seek + Send + 'static> Pass<W> {
     }
 }
 
-struct Client {
-    answers: Answers,
+struct SnapshotSender {
+    answers: ResponseSender,
     header: pb::ResponseHeader,
     /// As in etcd, the checksum does not count.
     remaining_bytes: u64,
 }
 
-impl Client {
+impl SnapshotSender {
     async fn send(&mut self, mut bytes: Bytes) {
         while !bytes.is_empty() {
             let blob = bytes.split_to(PART_BYTES.min(bytes.len()));

@@ -8,23 +8,23 @@ use quorate_raft::NodeId;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
-use super::{Api, Caller, Needs, wrong_kind};
+use super::{Api, Caller, Privilege, wrong_kind};
 use crate::channel::Refusal;
 use crate::net::stubs::etcdserverpb::cluster_server::Cluster;
 
-const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
+const ADMISSION_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterService(pub(crate) Api);
 
 impl ClusterService {
     /// Sends a request whose answer is the list of members.
-    async fn ask(
+    async fn call(
         &self,
         metadata: &MetadataMap,
         request: MembersRequest,
     ) -> Result<(Option<pb::ResponseHeader>, Vec<pb::Member>), Status> {
-        match self.0.ask(metadata, MemberRequest::Members(request)).await? {
+        match self.0.call(metadata, MemberRequest::Members(request)).await? {
             (header, ResponseBody::Members { members, .. }) => {
                 Ok((Some(header), members.into_iter().map(to_wire).collect()))
             }
@@ -40,7 +40,7 @@ impl ClusterService {
         id: NodeId,
     ) -> (Option<pb::ResponseHeader>, Vec<pb::Member>) {
         loop {
-            tokio::time::sleep(BETWEEN_LOOKS).await;
+            tokio::time::sleep(ADMISSION_POLL_INTERVAL).await;
             let Ok((header, status)) = self.0.member_status().await else { continue };
             if status.newcomer.as_ref().is_some_and(|newcomer| newcomer.id == id) {
                 let members = status.members.into_iter().chain(status.newcomer);
@@ -59,9 +59,9 @@ impl Cluster for ClusterService {
         request: Request<pb::MemberListRequest>,
     ) -> Result<Response<pb::MemberListResponse>, Status> {
         match request.get_ref().linearizable {
-            true => drop(self.ask(request.metadata(), MembersRequest::List).await?),
-            false if *self.0.learns.borrow() => return Err(Refusal::Learner.into()),
-            false => self.0.authorize(&Caller::of(request.metadata()), Needs::Login).await?,
+            true => drop(self.call(request.metadata(), MembersRequest::List).await?),
+            false if *self.0.is_learner.borrow() => return Err(Refusal::Learner.into()),
+            false => self.0.authorize(&Caller::of(request.metadata()), Privilege::Login).await?,
         }
         let (header, status) = self.0.member_status().await?;
         let members = status.members.into_iter().chain(status.newcomer).map(to_wire).collect();
@@ -72,14 +72,14 @@ impl Cluster for ClusterService {
         &self,
         request: Request<pb::MemberAddRequest>,
     ) -> Result<Response<pb::MemberAddResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
+        let (metadata, _, message) = request.into_parts();
         // The id is random, so no member has or ever had it.
         let id = NodeId(rand::random::<u64>().max(1));
-        let (peer_urls, is_learner) = (asked.peer_ur_ls, asked.is_learner);
+        let (peer_urls, is_learner) = (message.peer_ur_ls, message.is_learner);
         let add = MembersRequest::Add { id, peer_urls, is_learner };
         let (header, members) = tokio::select! {
             biased;
-            answer = self.ask(&metadata, add) => answer?,
+            answer = self.call(&metadata, add) => answer?,
             admitted = self.wait_for_admission(id) => admitted,
         };
         let member = members.iter().find(|member| member.id == id.0).cloned();
@@ -90,9 +90,9 @@ impl Cluster for ClusterService {
         &self,
         request: Request<pb::MemberRemoveRequest>,
     ) -> Result<Response<pb::MemberRemoveResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        let remove = MembersRequest::Remove(NodeId(asked.id));
-        let (header, members) = self.ask(&metadata, remove).await?;
+        let (metadata, _, message) = request.into_parts();
+        let remove = MembersRequest::Remove(NodeId(message.id));
+        let (header, members) = self.call(&metadata, remove).await?;
         Ok(Response::new(pb::MemberRemoveResponse { header, members }))
     }
 
@@ -100,9 +100,10 @@ impl Cluster for ClusterService {
         &self,
         request: Request<pb::MemberUpdateRequest>,
     ) -> Result<Response<pb::MemberUpdateResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        let update = MembersRequest::Update { id: NodeId(asked.id), peer_urls: asked.peer_ur_ls };
-        let (header, members) = self.ask(&metadata, update).await?;
+        let (metadata, _, message) = request.into_parts();
+        let update =
+            MembersRequest::Update { id: NodeId(message.id), peer_urls: message.peer_ur_ls };
+        let (header, members) = self.call(&metadata, update).await?;
         Ok(Response::new(pb::MemberUpdateResponse { header, members }))
     }
 
@@ -110,9 +111,9 @@ impl Cluster for ClusterService {
         &self,
         request: Request<pb::MemberPromoteRequest>,
     ) -> Result<Response<pb::MemberPromoteResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        let promote = MembersRequest::Promote(NodeId(asked.id));
-        let (header, members) = self.ask(&metadata, promote).await?;
+        let (metadata, _, message) = request.into_parts();
+        let promote = MembersRequest::Promote(NodeId(message.id));
+        let (header, members) = self.call(&metadata, promote).await?;
         Ok(Response::new(pb::MemberPromoteResponse { header, members }))
     }
 }

@@ -7,7 +7,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
-use super::list::AskedForList;
+use super::list::PendingList;
 use super::{Api, Caller, error_codes, kv_responses, range_stream, wrong_kind};
 use crate::channel::Cleanup;
 use crate::net::stubs::etcdserverpb::kv_server::Kv;
@@ -36,14 +36,14 @@ impl KvService {
         &self,
         metadata: &MetadataMap,
         request: impl Unary,
-    ) -> Result<AskedForList, Status> {
-        Ok(AskedForList::send(&self.api, Caller::of(metadata), request.to_member(self)?))
+    ) -> Result<PendingList, Status> {
+        Ok(PendingList::send(&self.api, Caller::of(metadata), request.to_member(self)?))
     }
 
     async fn respond<U: Unary>(&self, request: Request<U>) -> Result<Response<U::Answer>, Status> {
         let (metadata, _, request) = request.into_parts();
         let request = request.to_member(self)?;
-        let (header, body) = self.api.ask(&metadata, request).await?;
+        let (header, body) = self.api.call(&metadata, request).await?;
         Ok(Response::new(U::to_client(header, body)))
     }
 }

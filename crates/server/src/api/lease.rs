@@ -7,33 +7,33 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Api, Caller, Needs, wrong_kind};
+use super::{Api, Caller, Privilege, wrong_kind};
 use crate::channel::Refusal;
 use crate::net::stubs::etcdserverpb::lease_server::Lease;
 
-const GONE: Refusal = Refusal::Member(Error::Store(StoreError::LeaseNotFound));
+const LEASE_NOT_FOUND: Refusal = Refusal::Member(Error::Store(StoreError::LeaseNotFound));
 
 #[derive(Clone, Debug)]
 pub(crate) struct LeaseService(pub(crate) Api);
 
 impl LeaseService {
-    async fn ask(
+    async fn call(
         &self,
         caller: &Caller,
         request: LeaseRequest,
     ) -> Result<(ResponseHeader, LeaseResponse), Refusal> {
-        match self.0.ask_for(caller, MemberRequest::Lease(request)).await? {
+        match self.0.call_as(caller, MemberRequest::Lease(request)).await? {
             (header, ResponseBody::Lease(answer)) => Ok((header, answer)),
-            (_, other) => wrong_kind("question about leases", &other),
+            (_, other) => wrong_kind("query about leases", &other),
         }
     }
 
     /// Parses a request's lease id. No lease has the id 0, so such a request never reaches the
     /// member, and the caller's login is checked here.
-    async fn named(&self, caller: &Caller, id: i64) -> Result<Option<LeaseId>, Refusal> {
+    async fn lease_id(&self, caller: &Caller, id: i64) -> Result<Option<LeaseId>, Refusal> {
         let id = LeaseId::from_wire(id);
         if id.is_none() {
-            self.0.authorize(caller, Needs::Login).await?;
+            self.0.authorize(caller, Privilege::Login).await?;
         }
         Ok(id)
     }
@@ -42,21 +42,21 @@ impl LeaseService {
     async fn renew(
         &self,
         caller: &Caller,
-        asked: i64,
+        message: i64,
     ) -> Result<pb::LeaseKeepAliveResponse, Refusal> {
-        let (header, ttl) = match self.named(caller, asked).await? {
+        let (header, ttl) = match self.lease_id(caller, message).await? {
             None => (self.0.member_status().await?.0, 0),
-            Some(id) => match self.ask(caller, LeaseRequest::KeepAlive(id)).await {
+            Some(id) => match self.call(caller, LeaseRequest::KeepAlive(id)).await {
                 Ok((header, LeaseResponse::KeptAlive { ttl, .. })) => {
                     self.0.metrics.lease_renewed();
                     (header, ttl.to_wire())
                 }
                 Ok((_, other)) => unreachable!("a renewal is answered with {other:?}"),
-                Err(GONE) => (self.0.member_status().await?.0, 0),
+                Err(LEASE_NOT_FOUND) => (self.0.member_status().await?.0, 0),
                 Err(refusal) => return Err(refusal),
             },
         };
-        Ok(pb::LeaseKeepAliveResponse { header: Some(header), id: asked, ttl })
+        Ok(pb::LeaseKeepAliveResponse { header: Some(header), id: message, ttl })
     }
 }
 
@@ -68,7 +68,7 @@ impl Lease for LeaseService {
     ) -> Result<Response<pb::LeaseGrantResponse>, Status> {
         let (metadata, _, grant) = request.into_parts();
         let (id, ttl) = (LeaseId::from_wire(grant.id), Ttl::from_wire(grant.ttl));
-        match self.ask(&Caller::of(&metadata), LeaseRequest::Grant { id, ttl }).await? {
+        match self.call(&Caller::of(&metadata), LeaseRequest::Grant { id, ttl }).await? {
             (header, LeaseResponse::Granted(granted)) => {
                 Ok(Response::new(pb::LeaseGrantResponse {
                     header: Some(header),
@@ -87,11 +87,11 @@ impl Lease for LeaseService {
     ) -> Result<Response<pb::LeaseRevokeResponse>, Status> {
         let (metadata, _, revoke) = request.into_parts();
         let caller = Caller::of(&metadata);
-        let Some(id) = self.named(&caller, revoke.id).await? else {
-            return Err(GONE.into());
+        let Some(id) = self.lease_id(&caller, revoke.id).await? else {
+            return Err(LEASE_NOT_FOUND.into());
         };
         let revoke = LeaseRequest::Revoke(LeaseRevokeRequest { id, grant: None });
-        let (header, _) = self.ask(&caller, revoke).await?;
+        let (header, _) = self.call(&caller, revoke).await?;
         Ok(Response::new(pb::LeaseRevokeResponse { header: Some(header) }))
     }
 
@@ -102,9 +102,9 @@ impl Lease for LeaseService {
         request: Request<Streaming<pb::LeaseKeepAliveRequest>>,
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let caller = Caller::of(request.metadata());
-        let (service, mut asked) = (self.clone(), request.into_inner());
+        let (service, mut message) = (self.clone(), request.into_inner());
         Ok(self.0.stream(caller.needs_leader, |answers| async move {
-            while let Some(renewal) = asked.message().await? {
+            while let Some(renewal) = message.message().await? {
                 let answer = service.renew(&caller, renewal.id).await?;
                 if answers.send(Ok(answer)).await.is_err() {
                     break;
@@ -118,19 +118,19 @@ impl Lease for LeaseService {
         &self,
         request: Request<pb::LeaseTimeToLiveRequest>,
     ) -> Result<Response<pb::LeaseTimeToLiveResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
+        let (metadata, _, message) = request.into_parts();
         let caller = Caller::of(&metadata);
-        let answer = match self.named(&caller, asked.id).await? {
+        let answer = match self.lease_id(&caller, message.id).await? {
             None => None,
             Some(id) => {
-                let question = LeaseRequest::TimeToLive { id, keys: asked.keys };
-                match self.ask(&caller, question).await {
-                    Err(GONE) => None,
+                let query = LeaseRequest::TimeToLive { id, keys: message.keys };
+                match self.call(&caller, query).await {
+                    Err(LEASE_NOT_FOUND) => None,
                     answer => Some(answer?),
                 }
             }
         };
-        let id = asked.id;
+        let id = message.id;
         Ok(Response::new(match answer {
             Some((header, LeaseResponse::TimeToLive { granted, remaining, keys, .. })) => {
                 pb::LeaseTimeToLiveResponse {
@@ -141,7 +141,7 @@ impl Lease for LeaseService {
                     keys,
                 }
             }
-            Some((_, other)) => unreachable!("what a lease has left is answered with {other:?}"),
+            Some((_, other)) => unreachable!("a TTL query is answered with {other:?}"),
             None => pb::LeaseTimeToLiveResponse {
                 header: Some(self.0.member_status().await?.0),
                 id,
@@ -155,7 +155,7 @@ impl Lease for LeaseService {
         &self,
         request: Request<pb::LeaseLeasesRequest>,
     ) -> Result<Response<pb::LeaseLeasesResponse>, Status> {
-        match self.ask(&Caller::of(request.metadata()), LeaseRequest::List).await? {
+        match self.call(&Caller::of(request.metadata()), LeaseRequest::List).await? {
             (header, LeaseResponse::Leases { ids, .. }) => {
                 let status = |id| pb::LeaseStatus { id: LeaseId::to_wire(Some(id)) };
                 let leases = ids.into_iter().map(status).collect();

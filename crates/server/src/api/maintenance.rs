@@ -8,7 +8,7 @@ use quorate_raft::NodeId;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{Api, Caller, Needs, backup, error_codes, wrong_kind};
+use super::{Api, Caller, Privilege, backup, error_codes, wrong_kind};
 use crate::ETCD_VERSION;
 use crate::channel::Cleanup;
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
@@ -46,18 +46,18 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::AlarmRequest>,
     ) -> Result<Response<pb::AlarmResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
+        let (metadata, _, message) = request.into_parts();
         // As in etcd, a request for the alarm NONE is answered, and has no effect.
-        let is_about_none = asked.alarm() == pb::AlarmType::None
-            && asked.action() != pb::alarm_request::AlarmAction::Get;
+        let is_about_none = message.alarm() == pb::AlarmType::None
+            && message.action() != pb::alarm_request::AlarmAction::Get;
         if is_about_none {
-            self.api.authorize(&Caller::of(&metadata), Needs::Root).await?;
+            self.api.authorize(&Caller::of(&metadata), Privilege::Root).await?;
         }
-        let asked = match is_about_none {
+        let message = match is_about_none {
             true => AlarmRequest::List(None),
-            false => alarms::to_request(&asked).map_err(error_codes::from_malformed)?,
+            false => alarms::to_request(&message).map_err(error_codes::from_malformed)?,
         };
-        match self.api.ask(&metadata, MemberRequest::Alarm(asked)).await? {
+        match self.api.call(&metadata, MemberRequest::Alarm(message)).await? {
             (header, ResponseBody::Alarm { alarms, .. }) => {
                 let alarms = alarms.into_iter().filter(|_| !is_about_none);
                 let alarms = alarms.map(alarms::to_member).collect();
@@ -72,7 +72,7 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
-        self.api.authorize(&Caller::of(request.metadata()), Needs::Login).await?;
+        self.api.authorize(&Caller::of(request.metadata()), Privilege::Login).await?;
         let (header, status) = self.api.member_status().await?;
         let mut errors: Vec<String> = status
             .alarms
@@ -107,7 +107,7 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::DefragmentRequest>,
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
-        self.api.authorize(&Caller::of(request.metadata()), Needs::Root).await?;
+        self.api.authorize(&Caller::of(request.metadata()), Privilege::Root).await?;
         // A linearizable read makes this member apply any compaction that another one has
         // acknowledged. Without a leader the read fails at once.
         let _ = self.api.can_read(false).await;
@@ -119,7 +119,7 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::HashRequest>,
     ) -> Result<Response<pb::HashResponse>, Status> {
-        match self.api.ask(request.metadata(), MemberRequest::Hash).await? {
+        match self.api.call(request.metadata(), MemberRequest::Hash).await? {
             (header, ResponseBody::Hash { hash, .. }) => {
                 Ok(Response::new(pb::HashResponse { header: Some(header), hash: hash as u32 }))
             }
@@ -131,9 +131,9 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::HashKvRequest>,
     ) -> Result<Response<pb::HashKvResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        let revision = Revision::from_wire(asked.revision);
-        match self.api.ask(&metadata, MemberRequest::HashKv(revision)).await? {
+        let (metadata, _, message) = request.into_parts();
+        let revision = Revision::from_wire(message.revision);
+        match self.api.call(&metadata, MemberRequest::HashKv(revision)).await? {
             (header, ResponseBody::HashKv(hash)) => Ok(Response::new(pb::HashKvResponse {
                 header: Some(header),
                 hash: hash.hash as u32,
@@ -148,10 +148,10 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::MoveLeaderRequest>,
     ) -> Result<Response<pb::MoveLeaderResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        let target = NodeId(asked.target_id);
+        let (metadata, _, message) = request.into_parts();
+        let target = NodeId(message.target_id);
         let (header, _) =
-            self.api.ask(&metadata, MemberRequest::TransferLeadership(target)).await?;
+            self.api.call(&metadata, MemberRequest::TransferLeadership(target)).await?;
         Ok(Response::new(pb::MoveLeaderResponse { header: Some(header) }))
     }
 }

@@ -37,16 +37,18 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use self::list::ListBudget;
-pub(crate) use self::pending_request::Asked;
-use self::pending_request::Way;
+pub(crate) use self::pending_request::PendingRequest;
+use self::pending_request::RequestStage;
 pub(crate) use self::services::Services;
-use crate::channel::{ConnectionId, Ended, MemberHandle, Refusal, ScanTaker, Sent, WatchStream};
+use crate::channel::{
+    ConnectionId, MemberHandle, MemberStopped, PendingResponse, Refusal, ScanSender, WatchStream,
+};
 use crate::credentials::without_scheme;
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
 
 /// How many responses of a stream may be queued for its connection.
-pub(crate) const UNREAD: usize = 4;
+pub(crate) const STREAM_QUEUE_CAPACITY: usize = 4;
 
 /// Carries requests to the member and answers back, for all services: it reads the caller's token,
 /// waits for a leader where one is needed, adds the header, and turns errors into etcd's.
@@ -57,14 +59,14 @@ pub(crate) struct Api {
     lists: Arc<ListBudget>,
     cluster_id: u64,
     /// Whether the member knows a leader.
-    led: Receiver<bool>,
+    has_leader: Receiver<bool>,
     /// Whether the member is still a learner.
-    learns: Receiver<bool>,
+    is_learner: Receiver<bool>,
     /// How long a request waits for a leader.
-    patience: Duration,
+    request_timeout: Duration,
     /// How long a stream that needs a leader continues without one. A change of leaders takes less
     /// time.
-    grace: Duration,
+    leaderless_timeout: Duration,
 }
 
 /// The metadata that etcd's clients send beside a request.
@@ -78,7 +80,7 @@ struct Caller {
 
 /// The privilege that a request requires, if authentication is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Needs {
+enum Privilege {
     Login,
     Root,
 }
@@ -87,7 +89,7 @@ impl Caller {
     fn of(metadata: &MetadataMap) -> Caller {
         let text = |name| metadata.get(name).and_then(|value| value.to_str().ok());
         let token = || text("token").or_else(|| text("authorization")).map(without_scheme);
-        let token = crate::net::statement(metadata).or_else(|| token().map(str::to_owned));
+        let token = crate::net::verified_identity(metadata).or_else(|| token().map(str::to_owned));
         Caller { token, needs_leader: text("hasleader") == Some("true") }
     }
 }
@@ -96,11 +98,20 @@ impl Api {
     pub(crate) fn new(
         (member, metrics): (MemberHandle, Metrics),
         cluster_id: u64,
-        (led, learns): (Receiver<bool>, Receiver<bool>),
-        (patience, grace): (Duration, Duration),
+        (has_leader, is_learner): (Receiver<bool>, Receiver<bool>),
+        (request_timeout, leaderless_timeout): (Duration, Duration),
         lists: ListBudget,
     ) -> Api {
-        Api { member, metrics, lists: Arc::new(lists), cluster_id, led, learns, patience, grace }
+        Api {
+            member,
+            metrics,
+            lists: Arc::new(lists),
+            cluster_id,
+            has_leader,
+            is_learner,
+            request_timeout,
+            leaderless_timeout,
+        }
     }
 
     /// A clone for the tasks of the current runtime, with a batcher of its own.
@@ -109,7 +120,7 @@ impl Api {
     }
 
     /// Sends a request to the member, with the caller that the metadata describes.
-    async fn ask(
+    async fn call(
         &self,
         metadata: &MetadataMap,
         request: Request,
@@ -118,7 +129,7 @@ impl Api {
     }
 
     /// Like [`Api::call`], but returns the `Refusal` instead of a gRPC status.
-    async fn ask_for(
+    async fn call_as(
         &self,
         caller: &Caller,
         request: Request,
@@ -128,30 +139,40 @@ impl Api {
 
     /// Sends a request at once if there is a leader. Otherwise it is sent while its answer is
     /// awaited.
-    fn send(&self, caller: Caller, request: Request) -> Asked {
+    fn send(&self, caller: Caller, request: Request) -> PendingRequest {
         self.send_with(caller, request, None)
     }
 
-    fn send_with(&self, caller: Caller, request: Request, taker: ScanTaker) -> Asked {
+    fn send_with(
+        &self,
+        caller: Caller,
+        request: Request,
+        scan_sender: ScanSender,
+    ) -> PendingRequest {
         let metrics = (!request.is_read_only()).then(|| self.metrics.clone());
-        let is_led = *self.led.borrow();
-        let way = if is_led {
-            Way::Taken(self.enqueue(caller, request, taker))
+        let knows_leader = *self.has_leader.borrow();
+        let stage = if knows_leader {
+            RequestStage::Enqueued(self.enqueue(caller, request, scan_sender))
         } else {
             let api = self.clone();
-            Way::AwaitsLeader(Box::pin(async move {
+            RequestStage::AwaitsLeader(Box::pin(async move {
                 api.wait_for_leader(&caller, &request).await?;
-                Ok(api.enqueue(caller, request, taker))
+                Ok(api.enqueue(caller, request, scan_sender))
             }))
         };
-        Asked { way, metrics, cluster_id: self.cluster_id }
+        PendingRequest { stage, metrics, cluster_id: self.cluster_id }
     }
 
-    fn enqueue(&self, caller: Caller, request: Request, taker: ScanTaker) -> Result<Sent, Refusal> {
-        if *self.learns.borrow() && !request.is_serializable() {
+    fn enqueue(
+        &self,
+        caller: Caller,
+        request: Request,
+        scan_sender: ScanSender,
+    ) -> Result<PendingResponse, Refusal> {
+        if *self.is_learner.borrow() && !request.is_serializable() {
             return Err(Refusal::Learner);
         }
-        self.member.send_with(caller.token, request, taker)
+        self.member.send_with(caller.token, request, scan_sender)
     }
 
     fn header_of(&self, answer: &Response) -> ResponseHeader {
@@ -167,7 +188,12 @@ impl Api {
         if request.is_serializable() {
             return Ok(());
         }
-        match timeout(self.patience, self.led.clone().wait_for(|led| *led)).await {
+        match timeout(
+            self.request_timeout,
+            self.has_leader.clone().wait_for(|has_leader| *has_leader),
+        )
+        .await
+        {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) => Err(Refusal::Stopped),
             Err(_) => Err(Refusal::Member(Error::TimedOut)),
@@ -176,13 +202,16 @@ impl Api {
 
     /// Waits until there has been no leader for `leaderless_timeout`.
     async fn leaderless(&self) {
-        let mut led = self.led.clone();
+        let mut has_leader = self.has_leader.clone();
         loop {
             // If the sender is gone, the member has ended, which ends its streams as well.
-            if led.wait_for(|led| !*led).await.is_err() {
+            if has_leader.wait_for(|has_leader| !*has_leader).await.is_err() {
                 return std::future::pending().await;
             }
-            if timeout(self.grace, led.wait_for(|led| *led)).await.is_err() {
+            if timeout(self.leaderless_timeout, has_leader.wait_for(|has_leader| *has_leader))
+                .await
+                .is_err()
+            {
                 return;
             }
         }
@@ -199,9 +228,9 @@ impl Api {
         T: Send + 'static,
         F: Future<Output = Result<(), Status>> + Send + 'static,
     {
-        let (answers, stream) = mpsc::channel(UNREAD);
+        let (answers, stream) = mpsc::channel(STREAM_QUEUE_CAPACITY);
         let (api, served) = (self.clone(), serve(answers.clone()));
-        let is_refused = needs_leader && !*self.led.borrow();
+        let is_refused = needs_leader && !*self.has_leader.borrow();
         tokio::spawn(async move {
             let ended = tokio::select! {
                 () = async {}, if is_refused => Err(Refusal::Member(Error::NoLeader).into()),
@@ -222,31 +251,32 @@ impl Api {
 
     /// Waits until the member has ended.
     async fn ended(&self) {
-        let _ = self.led.clone().wait_for(|_| false).await;
+        let _ = self.has_leader.clone().wait_for(|_| false).await;
     }
 
     async fn open_stream(&self, connection: ConnectionId) -> Result<WatchStream, Refusal> {
-        self.member.open_stream(connection).await.map_err(|Ended| Refusal::Stopped)
+        self.member.open_stream(connection).await.map_err(|MemberStopped| Refusal::Stopped)
     }
 
     /// Checks the caller's privilege for a request that the server answers itself. Works without a
     /// quorum.
-    async fn authorize(&self, caller: &Caller, needs: Needs) -> Result<(), Refusal> {
-        if caller.needs_leader && !*self.led.borrow() {
+    async fn authorize(&self, caller: &Caller, needs: Privilege) -> Result<(), Refusal> {
+        if caller.needs_leader && !*self.has_leader.borrow() {
             return Err(Refusal::Member(Error::NoLeader));
         }
-        let judge = || async {
-            let judged = self.member.authorize(caller.token.clone(), needs == Needs::Root).await;
-            judged.map_err(|Ended| Refusal::Stopped)
+        let check = || async {
+            let verdict =
+                self.member.authorize(caller.token.clone(), needs == Privilege::Root).await;
+            verdict.map_err(|MemberStopped| Refusal::Stopped)
         };
-        let mut judged = judge().await?;
-        if judged.is_none() {
+        let mut verdict = check().await?;
+        if verdict.is_none() {
             // This member has not applied the token's entry. If the entry exists, a linearizable
             // read waits for it.
             let _ = self.can_read(false).await;
-            judged = judge().await?;
+            verdict = check().await?;
         }
-        judged.unwrap_or(Err(Error::Auth(AuthError::InvalidToken))).map_err(Refusal::Member)
+        verdict.unwrap_or(Err(Error::Auth(AuthError::InvalidToken))).map_err(Refusal::Member)
     }
 
     /// Checks that the member, which may be a learner, can read its store. A refusal because of a
@@ -259,7 +289,7 @@ impl Api {
             ..RangeRequest::default()
         };
         let read = async {
-            if !serializable && !*self.led.borrow() {
+            if !serializable && !*self.has_leader.borrow() {
                 return Err(Refusal::Member(Error::NoLeader));
             }
             self.member.send(None, Request::Range(range))?.answer().await
@@ -274,7 +304,7 @@ impl Api {
 
     /// The member's state, with a header for answers that do not come from the member.
     pub(crate) async fn member_status(&self) -> Result<(ResponseHeader, MemberStatus), Refusal> {
-        let status = self.member.status().await.map_err(|Ended| Refusal::Stopped)?;
+        let status = self.member.status().await.map_err(|MemberStopped| Refusal::Stopped)?;
         let MemberStatus { member, term, revision, .. } = status;
         Ok((self.header(member.0, term.0, revision.0), status))
     }
@@ -285,6 +315,6 @@ impl Api {
 }
 
 /// Panics because a response does not match its request, which is a bug in the member.
-fn wrong_kind(asked: &str, answer: &ResponseBody) -> ! {
-    unreachable!("the member answered a {asked} with {answer:?}")
+fn wrong_kind(request_kind: &str, answer: &ResponseBody) -> ! {
+    unreachable!("the member answered a {request_kind} with {answer:?}")
 }

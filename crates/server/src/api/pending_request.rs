@@ -7,25 +7,25 @@ use std::pin::Pin;
 use quorate_member::{Error, Response, ResponseBody};
 use quorate_proto::etcdserverpb::ResponseHeader;
 
-use crate::channel::{Refusal, Sent};
+use crate::channel::{PendingResponse, Refusal};
 use crate::metrics::Metrics;
 
-pub(crate) struct Asked {
-    pub(super) way: Way,
+pub(crate) struct PendingRequest {
+    pub(super) stage: RequestStage,
     /// The metrics that count a write if its outcome stays unknown; `None` for a read.
     pub(super) metrics: Option<Metrics>,
     pub(super) cluster_id: u64,
 }
 
-type Enqueued = Result<Sent, Refusal>;
+type EnqueueResult = Result<PendingResponse, Refusal>;
 
-pub(super) enum Way {
-    Taken(Enqueued),
+pub(super) enum RequestStage {
+    Enqueued(EnqueueResult),
     /// The future fails if no leader comes in time.
-    AwaitsLeader(Pin<Box<dyn Future<Output = Result<Enqueued, Refusal>> + Send>>),
+    AwaitsLeader(Pin<Box<dyn Future<Output = Result<EnqueueResult, Refusal>> + Send>>),
 }
 
-impl Asked {
+impl PendingRequest {
     pub(crate) async fn answer(self) -> Result<(ResponseHeader, ResponseBody), Refusal> {
         let cluster_id = self.cluster_id;
         let response = self.response().await?;
@@ -34,9 +34,9 @@ impl Asked {
 
     /// The member's response, without etcd's header.
     pub(super) async fn response(self) -> Result<Response, Refusal> {
-        let enqueued = match self.way {
-            Way::Taken(enqueued) => enqueued,
-            Way::AwaitsLeader(waiting) => waiting.await?,
+        let enqueued = match self.stage {
+            RequestStage::Enqueued(enqueued) => enqueued,
+            RequestStage::AwaitsLeader(waiting) => waiting.await?,
         };
         let answer = match enqueued {
             Ok(sent) => sent.answer().await,

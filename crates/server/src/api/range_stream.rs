@@ -10,25 +10,25 @@ use quorate_proto::etcdserverpb::response_op::Response;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use super::list::{Answered, AskedForList, List, PIECE_BYTES};
-use super::{Api, Caller, UNREAD, kv_responses, wrong_kind};
+use super::list::{CHUNK_BYTES, List, ListResponse, PendingList};
+use super::{Api, Caller, STREAM_QUEUE_CAPACITY, kv_responses, wrong_kind};
 
-type Answers = mpsc::Sender<Result<pb::RangeStreamResponse, Status>>;
+type ResponseSender = mpsc::Sender<Result<pb::RangeStreamResponse, Status>>;
 
 /// Streams a range. The caller drops the future when the client is gone.
 pub(super) async fn answer(
     api: &Api,
     caller: &Caller,
-    asked: RangeRequest,
-    answers: &Answers,
+    request: RangeRequest,
+    answers: &ResponseSender,
 ) -> Result<(), Status> {
-    let asked = AskedForList::send(api, caller.clone(), Request::Range(asked));
-    let last = match asked.answer().await? {
-        (header, Answered::Whole(ResponseBody::Range(range))) => {
+    let request = PendingList::send(api, caller.clone(), Request::Range(request));
+    let last = match request.answer().await? {
+        (header, ListResponse::Whole(ResponseBody::Range(range))) => {
             kv_responses::from_range(header, range)
         }
-        (_, Answered::Whole(other)) => wrong_kind("range", &other),
-        (header, Answered::InSteps(scan)) => {
+        (_, ListResponse::Whole(other)) => wrong_kind("range", &other),
+        (header, ListResponse::Streamed(scan)) => {
             let mut list = List::begin(api.clone(), header, scan).await;
             while let Some(mut step) = list.next().await? {
                 list.deliver(send_keys(std::mem::take(&mut step.parts), answers)).await?;
@@ -43,11 +43,11 @@ pub(super) async fn answer(
     Ok(())
 }
 
-async fn send_keys(parts: Vec<ScanPart>, answers: &Answers) {
+async fn send_keys(parts: Vec<ScanPart>, answers: &ResponseSender) {
     let mut kvs = parts.into_iter().flat_map(|part| part.kvs).peekable();
     while kvs.peek().is_some() {
         let (mut part, mut bytes) = (pb::RangeResponse::default(), 0);
-        while let Some(kv) = kvs.next_if(|_| bytes < PIECE_BYTES) {
+        while let Some(kv) = kvs.next_if(|_| bytes < CHUNK_BYTES) {
             bytes += size_of_val(&kv) + kv.key.len() + kv.value.len();
             part.kvs.push(kv_responses::from_key_value(kv));
         }
@@ -56,8 +56,10 @@ async fn send_keys(parts: Vec<ScanPart>, answers: &Answers) {
 }
 
 /// Sends a part once the queue is empty, since the budget does not cover queued parts.
-async fn send(part: pb::RangeResponse, answers: &Answers) {
-    if let Some(place) = answers.reserve_many(UNREAD).await.ok().and_then(|mut all| all.next()) {
-        place.send(Ok(pb::RangeStreamResponse { range_response: Some(part) }));
+async fn send(part: pb::RangeResponse, answers: &ResponseSender) {
+    if let Some(permit) =
+        answers.reserve_many(STREAM_QUEUE_CAPACITY).await.ok().and_then(|mut all| all.next())
+    {
+        permit.send(Ok(pb::RangeStreamResponse { range_response: Some(part) }));
     }
 }

@@ -18,7 +18,7 @@ pub(crate) struct Services {
     /// The origins that CORS allows.
     pub(crate) cors: Vec<String>,
     pub(crate) quota_bytes: Option<u64>,
-    pub(crate) max_message: usize,
+    pub(crate) max_message_bytes: usize,
     pub(crate) max_operations: usize,
     pub(crate) max_concurrent_streams: u32,
 }

@@ -20,14 +20,14 @@ use tokio_stream::Stream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{Api, Caller, kv_responses};
-use crate::channel::{ConnectionId, Ended, Refusal, WatchStream};
+use crate::channel::{ConnectionId, MemberStopped, Refusal, WatchStream};
 use crate::net::stubs::etcdserverpb::watch_server::Watch;
 
 /// How many bytes of responses may be in flight to one client.
-const ROOM: u64 = 1 << 20;
+const WATCH_CREDIT_BYTES: u64 = 1 << 20;
 /// A stream returns credit once it has used this much. Returning it after each response would send
 /// the member a message for every watcher and every change.
-const PIECE: u64 = ROOM / 4;
+const CREDIT_REFILL_BYTES: u64 = WATCH_CREDIT_BYTES / 4;
 
 #[derive(Clone, Debug)]
 pub(crate) struct WatchService(pub(crate) Api);
@@ -41,32 +41,32 @@ impl Watch for WatchService {
         request: Request<Streaming<pb::WatchRequest>>,
     ) -> Result<Response<Responses>, Status> {
         let caller = Caller::of(request.metadata());
-        if caller.needs_leader && !*self.0.led.borrow() {
+        if caller.needs_leader && !*self.0.has_leader.borrow() {
             return Err(Refusal::Member(Error::NoLeader).into());
         }
-        let (api, stopped) = (self.0.clone(), |Ended| Refusal::Stopped);
+        let (api, stopped) = (self.0.clone(), |MemberStopped| Refusal::Stopped);
         let connection = request.extensions().get::<ConnectionId>().copied();
         let stream = api.open_stream(connection.unwrap_or_default()).await?;
         if let Some(token) = caller.token {
             stream.send(StreamRequest::Identify(token)).await.map_err(stopped)?;
         }
-        stream.send(StreamRequest::Room(ROOM)).await.map_err(stopped)?;
-        let led = api.clone();
+        stream.send(StreamRequest::Room(WATCH_CREDIT_BYTES)).await.map_err(stopped)?;
+        let monitor = api.clone();
         Ok(Response::new(Responses {
             api,
             stream,
-            asked: Some(request.into_inner()),
+            requests: Some(request.into_inner()),
             leaderless: caller
                 .needs_leader
-                .then(|| -> Work<()> { Box::pin(async move { led.leaderless().await }) }),
+                .then(|| -> BoxFuture<()> { Box::pin(async move { monitor.leaderless().await }) }),
             sending: None,
-            taken: 0,
+            used_credit: 0,
             is_over: false,
         }))
     }
 }
 
-type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The responses to a stream of watches, until the client or the member is gone.
 ///
@@ -76,13 +76,13 @@ pub(crate) struct Responses {
     api: Api,
     stream: WatchStream,
     /// The client's requests. A client that sends no further ones still receives responses.
-    asked: Option<Streaming<pb::WatchRequest>>,
+    requests: Option<Streaming<pb::WatchRequest>>,
     /// Ends once there has been no leader for too long, if the client needs one.
-    leaderless: Option<Work<()>>,
+    leaderless: Option<BoxFuture<()>>,
     /// A request that waits for space in the member's queue.
-    sending: Option<Work<Result<(), Ended>>>,
+    sending: Option<BoxFuture<Result<(), MemberStopped>>>,
     /// The credit that responses have used and that is not returned yet.
-    taken: u64,
+    used_credit: u64,
     is_over: bool,
 }
 
@@ -112,29 +112,29 @@ impl Responses {
         }
         loop {
             if let Some(sending) = &mut self.sending {
-                ready!(sending.as_mut().poll(context)).map_err(|Ended| Refusal::Stopped)?;
+                ready!(sending.as_mut().poll(context)).map_err(|MemberStopped| Refusal::Stopped)?;
                 self.sending = None;
             }
-            let Some(asked) = &mut self.asked else { break };
-            match Pin::new(asked).poll_next(context) {
+            let Some(requests) = &mut self.requests else { break };
+            match Pin::new(requests).poll_next(context) {
                 Poll::Ready(Some(request)) => {
                     self.sending = to_request(request?).map(|request| self.send(request));
                 }
-                Poll::Ready(None) => self.asked = None,
+                Poll::Ready(None) => self.requests = None,
                 Poll::Pending => break,
             }
         }
-        let letter = ready!(self.stream.poll_next(context)).ok_or(Refusal::Stopped)?;
-        let response = letter.result.map_err(Refusal::Member)?;
-        self.taken += letter.room;
-        if self.taken >= PIECE {
-            self.sending = Some(self.send(StreamRequest::Room(self.taken)));
-            self.taken = 0;
+        let queued = ready!(self.stream.poll_next(context)).ok_or(Refusal::Stopped)?;
+        let response = queued.result.map_err(Refusal::Member)?;
+        self.used_credit += queued.credit;
+        if self.used_credit >= CREDIT_REFILL_BYTES {
+            self.sending = Some(self.send(StreamRequest::Room(self.used_credit)));
+            self.used_credit = 0;
         }
         Poll::Ready(Ok(from_response(&self.api, response)))
     }
 
-    fn send(&self, request: StreamRequest) -> Work<Result<(), Ended>> {
+    fn send(&self, request: StreamRequest) -> BoxFuture<Result<(), MemberStopped>> {
         Box::pin(self.stream.send(request))
     }
 }
@@ -183,7 +183,7 @@ fn from_response(api: &Api, response: StreamResponse) -> pb::WatchResponse {
             response.canceled = true;
             // As in etcd, a refused watch is reported as created, though it never existed.
             response.created = watch == WatchId::ALL;
-            response.cancel_reason = to_words(reason);
+            response.cancel_reason = cancel_reason_message(reason);
             if let CancelReason::Compacted(oldest) = reason {
                 response.compact_revision = oldest.0;
             }
@@ -193,7 +193,7 @@ fn from_response(api: &Api, response: StreamResponse) -> pb::WatchResponse {
 }
 
 /// The reason in etcd's words. A missing login or permission has the text of a gRPC error in Go.
-fn to_words(reason: CancelReason) -> String {
+fn cancel_reason_message(reason: CancelReason) -> String {
     let code = match reason {
         CancelReason::NotPermitted => Code::PermissionDenied,
         CancelReason::InvalidToken => Code::Unauthenticated,

@@ -12,9 +12,9 @@ use quorate_member::{Error, Request, Response};
 use quorate_mvcc::Scan;
 use tokio::sync::{mpsc, oneshot};
 
-use super::watch_pacer::{ConnectionId, Turns};
+use super::watch_pacer::{ConnectionId, WatchPacer};
 
-const MOST_TOGETHER: usize = 64;
+const MAX_BATCH_REQUESTS: usize = 64;
 
 /// A client's request that the member has not handled yet.
 #[derive(Debug)]
@@ -23,23 +23,23 @@ pub(crate) struct QueuedRequest {
     pub(crate) credential: Option<String>,
     pub(crate) request: Request,
     pub(crate) answer: oneshot::Sender<Result<Response, Error>>,
-    pub(crate) taker: ScanTaker,
+    pub(crate) scan_sender: ScanSender,
 }
 
 /// Hands the scan of a large read to a caller that can stream it. The response then has only a
 /// header.
-pub(crate) type ScanTaker = Option<oneshot::Sender<Box<Scan>>>;
+pub(crate) type ScanSender = Option<oneshot::Sender<Box<Scan>>>;
 
 /// Requests of one thread.
 #[derive(Debug)]
-pub(crate) struct Batch {
+pub(crate) struct RequestBatch {
     pub(crate) requests: Vec<QueuedRequest>,
     /// The channel for their responses.
-    pub(crate) back: Back,
+    pub(crate) reply_to: DeliverySender,
 }
 
 /// The channel from the member to the batcher of one thread.
-pub(crate) type Back = mpsc::UnboundedSender<Vec<Delivery>>;
+pub(crate) type DeliverySender = mpsc::UnboundedSender<Vec<Delivery>>;
 
 /// A message from the member for one task.
 #[derive(Debug)]
@@ -53,23 +53,23 @@ pub(crate) enum Delivery {
 /// Starts a batcher on the current runtime, and returns its senders for requests and for
 /// deliveries. The batcher ends when all senders of requests are dropped.
 pub(crate) fn start(
-    member: mpsc::UnboundedSender<Batch>,
-) -> (mpsc::UnboundedSender<QueuedRequest>, Back) {
-    let (ask, asked) = mpsc::unbounded_channel();
-    let (back, answered) = mpsc::unbounded_channel();
-    tokio::spawn(carry(asked, member, back.clone(), answered));
-    (ask, back)
+    member: mpsc::UnboundedSender<RequestBatch>,
+) -> (mpsc::UnboundedSender<QueuedRequest>, DeliverySender) {
+    let (submit, queued) = mpsc::unbounded_channel();
+    let (reply_to, answered) = mpsc::unbounded_channel();
+    tokio::spawn(run(queued, member, reply_to.clone(), answered));
+    (submit, reply_to)
 }
 
-async fn carry(
-    mut asked: mpsc::UnboundedReceiver<QueuedRequest>,
-    member: mpsc::UnboundedSender<Batch>,
-    back: Back,
+async fn run(
+    mut queued: mpsc::UnboundedReceiver<QueuedRequest>,
+    member: mpsc::UnboundedSender<RequestBatch>,
+    reply_to: DeliverySender,
     mut answered: mpsc::UnboundedReceiver<Vec<Delivery>>,
 ) {
-    let (mut requests, mut turns) = (Vec::new(), Turns::default());
+    let (mut requests, mut pacer) = (Vec::new(), WatchPacer::default());
     loop {
-        turns.wake_next();
+        pacer.wake_next();
         tokio::select! {
             biased;
             Some(deliveries) = answered.recv() => {
@@ -77,51 +77,52 @@ async fn carry(
                     match delivery {
                         // The client may be gone.
                         Delivery::Answer(client, answer) => drop(client.send(answer)),
-                        Delivery::Watch(connection, stream) => turns.add(connection, stream),
+                        Delivery::Watch(connection, stream) => pacer.add(connection, stream),
                     }
                 }
             }
-            count = asked.recv_many(&mut requests, MOST_TOGETHER) => {
+            count = queued.recv_many(&mut requests, MAX_BATCH_REQUESTS) => {
                 if count == 0 {
                     return;
                 }
                 let requests = std::mem::replace(&mut requests, Vec::with_capacity(count));
                 // If the member has ended, the clients learn it when their requests are dropped.
-                let _ = member.send(Batch { requests, back: back.clone() });
+                let _ = member.send(RequestBatch { requests, reply_to: reply_to.clone() });
             }
-            () = turns.next_is_due() => {}
+            () = pacer.next_is_due() => {}
         }
     }
 }
 
 /// Collects the member's deliveries for each client thread, until the driver sends them.
 #[derive(Debug, Default)]
-pub(crate) struct Outbox(Vec<(Back, Vec<Delivery>)>);
+pub(crate) struct Outbox(Vec<(DeliverySender, Vec<Delivery>)>);
 
 /// Identifies a client thread in an [`Outbox`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Place(usize);
+pub(crate) struct ThreadIndex(usize);
 
 impl Outbox {
     /// The index of the thread that receives from this channel. Registers the thread if it is new.
-    pub(crate) fn place_of(&mut self, back: &Back) -> Place {
-        let known = self.0.iter().position(|(known, _)| known.same_channel(back));
-        Place(known.unwrap_or_else(|| {
-            self.0.push((back.clone(), Vec::new()));
+    pub(crate) fn index_of(&mut self, reply_to: &DeliverySender) -> ThreadIndex {
+        let known = self.0.iter().position(|(known, _)| known.same_channel(reply_to));
+        ThreadIndex(known.unwrap_or_else(|| {
+            self.0.push((reply_to.clone(), Vec::new()));
             self.0.len() - 1
         }))
     }
 
-    pub(crate) fn add(&mut self, place: Place, delivery: Delivery) {
-        self.0[place.0].1.push(delivery);
+    pub(crate) fn add(&mut self, thread: ThreadIndex, delivery: Delivery) {
+        self.0[thread.0].1.push(delivery);
     }
 
     /// Sends each thread its deliveries as one message.
     pub(crate) fn send(&mut self) {
-        for (back, deliveries) in self.0.iter_mut().filter(|(_, deliveries)| !deliveries.is_empty())
+        for (reply_to, deliveries) in
+            self.0.iter_mut().filter(|(_, deliveries)| !deliveries.is_empty())
         {
             // The thread may have ended.
-            let _ = back.send(std::mem::take(deliveries));
+            let _ = reply_to.send(std::mem::take(deliveries));
         }
     }
 }

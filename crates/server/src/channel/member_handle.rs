@@ -12,20 +12,20 @@ use quorate_mvcc::{HistoryReader, Part, Revision, Scan, ScanPart, StreamId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use super::batcher::{self, Back, Batch, QueuedRequest, ScanTaker};
+use super::batcher::{self, DeliverySender, QueuedRequest, RequestBatch, ScanSender};
 use super::watch_pacer::ConnectionId;
-use super::watch_queue::{self, Letter};
+use super::watch_queue::{self, QueuedResponse};
 use crate::member_status::MemberStatus;
 
 /// How many messages of peers and completions of the disk may wait. When the queue is full, their
 /// senders wait.
-const EVENT_QUEUE: usize = 1_024;
+const EVENT_QUEUE_CAPACITY: usize = 1_024;
 /// How many events are handled in a row while requests wait. A write in a cluster of three causes
 /// slightly fewer, so that load from clients does not hold up replication.
-const EVENTS_IN_A_ROW: u32 = 8;
+const MAX_CONSECUTIVE_EVENTS: u32 = 8;
 /// A client waits this much longer than the member's request timeout. By then a member that runs at
 /// all has reported the timeout itself.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT_MARGIN: Duration = Duration::from_secs(1);
 
 /// Work that frees space in the store.
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +37,7 @@ pub(crate) enum Cleanup {
 
 /// The result of one step of a scan.
 #[derive(Debug)]
-pub(crate) struct Stepped {
+pub(crate) struct ScanProgress {
     pub(crate) scan: Box<Scan>,
     pub(crate) parts: Vec<ScanPart>,
     /// Whether the scan waits for the repair of a record.
@@ -63,7 +63,7 @@ pub(crate) enum Event {
     /// An input for the member.
     Input(Input),
     /// A client opens a stream of watches.
-    Opened(StreamId, Listener, Back),
+    Opened(StreamId, WatchSender, DeliverySender),
     /// A caller asks for the member's state.
     Status(oneshot::Sender<MemberStatus>),
     /// Checks that the token is valid and, if the flag is set, that its user has the role root.
@@ -71,7 +71,7 @@ pub(crate) enum Event {
     /// An operator wants the store's unused space freed.
     CleanUp(Cleanup, oneshot::Sender<()>),
     /// A list reads more of its keys.
-    ContinueScan(Box<Scan>, oneshot::Sender<Result<Stepped, Error>>),
+    ContinueScan(Box<Scan>, oneshot::Sender<Result<ScanProgress, Error>>),
     /// A caller with this token begins a backup.
     BeginBackup(Option<String>, oneshot::Sender<Result<BackupStart, Error>>),
     /// A backup reads more of its changes.
@@ -80,8 +80,8 @@ pub(crate) enum Event {
 
 /// The member's end of a watch stream.
 #[derive(Debug)]
-pub(crate) struct Listener {
-    pub(crate) mailbox: watch_queue::Sender,
+pub(crate) struct WatchSender {
+    pub(crate) queue: watch_queue::Sender,
     pub(crate) connection: ConnectionId,
 }
 
@@ -91,66 +91,83 @@ pub(crate) struct MemberHandle {
     /// To the batcher of this thread.
     requests: mpsc::UnboundedSender<QueuedRequest>,
     /// From the member to the batcher.
-    back: Back,
+    reply_to: DeliverySender,
     /// From the batcher to the member.
-    batches: mpsc::UnboundedSender<Batch>,
+    batches: mpsc::UnboundedSender<RequestBatch>,
     /// The number of this thread's requests whose answers are awaited.
     open: Arc<AtomicUsize>,
-    queue: Arc<Queue>,
+    queue: Arc<QueueDepth>,
     events: mpsc::Sender<Event>,
     /// The number of streams that were opened so far.
     streams: Arc<AtomicU64>,
     /// How long an answer may take.
-    patience: Duration,
+    response_timeout: Duration,
 }
 
 /// Counts the requests of all threads that have not reached the member yet.
 #[derive(Debug)]
-struct Queue {
+struct QueueDepth {
     waiting: AtomicUsize,
-    most: usize,
+    capacity: usize,
 }
 
 /// The member's end of the channel.
 #[derive(Debug)]
 pub(crate) struct Inbox {
-    batches: mpsc::UnboundedReceiver<Batch>,
-    queue: Arc<Queue>,
+    batches: mpsc::UnboundedReceiver<RequestBatch>,
+    queue: Arc<QueueDepth>,
     events: mpsc::Receiver<Event>,
     /// The number of events since requests were last handled.
-    in_a_row: u32,
+    consecutive_events: u32,
 }
 
 /// A message that arrives at the member.
 #[derive(Debug)]
-pub(crate) enum Arrival {
+pub(crate) enum InboxMessage {
     Event(Event),
-    Requests(Batch),
+    Requests(RequestBatch),
 }
 
 /// The member has ended, and receives nothing more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Ended;
+pub(crate) struct MemberStopped;
 
 /// Creates the channel to a member, for the tasks of the current runtime. It holds up to
 /// `Config::max_waiting_requests` requests, in addition to those that wait inside the member.
 pub(crate) fn open(config: &Config) -> (MemberHandle, Inbox) {
-    let (batches, asked) = mpsc::unbounded_channel();
-    let (events, happened) = mpsc::channel(EVENT_QUEUE);
-    let most = config.max_waiting_requests;
-    let queue = Arc::new(Queue { waiting: AtomicUsize::default(), most });
-    let patience = Duration::from_nanos(config.request_timeout_ns) + PATIENCE;
-    let (requests, back) = batcher::start(batches.clone());
-    let inbox = Inbox { batches: asked, queue: queue.clone(), events: happened, in_a_row: 0 };
+    let (batches, queued) = mpsc::unbounded_channel();
+    let (events, event_receiver) = mpsc::channel(EVENT_QUEUE_CAPACITY);
+    let capacity = config.max_waiting_requests;
+    let queue = Arc::new(QueueDepth { waiting: AtomicUsize::default(), capacity });
+    let response_timeout = Duration::from_nanos(config.request_timeout_ns) + TIMEOUT_MARGIN;
+    let (requests, reply_to) = batcher::start(batches.clone());
+    let inbox = Inbox {
+        batches: queued,
+        queue: queue.clone(),
+        events: event_receiver,
+        consecutive_events: 0,
+    };
     let (open, streams) = Default::default();
-    (MemberHandle { requests, back, batches, open, queue, events, streams, patience }, inbox)
+    (
+        MemberHandle {
+            requests,
+            reply_to,
+            batches,
+            open,
+            queue,
+            events,
+            streams,
+            response_timeout,
+        },
+        inbox,
+    )
 }
 
 impl Inbox {
     /// The next message; `None` once all senders are gone. Events come first, since the answers to
     /// waiting clients depend on them, but only a limited number in a row, so that clients get
     /// their turn. Dropping the future loses no message.
-    pub(crate) async fn next(&mut self) -> Option<Arrival> {
+    pub(crate) async fn next(&mut self) -> Option<InboxMessage> {
         if let Some(arrival) = self.try_next() {
             return Some(arrival);
         }
@@ -163,39 +180,39 @@ impl Inbox {
     }
 
     /// The next message, if one is there.
-    pub(crate) fn try_next(&mut self) -> Option<Arrival> {
+    pub(crate) fn try_next(&mut self) -> Option<InboxMessage> {
         self.try_event()
             .or_else(|| self.batches.try_recv().ok().map(|batch| self.take_requests(batch)))
     }
 
     /// The next event, unless `MAX_CONSECUTIVE_EVENTS` is reached or none is queued.
-    pub(crate) fn try_event(&mut self) -> Option<Arrival> {
-        if self.in_a_row < EVENTS_IN_A_ROW
+    pub(crate) fn try_event(&mut self) -> Option<InboxMessage> {
+        if self.consecutive_events < MAX_CONSECUTIVE_EVENTS
             && let Ok(event) = self.events.try_recv()
         {
             return Some(self.take_event(event));
         }
-        self.in_a_row = 0;
+        self.consecutive_events = 0;
         None
     }
 
-    fn take_event(&mut self, event: Event) -> Arrival {
-        self.in_a_row += 1;
-        Arrival::Event(event)
+    fn take_event(&mut self, event: Event) -> InboxMessage {
+        self.consecutive_events += 1;
+        InboxMessage::Event(event)
     }
 
-    fn take_requests(&mut self, batch: Batch) -> Arrival {
-        self.in_a_row = 0;
+    fn take_requests(&mut self, batch: RequestBatch) -> InboxMessage {
+        self.consecutive_events = 0;
         self.queue.waiting.fetch_sub(batch.requests.len(), Ordering::Relaxed);
-        Arrival::Requests(batch)
+        InboxMessage::Requests(batch)
     }
 }
 
 impl MemberHandle {
     /// A clone for the tasks of the current runtime, with a batcher of its own.
     pub(crate) fn for_this_thread(&self) -> MemberHandle {
-        let (requests, back) = batcher::start(self.batches.clone());
-        MemberHandle { requests, back, open: Arc::default(), ..self.clone() }
+        let (requests, reply_to) = batcher::start(self.batches.clone());
+        MemberHandle { requests, reply_to, open: Arc::default(), ..self.clone() }
     }
 
     /// Sends a request to the member.
@@ -203,7 +220,7 @@ impl MemberHandle {
         &self,
         credential: Option<String>,
         request: Request,
-    ) -> Result<Sent, Refusal> {
+    ) -> Result<PendingResponse, Refusal> {
         self.send_with(credential, request, None)
     }
 
@@ -211,42 +228,44 @@ impl MemberHandle {
         &self,
         credential: Option<String>,
         request: Request,
-        taker: ScanTaker,
-    ) -> Result<Sent, Refusal> {
+        scan_sender: ScanSender,
+    ) -> Result<PendingResponse, Refusal> {
         let (answer, answered) = oneshot::channel();
         if self.events.is_closed() {
             return Err(Refusal::Stopped);
         }
-        if self.queue.waiting.fetch_add(1, Ordering::Relaxed) >= self.queue.most {
+        if self.queue.waiting.fetch_add(1, Ordering::Relaxed) >= self.queue.capacity {
             self.queue.waiting.fetch_sub(1, Ordering::Relaxed);
             return Err(Refusal::Overloaded);
         }
         // The time for a hash grows with the store, so only the client's deadline limits it.
-        let patience =
-            (!matches!(request, Request::Hash | Request::HashKv(_))).then_some(self.patience);
-        let request = QueuedRequest { credential, request, answer, taker };
+        let response_timeout = (!matches!(request, Request::Hash | Request::HashKv(_)))
+            .then_some(self.response_timeout);
+        let request = QueuedRequest { credential, request, answer, scan_sender };
         // If the member or the batcher has ended, the request is dropped, and its client gets
         // `Stopped`.
         if self.open.fetch_add(1, Ordering::Relaxed) == 0 {
             // An idle thread is unlikely to have more requests to batch, so this one bypasses the
             // batcher.
-            let _ = self.batches.send(Batch { requests: vec![request], back: self.back.clone() });
+            let _ = self
+                .batches
+                .send(RequestBatch { requests: vec![request], reply_to: self.reply_to.clone() });
         } else {
             let _ = self.requests.send(request);
         }
-        Ok(Sent { answered, patience, open: self.open.clone() })
+        Ok(PendingResponse { answered, response_timeout, open: self.open.clone() })
     }
 
     /// Sends an input to the member. Waits while the queue is full.
-    pub(crate) async fn notify(&self, input: Input) -> Result<(), Ended> {
-        self.events.send(Event::Input(input)).await.map_err(|_| Ended)
+    pub(crate) async fn notify(&self, input: Input) -> Result<(), MemberStopped> {
+        self.events.send(Event::Input(input)).await.map_err(|_| MemberStopped)
     }
 
     /// The member's current state.
-    pub(crate) async fn status(&self) -> Result<MemberStatus, Ended> {
+    pub(crate) async fn status(&self) -> Result<MemberStatus, MemberStopped> {
         let (answer, answered) = oneshot::channel();
-        self.events.send(Event::Status(answer)).await.map_err(|_| Ended)?;
-        answered.await.map_err(|_| Ended)
+        self.events.send(Event::Status(answer)).await.map_err(|_| MemberStopped)?;
+        answered.await.map_err(|_| MemberStopped)
     }
 
     /// See [`Member::authorize`](quorate_member::Member::authorize).
@@ -254,10 +273,13 @@ impl MemberHandle {
         &self,
         token: Option<String>,
         needs_root: bool,
-    ) -> Result<Option<Result<(), Error>>, Ended> {
+    ) -> Result<Option<Result<(), Error>>, MemberStopped> {
         let (answer, answered) = oneshot::channel();
-        self.events.send(Event::Authorize(token, needs_root, answer)).await.map_err(|_| Ended)?;
-        answered.await.map_err(|_| Ended)
+        self.events
+            .send(Event::Authorize(token, needs_root, answer))
+            .await
+            .map_err(|_| MemberStopped)?;
+        answered.await.map_err(|_| MemberStopped)
     }
 
     /// Frees space of the store at the disk's speed, and waits until that is done.
@@ -268,16 +290,16 @@ impl MemberHandle {
     }
 
     /// Takes the next step of a scan.
-    pub(crate) async fn continue_scan(&self, scan: Box<Scan>) -> Result<Stepped, Refusal> {
+    pub(crate) async fn continue_scan(&self, scan: Box<Scan>) -> Result<ScanProgress, Refusal> {
         let (answer, answered) = oneshot::channel();
         self.events.send(Event::ContinueScan(scan, answer)).await.map_err(|_| Refusal::Stopped)?;
         answered.await.map_err(|_| Refusal::Stopped)?.map_err(Refusal::Member)
     }
 
     /// Begins a backup for a caller with this token.
-    pub(crate) async fn begin_backup(&self, shown: Option<String>) -> Result<BackupStart, Refusal> {
+    pub(crate) async fn begin_backup(&self, token: Option<String>) -> Result<BackupStart, Refusal> {
         let (answer, answered) = oneshot::channel();
-        let event = Event::BeginBackup(shown, answer);
+        let event = Event::BeginBackup(token, answer);
         self.events.send(event).await.map_err(|_| Refusal::Stopped)?;
         answered.await.map_err(|_| Refusal::Stopped)?.map_err(Refusal::Member)
     }
@@ -295,11 +317,14 @@ impl MemberHandle {
     }
 
     /// Opens a stream of watches for a client on this connection.
-    pub(crate) async fn open_stream(&self, connection: ConnectionId) -> Result<WatchStream, Ended> {
+    pub(crate) async fn open_stream(
+        &self,
+        connection: ConnectionId,
+    ) -> Result<WatchStream, MemberStopped> {
         let id = StreamId(self.streams.fetch_add(1, Ordering::Relaxed));
-        let (mailbox, responses) = watch_queue::open();
-        let opened = Event::Opened(id, Listener { mailbox, connection }, self.back.clone());
-        self.events.send(opened).await.map_err(|_| Ended)?;
+        let (queue, responses) = watch_queue::open();
+        let opened = Event::Opened(id, WatchSender { queue, connection }, self.reply_to.clone());
+        self.events.send(opened).await.map_err(|_| MemberStopped)?;
         Ok(WatchStream { id, responses, member: self.clone() })
     }
 }
@@ -307,24 +332,24 @@ impl MemberHandle {
 /// Receives the response to a request. If this is dropped, the member skips a request that it has
 /// not begun.
 #[derive(Debug)]
-pub(crate) struct Sent {
+pub(crate) struct PendingResponse {
     answered: oneshot::Receiver<Result<Response, Error>>,
-    patience: Option<Duration>,
+    response_timeout: Option<Duration>,
     open: Arc<AtomicUsize>,
 }
 
-impl Drop for Sent {
+impl Drop for PendingResponse {
     fn drop(&mut self) {
         self.open.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-impl Sent {
+impl PendingResponse {
     /// Waits for the response. It has a timeout of its own, in case the member's thread is too slow
     /// to report one.
     pub(crate) async fn answer(mut self) -> Result<Response, Refusal> {
-        let answered = match self.patience {
-            Some(patience) => timeout(patience, &mut self.answered).await,
+        let answered = match self.response_timeout {
+            Some(response_timeout) => timeout(response_timeout, &mut self.answered).await,
             None => Ok((&mut self.answered).await),
         };
         match answered {
@@ -347,18 +372,18 @@ impl WatchStream {
     pub(crate) fn send(
         &self,
         request: StreamRequest,
-    ) -> impl Future<Output = Result<(), Ended>> + Send + use<> {
+    ) -> impl Future<Output = Result<(), MemberStopped>> + Send + use<> {
         let (member, stream) = (self.member.clone(), self.id);
         async move { member.notify(Input::Watch { stream, request }).await }
     }
 
     /// The next response; `None` once the member has ended. Dropping the future loses no response.
     pub(crate) async fn next(&mut self) -> Option<Result<StreamResponse, Error>> {
-        std::future::poll_fn(|context| self.poll_next(context)).await.map(|letter| letter.result)
+        std::future::poll_fn(|context| self.poll_next(context)).await.map(|queued| queued.result)
     }
 
     /// Polls for the next response, with the credit that it has used.
-    pub(crate) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Letter>> {
+    pub(crate) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<QueuedResponse>> {
         self.responses.poll_next(context)
     }
 }
@@ -386,36 +411,36 @@ mod tests {
         }
     }
 
-    async fn ask(handle: &MemberHandle) -> Result<Response, Refusal> {
+    async fn submit(handle: &MemberHandle) -> Result<Response, Refusal> {
         handle.send(None, Request::Range(RangeRequest::default()))?.answer().await
     }
 
     /// The requests that wait in the queue.
     async fn requests(inbox: &mut Inbox) -> Vec<QueuedRequest> {
         match inbox.next().await.expect("its senders are there") {
-            Arrival::Requests(batch) => batch.requests,
-            Arrival::Event(event) => panic!("nobody has sent {event:?}"),
+            InboxMessage::Requests(batch) => batch.requests,
+            InboxMessage::Event(event) => panic!("nobody has sent {event:?}"),
         }
     }
 
     #[tokio::test]
     async fn a_request_to_a_full_queue_is_refused_at_once() {
         let (handle, mut inbox) = open(&config());
-        let room = config().max_waiting_requests;
+        let capacity = config().max_waiting_requests;
         let mut waiting = Vec::new();
-        for _ in 0..room {
+        for _ in 0..capacity {
             let handle = handle.clone();
-            waiting.push(tokio::spawn(async move { ask(&handle).await }));
+            waiting.push(tokio::spawn(async move { submit(&handle).await }));
         }
-        while inbox.queue.waiting.load(Ordering::Relaxed) < room {
+        while inbox.queue.waiting.load(Ordering::Relaxed) < capacity {
             tokio::task::yield_now().await;
         }
-        assert_eq!(ask(&handle).await, Err(Refusal::Overloaded));
-        let mut asked = requests(&mut inbox).await;
-        assert_eq!(asked.len(), 1, "the first request travels alone");
-        let first = asked.remove(0);
+        assert_eq!(submit(&handle).await, Err(Refusal::Overloaded));
+        let mut queued = requests(&mut inbox).await;
+        assert_eq!(queued.len(), 1, "the first request travels alone");
+        let first = queued.remove(0);
         first.answer.send(Err(Error::NoLeader)).expect("its client waits");
-        drop(asked);
+        drop(queued);
         drop(inbox);
         let mut refusals = Vec::new();
         for task in waiting {
@@ -423,27 +448,27 @@ mod tests {
         }
         assert_eq!(refusals.remove(0), Refusal::Member(Error::NoLeader));
         assert!(refusals.iter().all(|refusal| *refusal == Refusal::Stopped), "{refusals:?}");
-        assert_eq!(ask(&handle).await, Err(Refusal::Stopped));
+        assert_eq!(submit(&handle).await, Err(Refusal::Stopped));
     }
 
     #[tokio::test]
     async fn requests_to_a_stalled_member_time_out() {
         let (handle, mut inbox) = open(&config());
         let begun = tokio::time::Instant::now();
-        assert_eq!(ask(&handle).await, Err(Refusal::Member(Error::TimedOut)));
+        assert_eq!(submit(&handle).await, Err(Refusal::Member(Error::TimedOut)));
         assert!(begun.elapsed() >= Duration::from_millis(1_100), "{:?}", begun.elapsed());
-        let asked = requests(&mut inbox).await;
-        assert!(asked[0].answer.is_closed(), "it is not to be begun any more");
+        let queued = requests(&mut inbox).await;
+        assert!(queued[0].answer.is_closed(), "it is not to be begun any more");
     }
 
     #[tokio::test]
     async fn a_hash_outlasts_the_timeout_of_other_requests() {
         let (handle, mut inbox) = open(&config());
-        let hash = handle.send(None, Request::HashKv(None)).expect("there is room");
+        let hash = handle.send(None, Request::HashKv(None)).expect("there is space");
         let hash = tokio::spawn(hash.answer());
-        tokio::time::sleep(handle.patience + Duration::from_millis(100)).await;
-        let asked = requests(&mut inbox).await.remove(0);
-        asked.answer.send(Err(Error::Corrupt)).expect("its client waits");
+        tokio::time::sleep(handle.response_timeout + Duration::from_millis(100)).await;
+        let queued = requests(&mut inbox).await.remove(0);
+        queued.answer.send(Err(Error::Corrupt)).expect("its client waits");
         assert_eq!(hash.await.expect("it ends"), Err(Refusal::Member(Error::Corrupt)));
     }
 
@@ -451,22 +476,22 @@ mod tests {
     async fn a_flood_of_events_does_not_starve_clients() {
         let (handle, mut inbox) = open(&config());
         let asking = handle.clone();
-        let client = tokio::spawn(async move { ask(&asking).await });
+        let client = tokio::spawn(async move { submit(&asking).await });
         while inbox.batches.is_empty() {
             tokio::task::yield_now().await;
         }
         let mut events = 0;
-        let asked = loop {
+        let queued = loop {
             // The queue never runs out of events.
-            handle.notify(Input::Timer(Timer::Upkeep)).await.expect("there is room");
+            handle.notify(Input::Timer(Timer::Upkeep)).await.expect("there is space");
             match inbox.next().await.expect("somebody is there") {
-                Arrival::Event(_) => events += 1,
-                Arrival::Requests(mut batch) => break batch.requests.remove(0),
+                InboxMessage::Event(_) => events += 1,
+                InboxMessage::Requests(mut batch) => break batch.requests.remove(0),
             }
-            assert!(events <= EVENTS_IN_A_ROW, "a client waits");
+            assert!(events <= MAX_CONSECUTIVE_EVENTS, "a client waits");
         };
-        assert_eq!(events, EVENTS_IN_A_ROW, "events come first");
-        asked.answer.send(Err(Error::NoLeader)).expect("its client waits");
+        assert_eq!(events, MAX_CONSECUTIVE_EVENTS, "events come first");
+        queued.answer.send(Err(Error::NoLeader)).expect("its client waits");
         client.await.expect("it ends").expect_err("it is refused");
     }
 }

@@ -9,9 +9,9 @@ mod member_handle;
 mod watch_pacer;
 mod watch_queue;
 
-pub(crate) use batcher::{Delivery, Outbox, Place, QueuedRequest, ScanTaker};
+pub(crate) use batcher::{Delivery, Outbox, QueuedRequest, ScanSender, ThreadIndex};
 pub(crate) use member_handle::{
-    Arrival, Cleanup, Ended, Event, Inbox, Listener, MemberHandle, Refusal, Sent, Stepped,
-    WatchStream, open,
+    Cleanup, Event, Inbox, InboxMessage, MemberHandle, MemberStopped, PendingResponse, Refusal,
+    ScanProgress, WatchSender, WatchStream, open,
 };
 pub(crate) use watch_pacer::ConnectionId;

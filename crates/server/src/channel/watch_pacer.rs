@@ -13,14 +13,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// A turn wakes whole connections until it has reached this many streams.
-const STREAMS_A_TURN: usize = 64;
+const STREAMS_PER_TURN: usize = 64;
 /// Each stream of a round delays the next round by this much. That is a few times the cost of a
 /// message, so that watchers leave most of a thread to other clients.
-const FOR_A_STREAM: Duration = Duration::from_micros(20);
+const DELAY_PER_STREAM: Duration = Duration::from_micros(20);
 /// Pacing delays no change by more than this.
-const LONGEST_WAIT: Duration = Duration::from_millis(20);
+const MAX_ROUND_DELAY: Duration = Duration::from_millis(20);
 /// The resolution of tokio's timers. A shorter delay is skipped.
-const SHORTEST_WAIT: Duration = Duration::from_millis(1);
+const MIN_ROUND_DELAY: Duration = Duration::from_millis(1);
 
 /// Identifies a client's connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,14 +32,14 @@ type Round = BTreeMap<ConnectionId, Vec<Waker>>;
 
 /// The streams that wait for their turn.
 #[derive(Debug, Default)]
-pub(crate) struct Turns {
-    present: Round,
+pub(crate) struct WatchPacer {
+    current: Round,
     next: Round,
     /// The time before which the next round does not begin.
     not_before: Option<Instant>,
 }
 
-impl Turns {
+impl WatchPacer {
     /// Adds a stream that has responses to the next round.
     pub(crate) fn add(&mut self, connection: ConnectionId, stream: Waker) {
         self.next.entry(connection).or_default().push(stream);
@@ -47,12 +47,12 @@ impl Turns {
 
     /// Wakes the streams of the next turn, if one is due.
     pub(crate) fn wake_next(&mut self) {
-        if self.present.is_empty() && !self.next.is_empty() {
+        if self.current.is_empty() && !self.next.is_empty() {
             self.begin_round(Instant::now());
         }
         let mut woken = 0;
-        while woken < STREAMS_A_TURN
-            && let Some((_, streams)) = self.present.pop_first()
+        while woken < STREAMS_PER_TURN
+            && let Some((_, streams)) = self.current.pop_first()
         {
             woken += streams.len();
             streams.into_iter().for_each(Waker::wake);
@@ -63,8 +63,8 @@ impl Turns {
     /// sockets.
     pub(crate) async fn next_is_due(&self) {
         match self.not_before {
-            _ if self.present.is_empty() && self.next.is_empty() => std::future::pending().await,
-            Some(time) if self.present.is_empty() => tokio::time::sleep_until(time).await,
+            _ if self.current.is_empty() && self.next.is_empty() => std::future::pending().await,
+            Some(time) if self.current.is_empty() => tokio::time::sleep_until(time).await,
             _ => tokio::task::yield_now().await,
         }
     }
@@ -73,10 +73,10 @@ impl Turns {
         if self.not_before.is_some_and(|time| now < time) {
             return;
         }
-        self.present = std::mem::take(&mut self.next);
-        let streams: usize = self.present.values().map(Vec::len).sum();
-        let wait = LONGEST_WAIT.min(FOR_A_STREAM * streams as u32);
-        self.not_before = (wait >= SHORTEST_WAIT).then(|| now + wait);
+        self.current = std::mem::take(&mut self.next);
+        let streams: usize = self.current.values().map(Vec::len).sum();
+        let wait = MAX_ROUND_DELAY.min(DELAY_PER_STREAM * streams as u32);
+        self.not_before = (wait >= MIN_ROUND_DELAY).then(|| now + wait);
     }
 }
 
@@ -98,38 +98,38 @@ mod tests {
         }
     }
 
-    fn add(turns: &mut Turns, connections: &[u64], streams: usize, woken: &Woken) {
+    fn add(pacer: &mut WatchPacer, connections: &[u64], streams: usize, woken: &Woken) {
         for connection in connections.repeat(streams) {
             let stream = Arc::new(Stream(connection, Arc::clone(woken)));
-            turns.add(ConnectionId(connection), stream.into());
+            pacer.add(ConnectionId(connection), stream.into());
         }
     }
 
-    fn turn(turns: &mut Turns, woken: &Woken) -> Vec<u64> {
-        turns.wake_next();
+    fn turn(pacer: &mut WatchPacer, woken: &Woken) -> Vec<u64> {
+        pacer.wake_next();
         std::mem::take(&mut woken.lock().expect("nobody has panicked"))
     }
 
     #[tokio::test]
     async fn a_few_streams_are_woken_at_once_each_time() {
-        let (mut turns, woken) = <(Turns, Woken)>::default();
+        let (mut pacer, woken) = <(WatchPacer, Woken)>::default();
         for _ in 0..3 {
-            add(&mut turns, &[7, 3], 2, &woken);
-            assert_eq!(turn(&mut turns, &woken), [3, 3, 7, 7]);
+            add(&mut pacer, &[7, 3], 2, &woken);
+            assert_eq!(turn(&mut pacer, &woken), [3, 3, 7, 7]);
         }
     }
 
     #[tokio::test]
     async fn each_connection_has_its_turn_before_any_has_another() {
-        let (mut turns, woken) = <(Turns, Woken)>::default();
-        let streams = STREAMS_A_TURN - 1;
-        add(&mut turns, &[7, 3, 5], streams, &woken);
+        let (mut pacer, woken) = <(WatchPacer, Woken)>::default();
+        let streams = STREAMS_PER_TURN - 1;
+        add(&mut pacer, &[7, 3, 5], streams, &woken);
         let begun = Instant::now();
-        assert_eq!(turn(&mut turns, &woken), [vec![3; streams], vec![5; streams]].concat());
-        add(&mut turns, &[3], 1, &woken);
-        assert_eq!(turn(&mut turns, &woken), vec![7; streams]);
-        turns.next_is_due().await;
-        assert!(begun.elapsed() >= FOR_A_STREAM * 3 * streams as u32, "the round was large");
-        assert_eq!(turn(&mut turns, &woken), [3]);
+        assert_eq!(turn(&mut pacer, &woken), [vec![3; streams], vec![5; streams]].concat());
+        add(&mut pacer, &[3], 1, &woken);
+        assert_eq!(turn(&mut pacer, &woken), vec![7; streams]);
+        pacer.next_is_due().await;
+        assert!(begun.elapsed() >= DELAY_PER_STREAM * 3 * streams as u32, "the round was large");
+        assert_eq!(turn(&mut pacer, &woken), [3]);
     }
 }

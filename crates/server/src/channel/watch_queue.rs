@@ -11,20 +11,20 @@ use quorate_member::{Error, StreamResponse};
 use quorate_mvcc::WatchNews;
 
 /// Responses are merged up to this size, far below that of a fragment and any client's limit.
-const MOST_JOINED: u64 = 32 << 10;
+const MAX_MERGED_BYTES: u64 = 32 << 10;
 
 /// A response, or the error that ends the stream.
 #[derive(Debug)]
-pub(crate) struct Letter {
+pub(crate) struct QueuedResponse {
     pub(crate) result: Result<StreamResponse, Error>,
     /// The flow-control credit that the member has charged; for merged responses, the sum.
-    pub(crate) room: u64,
+    pub(crate) credit: u64,
 }
 
 #[derive(Debug, Default)]
-struct Mailbox {
+struct WatchQueue {
     /// The stream's credit bounds this queue.
-    letters: VecDeque<Letter>,
+    responses: VecDeque<QueuedResponse>,
     /// The stream's task, if it is parked and no wake-up is scheduled.
     waiting: Option<Waker>,
     is_closed: bool,
@@ -32,40 +32,40 @@ struct Mailbox {
 
 /// The member's end. Dropping it ends the stream after its last response.
 #[derive(Debug)]
-pub(crate) struct Sender(Arc<Mutex<Mailbox>>);
+pub(crate) struct Sender(Arc<Mutex<WatchQueue>>);
 
 /// The stream's end.
 #[derive(Debug)]
-pub(crate) struct Receiver(Arc<Mutex<Mailbox>>);
+pub(crate) struct Receiver(Arc<Mutex<WatchQueue>>);
 
 pub(crate) fn open() -> (Sender, Receiver) {
-    let mailbox = Arc::default();
-    (Sender(Arc::clone(&mailbox)), Receiver(mailbox))
+    let queue = Arc::default();
+    (Sender(Arc::clone(&queue)), Receiver(queue))
 }
 
-fn lock(mailbox: &Mutex<Mailbox>) -> MutexGuard<'_, Mailbox> {
-    mailbox.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(queue: &Mutex<WatchQueue>) -> MutexGuard<'_, WatchQueue> {
+    queue.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Sender {
     /// Queues a response. The caller has to wake the returned task eventually.
     #[must_use]
     pub(crate) fn send(&self, result: Result<StreamResponse, Error>) -> Option<Waker> {
-        let room = result.as_ref().map_or(0, |told| told.response.size() as u64);
-        let mut letter = Letter { result, room };
-        let mut mailbox = lock(&self.0);
-        if !mailbox.letters.back_mut().is_some_and(|last| last.join(&mut letter)) {
-            mailbox.letters.push_back(letter);
+        let credit = result.as_ref().map_or(0, |response| response.response.size() as u64);
+        let mut queued = QueuedResponse { result, credit };
+        let mut queue = lock(&self.0);
+        if !queue.responses.back_mut().is_some_and(|last| last.merge(&mut queued)) {
+            queue.responses.push_back(queued);
         }
-        mailbox.waiting.take()
+        queue.waiting.take()
     }
 }
 
 impl Drop for Sender {
     fn drop(&mut self) {
-        let mut mailbox = lock(&self.0);
-        mailbox.is_closed = true;
-        if let Some(task) = mailbox.waiting.take() {
+        let mut queue = lock(&self.0);
+        queue.is_closed = true;
+        if let Some(task) = queue.waiting.take() {
             task.wake();
         }
     }
@@ -73,21 +73,21 @@ impl Drop for Sender {
 
 impl Receiver {
     /// The next response; `None` once the member's end is gone.
-    pub(crate) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Letter>> {
-        let mut mailbox = lock(&self.0);
-        let letter = mailbox.letters.pop_front();
-        if letter.is_none() && !mailbox.is_closed {
-            mailbox.waiting = Some(context.waker().clone());
+    pub(crate) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<QueuedResponse>> {
+        let mut queue = lock(&self.0);
+        let queued = queue.responses.pop_front();
+        if queued.is_none() && !queue.is_closed {
+            queue.waiting = Some(context.waker().clone());
             return Poll::Pending;
         }
-        Poll::Ready(letter)
+        Poll::Ready(queued)
     }
 }
 
-impl Letter {
+impl QueuedResponse {
     /// Moves the events of `next` into this response, if both belong to one watch and neither is a
     /// fragment.
-    fn join(&mut self, next: &mut Letter) -> bool {
+    fn merge(&mut self, next: &mut QueuedResponse) -> bool {
         let (Ok(own), Ok(later)) = (&mut self.result, &mut next.result) else { return false };
         let (
             WatchNews::Events { events, is_fragment: false },
@@ -96,12 +96,14 @@ impl Letter {
         else {
             return false;
         };
-        if own.response.watch != later.response.watch || self.room + next.room > MOST_JOINED {
+        if own.response.watch != later.response.watch
+            || self.credit + next.credit > MAX_MERGED_BYTES
+        {
             return false;
         }
         events.append(more);
         (own.term, own.response.revision) = (later.term, later.response.revision);
-        self.room += next.room;
+        self.credit += next.credit;
         true
     }
 }
@@ -113,7 +115,7 @@ mod tests {
 
     use super::*;
 
-    fn told(watch: i64, revision: i64, news: WatchNews) -> StreamResponse {
+    fn response(watch: i64, revision: i64, news: WatchNews) -> StreamResponse {
         let response = WatchResponse { watch: WatchId(watch), revision: Revision(revision), news };
         StreamResponse { member: NodeId(1), term: Term(1), response }
     }
@@ -122,28 +124,31 @@ mod tests {
         let value = vec![0; bytes].into();
         let kv = KeyValue { mod_revision: Revision(revision), value, ..KeyValue::default() };
         let events = vec![Arc::new(Event { kind: EventKind::Put, kv, prev_kv: None })];
-        told(watch, revision, WatchNews::Events { events, is_fragment })
+        response(watch, revision, WatchNews::Events { events, is_fragment })
     }
 
     /// Sends these responses. Returns the revisions in the header and in the events of each one
     /// that arrives.
     fn received(sent: Vec<StreamResponse>) -> Vec<(i64, Vec<i64>)> {
         let (sender, mut receiver) = open();
-        let mut room: u64 = sent.iter().map(|told| told.response.size() as u64).sum();
-        assert!(sent.into_iter().all(|told| sender.send(Ok(told)).is_none()), "nobody waits");
+        let mut credit: u64 = sent.iter().map(|response| response.response.size() as u64).sum();
+        assert!(
+            sent.into_iter().all(|response| sender.send(Ok(response)).is_none()),
+            "nobody waits"
+        );
         drop(sender);
         let mut all = Vec::new();
         let context = &mut Context::from_waker(Waker::noop());
-        while let Poll::Ready(Some(letter)) = receiver.poll_next(context) {
-            room -= letter.room;
-            let WatchResponse { revision, news, .. } = letter.result.expect("it is one").response;
+        while let Poll::Ready(Some(queued)) = receiver.poll_next(context) {
+            credit -= queued.credit;
+            let WatchResponse { revision, news, .. } = queued.result.expect("it is one").response;
             let events = match news {
                 WatchNews::Events { events, .. } => events,
                 _ => Vec::new(),
             };
             all.push((revision.0, events.iter().map(|event| event.kv.mod_revision.0).collect()));
         }
-        assert_eq!(room, 0, "the stream can give all room back");
+        assert_eq!(credit, 0, "the stream can return all its credit");
         all
     }
 
@@ -156,10 +161,10 @@ mod tests {
 
     #[test]
     fn progress_fragments_and_large_responses_stay_as_they_are() {
-        let large = MOST_JOINED as usize / 2;
+        let large = MAX_MERGED_BYTES as usize / 2;
         let sent = vec![
             change(1, 2, 9, false),
-            told(1, 3, WatchNews::Progress),
+            response(1, 3, WatchNews::Progress),
             change(1, 4, 9, false),
             change(1, 5, 9, true),
             change(1, 5, large, false),

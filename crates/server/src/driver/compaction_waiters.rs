@@ -6,9 +6,9 @@ use tokio::sync::oneshot;
 use crate::channel::Cleanup;
 
 #[derive(Debug, Default)]
-pub(super) struct Cleanups(Vec<(Cleanup, oneshot::Sender<()>)>);
+pub(super) struct CompactionWaiters(Vec<(Cleanup, oneshot::Sender<()>)>);
 
-impl Cleanups {
+impl CompactionWaiters {
     pub(super) fn begin(
         &mut self,
         cleanup: Cleanup,

@@ -14,25 +14,25 @@ use crate::metrics::Metrics;
 
 /// A batch of operations that the member submits.
 #[derive(Debug)]
-pub(crate) struct Batch {
+pub(crate) struct DiskBatch {
     pub(crate) batch: BatchId,
     pub(crate) operations: Vec<DiskOp>,
 }
 
 /// The queue from the member to its disk. The member has only one batch under way at a time, which
 /// bounds the queue.
-pub(crate) type Batches = mpsc::UnboundedSender<Batch>;
+pub(crate) type DiskQueue = mpsc::UnboundedSender<DiskBatch>;
 
 /// Serves the member until it has ended, or until an operation fails, and returns that error. After
 /// a failure the contents of the disk are unknown, so nothing more may be written to it.
 pub(crate) async fn serve(
     mut disk: impl Disk,
-    mut batches: mpsc::UnboundedReceiver<Batch>,
+    mut batches: mpsc::UnboundedReceiver<DiskBatch>,
     member: MemberHandle,
     metrics: Metrics,
     skips_syncs: bool,
 ) -> Option<DiskError> {
-    while let Some(Batch { batch, mut operations }) = batches.recv().await {
+    while let Some(DiskBatch { batch, mut operations }) = batches.recv().await {
         if skips_syncs {
             operations.retain(|operation| !operation.is_sync());
         }
@@ -63,7 +63,9 @@ mod tests {
             let (batches, submitted) = mpsc::unbounded_channel();
             // The file does not exist, so a sync that reaches the disk fails.
             let operations = vec![DiskOp::Sync { file: DiskPath::root().join("missing") }];
-            batches.send(Batch { batch: BatchId(1), operations }).expect("the receiver is there");
+            batches
+                .send(DiskBatch { batch: BatchId(1), operations })
+                .expect("the receiver is there");
             drop(batches);
             let failed = serve(MemDisk::new(), submitted, member, Metrics::default(), skips_syncs);
             assert_eq!(failed.await.is_none(), skips_syncs);

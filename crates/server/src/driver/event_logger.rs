@@ -11,26 +11,26 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::member_registry::Names;
+use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
 
 /// The minimum time between two log lines about damage, since there may be much of it.
-const BETWEEN_DAMAGE: Duration = Duration::from_secs(5);
+const DAMAGE_LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Watches one member.
 #[derive(Debug)]
-pub(crate) struct Observer {
-    names: Names,
+pub(crate) struct EventLogger {
+    names: MemberRegistry,
     metrics: Metrics,
     /// After this time, the observer logs why the member is not ready.
-    patience: Duration,
+    not_ready_log_delay: Duration,
     /// Why the member is not ready, and since when; the time is `None` once that was logged.
-    lacks: (Lack, Option<Instant>),
+    not_ready: (NotReadyReason, Option<Instant>),
     ready: watch::Sender<bool>,
     /// Whether the member knows a leader.
-    led: watch::Sender<bool>,
+    has_leader: watch::Sender<bool>,
     /// Whether the member is a learner.
-    learns: watch::Sender<bool>,
+    is_learner: watch::Sender<bool>,
     leadership: Leadership,
     snapshot: LogIndex,
     applied: LogIndex,
@@ -50,7 +50,7 @@ enum Leadership {
 
 /// What a member that is not ready waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Lack {
+enum NotReadyReason {
     /// A leader, whose election needs a quorum of the voters.
     Leader { quorum: usize, voters: usize },
     /// The leader's confirmation of how far the member has to catch up, or the entries up to there.
@@ -59,37 +59,41 @@ enum Lack {
     Followers,
 }
 
-impl Lack {
-    fn of(member: &Member) -> Lack {
+impl NotReadyReason {
+    fn of(member: &Member) -> NotReadyReason {
         let view = member.view();
         match view.leader {
-            Some(leader) if leader == view.id => Lack::Followers,
-            Some(leader) => Lack::Entries { leader },
+            Some(leader) if leader == view.id => NotReadyReason::Followers,
+            Some(leader) => NotReadyReason::Entries { leader },
             None => {
                 let voters = view.configuration.voters.len();
-                Lack::Leader { quorum: voters / 2 + 1, voters }
+                NotReadyReason::Leader { quorum: voters / 2 + 1, voters }
             }
         }
     }
 }
 
-impl Observer {
+impl EventLogger {
     pub(crate) fn new(
         member: &Member,
-        names: Names,
+        names: MemberRegistry,
         election_timeout: Duration,
-        (ready, led, learns): (watch::Sender<bool>, watch::Sender<bool>, watch::Sender<bool>),
+        (ready, has_leader, is_learner): (
+            watch::Sender<bool>,
+            watch::Sender<bool>,
+            watch::Sender<bool>,
+        ),
         metrics: Metrics,
-    ) -> Observer {
+    ) -> EventLogger {
         let view = member.view();
-        Observer {
+        EventLogger {
             names,
             metrics,
-            patience: 2 * election_timeout,
-            lacks: (Lack::of(member), Some(Instant::now())),
+            not_ready_log_delay: 2 * election_timeout,
+            not_ready: (NotReadyReason::of(member), Some(Instant::now())),
             ready,
-            led,
-            learns,
+            has_leader,
+            is_learner,
             leadership: Leadership::Nobody,
             snapshot: view.snapshot.index,
             applied: member.applied(),
@@ -160,16 +164,16 @@ impl Observer {
         if leadership != Leadership::Nobody {
             self.metrics.leader_changed();
         }
-        self.led.send_replace(leadership != Leadership::Nobody);
+        self.has_leader.send_replace(leadership != Leadership::Nobody);
         self.leadership = leadership;
     }
 
     fn log_vote(&mut self, member: &Member) {
         let view = member.view();
-        let learns = view.configuration.learners.contains(&view.id);
-        if learns != *self.learns.borrow() {
-            self.learns.send_replace(learns);
-            match learns {
+        let is_learner = view.configuration.learners.contains(&view.id);
+        if is_learner != *self.is_learner.borrow() {
+            self.is_learner.send_replace(is_learner);
+            match is_learner {
                 true => info!("is a learner: it has no vote until somebody promotes it"),
                 false => info!("is a voting member"),
             }
@@ -184,24 +188,27 @@ impl Observer {
             self.ready.send_replace(true);
             return;
         }
-        let lack = Lack::of(member);
-        if lack != self.lacks.0 {
-            self.lacks = (lack, Some(now));
+        let reason = NotReadyReason::of(member);
+        if reason != self.not_ready.0 {
+            self.not_ready = (reason, Some(now));
         }
-        if self.lacks.1.is_none_or(|since| now.duration_since(since) < self.patience) {
+        if self.not_ready.1.is_none_or(|since| now.duration_since(since) < self.not_ready_log_delay)
+        {
             return;
         }
-        match lack {
-            Lack::Leader { quorum, voters } => info!(
+        match reason {
+            NotReadyReason::Leader { quorum, voters } => info!(
                 "not ready: waits for a leader, for which {quorum} of {voters} voting members have \
                  to run and to reach each other"
             ),
-            Lack::Entries { leader } => {
+            NotReadyReason::Entries { leader } => {
                 info!("not ready: catches up with {}", self.names.name(leader));
             }
-            Lack::Followers => info!("not ready: waits for a majority to confirm that it leads"),
+            NotReadyReason::Followers => {
+                info!("not ready: waits for a majority to confirm that it leads")
+            }
         }
-        self.lacks.1 = None;
+        self.not_ready.1 = None;
     }
 
     fn log_snapshot(&mut self, member: &Member) {
@@ -231,8 +238,9 @@ impl Observer {
     fn log_damage_changes(&mut self, member: &Member, now: Instant) {
         // A completed scrub is not logged.
         let health = Health { scrubs: 0, ..member.health() };
-        let too_soon =
-            self.damage_logged.is_some_and(|logged| now.duration_since(logged) < BETWEEN_DAMAGE);
+        let too_soon = self
+            .damage_logged
+            .is_some_and(|logged| now.duration_since(logged) < DAMAGE_LOG_INTERVAL);
         if health == self.health || too_soon {
             return;
         }

@@ -5,35 +5,46 @@ use std::collections::BTreeMap;
 use quorate_member::{KnownMember, Member};
 use quorate_raft::{LogIndex, NodeId};
 
-use crate::member_registry::Names;
-use crate::options::{Founder, Url};
+use crate::member_registry::MemberRegistry;
+use crate::options::{InitialMember, Url};
 use crate::peer::Links;
 
 /// A removed member stops only after this many updates, so that its last messages reach the others.
-const FAREWELL: u32 = 5;
+const UPDATES_BEFORE_EXIT: u32 = 5;
 
 /// This member's view of the membership.
 #[derive(Debug)]
-pub(crate) struct Roster {
-    names: Names,
+pub(crate) struct MembershipTracker {
+    names: MemberRegistry,
     /// The members that this one knew at its first start.
-    first: Vec<Founder>,
+    first: Vec<InitialMember>,
     /// The members of the last configuration that was seen committed.
     committed: Vec<NodeId>,
     /// The URLs of each member at the last update.
     urls: BTreeMap<NodeId, Vec<Url>>,
     /// Whether the member has belonged to the cluster. If so, a configuration without it means that
     /// it was removed.
-    belonged: bool,
+    was_member: bool,
     /// The number of updates since this member's removal was committed.
-    gone_for: u32,
+    updates_since_removal: u32,
 }
 
-impl Roster {
-    pub(crate) fn new(names: Names, first: Vec<Founder>, joins: bool) -> Roster {
+impl MembershipTracker {
+    pub(crate) fn new(
+        names: MemberRegistry,
+        first: Vec<InitialMember>,
+        joins: bool,
+    ) -> MembershipTracker {
         // A joining member may already know peers that its log has yet to add.
         let committed = first.iter().map(|founder| founder.id).filter(|_| !joins).collect();
-        Roster { names, first, committed, urls: BTreeMap::new(), belonged: false, gone_for: 0 }
+        MembershipTracker {
+            names,
+            first,
+            committed,
+            urls: BTreeMap::new(),
+            was_member: false,
+            updates_since_removal: 0,
+        }
     }
 
     /// Fills in the names and URLs of founders that have not published them yet. A member that
@@ -55,10 +66,10 @@ impl Roster {
             // knows the members that it was introduced to.
             let is_decided = view.membership.current_index() <= view.commit
                 && view.membership.current_index() > LogIndex::ZERO;
-            self.gone_for += u32::from(self.belonged && is_decided);
-            return self.gone_for > FAREWELL || links.is_expelled();
+            self.updates_since_removal += u32::from(self.was_member && is_decided);
+            return self.updates_since_removal > UPDATES_BEFORE_EXIT || links.is_removed();
         }
-        (self.belonged, self.gone_for) = (true, 0);
+        (self.was_member, self.updates_since_removal) = (true, 0);
         let newcomer = member.joining();
         let known: BTreeMap<_, _> = member
             .cluster_state()
@@ -85,6 +96,6 @@ impl Roster {
             links.update(urls.clone());
             self.urls = urls;
         }
-        links.is_expelled()
+        links.is_removed()
     }
 }

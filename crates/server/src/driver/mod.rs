@@ -25,13 +25,14 @@ use quorate_vfs::Disk;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use self::compaction_waiters::Cleanups;
-use self::disk_thread::{Batch, Batches};
-use self::event_logger::Observer;
-use self::membership::Roster;
+use self::compaction_waiters::CompactionWaiters;
+use self::disk_thread::{DiskBatch, DiskQueue};
+use self::event_logger::EventLogger;
+use self::membership::MembershipTracker;
 use self::timers::Timers;
 use crate::channel::{
-    Arrival, Delivery, Event, Inbox, Listener, Outbox, Place, QueuedRequest, ScanTaker, Stepped,
+    Delivery, Event, Inbox, InboxMessage, Outbox, QueuedRequest, ScanProgress, ScanSender,
+    ThreadIndex, WatchSender,
 };
 use crate::fault_injection::Faults;
 use crate::member_status::MemberStatus;
@@ -39,7 +40,7 @@ use crate::net::Clock;
 use crate::peer::Links;
 
 /// How many bytes of history one step of a backup reads. Other requests wait during the step.
-const HISTORY_STEP: usize = 1 << 20;
+const BACKUP_STEP_BYTES: usize = 1 << 20;
 /// After this long the driver yields to the peers' connections, which share its thread. They send
 /// the accumulated messages in one write per peer.
 const MAX_BUSY_TIME: Duration = Duration::from_micros(500);
@@ -52,34 +53,34 @@ pub(crate) struct Driver<R> {
     pub(crate) clock: Clock,
     pub(crate) timers: Timers,
     pub(crate) links: Links,
-    pub(crate) disk: Batches,
-    pub(crate) waiting: Waiting,
+    pub(crate) disk: DiskQueue,
+    pub(crate) waiting: WaitingClients,
     /// The open watch streams, each with its client's thread.
-    pub(crate) streams: BTreeMap<StreamId, (Listener, Place)>,
+    pub(crate) streams: BTreeMap<StreamId, (WatchSender, ThreadIndex)>,
     /// The deliveries that leave at the end of the current turn.
     pub(crate) outbox: Outbox,
-    pub(crate) observer: Observer,
-    pub(crate) roster: Roster,
+    pub(crate) logger: EventLogger,
+    pub(crate) membership: MembershipTracker,
     pub(crate) faults: Faults,
 }
 
-type Client = oneshot::Sender<Result<Response, Error>>;
+type ResponseSender = oneshot::Sender<Result<Response, Error>>;
 
 /// Clients that wait for an answer.
 #[derive(Debug, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct WaitingClients {
     /// Writes that were already queued when the member lost its leader. Later ones wait in `Api`.
-    for_leader: Vec<(QueuedRequest, Place)>,
+    for_leader: Vec<(QueuedRequest, ThreadIndex)>,
     /// Requests that have left the inbox, and that the member has not seen yet.
-    for_turn: VecDeque<(QueuedRequest, Place)>,
-    cleanups: Cleanups,
+    for_turn: VecDeque<(QueuedRequest, ThreadIndex)>,
+    cleanups: CompactionWaiters,
     last: u64,
-    clients: BTreeMap<RequestToken, (Client, Place, ScanTaker)>,
+    clients: BTreeMap<RequestToken, (ResponseSender, ThreadIndex, ScanSender)>,
 }
 
 /// Why the member has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum DriverExit {
     /// The server was asked to stop.
     Stopped,
     /// The contents of the disk are no longer known.
@@ -91,20 +92,25 @@ pub(crate) enum End {
 /// What the driver does next.
 enum Turn {
     Timer(Timer),
-    Arrival(Arrival),
+    InboxMessage(InboxMessage),
     /// Continues with the requests that an earlier turn has left over.
     Requests,
 }
 
-impl Waiting {
-    fn add(&mut self, client: Client, place: Place, taker: ScanTaker) -> RequestToken {
+impl WaitingClients {
+    fn add(
+        &mut self,
+        client: ResponseSender,
+        thread: ThreadIndex,
+        scan_sender: ScanSender,
+    ) -> RequestToken {
         self.last += 1;
         let token = RequestToken(self.last);
-        self.clients.insert(token, (client, place, taker));
+        self.clients.insert(token, (client, thread, scan_sender));
         token
     }
 
-    fn take(&mut self, token: RequestToken) -> (Client, Place, ScanTaker) {
+    fn take(&mut self, token: RequestToken) -> (ResponseSender, ThreadIndex, ScanSender) {
         self.clients.remove(&token).expect("a request is answered once")
     }
 }
@@ -112,21 +118,25 @@ impl Waiting {
 impl<R: AsRef<dyn Disk>> Driver<R> {
     /// Runs the member until `stop` is set or its sender is gone, or until the member halts.
     /// Waiting clients then learn that the server has stopped.
-    pub(crate) async fn run(mut self, mut inbox: Inbox, mut stop: watch::Receiver<bool>) -> End {
+    pub(crate) async fn run(
+        mut self,
+        mut inbox: Inbox,
+        mut stop: watch::Receiver<bool>,
+    ) -> DriverExit {
         if let Err(reason) = self.perform_outputs() {
-            return End::Halted(reason);
+            return DriverExit::Halted(reason);
         }
-        self.roster.update(&self.member, &mut self.links);
+        self.membership.update(&self.member, &mut self.links);
         let mut busy_since = Instant::now();
         loop {
             tokio::select! {
                 biased;
-                _ = stop.wait_for(|stop| *stop) => return End::Stopped,
+                _ = stop.wait_for(|stop| *stop) => return DriverExit::Stopped,
                 () = self.faults.wait_while_paused() => {}
             }
             let mut begun = Instant::now();
             if self.timers.heartbeat_is_late(begun) {
-                self.observer.metrics().heartbeat_was_late();
+                self.logger.metrics().heartbeat_was_late();
             }
             let turn = match self.next_turn(&mut inbox, begun) {
                 Some(turn) => turn,
@@ -134,42 +144,44 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                     let next = self.timers.next();
                     let arrival = tokio::select! {
                         biased;
-                        _ = stop.wait_for(|stop| *stop) => return End::Stopped,
+                        _ = stop.wait_for(|stop| *stop) => return DriverExit::Stopped,
                         () = until(next) => continue,
                         arrival = inbox.next() => arrival,
                     };
-                    let Some(arrival) = arrival else { return End::Stopped };
+                    let Some(arrival) = arrival else { return DriverExit::Stopped };
                     begun = Instant::now();
                     busy_since = begun;
-                    Turn::Arrival(arrival)
+                    Turn::InboxMessage(arrival)
                 }
             };
             let done = match turn {
                 Turn::Timer(timer) => {
-                    if timer == Timer::Upkeep && self.roster.update(&self.member, &mut self.links) {
-                        return End::Removed;
+                    if timer == Timer::Upkeep
+                        && self.membership.update(&self.member, &mut self.links)
+                    {
+                        return DriverExit::Removed;
                     }
                     self.handle_timer(timer)
                 }
-                Turn::Arrival(Arrival::Event(event)) => self.handle_event(event),
-                Turn::Arrival(Arrival::Requests(batch)) => {
-                    let place = self.outbox.place_of(&batch.back);
-                    let requests = batch.requests.into_iter().map(|request| (request, place));
+                Turn::InboxMessage(InboxMessage::Event(event)) => self.handle_event(event),
+                Turn::InboxMessage(InboxMessage::Requests(batch)) => {
+                    let thread = self.outbox.index_of(&batch.reply_to);
+                    let requests = batch.requests.into_iter().map(|request| (request, thread));
                     self.waiting.for_turn.extend(requests);
                     self.handle_requests()
                 }
                 Turn::Requests => self.handle_requests(),
             };
             let now = Instant::now();
-            self.observer.metrics().stepped(now.duration_since(begun));
+            self.logger.metrics().stepped(now.duration_since(begun));
             self.release_writes();
             if self.member.has_pending_work() {
                 self.timers.hasten_work(now);
             }
-            self.observer.observe(&self.member, now);
+            self.logger.observe(&self.member, now);
             self.outbox.send();
             if let Err(reason) = done {
-                return End::Halted(reason);
+                return DriverExit::Halted(reason);
             }
             if now.duration_since(busy_since) >= MAX_BUSY_TIME {
                 tokio::task::yield_now().await;
@@ -184,12 +196,12 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             return Some(Turn::Timer(timer));
         }
         if !self.waiting.for_turn.is_empty() {
-            return Some(inbox.try_event().map_or(Turn::Requests, Turn::Arrival));
+            return Some(inbox.try_event().map_or(Turn::Requests, Turn::InboxMessage));
         }
         // `try_next` may skip events in favour of requests. If there is no request, events
         // continue.
         if let Some(arrival) = inbox.try_next().or_else(|| inbox.try_event()) {
-            return Some(Turn::Arrival(arrival));
+            return Some(Turn::InboxMessage(arrival));
         }
         self.member.has_pending_work().then(|| Turn::Timer(self.timers.take_work()))
     }
@@ -211,14 +223,14 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
                 }
                 return self.step(input);
             }
-            Event::Opened(stream, listener, back) => {
-                let place = self.outbox.place_of(&back);
-                self.streams.insert(stream, (listener, place));
+            Event::Opened(stream, sender, reply_to) => {
+                let thread = self.outbox.index_of(&reply_to);
+                self.streams.insert(stream, (sender, thread));
             }
             Event::Status(answer) => {
                 // The receiver may be gone.
                 let mut status = MemberStatus::of(&self.member);
-                self.roster.complete(&mut status.members);
+                self.membership.complete(&mut status.members);
                 let _ = answer.send(status);
             }
             Event::Authorize(token, needs_root, answer) => {
@@ -231,18 +243,18 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             Event::ContinueScan(mut scan, answer) => {
                 let mut parts = Vec::new();
                 let result = self.member.continue_scan(&mut scan, &mut parts, self.reader.as_ref());
-                let _ = answer.send(result.map(|went_on| Stepped {
+                let _ = answer.send(result.map(|went_on| ScanProgress {
                     scan,
                     parts,
                     is_blocked: !went_on,
                 }));
             }
-            Event::BeginBackup(shown, answer) => {
-                let _ = answer.send(self.member.begin_backup(shown.as_deref()));
+            Event::BeginBackup(token, answer) => {
+                let _ = answer.send(self.member.begin_backup(token.as_deref()));
             }
             Event::ReadHistory(mut history, answer) => {
                 let disk = self.reader.as_ref();
-                let changes = self.member.read_history(&mut history, HISTORY_STEP, disk);
+                let changes = self.member.read_history(&mut history, BACKUP_STEP_BYTES, disk);
                 let _ = answer.send((history, changes));
             }
         }
@@ -253,29 +265,33 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
     fn handle_requests(&mut self) -> Result<(), HaltReason> {
         let end = self.member.work_done() + Member::DEFAULT_STEP_LIMIT;
         while self.member.work_done() < end
-            && let Some((request, place)) = self.waiting.for_turn.pop_front()
+            && let Some((request, thread)) = self.waiting.for_turn.pop_front()
         {
-            self.handle_request(request, place)?;
+            self.handle_request(request, thread)?;
         }
         Ok(())
     }
 
-    fn handle_request(&mut self, queued: QueuedRequest, place: Place) -> Result<(), HaltReason> {
+    fn handle_request(
+        &mut self,
+        queued: QueuedRequest,
+        thread: ThreadIndex,
+    ) -> Result<(), HaltReason> {
         if queued.answer.is_closed() {
             return Ok(());
         }
         if self.member.view().leader.is_none() && !queued.request.is_read_only() {
-            self.waiting.for_leader.push((queued, place));
+            self.waiting.for_leader.push((queued, thread));
             return Ok(());
         }
-        let QueuedRequest { credential, request, answer, taker } = queued;
-        let token = self.waiting.add(answer, place, taker);
+        let QueuedRequest { credential, request, answer, scan_sender } = queued;
+        let token = self.waiting.add(answer, thread, scan_sender);
         self.step(Input::Request { token, credential, request })
     }
 
     /// Gives the next turn to the writes that have waited for a leader, if there is one.
     fn release_writes(&mut self) {
-        let Waiting { for_leader, for_turn, .. } = &mut self.waiting;
+        let WaitingClients { for_leader, for_turn, .. } = &mut self.waiting;
         if !for_leader.is_empty() && self.member.view().leader.is_some() {
             for_leader.drain(..).rev().for_each(|write| for_turn.push_front(write));
         }
@@ -294,16 +310,17 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
 
     /// Gives the scans that have just begun to those of their clients that can stream them.
     fn hand_over_scans(&mut self) {
-        let has_taker =
+        let can_stream =
             |token: &RequestToken| matches!(self.waiting.clients.get(token), Some((_, _, Some(_))));
-        let begun: Vec<_> = self.member.scans().map(|(token, _)| token).filter(has_taker).collect();
+        let begun: Vec<_> =
+            self.member.scans().map(|(token, _)| token).filter(can_stream).collect();
         for token in begun {
             if let Some((header, scan)) = self.member.take_scan(token)
-                && let (client, place, Some(taker)) = self.waiting.take(token)
+                && let (client, thread, Some(scan_sender)) = self.waiting.take(token)
             {
                 // The client may be gone.
-                let _ = taker.send(Box::new(scan));
-                self.outbox.add(place, Delivery::Answer(client, Ok(header)));
+                let _ = scan_sender.send(Box::new(scan));
+                self.outbox.add(thread, Delivery::Answer(client, Ok(header)));
             }
         }
     }
@@ -313,22 +330,22 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             match output {
                 Output::Send(message) => self.links.send(message),
                 Output::Reply { token, result } => {
-                    let (client, place, _) = self.waiting.take(token);
-                    self.outbox.add(place, Delivery::Answer(client, result));
+                    let (client, thread, _) = self.waiting.take(token);
+                    self.outbox.add(thread, Delivery::Answer(client, result));
                 }
                 Output::Watch { stream, result } => {
                     // The client may be gone.
-                    if let Some((listener, place)) = self.streams.get(&stream)
-                        && let Some(task) = listener.mailbox.send(result)
+                    if let Some((sender, thread)) = self.streams.get(&stream)
+                        && let Some(task) = sender.queue.send(result)
                     {
-                        self.outbox.add(*place, Delivery::Watch(listener.connection, task));
+                        self.outbox.add(*thread, Delivery::Watch(sender.connection, task));
                     }
                 }
                 Output::SetTimer(timer) => self.timers.set(timer, Instant::now()),
                 Output::Disk { batch, operations } => {
                     // If the disk's thread is gone, a batch has failed, and the member is notified
                     // of that.
-                    let _ = self.disk.send(Batch { batch, operations });
+                    let _ = self.disk.send(DiskBatch { batch, operations });
                 }
                 Output::Halt(reason) => return Err(reason),
             }

@@ -19,26 +19,26 @@ const TIMERS: [Timer; 7] = [
 ];
 
 /// How often the member checks its waiting requests.
-const HOUSEKEEPING: Duration = Duration::from_millis(100);
+const HOUSEKEEPING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The longest time between two rounds in which the member maintains its store.
-const UPKEEP: Duration = Duration::from_millis(200);
+const MAX_MAINTENANCE_INTERVAL: Duration = Duration::from_millis(200);
 /// The shortest such time, however short the interval of watch progress notifications is.
-const MIN_UPKEEP: Duration = Duration::from_millis(50);
+const MIN_MAINTENANCE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How long a busy member handles inputs between two steps of long work: about as long as a step
 /// takes.
-const INPUTS_TURN: Duration = Duration::from_millis(1);
+const INPUT_TIME_SLICE: Duration = Duration::from_millis(1);
 /// The pause before blocked long work is retried.
-const COMPACTION: Duration = Duration::from_millis(10);
+const LONG_WORK_RETRY_DELAY: Duration = Duration::from_millis(10);
 /// The pause between two steps for slow watches, in which the member handles other work.
-const WATCHES: Duration = Duration::from_millis(1);
+const WATCH_CATCH_UP_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The deadline of each timer.
 #[derive(Debug)]
 pub(crate) struct Timers {
     timing: Timing,
-    upkeep: Duration,
+    maintenance_interval: Duration,
     deadlines: [Option<Instant>; TIMERS.len()],
 }
 
@@ -46,9 +46,14 @@ impl Timers {
     /// The maintenance timer sends progress notifications to watches, so its interval is chosen to
     /// divide `watch_progress`.
     pub(crate) fn new(timing: Timing, watch_progress: Duration) -> Timers {
-        let rounds = watch_progress.as_nanos().div_ceil(UPKEEP.as_nanos()).max(1);
-        let upkeep = u32::try_from(rounds).map_or(UPKEEP, |rounds| watch_progress / rounds);
-        Timers { timing, upkeep: upkeep.max(MIN_UPKEEP), deadlines: [None; TIMERS.len()] }
+        let rounds = watch_progress.as_nanos().div_ceil(MAX_MAINTENANCE_INTERVAL.as_nanos()).max(1);
+        let maintenance_interval = u32::try_from(rounds)
+            .map_or(MAX_MAINTENANCE_INTERVAL, |rounds| watch_progress / rounds);
+        Timers {
+            timing,
+            maintenance_interval: maintenance_interval.max(MIN_MAINTENANCE_INTERVAL),
+            deadlines: [None; TIMERS.len()],
+        }
     }
 
     /// Starts or restarts a timer. `Timer::Compaction`, which drives long work, is never postponed.
@@ -57,18 +62,18 @@ impl Timers {
             Timer::Election => self.timing.election_timeout,
             Timer::Jitter => random_part(self.timing.election_timeout),
             Timer::Heartbeat => self.timing.heartbeat_interval,
-            Timer::Housekeeping => HOUSEKEEPING,
-            Timer::Upkeep => self.upkeep,
+            Timer::Housekeeping => HOUSEKEEPING_INTERVAL,
+            Timer::Upkeep => self.maintenance_interval,
             Timer::Compaction if self.deadline(timer).is_some() => return,
-            Timer::Compaction => COMPACTION,
-            Timer::Watches => WATCHES,
+            Timer::Compaction => LONG_WORK_RETRY_DELAY,
+            Timer::Watches => WATCH_CATCH_UP_INTERVAL,
         };
         *self.deadline(timer) = Some(now + duration);
     }
 
     /// Makes the timer of long work due within `INPUT_TIME_SLICE`.
     pub(crate) fn hasten_work(&mut self, now: Instant) {
-        let (deadline, latest) = (self.deadline(Timer::Compaction), now + INPUTS_TURN);
+        let (deadline, latest) = (self.deadline(Timer::Compaction), now + INPUT_TIME_SLICE);
         *deadline = Some(deadline.map_or(latest, |deadline| deadline.min(latest)));
     }
 
@@ -97,8 +102,8 @@ impl Timers {
     }
 
     fn deadline(&mut self, timer: Timer) -> &mut Option<Instant> {
-        let place = TIMERS.iter().position(|known| *known == timer);
-        &mut self.deadlines[place.expect("all timers are listed")]
+        let index = TIMERS.iter().position(|known| *known == timer);
+        &mut self.deadlines[index.expect("all timers are listed")]
     }
 }
 
@@ -133,12 +138,12 @@ mod tests {
     #[test]
     fn a_stream_of_inputs_does_not_put_long_work_off() {
         let (mut timers, start) = (timers(), Instant::now());
-        for now in [start, start + INPUTS_TURN / 2] {
+        for now in [start, start + INPUT_TIME_SLICE / 2] {
             timers.set(Timer::Compaction, now);
             timers.hasten_work(now);
             assert_eq!(timers.take_due(now), None, "inputs have their turn");
         }
-        assert_eq!(timers.take_due(start + INPUTS_TURN), Some(Timer::Compaction));
+        assert_eq!(timers.take_due(start + INPUT_TIME_SLICE), Some(Timer::Compaction));
     }
 
     #[test]

@@ -12,9 +12,9 @@ use quorate_wal::WalError;
 use super::{RunError, StartError};
 use crate::peer::JoinError;
 
-const REPLACE: &str = "in a cluster, remove this member, empty its data directory and add it anew; \
+const REPLACE_MEMBER_REMEDY: &str = "in a cluster, remove this member, empty its data directory and add it anew; \
                        alone, restore a backup";
-const FREE_SPACE: &str = "free some space, then start it again";
+const FREE_SPACE_REMEDY: &str = "free some space, then start it again";
 
 impl StartError {
     /// The remedy, unless the message names it.
@@ -57,7 +57,7 @@ fn of_recovery(error: &RecoveryError) -> Option<&'static str> {
     match error {
         RecoveryError::Wal(WalError::Disk(DiskError::NoSpace { .. }))
         | RecoveryError::Store { error: OpenError::Disk(DiskError::NoSpace { .. }), .. } => {
-            Some(FREE_SPACE)
+            Some(FREE_SPACE_REMEDY)
         }
         RecoveryError::OfEtcd => {
             Some("choose another --data-dir, and move the data there with 'quorate migrate'")
@@ -68,7 +68,7 @@ fn of_recovery(error: &RecoveryError) -> Option<&'static str> {
         | RecoveryError::Change { .. }
         | RecoveryError::Manifest { .. }
         | RecoveryError::Store { error: OpenError::Incoherent { .. }, .. }
-        | RecoveryError::State(_) => Some(REPLACE),
+        | RecoveryError::State(_) => Some(REPLACE_MEMBER_REMEDY),
         // These messages name the remedy themselves.
         _ => None,
     }
@@ -94,7 +94,9 @@ impl RunError {
 fn of_halt(reason: &HaltReason) -> Option<&'static str> {
     match reason {
         HaltReason::Disk(DiskError::NoSpace { .. })
-        | HaltReason::Snapshot(OpenError::Disk(DiskError::NoSpace { .. })) => Some(FREE_SPACE),
+        | HaltReason::Snapshot(OpenError::Disk(DiskError::NoSpace { .. })) => {
+            Some(FREE_SPACE_REMEDY)
+        }
         HaltReason::Disk(_) | HaltReason::Snapshot(_) => {
             Some("start it again: what the disk holds is known only after a restart")
         }

@@ -14,7 +14,7 @@ use bytes::{Buf as _, BytesMut};
 use hyper::http::uri::Authority;
 use tokio::io::{AsyncRead, ReadBuf};
 
-use super::handshake::{FRAME_HEADER, PREFACE};
+use super::handshake::{FRAME_HEADER_BYTES, PREFACE};
 
 /// The type of a frame with headers, and two of its flags (RFC 9113, 6.2).
 const HEADERS: u8 = 1;
@@ -60,11 +60,13 @@ impl<R> ValidAuthority<R> {
 
     /// Examines the frame at the beginning of the unread bytes, if enough of it is there.
     fn examine(&mut self) {
-        let Some(&[a, b, c, kind, ..]) = self.unread.first_chunk::<FRAME_HEADER>() else { return };
+        let Some(&[a, b, c, kind, ..]) = self.unread.first_chunk::<FRAME_HEADER_BYTES>() else {
+            return;
+        };
         let length = u32::from_be_bytes([0, a, b, c]) as usize;
         if kind != HEADERS || length > MAX_FRAME_BYTES {
-            self.examined = FRAME_HEADER + length;
-        } else if let Some(frame) = self.unread.get(..FRAME_HEADER + length) {
+            self.examined = FRAME_HEADER_BYTES + length;
+        } else if let Some(frame) = self.unread.get(..FRAME_HEADER_BYTES + length) {
             self.examined = frame.len();
             if let Some(replaced) = with_valid_authority(frame) {
                 let rest = &self.unread[frame.len()..];
@@ -114,7 +116,7 @@ fn with_valid_authority(frame: &[u8]) -> Option<Vec<u8>> {
     let flags = frame[4];
     let padding = if flags & PADDED == 0 { 0 } else { 1 };
     let priority = if flags & PRIORITY == 0 { 0 } else { 5 };
-    let mut rest = frame.get(FRAME_HEADER + padding + priority..)?;
+    let mut rest = frame.get(FRAME_HEADER_BYTES + padding + priority..)?;
     // The four pseudo-headers come first, behind at most two changes of the table's size.
     for _ in 0..6 {
         // RFC 7541, 6: an indexed field, a literal to be indexed, a size, another literal.
@@ -137,7 +139,8 @@ fn with_valid_authority(frame: &[u8]) -> Option<Vec<u8>> {
         if is_authority {
             Authority::try_from(&value[..]).err()?;
             let mut frame = [before, &plain_string(b'-', value.len()), rest].concat();
-            let length = Some(frame.len() - FRAME_HEADER).filter(|it| *it <= MAX_FRAME_BYTES)?;
+            let length =
+                Some(frame.len() - FRAME_HEADER_BYTES).filter(|it| *it <= MAX_FRAME_BYTES)?;
             frame[..3].copy_from_slice(&(length as u32).to_be_bytes()[1..]);
             return Some(frame);
         }
@@ -219,8 +222,8 @@ mod tests {
     }
 
     /// The reader's output for these frames, if they arrive in pieces of this size.
-    async fn passed(frames: &[u8], piece: usize) -> Vec<u8> {
-        let (mut near, far) = tokio::io::duplex(piece);
+    async fn passed(frames: &[u8], chunk: usize) -> Vec<u8> {
+        let (mut near, far) = tokio::io::duplex(chunk);
         let write = async move { near.write_all(&[PREFACE, frames].concat()).await };
         let (mut reader, mut read) = (ValidAuthority::new(far), Vec::new());
         tokio::try_join!(write, reader.read_to_end(&mut read)).expect("both ends are there");
@@ -250,11 +253,11 @@ mod tests {
                 .concat()
         };
         let sent = with(url, &plain_string(b'/', 300));
-        for piece in [1, 7, 1 << 16] {
+        for chunk in [1, 7, 1 << 16] {
             let expected = with(&plain_string(b'-', 23), &plain_string(b'-', 300));
-            assert_eq!(passed(&sent, piece).await, expected, "pieces of {piece}");
+            assert_eq!(passed(&sent, chunk).await, expected, "pieces of {chunk}");
             let valid = with(b"\x03a:1", b"\x02//");
-            assert_eq!(passed(&valid, piece).await, valid, "the first request decides");
+            assert_eq!(passed(&valid, chunk).await, valid, "the first request decides");
         }
     }
 
@@ -263,7 +266,7 @@ mod tests {
         let sound = headers(b"\x04a://");
         assert!(with_valid_authority(&sound).is_some());
         for at in 4..sound.len() {
-            with_valid_authority(&sound[..at.max(FRAME_HEADER)]);
+            with_valid_authority(&sound[..at.max(FRAME_HEADER_BYTES)]);
             for byte in 0..=u8::MAX {
                 let mut changed = sound.clone();
                 changed[at] = byte;

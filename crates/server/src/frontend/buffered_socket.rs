@@ -13,19 +13,19 @@ use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A write that would grow the buffer beyond this goes to the socket without a copy.
-const MAX_HELD_BYTES: usize = 64 << 10;
+const MAX_BUFFERED_BYTES: usize = 64 << 10;
 
 /// A shared handle: the HTTP/2 library writes through one, and its task flushes through another.
 #[derive(Debug)]
-pub(crate) struct Buffered<C>(Arc<Mutex<Inner<C>>>);
+pub(crate) struct BufferedSocket<C>(Arc<Mutex<Inner<C>>>);
 
-impl<C: AsyncWrite + Unpin> Buffered<C> {
-    pub(crate) fn new(connection: C) -> Buffered<C> {
-        Buffered(Arc::new(Mutex::new(Inner { connection, held: BytesMut::new() })))
+impl<C: AsyncWrite + Unpin> BufferedSocket<C> {
+    pub(crate) fn new(connection: C) -> BufferedSocket<C> {
+        BufferedSocket(Arc::new(Mutex::new(Inner { connection, buffer: BytesMut::new() })))
     }
 
-    pub(crate) fn share(&self) -> Buffered<C> {
-        Buffered(Arc::clone(&self.0))
+    pub(crate) fn share(&self) -> BufferedSocket<C> {
+        BufferedSocket(Arc::clone(&self.0))
     }
 
     /// Polls the work that writes to the connection, and flushes each time. It ends when the work
@@ -45,13 +45,13 @@ impl<C: AsyncWrite + Unpin> Buffered<C> {
     }
 }
 
-impl<C> Buffered<C> {
+impl<C> BufferedSocket<C> {
     fn lock(&self) -> MutexGuard<'_, Inner<C>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<C: AsyncRead + Unpin> AsyncRead for Buffered<C> {
+impl<C: AsyncRead + Unpin> AsyncRead for BufferedSocket<C> {
     fn poll_read(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -61,7 +61,7 @@ impl<C: AsyncRead + Unpin> AsyncRead for Buffered<C> {
     }
 }
 
-impl<C: AsyncWrite + Unpin> AsyncWrite for Buffered<C> {
+impl<C: AsyncWrite + Unpin> AsyncWrite for BufferedSocket<C> {
     fn poll_write(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -84,18 +84,18 @@ impl<C: AsyncWrite + Unpin> AsyncWrite for Buffered<C> {
 struct Inner<C> {
     connection: C,
     /// Freed at each flush, so that idle connections hold no buffer.
-    held: BytesMut,
+    buffer: BytesMut,
 }
 
 impl<C: AsyncWrite + Unpin> Inner<C> {
     fn poll_release(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.held.is_empty() {
-            match ready!(Pin::new(&mut self.connection).poll_write(context, &self.held))? {
+        while !self.buffer.is_empty() {
+            match ready!(Pin::new(&mut self.connection).poll_write(context, &self.buffer))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                written => self.held.advance(written),
+                written => self.buffer.advance(written),
             }
         }
-        self.held = BytesMut::new();
+        self.buffer = BytesMut::new();
         Poll::Ready(Ok(()))
     }
 }
@@ -106,19 +106,19 @@ impl<C: AsyncWrite + Unpin> AsyncWrite for Inner<C> {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let Inner { connection, held } = &mut *self;
-        if held.len() + bytes.len() <= MAX_HELD_BYTES {
-            held.extend_from_slice(bytes);
+        let Inner { connection, buffer } = &mut *self;
+        if buffer.len() + bytes.len() <= MAX_BUFFERED_BYTES {
+            buffer.extend_from_slice(bytes);
             return Poll::Ready(Ok(bytes.len()));
         }
         loop {
-            let both = [IoSlice::new(held), IoSlice::new(bytes)];
+            let both = [IoSlice::new(buffer), IoSlice::new(bytes)];
             match ready!(Pin::new(&mut *connection).poll_write_vectored(context, &both))? {
                 0 => return Poll::Ready(Ok(0)),
-                written if written <= held.len() => held.advance(written),
+                written if written <= buffer.len() => buffer.advance(written),
                 written => {
-                    let of_held = std::mem::take(held).len();
-                    return Poll::Ready(Ok(written - of_held));
+                    let from_buffer = std::mem::take(buffer).len();
+                    return Poll::Ready(Ok(written - from_buffer));
                 }
             }
         }
@@ -144,7 +144,7 @@ mod tests {
     #[tokio::test]
     async fn bytes_leave_when_the_work_waits_and_when_it_shuts_down_even_if_the_reader_is_slow() {
         let (near, mut far) = tokio::io::duplex(4);
-        let buffered = Buffered::new(near);
+        let buffered = BufferedSocket::new(near);
         let mut socket = buffered.share();
         let work = async {
             for word in [b"ping", b"ping"] {
@@ -161,7 +161,7 @@ mod tests {
             let mut read = [0; 8];
             far.read_exact(&mut read).await.expect("the work waits");
             assert_eq!(&read, b"pingping");
-            far.write_u8(b'!').await.expect("there is room");
+            far.write_u8(b'!').await.expect("there is space");
             far.read_exact(&mut read).await.expect("the work has ended");
             assert_eq!(&read, b"good bye");
         };
@@ -172,7 +172,7 @@ mod tests {
     async fn a_slow_reader_gets_the_last_bytes_of_work_that_ends_without_a_shutdown() {
         let (near, mut far) = tokio::io::duplex(4);
         let server = async {
-            let buffered = Buffered::new(near);
+            let buffered = BufferedSocket::new(near);
             buffered.drive(buffered.share().write_all(b"a long answer")).await;
         };
         let mut read = Vec::new();
@@ -183,18 +183,18 @@ mod tests {
 
     #[tokio::test]
     async fn small_writes_wait_for_the_flush_and_large_ones_take_them_along() {
-        let (near, mut far) = tokio::io::duplex(MAX_HELD_BYTES);
-        let mut inner = Inner { connection: near, held: BytesMut::new() };
+        let (near, mut far) = tokio::io::duplex(MAX_BUFFERED_BYTES);
+        let mut inner = Inner { connection: near, buffer: BytesMut::new() };
         inner.write_all(b"head").await.expect("it is held");
         inner.write_all(b"more").await.expect("it is held");
-        assert_eq!(inner.held, b"headmore"[..]);
-        inner.flush().await.expect("there is room");
+        assert_eq!(inner.buffer, b"headmore"[..]);
+        inner.flush().await.expect("there is space");
         let mut read = [0; 8];
         far.read_exact(&mut read).await.expect("it was flushed");
         assert_eq!(&read, b"headmore");
 
         // The socket accepts this write in several pieces.
-        let large: Vec<u8> = (0..3 * MAX_HELD_BYTES).map(|at| at as u8).collect();
+        let large: Vec<u8> = (0..3 * MAX_BUFFERED_BYTES).map(|at| at as u8).collect();
         let write = async {
             inner.write_all(b"head").await.expect("it is held");
             inner.write_all(&large).await.expect("it is read");

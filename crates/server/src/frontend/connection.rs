@@ -20,36 +20,36 @@ use tonic::Code;
 use tonic::body::Body;
 
 use super::authority_header::ValidAuthority;
-use super::buffered_socket::Buffered;
+use super::buffered_socket::BufferedSocket;
 use super::gateway::Upgrade;
-use super::handshake::Opened;
+use super::handshake::OpenConnection;
 use super::listener::Port;
 use super::port_access;
-use super::router::{Answer, Client};
+use super::router::{Client, ResponseFuture};
 use crate::channel::ConnectionId;
-use crate::settings::Serves;
+use crate::settings::PortKind;
 
 /// How many requests a client may cancel at once before the connection counts as an attack. etcd
 /// has no limit. A client that gives up a burst of requests reaches h2's own limit of 20, and would
 /// lose all its other requests with the connection.
-const CANCELLED_AT_ONCE: usize = 10_000;
+const MAX_PENDING_RESETS: usize = 10_000;
 /// The size of all headers of a request, which are a call's metadata.
 const MAX_HEADER_BYTES: u32 = 256 << 10;
 /// How many calls a connection for peers or metrics may have under way. A peer needs two.
 const MAX_OTHER_STREAMS: u32 = 64;
 /// How many bytes a peer may send before the first ones are processed: a full append, so that a
 /// message does not take a round trip for each 64 KiB.
-const PEER_WINDOW: u32 = 4 << 20;
+const PEER_WINDOW_BYTES: u32 = 4 << 20;
 /// A silent peer gets a ping after this long, and has as long to answer. On a slow link the answer
 /// waits behind a whole window.
-const PEER_KEEPALIVE: Duration = Duration::from_secs(60);
+const PEER_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Streams whose connection is not known share the number 0.
 static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
 
 /// Answers the requests at a port.
 pub(super) trait Handler: Send + Sync {
-    fn answer(&self, request: Request<Incoming>, client: &Client) -> Answer;
+    fn answer(&self, request: Request<Incoming>, client: &Client) -> ResponseFuture;
 }
 
 /// Takes the requests of one connection.
@@ -66,9 +66,9 @@ struct ConnectionService {
 impl Service<Request<Incoming>> for ConnectionService {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = Answer;
+    type Future = ResponseFuture;
 
-    fn call(&self, request: Request<Incoming>) -> Answer {
+    fn call(&self, request: Request<Incoming>) -> ResponseFuture {
         self.is_used.store(true, Relaxed);
         let refusal = match self.is_beyond_limit {
             true => Some(unavailable(&request, &self.port.too_many())),
@@ -93,13 +93,13 @@ fn unavailable(request: &Request<Incoming>, why: &str) -> Response<Body> {
 
 /// Serves until the client is gone, or until `stopped` resolves and the current requests are done.
 pub(super) async fn serve(
-    Opened { socket, peer, is_tls, is_http2, is_beyond_limit }: Opened,
+    OpenConnection { socket, user, is_tls, is_http2, is_beyond_limit }: OpenConnection,
     port: Arc<Port>,
     handler: Arc<dyn Handler>,
     stopped: impl Future<Output = ()>,
 ) {
     let connection = ConnectionId(NEXT_CONNECTION.fetch_add(1, Relaxed));
-    let client = Client { connection, peer, upgrade: Upgrade::default() };
+    let client = Client { connection, user, upgrade: Upgrade::default() };
     let (upgrade, is_used) = (client.upgrade.clone(), Arc::new(AtomicBool::new(false)));
     let service = ConnectionService {
         port: Arc::clone(&port),
@@ -120,12 +120,12 @@ pub(super) async fn serve(
         builder.timer(TokioTimer::new()).header_read_timeout(idle_timeout);
         // Peers speak HTTP/2, so this caller is none, and must not keep a connection slot of the
         // peer port.
-        builder.keep_alive(port.access.serves != Serves::Peers);
+        builder.keep_alive(port.access.serves != PortKind::Peers);
         let connection = builder.serve_connection(TokioIo::new(socket), service).with_upgrades();
         until_closed(connection, stopped, |it| it.graceful_shutdown()).await;
         return upgrade.serve().await;
     }
-    let socket = Buffered::new(socket);
+    let socket = BufferedSocket::new(socket);
     let halves = tokio::io::join(ValidAuthority::new(socket.share()), socket.share());
     let connection = http2_builder(&port).serve_connection(TokioIo::new(halves), service);
     let (working, ended) = oneshot::channel::<()>();
@@ -153,18 +153,18 @@ fn http2_builder(port: &Port) -> http2::Builder<TokioExecutor> {
         .max_header_list_size(MAX_HEADER_BYTES)
         .max_concurrent_streams(port.connections.max_concurrent_streams)
         .max_local_error_reset_streams(None)
-        .max_pending_accept_reset_streams(CANCELLED_AT_ONCE)
+        .max_pending_accept_reset_streams(MAX_PENDING_RESETS)
         .keep_alive_interval(port.connections.keepalive_interval)
         .keep_alive_timeout(port.connections.keepalive_timeout);
     match port.access.serves {
-        Serves::GrpcAndHttp | Serves::Grpc | Serves::Http => &mut builder,
-        Serves::Metrics => builder.max_concurrent_streams(MAX_OTHER_STREAMS),
-        Serves::Peers => builder
+        PortKind::GrpcAndHttp | PortKind::Grpc | PortKind::Http => &mut builder,
+        PortKind::Metrics => builder.max_concurrent_streams(MAX_OTHER_STREAMS),
+        PortKind::Peers => builder
             .max_concurrent_streams(MAX_OTHER_STREAMS)
-            .initial_stream_window_size(PEER_WINDOW)
-            .initial_connection_window_size(PEER_WINDOW)
-            .keep_alive_interval(PEER_KEEPALIVE)
-            .keep_alive_timeout(PEER_KEEPALIVE),
+            .initial_stream_window_size(PEER_WINDOW_BYTES)
+            .initial_connection_window_size(PEER_WINDOW_BYTES)
+            .keep_alive_interval(PEER_KEEPALIVE_INTERVAL)
+            .keep_alive_timeout(PEER_KEEPALIVE_INTERVAL),
     };
     builder
 }

@@ -19,7 +19,7 @@ const MAX_METRICS_CONNECTIONS: u64 = 256;
 /// How many connections beyond a limit get an error response. Further ones are just closed.
 const MAX_REFUSALS: u64 = 16;
 /// At the limit, a new connection evicts those that have been in their handshake for this long.
-const SILENCE_WHEN_FULL: Duration = Duration::from_secs(1);
+const MIN_EVICTION_AGE: Duration = Duration::from_secs(1);
 /// How long the new connection waits for the permit of an evicted one.
 const PERMIT_TIMEOUT: Duration = Duration::from_millis(100);
 
@@ -116,8 +116,8 @@ impl ConnectionLimit {
     }
 
     /// Resolves when a connection that starts its handshake now is to be evicted.
-    pub(super) async fn displaced(&self) {
-        sleep(SILENCE_WHEN_FULL).await;
+    pub(super) async fn evicted(&self) {
+        sleep(MIN_EVICTION_AGE).await;
         self.full.notified().await;
     }
 }

@@ -10,7 +10,7 @@ use super::connection_limits::Permit;
 use crate::metrics::Traffic;
 use crate::net::Socket;
 
-pub(super) struct Counted {
+pub(super) struct CountedSocket {
     connection: Box<dyn Socket>,
     /// The first bytes, which have been peeked at, and are yet to be read.
     peeked: Vec<u8>,
@@ -18,9 +18,13 @@ pub(super) struct Counted {
     _permit: Permit,
 }
 
-impl Counted {
-    pub(super) fn new(connection: Box<dyn Socket>, permit: Permit, traffic: Traffic) -> Counted {
-        Counted { connection, peeked: Vec::new(), traffic, _permit: permit }
+impl CountedSocket {
+    pub(super) fn new(
+        connection: Box<dyn Socket>,
+        permit: Permit,
+        traffic: Traffic,
+    ) -> CountedSocket {
+        CountedSocket { connection, peeked: Vec::new(), traffic, _permit: permit }
     }
 
     /// Waits for more bytes, and returns all that have arrived, without consuming them.
@@ -33,7 +37,7 @@ impl Counted {
     }
 }
 
-impl AsyncRead for Counted {
+impl AsyncRead for CountedSocket {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -52,7 +56,7 @@ impl AsyncRead for Counted {
     }
 }
 
-impl AsyncWrite for Counted {
+impl AsyncWrite for CountedSocket {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

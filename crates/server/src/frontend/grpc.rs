@@ -15,34 +15,34 @@ use tonic::service::Routes;
 use tonic::{Code, Status};
 
 use super::grpc_deadline;
-use super::kv_fast_path::Direct;
-use super::message_limits::{Boundaries, Limits, Messages};
-use super::router::{Answer, Client};
+use super::kv_fast_path::KvFastPath;
+use super::message_limits::{LimitedMessages, MessageBoundaries, MessageLimits};
+use super::router::{Client, ResponseFuture};
 use crate::api::watch::WatchService;
 use crate::channel::ConnectionId;
 use crate::metrics::{Call, Method, Metrics};
 use crate::net::Signer;
-use crate::net::caller_identity::{self, Peer};
+use crate::net::caller_identity::{self, CertificateUser};
 use crate::net::stubs::etcdserverpb::kv_server;
 use crate::net::stubs::etcdserverpb::watch_server::{self, WatchServer};
 use crate::proto_descriptors;
 
 /// The reflection method, which serves the descriptors and is not among them.
-const REFLECTION: &str = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
+const REFLECTION_PATH: &str = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
 
 /// The gRPC services of one thread.
 pub(crate) struct Grpc {
     pub(crate) routes: Routes,
     /// tonic's router costs as much as the service does, so KV and Watch calls bypass it.
-    pub(crate) kv: Direct,
+    pub(crate) kv: KvFastPath,
     pub(crate) watch: WatchServer<WatchService>,
     pub(crate) signer: Option<Arc<Signer>>,
-    pub(crate) limits: Limits,
+    pub(crate) limits: MessageLimits,
     pub(crate) metrics: Metrics,
 }
 
 /// Whether a request is meant as gRPC, even if it is not a valid call.
-pub(super) fn is_meant<B>(request: &Request<B>) -> bool {
+pub(super) fn is_grpc<B>(request: &Request<B>) -> bool {
     request.version() == Version::HTTP_2
         && (has_grpc_type(request.headers()) || is_of_a_service(request.uri().path()))
 }
@@ -65,9 +65,9 @@ fn split(path: &str) -> (&str, &str) {
 
 impl Grpc {
     /// Answers a request that a client has sent as gRPC.
-    pub(super) fn answer(&self, request: Request<Incoming>, client: &Client) -> Answer {
+    pub(super) fn answer(&self, request: Request<Incoming>, client: &Client) -> ResponseFuture {
         match admit(&request) {
-            Ok(deadline) => self.call(request, deadline, client.connection, &client.peer),
+            Ok(deadline) => self.call(request, deadline, client.connection, &client.user),
             Err((code, status)) => refuse(code, status),
         }
     }
@@ -78,22 +78,22 @@ impl Grpc {
         mut request: Request<B>,
         deadline: Option<Instant>,
         connection: ConnectionId,
-        peer: &Peer,
-    ) -> Answer
+        user: &CertificateUser,
+    ) -> ResponseFuture
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
-        caller_identity::vouch(request.headers_mut(), peer, self.signer.as_deref());
+        caller_identity::vouch(request.headers_mut(), user, self.signer.as_deref());
         let path = request.uri().path();
         let method = self.metrics.of_method(path);
-        if method.is_none() && path != REFLECTION {
+        if method.is_none() && path != REFLECTION_PATH {
             return refuse(StatusCode::OK, unknown(path));
         }
         let version = request.headers().get("client-api-version").map(|value| value.as_bytes());
         let call = method.map(|method| Call::begin(Arc::clone(method), version));
         let request = request.map(|body| match method {
-            Some(method) if !method.takes_stream() => Messages::first(body, self.limits),
-            _ => Messages::all(body, self.limits, method.cloned()),
+            Some(method) if !method.takes_stream() => LimitedMessages::first(body, self.limits),
+            _ => LimitedMessages::all(body, self.limits, method.cloned()),
         });
         let answer = self.route(request, method.map(|method| &**method), deadline, connection);
         Box::pin(finish(answer, deadline, call))
@@ -101,11 +101,11 @@ impl Grpc {
 
     fn route<B>(
         &self,
-        mut request: Request<Messages<B>>,
+        mut request: Request<LimitedMessages<B>>,
         method: Option<&Method>,
         deadline: Option<Instant>,
         connection: ConnectionId,
-    ) -> Answer
+    ) -> ResponseFuture
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
@@ -152,7 +152,7 @@ fn unknown(path: &str) -> Status {
     })
 }
 
-fn refuse(code: StatusCode, status: Status) -> Answer {
+fn refuse(code: StatusCode, status: Status) -> ResponseFuture {
     let mut response = status.into_http();
     *response.status_mut() = code;
     Box::pin(std::future::ready(Ok(response)))
@@ -160,14 +160,14 @@ fn refuse(code: StatusCode, status: Status) -> Answer {
 
 /// Enforces the call's deadline, and counts its final status.
 async fn finish(
-    answer: Answer,
+    answer: ResponseFuture,
     deadline: Option<Instant>,
     call: Option<Call>,
 ) -> Result<Response<Body>, Infallible> {
     let Ok(response) = grpc_deadline::within(deadline, answer)
         .await
         .unwrap_or_else(|exceeded| Ok(exceeded.into_http()));
-    let limited = |body| grpc_deadline::Limited::new(body, deadline);
+    let limited = |body| grpc_deadline::DeadlineBody::new(body, deadline);
     let Some(mut call) = call else { return Ok(response.map(|body| Body::new(limited(body)))) };
     // A refusal has the status in its headers.
     let refusal = Status::from_header_map(response.headers());
@@ -175,7 +175,7 @@ async fn finish(
         call.ends_with(refusal.map_or(Code::Ok, |refusal| refusal.code()));
         return Ok(response);
     }
-    let mut boundaries = Boundaries::default();
+    let mut boundaries = MessageBoundaries::default();
     Ok(response.map(|body| {
         Body::new(limited(body).map_frame(move |frame| {
             if let Some(data) = frame.data_ref() {

@@ -54,19 +54,19 @@ pub(super) async fn within<F: Future>(
 }
 
 /// A stream of answers that ends at the deadline.
-pub(super) struct Limited {
+pub(super) struct DeadlineBody {
     /// `None` once the deadline has passed.
     answers: Option<Body>,
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
-impl Limited {
-    pub(super) fn new(answers: Body, deadline: Option<Instant>) -> Limited {
-        Limited { answers: Some(answers), deadline: deadline.map(sleep_until).map(Box::pin) }
+impl DeadlineBody {
+    pub(super) fn new(answers: Body, deadline: Option<Instant>) -> DeadlineBody {
+        DeadlineBody { answers: Some(answers), deadline: deadline.map(sleep_until).map(Box::pin) }
     }
 }
 
-impl HttpBody for Limited {
+impl HttpBody for DeadlineBody {
     type Data = Bytes;
     type Error = Status;
 
@@ -74,7 +74,7 @@ impl HttpBody for Limited {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let Limited { answers: Some(answers), deadline } = &mut *self else {
+        let DeadlineBody { answers: Some(answers), deadline } = &mut *self else {
             return Poll::Ready(None);
         };
         if !deadline.as_mut().is_some_and(|deadline| deadline.as_mut().poll(context).is_ready()) {

@@ -9,11 +9,11 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
 use super::connection_limits::Permit;
-use super::counted_socket::Counted;
+use super::counted_socket::CountedSocket;
 use super::listener::Port;
-use super::listening_socket::Accepted;
+use super::listening_socket::AcceptedSocket;
 use crate::net::Socket;
-use crate::net::caller_identity::Peer;
+use crate::net::caller_identity::CertificateUser;
 use crate::net::tls::{self, x509::Certificate};
 
 /// The first byte of a TLS handshake.
@@ -21,14 +21,14 @@ const TLS_HANDSHAKE: u8 = 0x16;
 /// The first bytes of HTTP/2.
 pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The length of the header of a frame of HTTP/2.
-pub(super) const FRAME_HEADER: usize = 9;
+pub(super) const FRAME_HEADER_BYTES: usize = 9;
 /// The handshake buffers at most about this much of the first request's head.
-const MAX_AWAITED_BYTES: usize = 8 << 10;
+const MAX_PEEKED_BYTES: usize = 8 << 10;
 
 /// A connection that is ready for HTTP.
-pub(super) struct Opened {
-    pub(super) socket: Counted,
-    pub(super) peer: Peer,
+pub(super) struct OpenConnection {
+    pub(super) socket: CountedSocket,
+    pub(super) user: CertificateUser,
     pub(super) is_tls: bool,
     pub(super) is_http2: bool,
     pub(super) is_beyond_limit: bool,
@@ -39,14 +39,14 @@ pub(super) struct Opened {
 /// # Errors
 /// The reason why the connection is refused.
 pub(super) async fn open(
-    accepted: Accepted,
+    accepted: AcceptedSocket,
     permit: Permit,
     port: &Port,
-) -> Result<Option<Opened>, String> {
+) -> Result<Option<OpenConnection>, String> {
     let limit = port.connections.handshake_timeout;
     let opened = tokio::select! {
-        opened = timeout(limit, greet(accepted, permit, port)) => opened,
-        () = port.limit.displaced() => return Err("it is silent, and others are waiting".to_owned()),
+        opened = timeout(limit, handshake(accepted, permit, port)) => opened,
+        () = port.limit.evicted() => return Err("it is silent, and others are waiting".to_owned()),
     };
     match opened {
         Ok(Ok(opened)) => Ok(Some(opened)),
@@ -58,7 +58,11 @@ pub(super) async fn open(
     }
 }
 
-async fn greet(accepted: Accepted, permit: Permit, port: &Port) -> io::Result<Opened> {
+async fn handshake(
+    accepted: AcceptedSocket,
+    permit: Permit,
+    port: &Port,
+) -> io::Result<OpenConnection> {
     let (from, is_beyond_limit) = (accepted.remote_address(), permit.is_refused);
     let mut socket = accepted.into_socket()?;
     let is_tls = if let [url] = &port.urls[..] {
@@ -70,12 +74,15 @@ async fn greet(accepted: Accepted, permit: Permit, port: &Port) -> io::Result<Op
         socket = Box::new(peeked);
         is_tls
     };
-    let (socket, peer) =
-        if is_tls { encrypt(socket, from, port).await? } else { (socket, Peer::default()) };
-    let mut socket = Counted::new(socket, permit, port.traffic.clone());
+    let (socket, user) = if is_tls {
+        encrypt(socket, from, port).await?
+    } else {
+        (socket, CertificateUser::default())
+    };
+    let mut socket = CountedSocket::new(socket, permit, port.traffic.clone());
     loop {
         if let Some(is_http2) = is_http2(socket.peek_further().await?) {
-            return Ok(Opened { socket, peer, is_tls, is_http2, is_beyond_limit });
+            return Ok(OpenConnection { socket, user, is_tls, is_http2, is_beyond_limit });
         }
     }
 }
@@ -84,28 +91,29 @@ async fn encrypt(
     socket: Box<dyn Socket>,
     from: Option<SocketAddr>,
     port: &Port,
-) -> io::Result<(Box<dyn Socket>, Peer)> {
+) -> io::Result<(Box<dyn Socket>, CertificateUser)> {
     let socket = TlsAcceptor::from(port.certificates.server()).accept(socket).await?;
-    let Some(shown) = socket.get_ref().1.peer_certificates().and_then(<[_]>::first).cloned() else {
-        return Ok((Box::new(socket), Peer::default()));
+    let Some(presented) = socket.get_ref().1.peer_certificates().and_then(<[_]>::first).cloned()
+    else {
+        return Ok((Box::new(socket), CertificateUser::default()));
     };
-    let shown = Certificate::parse(&shown).map_err(io::Error::other)?;
+    let presented = Certificate::parse(&presented).map_err(io::Error::other)?;
     if let Some(from) = from.filter(|_| port.checks_address) {
-        let checked = port.certificates.peer_addresses.check(&shown, from.ip()).await;
+        let checked = port.certificates.peer_addresses.check(&presented, from.ip()).await;
         checked.map_err(io::Error::other)?;
     }
-    let name = shown.common_name().filter(|_| port.access.logs_in_by_certificate);
-    Ok((Box::new(socket), name.map_or_else(Peer::default, Peer::named)))
+    let name = presented.common_name().filter(|_| port.access.logs_in_by_certificate);
+    Ok((Box::new(socket), name.map_or_else(CertificateUser::default, CertificateUser::named)))
 }
 
 /// Detects the HTTP version from a connection's first bytes; `None` until the first frame has
 /// begun, or the head of the first request has ended.
 fn is_http2(first: &[u8]) -> Option<bool> {
     if first.starts_with(PREFACE) || PREFACE.starts_with(first) {
-        return (first.len() >= PREFACE.len() + FRAME_HEADER).then_some(true);
+        return (first.len() >= PREFACE.len() + FRAME_HEADER_BYTES).then_some(true);
     }
     let has_empty_line = |end: &[u8]| first.windows(end.len()).any(|bytes| bytes == end);
     // The library answers garbage with an error.
-    let is_garbage = !first[0].is_ascii_alphabetic() || first.len() >= MAX_AWAITED_BYTES;
+    let is_garbage = !first[0].is_ascii_alphabetic() || first.len() >= MAX_PEEKED_BYTES;
     (is_garbage || has_empty_line(b"\n\r\n") || has_empty_line(b"\n\n")).then_some(false)
 }

@@ -6,7 +6,7 @@ use quorate_member::AlarmKind;
 use serde_json::json;
 use tonic::Status;
 
-use super::http::in_json;
+use super::http::json_response;
 use crate::api::Api;
 use crate::metrics::Metrics;
 
@@ -64,19 +64,19 @@ impl Probe {
             let code =
                 if result.is_ok() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
             let (health, reason) = (result.is_ok().to_string(), result.err().unwrap_or_default());
-            return in_json(code, json!({ "health": health, "reason": reason }).to_string());
+            return json_response(code, json!({ "health": health, "reason": reason }).to_string());
         };
-        let (mut report, mut are_well) = (String::new(), true);
+        let (mut report, mut all_passed) = (String::new(), true);
         for check in checks.iter().filter(|check| !excludes(query, check.name())) {
             let result = check.run(api).await;
             metrics.health().checked(group, check.name(), result.is_ok());
-            are_well &= result.is_ok();
+            all_passed &= result.is_ok();
             report += &match result {
                 Ok(()) => format!("[+]{} ok\n", check.name()),
                 Err(why) => format!("[-]{} failed: {why}\n", check.name()),
             };
         }
-        match are_well {
+        match all_passed {
             true if values(query, "verbose").next().is_some() => (StatusCode::OK, report + "ok\n"),
             true => (StatusCode::OK, "ok\n".to_owned()),
             false => (StatusCode::SERVICE_UNAVAILABLE, report),

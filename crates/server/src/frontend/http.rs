@@ -28,7 +28,7 @@ pub(crate) struct Http {
 }
 
 /// An endpoint that reports on the member.
-enum Page {
+enum Endpoint {
     Probe(Probe),
     Metrics,
     Version,
@@ -65,11 +65,11 @@ impl Http {
             return gateway.answer(request.map(Body::new), client).await;
         }
         let page = match path {
-            "/metrics" => Page::Metrics,
-            "/version" => Page::Version,
-            "/debug/vars" => Page::Variables,
+            "/metrics" => Endpoint::Metrics,
+            "/version" => Endpoint::Version,
+            "/debug/vars" => Endpoint::Variables,
             path => match Probe::at(path) {
-                Some(probe) => Page::Probe(probe),
+                Some(probe) => Endpoint::Probe(probe),
                 None => return (StatusCode::NOT_FOUND, "404 page not found\n").into_response(),
             },
         };
@@ -79,10 +79,10 @@ impl Http {
             return refusal.into_response();
         }
         let answer = match page {
-            Page::Probe(probe) => Some(probe.answer(&self.api, &self.metrics, query).await),
-            Page::Metrics => self.scrape().await,
-            Page::Version => Some(version()),
-            Page::Variables => self.variables().await,
+            Endpoint::Probe(probe) => Some(probe.answer(&self.api, &self.metrics, query).await),
+            Endpoint::Metrics => self.scrape().await,
+            Endpoint::Version => Some(version()),
+            Endpoint::Variables => self.variables().await,
         };
         let stopped = (StatusCode::SERVICE_UNAVAILABLE, "the member has stopped\n");
         answer.unwrap_or_else(|| stopped.into_response())
@@ -91,7 +91,7 @@ impl Http {
     /// Whether the client's certificate would log it in over gRPC. As in etcd, the gateway refuses
     /// such a client rather than treat it as another user.
     async fn expects_login_by_certificate(&self, client: &Client) -> bool {
-        client.peer.is_named()
+        client.user.is_named()
             && self.api.member_status().await.is_ok_and(|(_, status)| status.has_auth)
     }
 
@@ -122,7 +122,7 @@ impl Http {
                 "applied": status.applied.0,
             },
         });
-        Some(in_json(StatusCode::OK, format!("{variables}\n")))
+        Some(json_response(StatusCode::OK, format!("{variables}\n")))
     }
 }
 
@@ -131,10 +131,10 @@ fn version() -> Response {
     let body = format!(
         "{{\"etcdserver\":\"{version}\",\"etcdcluster\":\"{version}\",\"storage\":\"{version}\"}}"
     );
-    in_json(StatusCode::OK, body)
+    json_response(StatusCode::OK, body)
 }
 
-pub(super) fn in_json(code: StatusCode, body: impl Into<Body>) -> Response {
+pub(super) fn json_response(code: StatusCode, body: impl Into<Body>) -> Response {
     (code, [(CONTENT_TYPE, "application/json")], body.into()).into_response()
 }
 

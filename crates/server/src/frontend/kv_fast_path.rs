@@ -23,31 +23,31 @@ use tonic::metadata::MetadataMap;
 use tonic::{Status, Streaming};
 
 use super::list_encoding::{self, Format, PROTOBUF};
-use super::message_limits::Messages;
-use super::router::Answer;
+use super::message_limits::LimitedMessages;
+use super::router::ResponseFuture;
 use crate::api::kv::{KvService, Unary};
-use crate::api::list::{Answered, AskedForList, List};
+use crate::api::list::{List, ListResponse, PendingList};
 use crate::net::codec::{Codec, framed};
 use crate::net::stubs::etcdserverpb::kv_server::KvServer;
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
 /// The KV service, and tonic's server as the fallback.
-pub(crate) struct Direct {
+pub(crate) struct KvFastPath {
     pub(crate) service: Arc<KvService>,
     /// The size limit of a request, also after it is decompressed.
-    pub(crate) max_message: usize,
+    pub(crate) max_message_bytes: usize,
     pub(crate) server: KvServer<KvService>,
 }
 
-impl Direct {
+impl KvFastPath {
     /// Answers a call of one of the service's methods.
     pub(super) fn answer<B>(
         &self,
         method: &str,
-        request: Request<Messages<B>>,
+        request: Request<LimitedMessages<B>>,
         deadline: Option<Instant>,
-    ) -> Answer
+    ) -> ResponseFuture
     where
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
     {
@@ -70,10 +70,10 @@ impl Direct {
 
     fn call<U, B>(
         &self,
-        request: Request<Messages<B>>,
+        request: Request<LimitedMessages<B>>,
         encoding: Option<CompressionEncoding>,
         call: Call,
-    ) -> Answer
+    ) -> ResponseFuture
     where
         U: Unary<Answer: Message> + Message + Default + 'static,
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
@@ -81,21 +81,25 @@ impl Direct {
         let (head, mut body) = request.into_parts();
         let metadata = MetadataMap::from_headers(head.headers);
         if let Some(message) = body.peek().and_then(|message| U::decode(message).ok()) {
-            let asked = self.service.send(&metadata, message);
+            let pending = self.service.send(&metadata, message);
             return Box::pin(async move {
-                Ok(call.answer::<U>(asked).await.unwrap_or_else(Status::into_http))
+                Ok(call.answer::<U>(pending).await.unwrap_or_else(Status::into_http))
             });
         }
         let decoder = Codec::<(), U>::default().decoder();
-        let mut messages =
-            Streaming::new_request(decoder, Body::new(body), encoding, Some(self.max_message));
+        let mut messages = Streaming::new_request(
+            decoder,
+            Body::new(body),
+            encoding,
+            Some(self.max_message_bytes),
+        );
         Box::pin(async move {
             let message = messages.next().await;
             drop(messages);
             let message =
                 message.unwrap_or_else(|| Err(Status::internal("Missing request message.")));
-            let asked = message.and_then(|message| call.service.send(&metadata, message));
-            Ok(call.answer::<U>(asked).await.unwrap_or_else(Status::into_http))
+            let pending = message.and_then(|message| call.service.send(&metadata, message));
+            Ok(call.answer::<U>(pending).await.unwrap_or_else(Status::into_http))
         })
     }
 }
@@ -110,13 +114,13 @@ struct Call {
 impl Call {
     async fn answer<U: Unary<Answer: Message>>(
         self,
-        asked: Result<AskedForList, Status>,
+        pending: Result<PendingList, Status>,
     ) -> Result<Response<Body>, Status> {
-        let (header, scan) = match asked?.answer().await? {
-            (header, Answered::Whole(body)) => {
+        let (header, scan) = match pending?.answer().await? {
+            (header, ListResponse::Whole(body)) => {
                 return Ok(respond(whole(framed(&U::to_client(header, body))?)));
             }
-            (header, Answered::InSteps(scan)) => (header, scan),
+            (header, ListResponse::Streamed(scan)) => (header, scan),
         };
         // Boxed, to keep the futures of the many small calls small.
         Box::pin(async move {

@@ -12,19 +12,19 @@ use tokio::time::{sleep, timeout};
 use super::connection::{self, Handler};
 use super::connection_limits::{self, ConnectionLimit, Permit};
 use super::handshake;
-use super::listening_socket::{Accepted, ListeningSocket};
-use super::port_access::Access;
-use super::rejection_log::RefusalLog;
+use super::listening_socket::{AcceptedSocket, ListeningSocket};
+use super::port_access::PortAccess;
+use super::rejection_log::RejectionLog;
 use crate::error::StartError;
 use crate::metrics::Traffic;
 use crate::net::tls::Certificates;
 use crate::options::{SocketAddress, Url};
-use crate::settings::{Connections, ListenAddress, Serves, Settings};
+use crate::settings::{Connections, ListenAddress, PortKind, Settings};
 
 /// The pause after a connection that could not be accepted.
-const BETWEEN_ACCEPTS: Duration = Duration::from_millis(5);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(5);
 /// How long a connection stays open after the member has stopped, for its last answers.
-const LINGER: Duration = Duration::from_secs(1);
+const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a connection beyond the limit stays open for its error response.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -47,14 +47,14 @@ pub(crate) struct Listener {
 pub(super) struct Port {
     /// The URLs, with the real port: one with TLS, one without, or both.
     pub(super) urls: Vec<Url>,
-    pub(super) access: Access,
+    pub(super) access: PortAccess,
     pub(super) connections: Connections,
     pub(super) certificates: Arc<Certificates>,
     /// Whether a caller's certificate has to name the address that it comes from.
     pub(super) checks_address: bool,
     pub(super) traffic: Traffic,
     pub(super) limit: Arc<ConnectionLimit>,
-    refusals: Arc<RefusalLog>,
+    refusals: Arc<RejectionLog>,
 }
 
 impl Listeners {
@@ -63,7 +63,7 @@ impl Listeners {
         addresses: &[ListenAddress],
     ) -> Result<Listeners, StartError> {
         let ips = |of_peers: bool| -> Vec<IpAddr> {
-            let own = addresses.iter().filter(|it| (it.serves == Serves::Peers) == of_peers);
+            let own = addresses.iter().filter(|it| (it.serves == PortKind::Peers) == of_peers);
             let ips = own.filter_map(|address| match address.socket {
                 SocketAddress::Tcp(address) => Some(address.ip()),
                 SocketAddress::Unix(_) => None,
@@ -75,23 +75,23 @@ impl Listeners {
             Certificates::open(settings.peer_tls(), &ips(true), settings.peer_local_address)?;
         let limits = connection_limits::of_process(settings.connections.max_client_connections)
             .map(Arc::new);
-        let refusals = ["client", "peer", "metrics"].map(RefusalLog::new).map(Arc::new);
+        let refusals = ["client", "peer", "metrics"].map(RejectionLog::new).map(Arc::new);
         let mut listeners = [Vec::new(), Vec::new(), Vec::new()];
         for ListenAddress { socket, urls, serves } in addresses {
             let (kind, certificates) = match serves {
-                Serves::GrpcAndHttp | Serves::Grpc | Serves::Http => (0, &of_clients),
-                Serves::Peers => (1, &of_peers),
-                Serves::Metrics => (2, &of_clients),
+                PortKind::GrpcAndHttp | PortKind::Grpc | PortKind::Http => (0, &of_clients),
+                PortKind::Peers => (1, &of_peers),
+                PortKind::Metrics => (2, &of_clients),
             };
             let socket = ListeningSocket::bind(socket, settings.connections.reuse_port).await?;
             let bound =
                 |url: &Url| socket.address().map_or(url.clone(), Url::of).with_tls(url.is_tls());
             let port = Port {
                 urls: urls.iter().map(bound).collect(),
-                access: Access::new(*serves, settings),
+                access: PortAccess::new(*serves, settings),
                 connections: settings.connections.clone(),
                 certificates: Arc::clone(certificates),
-                checks_address: *serves == Serves::Peers
+                checks_address: *serves == PortKind::Peers
                     && !settings.peer_skip_client_san_verification,
                 traffic: Traffic::default(),
                 limit: Arc::clone(&limits[kind]),
@@ -107,7 +107,7 @@ impl Listeners {
 impl Listener {
     /// The listener's URLs; none for a port of `--listen-client-http-urls`.
     pub(crate) fn urls(&self) -> Vec<Url> {
-        if self.port.access.serves == Serves::Http { Vec::new() } else { self.port.urls.clone() }
+        if self.port.access.serves == PortKind::Http { Vec::new() } else { self.port.urls.clone() }
     }
 
     /// Sets the counter for the bytes of its connections.
@@ -123,8 +123,8 @@ impl Listener {
         handler: Arc<dyn Handler>,
         stop: &watch::Receiver<bool>,
     ) -> impl Future<Output = Result<(), tonic::transport::Error>> + use<> {
-        let mut shares = self.share_out(1, stop.clone());
-        let serving = shares.remove(0).serve(handler, stop.clone());
+        let mut queues = self.distribute(1, stop.clone());
+        let serving = queues.remove(0).serve(handler, stop.clone());
         async {
             serving.await;
             Ok(())
@@ -132,30 +132,34 @@ impl Listener {
     }
 
     /// Accepts connections until `stop` is set, and distributes them round-robin to `among` queues.
-    pub(super) fn share_out(self, among: usize, stop: watch::Receiver<bool>) -> Vec<Share> {
+    pub(super) fn distribute(
+        self,
+        among: usize,
+        stop: watch::Receiver<bool>,
+    ) -> Vec<ConnectionQueue> {
         let (socket, port) = (self.socket, Arc::new(self.port));
         // The limit of connections bounds these queues.
-        let (givers, takers): (Vec<_>, Vec<_>) =
+        let (senders, receivers): (Vec<_>, Vec<_>) =
             (0..among).map(|_| mpsc::unbounded_channel()).unzip();
-        let share = |connections| Share { connections, port: Arc::clone(&port) };
-        let shares = takers.into_iter().map(share).collect();
+        let queue = |connections| ConnectionQueue { connections, port: Arc::clone(&port) };
+        let queues = receivers.into_iter().map(queue).collect();
         tokio::spawn(async move {
-            for giver in givers.iter().cycle() {
+            for sender in senders.iter().cycle() {
                 tokio::select! {
                     () = stopped(stop.clone()) => break,
                     // The thread may have ended.
-                    admitted = port.next(&socket) => drop(giver.send(admitted)),
+                    admitted = port.next(&socket) => drop(sender.send(admitted)),
                 }
             }
             // The queues end when their senders are dropped. By then the address has to be free.
             drop(socket);
         });
-        shares
+        queues
     }
 }
 
 impl Port {
-    async fn next(&self, socket: &ListeningSocket) -> (Accepted, Permit) {
+    async fn next(&self, socket: &ListeningSocket) -> (AcceptedSocket, Permit) {
         loop {
             match socket.accept().await {
                 Ok(accepted) => match self.limit.admit() {
@@ -163,7 +167,7 @@ impl Port {
                     None => self.refusals.add(accepted.remote_address(), &self.too_many()),
                 },
                 // An error such as too many open files would recur at once.
-                Err(_) => sleep(BETWEEN_ACCEPTS).await,
+                Err(_) => sleep(ACCEPT_RETRY_DELAY).await,
             }
         }
     }
@@ -171,7 +175,7 @@ impl Port {
     pub(super) fn too_many(&self) -> String {
         let max = self.limit.max;
         match self.access.serves {
-            Serves::Peers | Serves::Metrics => {
+            PortKind::Peers | PortKind::Metrics => {
                 format!("too many connections: this port takes {max}")
             }
             _ => format!(
@@ -184,7 +188,7 @@ impl Port {
     /// Serves one connection, from its first byte to its end.
     async fn serve(
         self: Arc<Port>,
-        (accepted, permit): (Accepted, Permit),
+        (accepted, permit): (AcceptedSocket, Permit),
         handler: Arc<dyn Handler>,
         stop: watch::Receiver<bool>,
     ) {
@@ -202,7 +206,7 @@ impl Port {
 
     async fn open_and_serve(
         self: Arc<Port>,
-        (accepted, permit): (Accepted, Permit),
+        (accepted, permit): (AcceptedSocket, Permit),
         handler: Arc<dyn Handler>,
         stop: watch::Receiver<bool>,
     ) {
@@ -221,12 +225,12 @@ impl Port {
 }
 
 /// The connections of a listener that one thread serves.
-pub(super) struct Share {
-    connections: mpsc::UnboundedReceiver<(Accepted, Permit)>,
+pub(super) struct ConnectionQueue {
+    connections: mpsc::UnboundedReceiver<(AcceptedSocket, Permit)>,
     port: Arc<Port>,
 }
 
-impl Share {
+impl ConnectionQueue {
     /// Serves until `stop` is set, and then until the current requests are done.
     pub(super) async fn serve(mut self, handler: Arc<dyn Handler>, stop: watch::Receiver<bool>) {
         let mut open = JoinSet::new();
@@ -239,7 +243,7 @@ impl Share {
             open.spawn(Arc::clone(&self.port).serve(admitted, handler.clone(), stop.clone()));
         }
         // A client that does not answer must not keep the member from stopping.
-        let _ = timeout(LINGER, async { while open.join_next().await.is_some() {} }).await;
+        let _ = timeout(LINGER_TIMEOUT, async { while open.join_next().await.is_some() {} }).await;
         open.shutdown().await;
     }
 }

@@ -26,7 +26,7 @@ pub(super) enum ListeningSocket {
 
 /// A connection that is not registered with a runtime yet.
 #[derive(Debug)]
-pub(super) enum Accepted {
+pub(super) enum AcceptedSocket {
     Tcp(std::net::TcpStream, SocketAddr),
     Unix(std::os::unix::net::UnixStream),
 }
@@ -55,7 +55,7 @@ impl ListeningSocket {
         }
     }
 
-    pub(super) async fn accept(&self) -> io::Result<Accepted> {
+    pub(super) async fn accept(&self) -> io::Result<AcceptedSocket> {
         match self {
             ListeningSocket::Tcp(listener) => {
                 let (stream, from) = listener.accept().await?;
@@ -63,10 +63,10 @@ impl ListeningSocket {
                 let _ = stream.set_nodelay(true);
                 let keepalive = TcpKeepalive::new().with_time(TCP_KEEPALIVE);
                 let _ = SockRef::from(&stream).set_tcp_keepalive(&keepalive);
-                Ok(Accepted::Tcp(stream.into_std()?, from))
+                Ok(AcceptedSocket::Tcp(stream.into_std()?, from))
             }
             ListeningSocket::Unix(listener, _) => {
-                Ok(Accepted::Unix(listener.accept().await?.0.into_std()?))
+                Ok(AcceptedSocket::Unix(listener.accept().await?.0.into_std()?))
             }
         }
     }
@@ -101,20 +101,20 @@ async fn bind_unix(path: &Path) -> io::Result<UnixListener> {
     UnixListener::bind(path)
 }
 
-impl Accepted {
+impl AcceptedSocket {
     /// The address of the other side, unless this is a Unix socket.
     pub(super) fn remote_address(&self) -> Option<SocketAddr> {
         match self {
-            Accepted::Tcp(_, from) => Some(*from),
-            Accepted::Unix(_) => None,
+            AcceptedSocket::Tcp(_, from) => Some(*from),
+            AcceptedSocket::Unix(_) => None,
         }
     }
 
     /// Registers the connection with the current runtime.
     pub(super) fn into_socket(self) -> io::Result<Box<dyn Socket>> {
         Ok(match self {
-            Accepted::Tcp(stream, _) => Box::new(TcpStream::from_std(stream)?),
-            Accepted::Unix(stream) => Box::new(UnixStream::from_std(stream)?),
+            AcceptedSocket::Tcp(stream, _) => Box::new(TcpStream::from_std(stream)?),
+            AcceptedSocket::Unix(stream) => Box::new(UnixStream::from_std(stream)?),
         })
     }
 }

@@ -13,21 +13,21 @@ use tonic::Status;
 use tonic::codegen::StdError;
 
 use crate::metrics::Method;
-use crate::net::codec::PREFIX;
+use crate::net::codec::PREFIX_BYTES;
 
 /// How long a client may take to send one message.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The limits for one message of a client.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Limits {
+pub(crate) struct MessageLimits {
     pub(super) max_bytes: usize,
     pub(super) timeout: Duration,
 }
 
-impl Limits {
-    pub(super) fn new(max_bytes: usize) -> Limits {
-        Limits { max_bytes, timeout: MESSAGE_TIMEOUT }
+impl MessageLimits {
+    pub(super) fn new(max_bytes: usize) -> MessageLimits {
+        MessageLimits { max_bytes, timeout: MESSAGE_TIMEOUT }
     }
 
     pub(super) fn too_slow(self) -> Status {
@@ -38,31 +38,31 @@ impl Limits {
 
 /// Finds the ends of messages in the pieces of a gRPC stream.
 #[derive(Debug, Default)]
-pub(super) struct Boundaries {
-    prefix: [u8; PREFIX],
+pub(super) struct MessageBoundaries {
+    prefix: [u8; PREFIX_BYTES],
     /// The number of bytes consumed of the current message, including its prefix.
     passed: usize,
 }
 
-impl Boundaries {
+impl MessageBoundaries {
     /// How many messages end in the next piece.
-    pub(super) fn count_ends(&mut self, mut piece: &[u8]) -> u64 {
+    pub(super) fn count_ends(&mut self, mut chunk: &[u8]) -> u64 {
         let mut ends = 0;
-        while let Some(end) = self.pass(piece) {
-            (ends, piece) = (ends + 1, &piece[end..]);
+        while let Some(end) = self.pass(chunk) {
+            (ends, chunk) = (ends + 1, &chunk[end..]);
         }
         ends
     }
 
-    /// Consumes `piece` up to the end of the current message. Returns the offset of that end, if it
+    /// Consumes `chunk` up to the end of the current message. Returns the offset of that end, if it
     /// is in the piece.
-    fn pass(&mut self, piece: &[u8]) -> Option<usize> {
+    fn pass(&mut self, chunk: &[u8]) -> Option<usize> {
         if let Some(missing) = self.prefix.get_mut(self.passed..) {
-            missing.iter_mut().zip(piece).for_each(|(missing, byte)| *missing = *byte);
+            missing.iter_mut().zip(chunk).for_each(|(missing, byte)| *missing = *byte);
         }
         let before = self.passed;
-        self.passed += piece.len();
-        let whole = PREFIX.saturating_add(self.length());
+        self.passed += chunk.len();
+        let whole = PREFIX_BYTES.saturating_add(self.length());
         (self.passed >= whole).then(|| {
             self.passed = 0;
             whole - before
@@ -76,30 +76,34 @@ impl Boundaries {
     }
 }
 
-type Piece = Option<Result<Frame<Bytes>, Status>>;
+type NextFrame = Option<Result<Frame<Bytes>, Status>>;
 
 /// The body of a gRPC request, within its limits.
-pub(super) struct Messages<B> {
+pub(super) struct LimitedMessages<B> {
     /// `None` after an error, or after the only message.
     body: Option<B>,
-    limits: Limits,
-    boundaries: Boundaries,
+    limits: MessageLimits,
+    boundaries: MessageBoundaries,
     /// Whether the request ends with its first message. As in etcd, the client need not end it.
     takes_one: bool,
     /// The method whose metrics count the messages of a stream.
     counted_in: Option<Arc<Method>>,
     /// Runs while a message is incomplete, or the message of a unary call is missing.
     timer: Option<Pin<Box<Sleep>>>,
-    peeked: Option<Piece>,
+    peeked: Option<NextFrame>,
 }
 
-impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
+impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> LimitedMessages<B> {
     /// A stream of messages. The client may pause between them as long as it likes.
-    pub(super) fn all(body: B, limits: Limits, counted_in: Option<Arc<Method>>) -> Messages<B> {
-        Messages {
+    pub(super) fn all(
+        body: B,
+        limits: MessageLimits,
+        counted_in: Option<Arc<Method>>,
+    ) -> LimitedMessages<B> {
+        LimitedMessages {
             body: Some(body),
             limits,
-            boundaries: Boundaries::default(),
+            boundaries: MessageBoundaries::default(),
             takes_one: false,
             counted_in,
             timer: None,
@@ -108,23 +112,23 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
     }
 
     /// A body that ends after its first message.
-    pub(super) fn first(body: B, limits: Limits) -> Messages<B> {
-        Messages { takes_one: true, ..Messages::all(body, limits, None) }
+    pub(super) fn first(body: B, limits: MessageLimits) -> LimitedMessages<B> {
+        LimitedMessages { takes_one: true, ..LimitedMessages::all(body, limits, None) }
     }
 
     /// The only message, if it has arrived in one piece and is not compressed. It stays in the
     /// body.
     pub(super) fn peek(&mut self) -> Option<Bytes> {
-        let Poll::Ready(piece) = self.poll_piece(&mut Context::from_waker(Waker::noop())) else {
+        let Poll::Ready(chunk) = self.poll_chunk(&mut Context::from_waker(Waker::noop())) else {
             return None;
         };
-        let bytes = self.peeked.insert(piece).as_ref()?.as_ref().ok()?.data_ref()?;
-        (self.body.is_none() && bytes[0] == 0).then(|| bytes.slice(PREFIX..))
+        let bytes = self.peeked.insert(chunk).as_ref()?.as_ref().ok()?.data_ref()?;
+        (self.body.is_none() && bytes[0] == 0).then(|| bytes.slice(PREFIX_BYTES..))
     }
 
-    fn poll_piece(&mut self, context: &mut Context<'_>) -> Poll<Piece> {
+    fn poll_chunk(&mut self, context: &mut Context<'_>) -> Poll<NextFrame> {
         let Some(body) = &mut self.body else { return Poll::Ready(None) };
-        let piece = match Pin::new(body).poll_frame(context) {
+        let chunk = match Pin::new(body).poll_frame(context) {
             Poll::Ready(None) => return Poll::Ready(None),
             Poll::Ready(Some(Ok(frame))) => match frame.into_data() {
                 Ok(data) => self.check(data).map(Frame::data),
@@ -140,10 +144,10 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
                 Err(self.limits.too_slow())
             }
         };
-        if piece.is_err() {
+        if chunk.is_err() {
             self.body = None;
         }
-        Poll::Ready(Some(piece))
+        Poll::Ready(Some(chunk))
     }
 
     /// Checks the size limit, and returns the part of `data` that the service gets.
@@ -152,7 +156,7 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
         loop {
             let end = self.boundaries.pass(&data[checked..]);
             let (length, max) = (self.boundaries.length(), self.limits.max_bytes);
-            if length > max && (end.is_some() || self.boundaries.passed >= PREFIX) {
+            if length > max && (end.is_some() || self.boundaries.passed >= PREFIX_BYTES) {
                 // etcd's text.
                 let what = format!("grpc: received message larger than max ({length} vs. {max})");
                 return Err(Status::resource_exhausted(what));
@@ -170,14 +174,14 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
     }
 }
 
-impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Body for Messages<B> {
+impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Body for LimitedMessages<B> {
     type Data = Bytes;
     type Error = Status;
 
-    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Piece> {
+    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<NextFrame> {
         match self.peeked.take() {
-            Some(piece) => Poll::Ready(piece),
-            None => self.poll_piece(context),
+            Some(chunk) => Poll::Ready(chunk),
+            None => self.poll_chunk(context),
         }
     }
 }
@@ -190,13 +194,14 @@ mod tests {
 
     use super::*;
 
-    const LIMITS: Limits = Limits { max_bytes: 3, timeout: Duration::from_millis(10) };
+    const LIMITS: MessageLimits =
+        MessageLimits { max_bytes: 3, timeout: Duration::from_millis(10) };
     /// Messages of 2, 0 and 3 bytes.
     const THREE: &[u8] = b"\0\0\0\0\x02ab\0\0\0\0\0\0\0\0\0\x03cde";
 
     /// A body that sends `bytes` in pieces of `size`, and then stalls.
     fn open(bytes: &'static [u8], size: usize) -> impl Body<Data = Bytes, Error = Status> + Unpin {
-        let frames = bytes.chunks(size).map(|piece| Ok(Frame::data(Bytes::from_static(piece))));
+        let frames = bytes.chunks(size).map(|chunk| Ok(Frame::data(Bytes::from_static(chunk))));
         StreamBody::new(tokio_stream::iter(frames).chain(tokio_stream::pending()))
     }
 
@@ -207,12 +212,12 @@ mod tests {
     #[tokio::test]
     async fn messages_are_told_apart_however_they_are_cut() {
         for size in 1..=THREE.len() {
-            let mut boundaries = Boundaries::default();
+            let mut boundaries = MessageBoundaries::default();
             assert_eq!(
-                THREE.chunks(size).map(|piece| boundaries.count_ends(piece)).sum::<u64>(),
+                THREE.chunks(size).map(|chunk| boundaries.count_ends(chunk)).sum::<u64>(),
                 3
             );
-            let mut first = Messages::first(open(THREE, size), LIMITS);
+            let mut first = LimitedMessages::first(open(THREE, size), LIMITS);
             assert_eq!(first.peek().as_deref(), (size >= 7).then_some(&b"ab"[..]), "{size}");
             assert_eq!(read(first).await.as_deref(), Ok(&THREE[..7]), "{size}");
         }
@@ -222,7 +227,7 @@ mod tests {
     async fn a_large_message_is_refused_by_its_prefix() {
         for size in 1..=10 {
             let second_is_large = open(b"\0\0\0\0\0\0\0\0\0\x04", size);
-            let all = Messages::all(second_is_large, LIMITS, None);
+            let all = LimitedMessages::all(second_is_large, LIMITS, None);
             assert_eq!(read(all).await, Err(Code::ResourceExhausted));
         }
     }
@@ -231,13 +236,13 @@ mod tests {
     async fn a_message_that_is_due_has_a_time_limit_and_a_pause_in_a_stream_has_none() {
         for due in [&b""[..], &THREE[..3], &THREE[..6]] {
             assert_eq!(
-                read(Messages::first(open(due, 1), LIMITS)).await,
+                read(LimitedMessages::first(open(due, 1), LIMITS)).await,
                 Err(Code::DeadlineExceeded)
             );
         }
-        let begun = Messages::all(open(&THREE[..8], 1), LIMITS, None);
+        let begun = LimitedMessages::all(open(&THREE[..8], 1), LIMITS, None);
         assert_eq!(read(begun).await, Err(Code::DeadlineExceeded));
-        let paused = read(Messages::all(open(THREE, 1), LIMITS, None));
+        let paused = read(LimitedMessages::all(open(THREE, 1), LIMITS, None));
         assert!(tokio::time::timeout(10 * LIMITS.timeout, paused).await.is_err());
     }
 }

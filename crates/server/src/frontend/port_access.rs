@@ -7,22 +7,22 @@ use tonic::body::Body;
 use tonic::{Code, Status};
 
 use super::gateway;
-use crate::settings::{Serves, Settings};
+use crate::settings::{PortKind, Settings};
 
 /// The rules of one port.
 #[derive(Debug)]
-pub(super) struct Access {
-    pub(super) serves: Serves,
+pub(super) struct PortAccess {
+    pub(super) serves: PortKind,
     pub(super) logs_in_by_certificate: bool,
     has_gateway: bool,
     host_whitelist: Vec<String>,
 }
 
-impl Access {
-    pub(super) fn new(serves: Serves, settings: &Settings) -> Access {
+impl PortAccess {
+    pub(super) fn new(serves: PortKind, settings: &Settings) -> PortAccess {
         let takes_any =
-            serves == Serves::Metrics || settings.host_whitelist.iter().any(|it| it == "*");
-        Access {
+            serves == PortKind::Metrics || settings.host_whitelist.iter().any(|it| it == "*");
+        PortAccess {
             serves,
             logs_in_by_certificate: settings.client_certificates.client_cert_auth,
             has_gateway: settings.enable_grpc_gateway,
@@ -35,10 +35,10 @@ impl Access {
         let not_here =
             |why| Some(refuse(request, (StatusCode::NOT_FOUND, Code::Unimplemented), why));
         match (self.serves, is_for_grpc(request)) {
-            (Serves::Http, true) => not_here("gRPC is served at --listen-client-urls"),
+            (PortKind::Http, true) => not_here("gRPC is served at --listen-client-urls"),
             (_, true) => None,
-            (Serves::Grpc, false) => not_here("HTTP is served at --listen-client-http-urls"),
-            (Serves::Peers, false) => not_here("this port is for the other members"),
+            (PortKind::Grpc, false) => not_here("HTTP is served at --listen-client-http-urls"),
+            (PortKind::Peers, false) => not_here("this port is for the other members"),
             _ if !is_tls && !self.takes_host_of(request) => {
                 // A page in a browser could otherwise reach the member by DNS rebinding.
                 let codes = (StatusCode::MISDIRECTED_REQUEST, Code::PermissionDenied);

@@ -8,28 +8,31 @@ use tokio::time::Instant;
 use tracing::warn;
 
 /// How many lines may be logged without a pause.
-const BURST: u32 = 10;
+const MAX_BURST_LINES: u32 = 10;
 /// The time between further lines.
-const INTERVAL: Duration = Duration::from_secs(1);
+const LINE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The log of the refusals for one kind of connections.
 #[derive(Debug)]
-pub(super) struct RefusalLog {
+pub(super) struct RejectionLog {
     endpoint: &'static str,
-    rate: Mutex<Rate>,
+    rate: Mutex<RateLimiter>,
 }
 
 #[derive(Debug)]
-struct Rate {
+struct RateLimiter {
     /// A leaky bucket: each line moves this time forward by `LINE_INTERVAL`.
     paid_until: Instant,
     /// The number of refusals that were not logged since the last line.
     omitted: u64,
 }
 
-impl RefusalLog {
-    pub(super) fn new(endpoint: &'static str) -> RefusalLog {
-        RefusalLog { endpoint, rate: Mutex::new(Rate { paid_until: Instant::now(), omitted: 0 }) }
+impl RejectionLog {
+    pub(super) fn new(endpoint: &'static str) -> RejectionLog {
+        RejectionLog {
+            endpoint,
+            rate: Mutex::new(RateLimiter { paid_until: Instant::now(), omitted: 0 }),
+        }
     }
 
     pub(super) fn add(&self, from: Option<SocketAddr>, why: &str) {
@@ -48,11 +51,11 @@ impl RefusalLog {
     }
 }
 
-impl Rate {
+impl RateLimiter {
     /// If a line may be written now, the number of those that were omitted before it.
     fn take(&mut self, now: Instant) -> Option<u64> {
-        let paid_until = self.paid_until.max(now) + INTERVAL;
-        if paid_until > now + BURST * INTERVAL {
+        let paid_until = self.paid_until.max(now) + LINE_INTERVAL;
+        if paid_until > now + MAX_BURST_LINES * LINE_INTERVAL {
             self.omitted += 1;
             return None;
         }
@@ -68,10 +71,10 @@ mod tests {
     #[test]
     fn a_flood_gets_a_burst_and_then_a_line_for_each_interval_with_the_count_of_the_rest() {
         let start = Instant::now();
-        let mut rate = Rate { paid_until: start, omitted: 0 };
+        let mut rate = RateLimiter { paid_until: start, omitted: 0 };
         let mut flood = |at| (0..100).filter_map(|_| rate.take(at)).collect::<Vec<u64>>();
-        assert_eq!(flood(start), [0; BURST as usize]);
-        assert_eq!(flood(start + INTERVAL), [90]);
-        assert_eq!(flood(start + 1_000 * INTERVAL).len(), BURST as usize);
+        assert_eq!(flood(start), [0; MAX_BURST_LINES as usize]);
+        assert_eq!(flood(start + LINE_INTERVAL), [90]);
+        assert_eq!(flood(start + 1_000 * LINE_INTERVAL).len(), MAX_BURST_LINES as usize);
     }
 }

@@ -12,10 +12,10 @@ use super::gateway::Upgrade;
 use super::grpc::{self, Grpc};
 use super::http::Http;
 use crate::channel::ConnectionId;
-use crate::net::caller_identity::Peer;
+use crate::net::caller_identity::CertificateUser;
 
 /// Resolves once the head of the response is ready.
-pub(crate) type Answer = BoxFuture<Response<Body>, Infallible>;
+pub(crate) type ResponseFuture = BoxFuture<Response<Body>, Infallible>;
 
 /// All services of an address.
 pub(crate) struct ClientRouter {
@@ -28,14 +28,14 @@ pub(crate) struct ClientRouter {
 #[derive(Clone)]
 pub(crate) struct Client {
     pub(crate) connection: ConnectionId,
-    pub(crate) peer: Peer,
+    pub(crate) user: CertificateUser,
     pub(crate) upgrade: Upgrade,
 }
 
 impl ClientRouter {
-    pub(crate) fn answer(&self, request: Request<Incoming>, client: &Client) -> Answer {
+    pub(crate) fn answer(&self, request: Request<Incoming>, client: &Client) -> ResponseFuture {
         match &self.grpc {
-            Some(services) if grpc::is_meant(&request) => services.answer(request, client),
+            Some(services) if grpc::is_grpc(&request) => services.answer(request, client),
             _ => {
                 let (http, client) = (Arc::clone(&self.http), client.clone());
                 Box::pin(async move { Ok(http.answer(request, &client).await.map(Body::new)) })

@@ -17,11 +17,11 @@ use super::cors::Cors;
 use super::gateway::Gateway;
 use super::grpc::Grpc;
 use super::http::Http;
-use super::kv_fast_path::Direct;
+use super::kv_fast_path::KvFastPath;
+use super::listener::ConnectionQueue;
 use super::listener::Listener;
-use super::listener::Share;
-use super::message_limits::Limits;
-use super::router::{Answer, Client, ClientRouter};
+use super::message_limits::MessageLimits;
+use super::router::{Client, ClientRouter, ResponseFuture};
 use crate::api::Services;
 use crate::api::cluster::ClusterService;
 use crate::api::concurrency::elections::ElectionService;
@@ -61,37 +61,37 @@ impl Services {
         listeners: Vec<Listener>,
         stop: &watch::Receiver<bool>,
     ) -> io::Result<Vec<Serving>> {
-        let mut shares: Vec<Vec<Share>> = (0..threads()).map(|_| Vec::new()).collect();
+        let mut queues: Vec<Vec<ConnectionQueue>> = (0..threads()).map(|_| Vec::new()).collect();
         for listener in listeners {
             let listener = listener.counted_in(self.metrics.of_clients());
-            let shared = listener.share_out(shares.len(), stop.clone());
-            shares.iter_mut().zip(shared).for_each(|(shares, share)| shares.push(share));
+            let shared = listener.distribute(queues.len(), stop.clone());
+            queues.iter_mut().zip(shared).for_each(|(queues, queue)| queues.push(queue));
         }
         let max_calls = (self.max_concurrent_streams as usize).min(Semaphore::MAX_PERMITS);
         let gateway_calls = Arc::new(Semaphore::new(max_calls));
-        let serve = |shares: Vec<Share>| {
+        let serve = |queues: Vec<ConnectionQueue>| {
             let (services, stop, calls) = (self.clone(), stop.clone(), Arc::clone(&gateway_calls));
             crate::net::spawn_with_sockets("clients", async move {
                 let services = Services { api: services.api.for_this_thread(), ..services };
-                let front = Arc::new(services.front(calls));
-                let serve = |share: Share| {
-                    join_handle::spawn_task(share.serve(front.clone(), stop.clone()))
+                let router = Arc::new(services.router(calls));
+                let serve = |queue: ConnectionQueue| {
+                    join_handle::spawn_task(queue.serve(router.clone(), stop.clone()))
                 };
-                let mut serving: Vec<_> = shares.into_iter().map(serve).collect();
-                for share in &mut serving {
-                    share.ended().await.expect("a server of connections does not panic");
+                let mut serving: Vec<_> = queues.into_iter().map(serve).collect();
+                for queue in &mut serving {
+                    queue.ended().await.expect("a server of connections does not panic");
                 }
                 Ok(())
             })
         };
-        shares.into_iter().map(serve).collect()
+        queues.into_iter().map(serve).collect()
     }
 
-    fn front(&self, gateway_calls: Arc<Semaphore>) -> ClientRouter {
+    fn router(&self, gateway_calls: Arc<Semaphore>) -> ClientRouter {
         let api = &self.api;
         let gzip = CompressionEncoding::Gzip;
         let kv = KvServer::new(self.kv())
-            .max_decoding_message_size(self.max_message)
+            .max_decoding_message_size(self.max_message_bytes)
             .max_encoding_message_size(usize::MAX)
             .accept_compressed(gzip);
         let watch = WatchServer::new(WatchService(api.clone()))
@@ -108,13 +108,17 @@ impl Services {
             .add_service(LockServer::new(LockService(api.clone())))
             .add_service(ElectionServer::new(ElectionService(api.clone())))
             .add_service(HealthServer::new(HealthService(api.clone())))
-            .add_service(described());
+            .add_service(reflection_service());
         let grpc = Arc::new(Grpc {
             routes: services.prepare(),
-            kv: Direct { service: Arc::new(self.kv()), max_message: self.max_message, server: kv },
+            kv: KvFastPath {
+                service: Arc::new(self.kv()),
+                max_message_bytes: self.max_message_bytes,
+                server: kv,
+            },
             watch,
             signer: self.signer.clone(),
-            limits: Limits::new(self.max_message),
+            limits: MessageLimits::new(self.max_message_bytes),
             metrics: self.metrics.clone(),
         });
         let gateway = Gateway { grpc: Arc::clone(&grpc), calls: gateway_calls };
@@ -137,10 +141,10 @@ impl Services {
         listeners: Vec<Listener>,
         stop: &watch::Receiver<bool>,
     ) -> impl Iterator<Item = Serving> {
-        let front = Arc::new(ClientRouter { grpc: None, http: self.http(None) });
+        let router = Arc::new(ClientRouter { grpc: None, http: self.http(None) });
         listeners
             .into_iter()
-            .map(move |listener| join_handle::spawn_task(listener.serve(front.clone(), stop)))
+            .map(move |listener| join_handle::spawn_task(listener.serve(router.clone(), stop)))
     }
 }
 
@@ -160,19 +164,19 @@ pub(crate) fn serve_peers(
 }
 
 impl Handler for PeerServer<PeerService> {
-    fn answer(&self, request: Request<Incoming>, _: &Client) -> Answer {
+    fn answer(&self, request: Request<Incoming>, _: &Client) -> ResponseFuture {
         self.clone().call(request)
     }
 }
 
 impl Handler for ClientRouter {
-    fn answer(&self, request: Request<Incoming>, client: &Client) -> Answer {
+    fn answer(&self, request: Request<Incoming>, client: &Client) -> ResponseFuture {
         ClientRouter::answer(self, request, client)
     }
 }
 
 /// gRPC reflection, for tools such as grpcurl.
-fn described() -> ServerReflectionServer<impl ServerReflection> {
+fn reflection_service() -> ServerReflectionServer<impl ServerReflection> {
     let builder = tonic_reflection::server::Builder::configure()
         .register_encoded_file_descriptor_set(quorate_proto::SERVICES);
     builder.build_v1().expect("the description was written with the code")

@@ -7,7 +7,7 @@ use quorate_member::Member;
 use quorate_vfs::DiskOp;
 
 use super::histogram::Histogram;
-use super::prometheus_format::Text;
+use super::prometheus_format::Exposition;
 
 #[derive(Debug)]
 pub(super) struct DiskCounts {
@@ -48,7 +48,7 @@ impl DiskCounts {
         self.log_bytes.fetch_add(to_log.map(|(_, bytes)| bytes).sum(), Relaxed);
     }
 
-    pub(super) fn render(&self, text: &mut Text) {
+    pub(super) fn render(&self, text: &mut Exposition) {
         let help = "Seconds that the disk took to write and sync a batch.";
         text.histogram("etcd_disk_wal_fsync_duration_seconds", help).buckets("", &self.batches);
         let help = "Bytes that this member has written to its log.";

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
 
-use super::prometheus_format::Text;
+use super::prometheus_format::Exposition;
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthCounts {
@@ -35,7 +35,7 @@ impl HealthCounts {
         *if has_passed { &mut results.successes } else { &mut results.errors } += 1;
     }
 
-    pub(super) fn render(&self, text: &mut Text) {
+    pub(super) fn render(&self, text: &mut Exposition) {
         let help = "Times that /health has answered true.";
         text.counter("etcd_server_health_success", help).value(self.successes.load(Relaxed));
         let help = "Times that /health has answered false.";

@@ -2,20 +2,20 @@
 
 use quorate_member::{AlarmKind, Version};
 
-use super::prometheus_format::Text;
+use super::prometheus_format::Exposition;
 use crate::ETCD_VERSION;
 use crate::member_status::{MemberStatus, Statistics};
 
-pub(super) fn render(status: &MemberStatus, quota_bytes: Option<u64>, text: &mut Text) {
+pub(super) fn render(status: &MemberStatus, quota_bytes: Option<u64>, text: &mut Exposition) {
     of_identity(status, text);
     of_consensus(status, text);
     of_store(status, quota_bytes, text);
     of_operations(&status.statistics, text);
     of_watches_and_leases(&status.statistics, text);
-    of_trouble(status, text);
+    of_alarms_and_damage(status, text);
 }
 
-fn of_identity(status: &MemberStatus, text: &mut Text) {
+fn of_identity(status: &MemberStatus, text: &mut Exposition) {
     let help = "Always 1; the label is this member's id.";
     let id = status.member.0;
     text.gauge("etcd_server_id", help).labeled_value(format!("server_id=\"{id:x}\""), 1);
@@ -34,7 +34,7 @@ fn of_identity(status: &MemberStatus, text: &mut Text) {
     }
 }
 
-fn of_consensus(status: &MemberStatus, text: &mut Text) {
+fn of_consensus(status: &MemberStatus, text: &mut Exposition) {
     let Statistics { activity, is_receiving_snapshot, .. } = &status.statistics;
     let help = "1 while this member knows who leads its cluster, else 0.";
     text.gauge("etcd_server_has_leader", help).value(u8::from(status.leader.is_some()));
@@ -57,7 +57,7 @@ fn of_consensus(status: &MemberStatus, text: &mut Text) {
         .value(u8::from(*is_receiving_snapshot));
 }
 
-fn of_store(status: &MemberStatus, quota_bytes: Option<u64>, text: &mut Text) {
+fn of_store(status: &MemberStatus, quota_bytes: Option<u64>, text: &mut Exposition) {
     let statistics = &status.statistics;
     let help = "Bytes that the store may take before writes are refused; 0 if there is no limit.";
     text.gauge("etcd_server_quota_backend_bytes", help).value(quota_bytes.unwrap_or(0));
@@ -77,7 +77,7 @@ fn of_store(status: &MemberStatus, quota_bytes: Option<u64>, text: &mut Text) {
     text.gauge("etcd_debugging_auth_revision", help).value(statistics.auth_revision.0);
 }
 
-fn of_operations(Statistics { activity, .. }: &Statistics, text: &mut Text) {
+fn of_operations(Statistics { activity, .. }: &Statistics, text: &mut Exposition) {
     let help = "Ranges that this member has carried out, those in transactions included.";
     text.counter("etcd_mvcc_range_total", help).value(activity.ranges);
     let help = "Puts that this member has applied, those in transactions included.";
@@ -90,7 +90,7 @@ fn of_operations(Statistics { activity, .. }: &Statistics, text: &mut Text) {
     text.counter("etcd_mvcc_txn_total", help).value(activity.txns);
 }
 
-fn of_watches_and_leases(statistics: &Statistics, text: &mut Text) {
+fn of_watches_and_leases(statistics: &Statistics, text: &mut Exposition) {
     let activity = &statistics.activity;
     let help = "Streams of watches that are open at this member.";
     text.gauge("etcd_debugging_mvcc_watch_stream_total", help).value(statistics.watch_streams);
@@ -107,7 +107,7 @@ fn of_watches_and_leases(statistics: &Statistics, text: &mut Text) {
     text.counter("etcd_debugging_server_lease_expired_total", help).value(activity.leases_expired);
 }
 
-fn of_trouble(status: &MemberStatus, text: &mut Text) {
+fn of_alarms_and_damage(status: &MemberStatus, text: &mut Exposition) {
     let Statistics { health, damage, .. } = &status.statistics;
     let mut alarms = text.gauge("quorate_alarms", "Members for which an alarm is active.");
     for (name, kind) in [("CORRUPT", AlarmKind::Corrupt), ("NOSPACE", AlarmKind::NoSpace)] {

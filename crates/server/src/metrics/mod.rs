@@ -26,7 +26,7 @@ use quorate_vfs::DiskOp;
 pub(crate) use self::health::HealthCounts;
 pub(crate) use self::peers::PeerCounts;
 pub(crate) use self::process::max_open_files;
-use self::prometheus_format::Text;
+use self::prometheus_format::Exposition;
 pub(crate) use self::requests::{Call, Method};
 pub(crate) use self::traffic::Traffic;
 use crate::member_status::MemberStatus;
@@ -122,7 +122,7 @@ impl Metrics {
 
     /// All metrics in the format of Prometheus.
     pub(crate) fn render(&self, status: &MemberStatus, quota_bytes: Option<u64>) -> String {
-        let mut text = Text::default();
+        let mut text = Exposition::default();
         member::render(status, quota_bytes, &mut text);
         self.0.render(&mut text);
         self.0.disk.render(&mut text);
@@ -135,7 +135,7 @@ impl Metrics {
 }
 
 impl Counts {
-    fn render(&self, text: &mut Text) {
+    fn render(&self, text: &mut Exposition) {
         let mut counter = |name, help, count: &AtomicU64| {
             text.counter(name, help).value(count.load(Relaxed));
         };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_raft::NodeId;
 
 use super::histogram::Histogram;
-use super::prometheus_format::Text;
+use super::prometheus_format::Exposition;
 use crate::member_status::MemberStatus;
 
 #[derive(Debug, Default)]
@@ -41,7 +41,7 @@ impl Peers {
         }))
     }
 
-    pub(super) fn render(&self, status: &MemberStatus, text: &mut Text) {
+    pub(super) fn render(&self, status: &MemberStatus, text: &mut Exposition) {
         let peers = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let pair = format!("Local=\"{:x}\",Remote", status.member.0);
         let mut by_peer = |name, help, label: &str, count: fn(&PeerCounts) -> &AtomicU64| {

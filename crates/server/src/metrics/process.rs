@@ -7,7 +7,7 @@ use std::fs;
 use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 
-use super::prometheus_format::Text;
+use super::prometheus_format::Exposition;
 
 /// The positions of fields in `/proc/self/stat`, as proc(5) counts them.
 const USER_TICKS: usize = 14;
@@ -26,7 +26,7 @@ fn limit(resource: Resource) -> u64 {
     getrlimit(resource).current.unwrap_or(u64::MAX)
 }
 
-pub(super) fn render(text: &mut Text) {
+pub(super) fn render(text: &mut Exposition) {
     let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
     // The second field is the process's name in brackets, and may contain anything.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or("").split_whitespace().collect();

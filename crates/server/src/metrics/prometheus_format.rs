@@ -5,7 +5,7 @@ use std::fmt::{Display, Write as _};
 use super::histogram::Histogram;
 
 #[derive(Debug, Default)]
-pub(super) struct Text(String);
+pub(super) struct Exposition(String);
 
 /// One metric, to which values are added.
 pub(super) struct Metric<'a> {
@@ -13,7 +13,7 @@ pub(super) struct Metric<'a> {
     name: &'static str,
 }
 
-impl Text {
+impl Exposition {
     pub(super) fn counter(&mut self, name: &'static str, help: &str) -> Metric<'_> {
         self.metric(name, "counter", help)
     }
@@ -56,10 +56,11 @@ impl Metric<'_> {
     pub(super) fn buckets(&mut self, labels: &str, times: &Histogram) {
         let (name, mut count) = (self.name, 0);
         let comma = if labels.is_empty() { "" } else { "," };
-        for (bound, within) in times.within() {
+        for (bound, cumulative) in times.cumulative() {
             let bound = if bound.is_finite() { bound.to_string() } else { "+Inf".to_owned() };
-            let _ = writeln!(self.text, "{name}_bucket{{{labels}{comma}le=\"{bound}\"}} {within}");
-            count = within;
+            let _ =
+                writeln!(self.text, "{name}_bucket{{{labels}{comma}le=\"{bound}\"}} {cumulative}");
+            count = cumulative;
         }
         let labels = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
         let _ = writeln!(self.text, "{name}_sum{labels} {}", times.seconds());

@@ -11,17 +11,17 @@ use tokio::time::Instant;
 use tonic::Code;
 
 use super::histogram::Histogram;
-use super::prometheus_format::Text;
+use super::prometheus_format::Exposition;
 use crate::proto_descriptors::services;
 
 /// The number of status codes in gRPC.
-const CODES: usize = 17;
+const STATUS_CODE_COUNT: usize = 17;
 
 /// The versions that clients may name in `client-api-version`. Any other one counts as the first.
 const CLIENT_VERSIONS: [&str; 6] = ["unknown", "3.4", "3.5", "3.6", "3.7", "3.8"];
 
 /// etcd's names for the durations of some methods of the Maintenance service, with help texts.
-const MAINTENANCE: [(&str, &str, &str); 4] = [
+const MAINTENANCE_HISTOGRAMS: [(&str, &str, &str); 4] = [
     ("Snapshot", "etcd_disk_backend_snapshot_duration_seconds", "Seconds that a backup took."),
     ("Defragment", "etcd_disk_backend_defrag_duration_seconds", "Seconds that Defragment took."),
     ("Hash", "etcd_mvcc_hash_duration_seconds", "Seconds that Hash took."),
@@ -40,7 +40,7 @@ pub(crate) struct Method {
     takes_stream: bool,
     is_stream: bool,
     started: [AtomicU64; CLIENT_VERSIONS.len()],
-    by_code: [AtomicU64; CODES],
+    by_code: [AtomicU64; STATUS_CODE_COUNT],
     /// Counts only the messages of streams. For unary calls, the count of calls is used.
     received: AtomicU64,
     sent: AtomicU64,
@@ -155,11 +155,11 @@ impl Requests {
         self.0.get(path)
     }
 
-    pub(super) fn render(&self, text: &mut Text) {
+    pub(super) fn render(&self, text: &mut Exposition) {
         self.render_grpc(text);
         self.render_clients(text);
         let of = |path: &str| &self.0[&format!("/etcdserverpb.{path}")];
-        for (method, name, help) in MAINTENANCE {
+        for (method, name, help) in MAINTENANCE_HISTOGRAMS {
             text.histogram(name, help).buckets("", &of(&format!("Maintenance/{method}")).took);
         }
         let defragment = of("Maintenance/Defragment");
@@ -173,7 +173,7 @@ impl Requests {
 
     /// Each counter is there from the start: dashboards subtract one from another, and a series
     /// that is missing would empty the result.
-    fn render_grpc(&self, text: &mut Text) {
+    fn render_grpc(&self, text: &mut Exposition) {
         let mut by_method = |name, help, count: fn(&Method) -> u64| {
             let mut counter = text.counter(name, help);
             self.0
@@ -203,7 +203,7 @@ impl Requests {
         }
     }
 
-    fn render_clients(&self, text: &mut Text) {
+    fn render_clients(&self, text: &mut Exposition) {
         let help = "Calls that have arrived, by the version that their clients name.";
         let mut calls = text.counter("etcd_server_client_requests_total", help);
         for (at, version) in CLIENT_VERSIONS.iter().enumerate() {

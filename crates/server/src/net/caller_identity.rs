@@ -14,16 +14,16 @@ use super::jwt::Signer;
 use crate::credentials::without_scheme;
 
 /// gRPC transmits binary headers in base64.
-const VOUCHED: &str = "quorate-vouched-bin";
+const IDENTITY_HEADER: &str = "quorate-vouched-bin";
 
 /// The user that the client's certificate names, encoded as the value of the header.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Peer(Option<HeaderValue>);
+pub(crate) struct CertificateUser(Option<HeaderValue>);
 
-impl Peer {
+impl CertificateUser {
     /// As in etcd, a certificate needs no auth revision: the owner of its key is the user.
-    pub(crate) fn named(name: &str) -> Peer {
-        Peer(Some(header(&vouched(name, None))))
+    pub(crate) fn named(name: &str) -> CertificateUser {
+        CertificateUser(Some(header(&vouched(name, None))))
     }
 
     pub(crate) fn is_named(&self) -> bool {
@@ -37,33 +37,34 @@ fn secret() -> &'static [u8; 16] {
     SECRET.get_or_init(rand::random)
 }
 
-fn header(statement: &str) -> HeaderValue {
-    let value = BinaryMetadataValue::from_bytes(&[&secret()[..], statement.as_bytes()].concat());
+fn header(verified_identity: &str) -> HeaderValue {
+    let value =
+        BinaryMetadataValue::from_bytes(&[&secret()[..], verified_identity.as_bytes()].concat());
     HeaderValue::from_bytes(value.as_encoded_bytes()).expect("base64 can stand in a header")
 }
 
 /// Adds the header with the caller's verified identity, unless the caller has a simple token. A
 /// token takes precedence over a certificate.
-pub(crate) fn vouch(headers: &mut HeaderMap, peer: &Peer, signer: Option<&Signer>) {
-    if signer.is_none() && !peer.is_named() {
+pub(crate) fn vouch(headers: &mut HeaderMap, user: &CertificateUser, signer: Option<&Signer>) {
+    if signer.is_none() && !user.is_named() {
         return;
     }
-    let says = match headers.get("token").or_else(|| headers.get(AUTHORIZATION)) {
+    let identity = match headers.get("token").or_else(|| headers.get(AUTHORIZATION)) {
         Some(token) => signer.and_then(|signer| {
             let token = token.to_str().ok()?;
             signer.verify(without_scheme(token)).as_deref().map(header)
         }),
         // A gateway in front of the member presents its own certificate, not its caller's.
         None if headers.contains_key("grpcgateway-accept") => None,
-        None => peer.0.clone(),
+        None => user.0.clone(),
     };
-    if let Some(says) = says {
-        headers.insert(VOUCHED, says);
+    if let Some(identity) = identity {
+        headers.insert(IDENTITY_HEADER, identity);
     }
 }
 
 /// The identity that [`vouch`] has added.
-pub(crate) fn statement(metadata: &MetadataMap) -> Option<String> {
-    let statement = metadata.get_bin(VOUCHED)?.to_bytes().ok()?;
-    String::from_utf8(statement.strip_prefix(&secret()[..])?.to_vec()).ok()
+pub(crate) fn verified_identity(metadata: &MetadataMap) -> Option<String> {
+    let verified_identity = metadata.get_bin(IDENTITY_HEADER)?.to_bytes().ok()?;
+    String::from_utf8(verified_identity.strip_prefix(&secret()[..])?.to_vec()).ok()
 }

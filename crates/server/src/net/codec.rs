@@ -12,30 +12,30 @@ use tonic::codec::{self, BufferSettings};
 use tonic_prost::ProstCodec;
 
 /// A buffer grows by steps of this size.
-const STEP: usize = 512;
+const BUFFER_BYTES: usize = 512;
 /// The responses of a stream are batched up to this size, as in tonic.
-const TOGETHER: usize = 32 * 1024;
+const MAX_BATCH_BYTES: usize = 32 * 1024;
 
 /// Each message begins with a byte that says whether it is compressed, and with its length.
-pub(crate) const PREFIX: usize = 5;
+pub(crate) const PREFIX_BYTES: usize = 5;
 
 /// Encodes an uncompressed gRPC message with its prefix, for callers that bypass tonic.
 pub(crate) fn framed(message: &impl Message) -> Result<Vec<u8>, Status> {
     let length = message.encoded_len();
     let prefix = prefix(length as u64)?;
-    let mut bytes = Vec::with_capacity(PREFIX + length);
+    let mut bytes = Vec::with_capacity(PREFIX_BYTES + length);
     bytes.put_slice(&prefix);
     message.encode_raw(&mut bytes);
     Ok(bytes)
 }
 
 /// The prefix of a message that is not compressed.
-pub(crate) fn prefix(length: u64) -> Result<[u8; PREFIX], Status> {
-    let told = u32::try_from(length).map_err(|_| {
+pub(crate) fn prefix(length: u64) -> Result<[u8; PREFIX_BYTES], Status> {
+    let encoded = u32::try_from(length).map_err(|_| {
         Status::resource_exhausted(format!("grpc: message too large ({length} bytes)"))
     })?;
-    let mut prefix = [0; PREFIX];
-    prefix[1..].copy_from_slice(&told.to_be_bytes());
+    let mut prefix = [0; PREFIX_BYTES];
+    prefix[1..].copy_from_slice(&encoded.to_be_bytes());
     Ok(prefix)
 }
 
@@ -59,10 +59,10 @@ where
     type Decoder = <ProstCodec<T, U> as codec::Codec>::Decoder;
 
     fn encoder(&mut self) -> Self::Encoder {
-        ProstCodec::<T, U>::raw_encoder(BufferSettings::new(STEP, TOGETHER))
+        ProstCodec::<T, U>::raw_encoder(BufferSettings::new(BUFFER_BYTES, MAX_BATCH_BYTES))
     }
 
     fn decoder(&mut self) -> Self::Decoder {
-        ProstCodec::<T, U>::raw_decoder(BufferSettings::new(STEP, TOGETHER))
+        ProstCodec::<T, U>::raw_decoder(BufferSettings::new(BUFFER_BYTES, MAX_BATCH_BYTES))
     }
 }

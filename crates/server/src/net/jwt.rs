@@ -19,7 +19,7 @@ use tonic::Status;
 use x509_parser::prelude::{FromDer as _, SubjectPublicKeyInfo};
 
 use super::tls::provider;
-use super::tls::x509::{self, Certificate, OWN_KEYS, SEQUENCE};
+use super::tls::x509::{self, Certificate, SEQUENCE, SIGNING_KEYS_HINT};
 use crate::options::{LoginTokens, SignedTokens};
 
 /// The keys that sign and verify tokens. Without a signing key, it only verifies.
@@ -55,7 +55,7 @@ pub enum LoginError {
     },
     /// The file holds no key for this method.
     #[error(
-        "{}: this is no key for {method}, or the two keys are no pair: {problem}. {OWN_KEYS}",
+        "{}: this is no key for {method}, or the two keys are no pair: {problem}. {SIGNING_KEYS_HINT}",
         path.display()
     )]
     Key {

@@ -10,7 +10,7 @@ mod jwt;
 mod runtime;
 pub(crate) mod tls;
 
-pub(crate) use caller_identity::statement;
+pub(crate) use caller_identity::verified_identity;
 pub(crate) use codec::Codec;
 pub(crate) use dial::{Socket, dial};
 pub use jwt::LoginError;

@@ -12,10 +12,10 @@ pub(crate) use tokio::task::spawn_blocking;
 use tracing::dispatcher;
 use tracing::subscriber::NoSubscriber;
 
-use crate::join_handle::{self, Thread};
+use crate::join_handle::{self, JoinHandle};
 
 /// Starts a thread without sockets, which lives until its future ends.
-pub(crate) fn spawn<F>(name: &str, future: F) -> io::Result<Thread<F::Output>>
+pub(crate) fn spawn<F>(name: &str, future: F) -> io::Result<JoinHandle<F::Output>>
 where
     F: Future<Output: Send> + Send + 'static,
 {
@@ -24,12 +24,12 @@ where
     let (end, ended) = oneshot::channel();
     // The receiver may be gone.
     start_thread(name, move || drop(end.send(runtime.block_on(future))))?;
-    Ok(Thread(ended))
+    Ok(JoinHandle(ended))
 }
 
 /// Starts a thread with sockets. The thread and its connections end when the future ends or the
 /// handle is dropped.
-pub(crate) fn spawn_with_sockets<F>(name: &str, future: F) -> io::Result<Thread<F::Output>>
+pub(crate) fn spawn_with_sockets<F>(name: &str, future: F) -> io::Result<JoinHandle<F::Output>>
 where
     F: Future<Output: Send> + Send + 'static,
 {
@@ -46,7 +46,7 @@ where
         // The receiver may be gone.
         let _ = result.map(|result| end.send(result));
     })?;
-    Ok(Thread(ended))
+    Ok(JoinHandle(ended))
 }
 
 fn runtime_with_sockets() -> io::Result<Runtime> {
@@ -79,7 +79,7 @@ impl Spawner {
         Ok(spawner)
     }
 
-    pub(crate) fn spawn<F>(&self, task: F) -> Thread<F::Output>
+    pub(crate) fn spawn<F>(&self, task: F) -> JoinHandle<F::Output>
     where
         F: Future<Output: Send> + Send + 'static,
     {

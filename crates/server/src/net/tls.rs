@@ -60,7 +60,7 @@ pub enum TlsError {
         problem: String,
     },
     /// The certificate and the key do not belong together, or are refused.
-    #[error("{}: {}", .0, in_words(.1))]
+    #[error("{}: {}", .0, describe_error(.1))]
     Refused(String, rustls::Error),
     /// A self-signed certificate cannot be generated.
     #[error("no certificate can be made: {0}")]
@@ -72,16 +72,16 @@ pub enum TlsError {
 pub(crate) struct Certificates {
     tls: TlsSettings,
     /// The self-signed certificate that was generated at the start, if no file is named.
-    made: Option<Arc<CertifiedKey>>,
+    self_signed: Option<Arc<CertifiedKey>>,
     revocations: Option<Arc<Revocations>>,
-    current: Mutex<Current>,
+    current: Mutex<LoadedConfigs>,
     pub(crate) peer_addresses: PeerAddresses,
 }
 
 #[derive(Debug)]
-struct Current {
+struct LoadedConfigs {
     /// The stamp of each file when it was read.
-    read: Vec<Option<Stamp>>,
+    read: Vec<Option<FileStamp>>,
     /// A member without a certificate can only dial.
     server: Option<Arc<ServerConfig>>,
     client: Arc<ClientConfig>,
@@ -95,12 +95,13 @@ impl Certificates {
         addresses: &[IpAddr],
         local_address: Option<IpAddr>,
     ) -> Result<Arc<Certificates>, TlsError> {
-        let made = tls.is_automatic().then(|| make(addresses)).transpose()?;
+        let self_signed =
+            tls.is_automatic().then(|| generate_self_signed(addresses)).transpose()?;
         let revocations = tls.rules.crl_file.as_deref().map(Revocations::open).transpose()?;
         let revocations = revocations.map(Arc::new);
-        let current = Mutex::new(configure(&tls, made.as_ref(), revocations.as_ref())?);
+        let current = Mutex::new(configure(&tls, self_signed.as_ref(), revocations.as_ref())?);
         let peer_addresses = PeerAddresses::new(local_address);
-        Ok(Arc::new(Certificates { tls, made, revocations, current, peer_addresses }))
+        Ok(Arc::new(Certificates { tls, self_signed, revocations, current, peer_addresses }))
     }
 
     pub(crate) fn server(&self) -> Arc<ServerConfig> {
@@ -111,12 +112,12 @@ impl Certificates {
         Arc::clone(&self.renewed().client)
     }
 
-    fn renewed(&self) -> MutexGuard<'_, Current> {
+    fn renewed(&self) -> MutexGuard<'_, LoadedConfigs> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         let stamps = stamps(&self.tls);
         if stamps != current.read {
             current.read = stamps;
-            match configure(&self.tls, self.made.as_ref(), self.revocations.as_ref()) {
+            match configure(&self.tls, self.self_signed.as_ref(), self.revocations.as_ref()) {
                 Ok(renewed) => {
                     *current = renewed;
                     info!("took new certificates");
@@ -131,10 +132,10 @@ impl Certificates {
 /// Why a handshake has failed.
 pub(crate) fn reason(error: &io::Error) -> String {
     let of_tls = error.get_ref().and_then(|inner| inner.downcast_ref());
-    of_tls.map_or_else(|| error.to_string(), in_words)
+    of_tls.map_or_else(|| error.to_string(), describe_error)
 }
 
-fn in_words(error: &rustls::Error) -> String {
+fn describe_error(error: &rustls::Error) -> String {
     match error {
         rustls::Error::InvalidCertificate(CertificateError::Other(ours)) => ours.to_string(),
         rustls::Error::General(ours) => ours.clone(),
@@ -154,14 +155,14 @@ pub(super) fn provider() -> CryptoProvider {
 }
 
 /// Identifies a version of a file: by its inode, its length, and the time of its last change.
-type Stamp = (u64, u64, i64, i64);
+type FileStamp = (u64, u64, i64, i64);
 
-fn stamp(file: &Path) -> Option<Stamp> {
+fn stamp(file: &Path) -> Option<FileStamp> {
     let found = std::fs::metadata(file).ok()?;
     Some((found.ino(), found.len(), found.mtime(), found.mtime_nsec()))
 }
 
-fn stamps(tls: &TlsSettings) -> Vec<Option<Stamp>> {
+fn stamps(tls: &TlsSettings) -> Vec<Option<FileStamp>> {
     let files = [&tls.files.cert_file, &tls.files.key_file, &tls.files.trusted_ca_file];
     let dialling = tls.dialling_files.iter().flat_map(|(certificate, key)| [certificate, key]);
     files.into_iter().flatten().chain(dialling).map(|file| stamp(file)).collect()
@@ -170,13 +171,13 @@ fn stamps(tls: &TlsSettings) -> Vec<Option<Stamp>> {
 /// Neither side resumes sessions, so that every connection has its certificate checked.
 fn configure(
     tls: &TlsSettings,
-    made: Option<&Arc<CertifiedKey>>,
+    self_signed: Option<&Arc<CertifiedKey>>,
     revocations: Option<&Arc<Revocations>>,
-) -> Result<Current, TlsError> {
+) -> Result<LoadedConfigs, TlsError> {
     let read = stamps(tls);
     let listening = match (&tls.files.cert_file, &tls.files.key_file) {
         (Some(certificate), Some(key)) => Some(identity(certificate, key)?),
-        _ => made.cloned(),
+        _ => self_signed.cloned(),
     };
     let dialling = match &tls.dialling_files {
         Some((certificate, key)) => Some(identity(certificate, key)?),
@@ -225,7 +226,7 @@ fn configure(
     };
     client.alpn_protocols = vec![PROTOCOLS[0].to_vec()];
     client.resumption = Resumption::disabled();
-    Ok(Current { read, server, client: Arc::new(client) })
+    Ok(LoadedConfigs { read, server, client: Arc::new(client) })
 }
 
 /// Reads a chain of certificates and the first one's key. rustls would refuse a certificate of
@@ -240,7 +241,7 @@ fn identity(file: &Path, key_file: &Path) -> Result<Arc<CertifiedKey>, TlsError>
             key_file,
             format!(
                 "the key cannot be used; that of the certificate is {kind}. {}",
-                x509::OWN_KEYS
+                x509::SIGNING_KEYS_HINT
             ),
         )
     })?;
@@ -272,11 +273,13 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
 }
 
 /// Generates a self-signed certificate for these addresses and `localhost`.
-fn make(addresses: &[IpAddr]) -> Result<Arc<CertifiedKey>, TlsError> {
+fn generate_self_signed(addresses: &[IpAddr]) -> Result<Arc<CertifiedKey>, TlsError> {
     let names = addresses.iter().map(IpAddr::to_string).chain(["localhost".to_owned()]);
     let key = KeyPair::generate()?;
     let certificate = CertificateParams::new(names.collect::<Vec<_>>())?.self_signed(&key)?;
     let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-    let made = CertifiedKey::from_der(vec![certificate.der().clone()], key, &provider());
-    made.map(Arc::new).map_err(|error| TlsError::Refused("the certificate".to_owned(), error))
+    let self_signed = CertifiedKey::from_der(vec![certificate.der().clone()], key, &provider());
+    self_signed
+        .map(Arc::new)
+        .map_err(|error| TlsError::Refused("the certificate".to_owned(), error))
 }

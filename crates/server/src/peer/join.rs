@@ -11,13 +11,13 @@ use tonic::Response;
 use super::link::{cause, connect};
 use crate::net::Certificates;
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
-use crate::options::{Founder, Url};
+use crate::options::{InitialMember, Url};
 
 /// How long one member may take to answer, once it is dialled.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a joining member retries: its addition may not have reached all members yet.
-const PATIENCE: Duration = Duration::from_secs(10);
-const RETRY: Duration = Duration::from_millis(200);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// A cluster, as one of its members describes it.
 #[derive(Clone, Debug)]
@@ -25,7 +25,7 @@ pub(crate) struct KnownCluster {
     pub(crate) cluster_id: u64,
     /// The id of the joining member.
     pub(crate) id: NodeId,
-    pub(crate) members: Vec<Founder>,
+    pub(crate) members: Vec<InitialMember>,
 }
 
 /// Why a member cannot join.
@@ -45,35 +45,35 @@ pub(crate) async fn introduce(
     others: &[Url],
     certificates: Option<&Arc<Certificates>>,
 ) -> Result<KnownCluster, JoinError> {
-    let gives_up = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + JOIN_TIMEOUT;
     let mut urls: Vec<String> = own.iter().map(Url::to_string).collect();
     urls.sort_unstable();
     loop {
         let mut failure = JoinError::Alone(None);
         for url in others {
-            match ask(url, certificates).await {
+            match query(url, certificates).await {
                 Err(why) if matches!(failure, JoinError::Alone(_)) => {
                     failure = JoinError::Alone(Some(format!("{url}: {why}")));
                 }
                 Err(_) => {}
                 Ok(introduced) => match find(&urls, introduced) {
-                    Some(acquainted) => return Ok(acquainted),
+                    Some(cluster) => return Ok(cluster),
                     None => failure = JoinError::Unknown(urls.join(",")),
                 },
             }
         }
-        if Instant::now() >= gives_up {
+        if Instant::now() >= deadline {
             return Err(failure);
         }
-        sleep(RETRY).await;
+        sleep(RETRY_DELAY).await;
     }
 }
 
-async fn ask(url: &Url, certificates: Option<&Arc<Certificates>>) -> Result<Introduced, String> {
+async fn query(url: &Url, certificates: Option<&Arc<Certificates>>) -> Result<Introduced, String> {
     let channel = connect(url, certificates).await.map_err(|error| cause(&error))?;
     let mut client = PeerClient::new(channel);
-    let introduced = timeout(ANSWERS_WITHIN, client.introduce(Introduction {})).await;
-    let introduced = introduced.map_err(|_| format!("it is silent for {ANSWERS_WITHIN:?}"))?;
+    let introduced = timeout(RESPONSE_TIMEOUT, client.introduce(Introduction {})).await;
+    let introduced = introduced.map_err(|_| format!("it is silent for {RESPONSE_TIMEOUT:?}"))?;
     introduced.map(Response::into_inner).map_err(|status| status.message().to_owned())
 }
 
@@ -84,7 +84,7 @@ fn find(own: &[String], introduced: Introduced) -> Option<KnownCluster> {
         urls == own
     };
     let id = introduced.members.iter().find(|member| is_own(&member.peer_urls))?.id;
-    let members = introduced.members.into_iter().map(|member| Founder {
+    let members = introduced.members.into_iter().map(|member| InitialMember {
         id: NodeId(member.id),
         name: member.name,
         peer_urls: member.peer_urls.iter().filter_map(|url| url.parse().ok()).collect(),

@@ -26,36 +26,36 @@ use super::protocol_version::Versions;
 use super::wire;
 use crate::channel::MemberHandle;
 use crate::fault_injection::Faults;
-use crate::member_registry::{Name, Names};
+use crate::member_registry::{MemberName, MemberRegistry};
 use crate::metrics::{Metrics, PeerCounts};
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
 use crate::net::{self, Certificates, Spawner};
-use crate::options::{Founder, Url};
+use crate::options::{InitialMember, Url};
 
 /// How many messages of consensus may wait for one peer.
-const QUEUE: usize = 4_096;
+const CONSENSUS_QUEUE_CAPACITY: usize = 4_096;
 /// How many messages between stores may wait for one peer. Each may be as large as a part of a
 /// snapshot, of which a member requests one at a time.
-const STORE_QUEUE: usize = 512;
+const STORE_QUEUE_CAPACITY: usize = 512;
 /// How many frames may wait for the connection.
-const FRAMES: usize = 64;
+const FRAME_QUEUE_CAPACITY: usize = 64;
 /// How long to wait before the next attempt.
-const RETRY: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// A connection without traffic for this long is checked with a ping.
-const KEEP_ALIVE: Duration = Duration::from_secs(2);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the answer to the ping may take.
-const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How often the round-trip time to a peer is measured.
-const BETWEEN_MEASURES: Duration = Duration::from_secs(5);
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A connection that lasts this long counts as established: the peer has not refused it.
-const SETTLED: Duration = Duration::from_secs(1);
+const MIN_ESTABLISHED_AGE: Duration = Duration::from_secs(1);
 /// The log reports a peer that could not be reached for this long.
-const UNREACHED: Duration = Duration::from_secs(5);
+const UNREACHABLE_LOG_DELAY: Duration = Duration::from_secs(5);
 
 /// The status with which a peer reports that this member was removed from the cluster.
-pub(super) const EXPELLED: Code = Code::Aborted;
+pub(super) const REMOVED_CODE: Code = Code::Aborted;
 
 /// The links to all peers. Their tasks end when this is dropped.
 #[derive(Debug)]
@@ -64,12 +64,12 @@ pub(crate) struct Links {
     own: (u64, NodeId),
     certificates: Option<Arc<Certificates>>,
     member: MemberHandle,
-    names: Names,
+    names: MemberRegistry,
     metrics: Metrics,
     faults: Faults,
     open: BTreeMap<NodeId, Link>,
     /// Set once a peer reports that this member was removed from the cluster.
-    expelled: Arc<AtomicBool>,
+    removed: Arc<AtomicBool>,
     /// The member's thread, which also runs the connections.
     thread: Spawner,
 }
@@ -77,36 +77,36 @@ pub(crate) struct Links {
 #[derive(Debug)]
 struct Link {
     urls: Vec<Url>,
-    queue: Queue,
+    queue: QueueSenders,
     counts: Arc<PeerCounts>,
 }
 
 /// The senders of the messages for one peer.
 #[derive(Debug)]
-struct Queue {
+struct QueueSenders {
     consensus: mpsc::Sender<PeerMessage>,
     store: mpsc::Sender<PeerMessage>,
 }
 
 /// The receivers of the messages for one peer.
-struct Queued {
+struct QueueReceivers {
     consensus: mpsc::Receiver<PeerMessage>,
     store: mpsc::Receiver<PeerMessage>,
 }
 
 /// A peer, and the greeting that it gets first.
 struct Peer {
-    names: Names,
+    names: MemberRegistry,
     urls: Vec<Url>,
     hello: Hello,
     member: MemberHandle,
     counts: Arc<PeerCounts>,
     certificates: Option<Arc<Certificates>>,
-    expelled: Arc<AtomicBool>,
+    removed: Arc<AtomicBool>,
 }
 
 /// Why a connection has ended.
-enum Ending {
+enum Disconnect {
     /// The connection failed, or broke, for this reason.
     Lost(String),
     /// The senders are gone.
@@ -117,8 +117,8 @@ impl Links {
     /// Opens links to all members but this one.
     pub(crate) fn open(
         own: (u64, NodeId),
-        members: &[Founder],
-        (member, names, metrics, faults): (&MemberHandle, &Names, &Metrics, &Faults),
+        members: &[InitialMember],
+        (member, names, metrics, faults): (&MemberHandle, &MemberRegistry, &Metrics, &Faults),
         certificates: Option<&Arc<Certificates>>,
         thread: &Spawner,
     ) -> Links {
@@ -130,7 +130,7 @@ impl Links {
             metrics: metrics.clone(),
             faults: faults.clone(),
             open: BTreeMap::new(),
-            expelled: Arc::default(),
+            removed: Arc::default(),
             thread: thread.clone(),
         };
         links.update(members.iter().map(|member| (member.id, member.peer_urls.clone())).collect());
@@ -161,15 +161,15 @@ impl Links {
             member: self.member.clone(),
             counts: Arc::clone(&counts),
             certificates: self.certificates.clone(),
-            expelled: Arc::clone(&self.expelled),
+            removed: Arc::clone(&self.removed),
         };
         self.thread.spawn(peer.run(queued));
         Link { urls, queue, counts }
     }
 
     /// Whether a peer has reported that this member was removed from the cluster.
-    pub(crate) fn is_expelled(&self) -> bool {
-        self.expelled.load(Ordering::Relaxed)
+    pub(crate) fn is_removed(&self) -> bool {
+        self.removed.load(Ordering::Relaxed)
     }
 
     /// Sends a message, or drops it if the queue is full.
@@ -193,13 +193,16 @@ impl Links {
     }
 }
 
-fn queue() -> (Queue, Queued) {
-    let (consensus, from_consensus) = mpsc::channel(QUEUE);
-    let (store, from_store) = mpsc::channel(STORE_QUEUE);
-    (Queue { consensus, store }, Queued { consensus: from_consensus, store: from_store })
+fn queue() -> (QueueSenders, QueueReceivers) {
+    let (consensus, from_consensus) = mpsc::channel(CONSENSUS_QUEUE_CAPACITY);
+    let (store, from_store) = mpsc::channel(STORE_QUEUE_CAPACITY);
+    (
+        QueueSenders { consensus, store },
+        QueueReceivers { consensus: from_consensus, store: from_store },
+    )
 }
 
-impl Queued {
+impl QueueReceivers {
     /// The next message to send; `None` once the senders are gone.
     async fn next(&mut self) -> Option<PeerMessage> {
         tokio::select! {
@@ -228,55 +231,55 @@ impl Queued {
 
 /// Since when a peer has been unreachable, and whether that was logged.
 #[derive(Debug)]
-struct Contact {
+struct Reachability {
     lost: Option<Instant>,
     reported: bool,
 }
 
-impl Contact {
-    fn new() -> Contact {
-        Contact { lost: Some(Instant::now()), reported: false }
+impl Reachability {
+    fn new() -> Reachability {
+        Reachability { lost: Some(Instant::now()), reported: false }
     }
 
-    fn failed(&mut self, peer: &Name, url: &Url, why: &str) {
+    fn failed(&mut self, peer: &MemberName, url: &Url, why: &str) {
         let lost = *self.lost.get_or_insert_with(Instant::now);
-        if !self.reported && lost.elapsed() >= UNREACHED {
+        if !self.reported && lost.elapsed() >= UNREACHABLE_LOG_DELAY {
             warn!("{peer} is not reached at {url}: {why}");
             self.reported = true;
         }
     }
 
-    fn connected(&mut self, peer: &Name) {
+    fn connected(&mut self, peer: &MemberName) {
         if self.reported {
             info!("{peer} is reached again");
         }
-        *self = Contact { lost: None, reported: false };
+        *self = Reachability { lost: None, reported: false };
     }
 }
 
 impl Peer {
-    async fn run(self, mut queue: Queued) {
-        let mut contact = Contact::new();
+    async fn run(self, mut queue: QueueReceivers) {
+        let mut reachability = Reachability::new();
         for url in self.urls.iter().cycle() {
-            match self.run_connection(url, &mut queue, &mut contact).await {
-                Ending::Done => return,
-                Ending::Lost(why) => contact.failed(&self.name(), url, &why),
+            match self.run_connection(url, &mut queue, &mut reachability).await {
+                Disconnect::Done => return,
+                Disconnect::Lost(why) => reachability.failed(&self.name(), url, &why),
             }
-            sleep(RETRY).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 
-    fn name(&self) -> Name {
+    fn name(&self) -> MemberName {
         self.names.name(NodeId(self.hello.to))
     }
 
     /// Turns the end of a call into the reason why the connection has ended.
-    fn ending<T>(&self, ended: Result<T, tonic::Status>) -> Ending {
-        Ending::Lost(match ended {
+    fn disconnect_reason<T>(&self, ended: Result<T, tonic::Status>) -> Disconnect {
+        Disconnect::Lost(match ended {
             Ok(_) => "it closed the connection".to_owned(),
             Err(status) => {
-                if status.code() == EXPELLED {
-                    self.expelled.store(true, Ordering::Relaxed);
+                if status.code() == REMOVED_CODE {
+                    self.removed.store(true, Ordering::Relaxed);
                 }
                 status.message().to_owned()
             }
@@ -284,44 +287,49 @@ impl Peer {
     }
 
     /// Sends messages on one connection until it breaks.
-    async fn run_connection(&self, url: &Url, queue: &mut Queued, contact: &mut Contact) -> Ending {
+    async fn run_connection(
+        &self,
+        url: &Url,
+        queue: &mut QueueReceivers,
+        reachability: &mut Reachability,
+    ) -> Disconnect {
         let connected = connect(url, self.certificates.as_ref()).await;
         // Messages that have waited during the attempt are outdated.
         if !queue.discard(&self.counts) {
-            return Ending::Done;
+            return Disconnect::Done;
         }
         let channel = match connected {
             Ok(channel) => channel,
-            Err(error) => return Ending::Lost(cause(&error)),
+            Err(error) => return Disconnect::Lost(cause(&error)),
         };
-        let (frames, stream) = mpsc::channel(FRAMES);
+        let (frames, stream) = mpsc::channel(FRAME_QUEUE_CAPACITY);
         let hello = Frame { frame: Some(frame::Frame::Hello(self.hello)) };
-        frames.try_send(hello).expect("a new queue has room");
+        frames.try_send(hello).expect("a new queue has space");
         let mut client = PeerClient::new(channel);
         let mut measured = Box::pin(self.probe(client.clone()));
         let mut request = tonic::Request::new(ReceiverStream::new(stream));
-        Versions::tell(request.metadata_mut());
+        Versions::add_ours(request.metadata_mut());
         let mut call = Box::pin(client.deliver(request));
-        let (settles, mut settled) = (Instant::now() + SETTLED, None);
+        let (settles, mut settled) = (Instant::now() + MIN_ESTABLISHED_AGE, None);
         loop {
             let message = tokio::select! {
-                ended = &mut call => return self.ending(ended),
+                ended = &mut call => return self.disconnect_reason(ended),
                 () = sleep_until(settles), if settled.is_none() => {
-                    contact.connected(&self.name());
+                    reachability.connected(&self.name());
                     settled = Some(self.counts.connected());
                     continue;
                 }
                 never = &mut measured => match never {},
                 message = queue.next() => message,
             };
-            let Some(message) = message else { return Ending::Done };
+            let Some(message) = message else { return Disconnect::Done };
             let frame = wire::to_frame(message);
             self.counts.sent(frame.encoded_len());
             tokio::select! {
-                ended = &mut call => return self.ending(ended),
+                ended = &mut call => return self.disconnect_reason(ended),
                 sent = frames.send(frame) => {
                     if sent.is_err() {
-                        return Ending::Lost("the connection broke".to_owned());
+                        return Disconnect::Lost("the connection broke".to_owned());
                     }
                 }
             }
@@ -343,7 +351,7 @@ impl Peer {
                     self.answer_first_start(answer.get_ref()).await;
                 }
             }
-            sleep(BETWEEN_MEASURES).await;
+            sleep(PROBE_INTERVAL).await;
         }
     }
 
@@ -369,8 +377,8 @@ pub(super) async fn connect(
 ) -> Result<Channel, transport::Error> {
     let endpoint = Endpoint::from_shared(url.request_uri()).expect("our URLs are URIs");
     let endpoint = endpoint
-        .http2_keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
+        .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
+        .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .keep_alive_while_idle(true);
     net::dial(endpoint, url, certificates).await
 }
@@ -411,18 +419,18 @@ mod tests {
         let mut links = Links::open(
             (1, NodeId(1)),
             &[],
-            (&member, &Names::of(&[]), &Metrics::default(), &Faults::none()),
+            (&member, &MemberRegistry::of(&[]), &Metrics::default(), &Faults::none()),
             None,
             &Spawner::start("member").expect("the system gives a thread"),
         );
         let counts = Metrics::default().of_peer(NodeId(2));
         links.open.insert(NodeId(2), Link { urls: Vec::new(), queue, counts });
-        for _ in 0..2 * QUEUE {
+        for _ in 0..2 * CONSENSUS_QUEUE_CAPACITY {
             links.send(store_message());
         }
         links.send(raft_message());
         assert_eq!(queued.next().await, Some(raft_message()));
-        for _ in 0..STORE_QUEUE {
+        for _ in 0..STORE_QUEUE_CAPACITY {
             assert_eq!(queued.next().await, Some(store_message()));
         }
         drop(links);

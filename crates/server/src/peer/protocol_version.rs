@@ -26,15 +26,15 @@ impl Versions {
 
     /// Reads the versions from a call or a response.
     pub(super) fn of(metadata: &MetadataMap) -> Versions {
-        let told = || {
+        let parse = || {
             let (oldest, newest) = metadata.get(HEADER)?.to_str().ok()?.split_once('-')?;
             Some(Versions { oldest: oldest.parse().ok()?, newest: newest.parse().ok()? })
         };
-        told().unwrap_or(Versions { oldest: 1, newest: 1 })
+        parse().unwrap_or(Versions { oldest: 1, newest: 1 })
     }
 
     /// Adds our versions to a call or an answer.
-    pub(super) fn tell(metadata: &mut MetadataMap) {
+    pub(super) fn add_ours(metadata: &mut MetadataMap) {
         let Versions { oldest, newest } = Versions::OURS;
         let value = format!("{oldest}-{newest}").parse().expect("digits can stand in a header");
         metadata.insert(HEADER, value);
@@ -76,7 +76,7 @@ mod tests {
         let mut metadata = MetadataMap::new();
         let silent = Versions::of(&metadata);
         assert!(silent.check().is_ok() && !silent.answers_first_starts());
-        Versions::tell(&mut metadata);
+        Versions::add_ours(&mut metadata);
         assert_eq!(Versions::of(&metadata), Versions::OURS);
         assert!(Versions { oldest: 2, newest: 7 }.check().is_ok());
         let refusal = Versions { oldest: 3, newest: 7 }.check().expect_err("it is too new");

@@ -15,12 +15,12 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::warn;
 
-use super::link::EXPELLED;
+use super::link::REMOVED_CODE;
 use super::protocol_version::Versions;
 use super::wire;
 use crate::channel::MemberHandle;
 use crate::fault_injection::Faults;
-use crate::member_registry::Names;
+use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
 use crate::net::stubs::quoratepb::peer_server::Peer;
 
@@ -32,8 +32,8 @@ pub(crate) struct PeerService {
     own: NodeId,
     cluster_id: u64,
     /// The members of the cluster.
-    members: Names,
-    refused: Arc<Mutex<Refused>>,
+    members: MemberRegistry,
+    refused: Arc<Mutex<LoggedRefusals>>,
     stop: watch::Receiver<bool>,
 }
 
@@ -41,7 +41,7 @@ impl PeerService {
     pub(crate) fn new(
         (member, metrics, faults): (MemberHandle, Metrics, Faults),
         (cluster_id, own): (u64, NodeId),
-        members: Names,
+        members: MemberRegistry,
         stop: watch::Receiver<bool>,
     ) -> PeerService {
         PeerService {
@@ -92,7 +92,7 @@ impl PeerService {
 
     /// Refuses a peer that was removed from the cluster. It may not know that yet.
     fn refuse_removed(&self, peer: NodeId) -> Result<(), Status> {
-        if self.members.is_removed(peer) { Err(expelled()) } else { Ok(()) }
+        if self.members.is_removed(peer) { Err(removed()) } else { Ok(()) }
     }
 
     /// Hands a peer's messages to the member, until the peer closes the connection.
@@ -121,8 +121,8 @@ impl PeerService {
             format!("refused what {who} sent, and closed its connection: {}", status.message());
         let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
-        refused.retain(|_, logged| now.duration_since(*logged) < BETWEEN_REFUSALS);
-        if refused.len() < MOST_REFUSALS && !refused.contains_key(&line) {
+        refused.retain(|_, logged| now.duration_since(*logged) < REFUSAL_LOG_INTERVAL);
+        if refused.len() < MAX_LOGGED_REFUSALS && !refused.contains_key(&line) {
             warn!("{line}");
             refused.insert(line, now);
         }
@@ -143,18 +143,18 @@ impl PeerService {
     }
 }
 
-fn expelled() -> Status {
-    Status::new(EXPELLED, "the member has been permanently removed from the cluster")
+fn removed() -> Status {
+    Status::new(REMOVED_CODE, "the member has been permanently removed from the cluster")
 }
 
 /// The refusals that were logged, and when.
-type Refused = BTreeMap<String, Instant>;
+type LoggedRefusals = BTreeMap<String, Instant>;
 
 /// A refused peer reconnects at once, so the same refusal is logged only once in this interval.
-const BETWEEN_REFUSALS: Duration = Duration::from_secs(60);
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// How many different refusals are logged in that interval: any program may connect to the peer
 /// port.
-const MOST_REFUSALS: usize = 32;
+const MAX_LOGGED_REFUSALS: usize = 32;
 
 #[tonic::async_trait]
 impl Peer for PeerService {
@@ -174,7 +174,7 @@ impl Peer for PeerService {
                 received = self.receive(greeted, frames) => received?,
                 // A peer may have the entry that removes it, and never hear that the entry is
                 // committed. Then it sends nothing that could be refused.
-                () = self.members.removal(greeted) => return Err(expelled()),
+                () = self.members.removal(greeted) => return Err(removed()),
             }
             Ok(Response::new(Delivered {}))
         };
@@ -202,7 +202,7 @@ impl Peer for PeerService {
         });
         let introduced = Introduced { cluster_id: self.cluster_id, members: members.collect() };
         let mut response = Response::new(introduced);
-        Versions::tell(response.metadata_mut());
+        Versions::add_ours(response.metadata_mut());
         Ok(response)
     }
 }

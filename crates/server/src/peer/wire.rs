@@ -32,10 +32,10 @@ use quorate_raft::{
 };
 
 /// etcd's mark of a vote request that the leader has caused by a transfer.
-const TRANSFER: &[u8] = b"CampaignTransfer";
+const TRANSFER_CONTEXT: &[u8] = b"CampaignTransfer";
 /// Our mark of a follower whose disk has lost entries. Then index is the last entry that it knows
 /// to be committed, and rejectHint the last one that it may have acknowledged.
-const LOST: &[u8] = b"EntriesLost";
+const ENTRIES_LOST_CONTEXT: &[u8] = b"EntriesLost";
 
 /// Why a frame is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -151,7 +151,7 @@ fn to_raft(message: Message, mut payloads: Vec<Bytes>) -> raftpb::Message {
         }
         Body::RequestVote { last_index, last_term, transfer } => {
             (wire.index, wire.log_term) = (last_index.0, last_term.0);
-            wire.context = transfer.then(|| Bytes::from_static(TRANSFER));
+            wire.context = transfer.then(|| Bytes::from_static(TRANSFER_CONTEXT));
             MessageType::MsgVote
         }
         Body::RequestVoteReply { granted } => {
@@ -176,7 +176,7 @@ fn to_raft(message: Message, mut payloads: Vec<Bytes>) -> raftpb::Message {
         Body::AppendReply(AppendOutcome::Lost { committed, doubtful }) => {
             (wire.index, wire.reject) = (committed.0, true);
             wire.reject_hint = doubtful.0;
-            wire.context = Some(Bytes::from_static(LOST));
+            wire.context = Some(Bytes::from_static(ENTRIES_LOST_CONTEXT));
             MessageType::MsgAppResp
         }
         Body::Commit { commit } => {
@@ -251,7 +251,7 @@ fn from_raft(wire: raftpb::Message) -> Result<PeerMessage, WireError> {
             Body::PreVoteReply { campaign: Term(wire.index), granted: !wire.reject }
         }
         MessageType::MsgVote => {
-            let transfer = wire.context.is_some_and(|context| context == TRANSFER);
+            let transfer = wire.context.is_some_and(|context| context == TRANSFER_CONTEXT);
             Body::RequestVote { last_index: index, last_term: log_term, transfer }
         }
         MessageType::MsgVoteResp => Body::RequestVoteReply { granted: !wire.reject },
@@ -290,7 +290,7 @@ fn from_append_reply(wire: &raftpb::Message) -> AppendOutcome {
         return AppendOutcome::Accepted { matched: index };
     }
     let hint_index = LogIndex(wire.reject_hint);
-    if wire.context.as_ref().is_some_and(|mark| mark == LOST) {
+    if wire.context.as_ref().is_some_and(|mark| mark == ENTRIES_LOST_CONTEXT) {
         return AppendOutcome::Lost { committed: index, doubtful: hint_index };
     }
     AppendOutcome::Rejected { previous_index: index, hint_index, hint_term: Term(wire.log_term) }

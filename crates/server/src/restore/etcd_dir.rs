@@ -20,7 +20,7 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
 use super::staging::MEMBER;
-use crate::options::{Founder, Identity};
+use crate::options::{Identity, InitialMember};
 
 /// The path of etcd's store below its data directory.
 pub(crate) const DATABASE: &str = "member/snap/db";
@@ -107,7 +107,7 @@ pub(crate) struct EtcdLog {
     /// The index of the newest snapshot.
     snapshot: u64,
     /// The members that the entries of the first term add.
-    founders: Vec<Founder>,
+    founders: Vec<InitialMember>,
     /// Whether the log has any entry that does not add a founder.
     has_run: bool,
     /// The location and cause of the first read error.
@@ -130,8 +130,8 @@ impl EtcdLog {
                 What::Snapshot(snapshot) => log.snapshot = log.snapshot.max(snapshot.index),
                 What::Seal(_) | What::SealOfDamaged(_) => log.is_sealed = true,
                 What::Undecodable(why) | What::Unreadable { found: why, .. } => {
-                    let place = format!("{MEMBER}/{}, byte {}", segment.file, found.offset);
-                    log.unreadable.get_or_insert(format!("{place}: {why}"));
+                    let location = format!("{MEMBER}/{}, byte {}", segment.file, found.offset);
+                    log.unreadable.get_or_insert(format!("{location}: {why}"));
                 }
                 _ => {}
             })
@@ -166,7 +166,7 @@ impl EtcdLog {
 }
 
 /// The member that an entry of the first term adds. etcd describes it in JSON.
-fn founder_of(entry: &Entry) -> Option<Founder> {
+fn founder_of(entry: &Entry) -> Option<InitialMember> {
     if entry.r#type != EntryType::EntryConfChange as i32 || entry.term != 1 {
         return None;
     }
@@ -176,7 +176,7 @@ fn founder_of(entry: &Entry) -> Option<Founder> {
     }
     let member: serde_json::Value = serde_json::from_slice(&change.context?).ok()?;
     let urls = member["peerURLs"].as_array()?.iter().map(|url| url.as_str()?.parse().ok());
-    Some(Founder {
+    Some(InitialMember {
         id: NodeId(change.node_id),
         name: member["name"].as_str()?.to_owned(),
         peer_urls: urls.collect::<Option<_>>()?,

@@ -36,8 +36,8 @@ fn testdata(name: &str) -> PathBuf {
 fn copy(from: &Path, to: &Path) {
     for (name, bytes) in files(from) {
         let file = to.join(name);
-        fs::create_dir_all(file.parent().expect("it is in a directory")).expect("there is room");
-        fs::write(file, bytes).expect("there is room");
+        fs::create_dir_all(file.parent().expect("it is in a directory")).expect("there is space");
+        fs::write(file, bytes).expect("there is space");
     }
 }
 
@@ -76,9 +76,9 @@ fn a_trailing_slash_a_link_and_a_mount_point_are_filled_in_place() {
     let folder = TempDir::new().expect("a folder");
     let path = |name: &str| folder.path().join(name);
     for dir in ["empty", "target", "mounted/lost+found"] {
-        fs::create_dir_all(path(dir)).expect("there is room");
+        fs::create_dir_all(path(dir)).expect("there is space");
     }
-    symlink(path("target"), path("link")).expect("there is room");
+    symlink(path("target"), path("link")).expect("there is space");
     for name in ["new/", "new-too/below/.", "empty/", "link", "mounted"] {
         let inode = || fs::symlink_metadata(path(name)).ok().map(|found| found.ino());
         let before = inode();
@@ -90,7 +90,7 @@ fn a_trailing_slash_a_link_and_a_mount_point_are_filled_in_place() {
         assert!(matches!(again, Err(RestoreError::Exists(_))), "{name}: {again:?}");
     }
     // The volume behind such a link is probably not mounted.
-    symlink(path("missing"), path("dangling")).expect("there is room");
+    symlink(path("missing"), path("dangling")).expect("there is space");
     let refused = restore(&options(path("dangling")), &backup()).expect_err("it leads nowhere");
     assert!(refused.to_string().ends_with("dangling: not a directory"), "{refused}");
 }
@@ -103,7 +103,7 @@ fn no_member_starts_from_an_interrupted_restore_and_the_next_one_completes_it() 
     for has_files in [false, true] {
         let folder = TempDir::new().expect("a folder");
         let unfinished = folder.path().join(UNFINISHED);
-        fs::create_dir(&unfinished).expect("there is room");
+        fs::create_dir(&unfinished).expect("there is space");
         if has_files {
             copy(whole.path(), &unfinished);
         }
@@ -129,10 +129,10 @@ fn damaged_backup() -> Backup {
         voters: vec![1],
     };
     let file = tempfile::tempfile().expect("a file");
-    let mut writer = quorate_backup::Writer::begin(file, beside).expect("there is room");
+    let mut writer = quorate_backup::Writer::begin(file, beside).expect("there is space");
     let twice = |change| Ok::<_, BackupError>(writer.add(&change).and(writer.add(&change))?);
-    backup().each_change(twice).expect("there is room");
-    Backup::open(writer.finish().expect("there is room")).expect("its pages are whole")
+    backup().each_change(twice).expect("there is space");
+    Backup::open(writer.finish().expect("there is space")).expect("its pages are whole")
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn a_restored_member_whose_snapshot_is_damaged_does_not_start_with_an_empty_stor
     restore(&options(folder.path()), &backup()).expect("it is empty");
     let snapshots = folder.path().join("member/snap");
     for name in files(&snapshots).keys() {
-        fs::write(snapshots.join(name), "damaged").expect("there is room");
+        fs::write(snapshots.join(name), "damaged").expect("there is space");
     }
     let refused = start(folder.path()).expect_err("nothing has its data");
     assert!(matches!(refused, RecoveryError::NothingLeft(_)), "{refused}");
@@ -165,7 +165,7 @@ fn an_etcd_whose_log_has_or_may_hide_a_write_that_its_database_lacks_gives_no_ba
 
     let damaged = copy_of("killed");
     let log = File::options().write(true).open(damaged.path().join(SEGMENT)).expect("it is there");
-    log.write_all_at(b"damage", 600).expect("there is room");
+    log.write_all_at(b"damage", 600).expect("there is space");
     let missing = copy_of("killed");
     fs::remove_dir_all(missing.path().join("member/wal")).expect("it is there");
     for folder in [damaged, missing] {

@@ -21,15 +21,15 @@ use crate::settings::Settings;
 
 /// Why the log was not changed.
 #[derive(Debug)]
-enum Refusal {
+enum ForceError {
     /// The member lacks entries, which only the others have.
     Incomplete,
     Recovery(RecoveryError),
 }
 
-impl<E: Into<RecoveryError>> From<E> for Refusal {
-    fn from(error: E) -> Refusal {
-        Refusal::Recovery(error.into())
+impl<E: Into<RecoveryError>> From<E> for ForceError {
+    fn from(error: E) -> ForceError {
+        ForceError::Recovery(error.into())
     }
 }
 
@@ -38,12 +38,12 @@ impl<E: Into<RecoveryError>> From<E> for Refusal {
 pub(crate) fn apply(settings: &Settings, disk: &mut dyn Disk) -> Result<(), StartError> {
     let data_dir = settings.options.data_dir.display().to_string();
     apply_once(settings.force_new_cluster, disk).map_err(|refusal| match refusal {
-        Refusal::Incomplete => StartError::CannotForce { data_dir },
-        Refusal::Recovery(error) => StartError::Recovery { data_dir, error },
+        ForceError::Incomplete => StartError::CannotForce { data_dir },
+        ForceError::Recovery(error) => StartError::Recovery { data_dir, error },
     })
 }
 
-fn apply_once(is_set: bool, disk: &mut dyn Disk) -> Result<(), Refusal> {
+fn apply_once(is_set: bool, disk: &mut dyn Disk) -> Result<(), ForceError> {
     let directory = DiskPath::root().join("member");
     let marker = directory.join("forced");
     let was_set = match disk.len(&marker) {
@@ -67,7 +67,7 @@ fn apply_once(is_set: bool, disk: &mut dyn Disk) -> Result<(), Refusal> {
     Ok(disk.sync_dir(&directory)?)
 }
 
-fn remove_others(own: NodeId, disk: &mut dyn Disk, directory: &DiskPath) -> Result<(), Refusal> {
+fn remove_others(own: NodeId, disk: &mut dyn Disk, directory: &DiskPath) -> Result<(), ForceError> {
     let contents = Wal::read_alone(disk, directory)?;
     if !contents.is_sealed() {
         return Err(RecoveryError::OfEtcd.into());
@@ -76,11 +76,11 @@ fn remove_others(own: NodeId, disk: &mut dyn Disk, directory: &DiskPath) -> Resu
     let start = newest.map(|noted| SnapshotId { term: noted.term, index: noted.index });
     let start = start.filter(|start| contents.doubtful_up_to(*start) == 0);
     let recovered =
-        match contents.open(disk, start.ok_or(Refusal::Incomplete)?, WalOptions::default()) {
-            Err(WalError::Damaged { .. }) => return Err(Refusal::Incomplete),
+        match contents.open(disk, start.ok_or(ForceError::Incomplete)?, WalOptions::default()) {
+            Err(WalError::Damaged { .. }) => return Err(ForceError::Incomplete),
             opened => opened?,
         };
-    let configuration = last_configuration(&recovered).ok_or(Refusal::Incomplete)?;
+    let configuration = last_configuration(&recovered).ok_or(ForceError::Incomplete)?;
     let changes = changes_to_leave_alone(own, &configuration);
     if changes.is_empty() {
         return Ok(());

@@ -17,7 +17,7 @@ const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Returns once the member does not lead. It gives up after an election timeout, within which the
 /// others would have elected a leader by themselves.
-pub(crate) async fn hand_over(member: &MemberHandle, election_timeout: Duration) {
+pub(crate) async fn transfer_leadership(member: &MemberHandle, election_timeout: Duration) {
     let transfer = async {
         let successor = member.status().await.ok()?.successor?;
         // The role root exists, and the user root has it, whenever authentication is on.

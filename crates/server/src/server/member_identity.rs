@@ -9,7 +9,7 @@ use quorate_vfs::Disk;
 
 use crate::error::StartError;
 use crate::net::Certificates;
-use crate::options::{Founder, Identity, Options, Url};
+use crate::options::{Identity, InitialMember, Options, Url};
 use crate::peer::{KnownCluster, introduce};
 use crate::{cluster_file, ids};
 
@@ -31,9 +31,9 @@ pub(super) async fn identify(
     }
     let mut identity = options.first_identity()?;
     if identity.joins {
-        let (own, others): (Vec<&Founder>, Vec<&Founder>) =
+        let (own, others): (Vec<&InitialMember>, Vec<&InitialMember>) =
             identity.members.iter().partition(|member| member.id == identity.id);
-        let urls = |members: Vec<&Founder>| -> Vec<Url> {
+        let urls = |members: Vec<&InitialMember>| -> Vec<Url> {
             members.into_iter().flat_map(|member| member.peer_urls.clone()).collect()
         };
         let KnownCluster { cluster_id, id, members } =

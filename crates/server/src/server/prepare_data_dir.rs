@@ -21,16 +21,16 @@ use crate::restore::staging::{self, MEMBER, Staging, UNFINISHED};
 use crate::restore::{RestoreError, write_member};
 
 /// The converted files, until etcd's have been moved away.
-const CONVERTED: &str = "member.converted";
+const CONVERTED_DIR: &str = "member.converted";
 /// etcd's files after a conversion.
-const ETCDS: &str = "member.etcd";
+const ETCD_FILES_DIR: &str = "member.etcd";
 
 /// Makes [`Options::data_dir`], whose lock the caller holds, ready for a member's start.
 pub(crate) fn prepare(options: &Options) -> Result<(), StartError> {
     let dir = &options.data_dir;
     let failed = |error| StartError::Restore { data_dir: dir.display().to_string(), error };
-    let (member, converted) = (dir.join(MEMBER), dir.join(CONVERTED));
-    if dir.join(DATABASE).exists() && convert(options).map_err(failed)? == Files::Etcds {
+    let (member, converted) = (dir.join(MEMBER), dir.join(CONVERTED_DIR));
+    if dir.join(DATABASE).exists() && convert(options).map_err(failed)? == DirFormat::Etcd {
         let data_dir = dir.display().to_string();
         return Err(StartError::Recovery { data_dir, error: RecoveryError::OfEtcd });
     }
@@ -49,29 +49,29 @@ pub(crate) fn prepare(options: &Options) -> Result<(), StartError> {
 
 /// Which program has written a data directory.
 #[derive(Debug, PartialEq, Eq)]
-enum Files {
-    Ours,
-    Etcds,
+enum DirFormat {
+    Quorate,
+    Etcd,
 }
 
 /// Converts a directory with a database of etcd's, if no etcd has run in it. The member of a
 /// cluster that has run cannot be converted: it could not talk to the others.
-fn convert(options: &Options) -> Result<Files, RestoreError> {
+fn convert(options: &Options) -> Result<DirFormat, RestoreError> {
     let dir = &options.data_dir;
     let identity = match EtcdLog::read(dir) {
         // etcd's database was copied into a directory of quorate's.
-        Ok(log) if log.is_sealed => return Ok(Files::Ours),
+        Ok(log) if log.is_sealed => return Ok(DirFormat::Quorate),
         Ok(log) => log.restored_identity(),
         Err(_) => None,
     };
-    let Some(identity) = identity else { return Ok(Files::Etcds) };
+    let Some(identity) = identity else { return Ok(DirFormat::Etcd) };
     let backup = match backup_of_etcd(dir) {
         Ok(backup) => backup,
         Err(MigrateError::Database(error)) => return Err(error.into()),
-        Err(_) => return Ok(Files::Etcds),
+        Err(_) => return Ok(DirFormat::Etcd),
     };
     info!("converts what etcdutl has restored into {}", dir.display());
-    let (member, converted, etcds) = (dir.join(MEMBER), dir.join(CONVERTED), free_name(dir));
+    let (member, converted, etcds) = (dir.join(MEMBER), dir.join(CONVERTED_DIR), free_name(dir));
     staging::remove_all(&converted)?;
     let staging = Staging::begin(dir)?;
     let restored = write_member(options, identity, &backup, staging.path())
@@ -83,12 +83,13 @@ fn convert(options: &Options) -> Result<Files, RestoreError> {
     info!(
         "converted the store at revision {revision}; etcd's files are in {etcds}, which you may delete"
     );
-    Ok(Files::Ours)
+    Ok(DirFormat::Quorate)
 }
 
 /// A name for etcd's files that no earlier conversion has taken.
 fn free_name(dir: &Path) -> PathBuf {
-    let numbered = (2_u64..).map(|number| format!("{ETCDS}.{number}"));
-    let mut names = std::iter::once(ETCDS.to_owned()).chain(numbered).map(|name| dir.join(name));
+    let numbered = (2_u64..).map(|number| format!("{ETCD_FILES_DIR}.{number}"));
+    let mut names =
+        std::iter::once(ETCD_FILES_DIR.to_owned()).chain(numbered).map(|name| dir.join(name));
     names.find(|name| name.symlink_metadata().is_err()).expect("the numbers do not end")
 }

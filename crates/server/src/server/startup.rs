@@ -13,14 +13,14 @@ use super::{About, Server, force_new_cluster};
 use crate::api::list::ListBudget;
 use crate::api::{Api, Services};
 use crate::channel::{self, Outbox};
-use crate::driver::event_logger::Observer;
-use crate::driver::membership::Roster;
+use crate::driver::event_logger::EventLogger;
+use crate::driver::membership::MembershipTracker;
 use crate::driver::timers::Timers;
-use crate::driver::{Driver, Waiting, disk_thread};
+use crate::driver::{Driver, WaitingClients, disk_thread};
 use crate::error::StartError;
 use crate::fault_injection::Faults;
 use crate::frontend::{self, Listener, Listeners};
-use crate::member_registry::Names;
+use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
 use crate::net::{self, Clock, Signer};
 use crate::options::Identity;
@@ -29,16 +29,16 @@ use crate::settings::Settings;
 
 /// How much larger a client's message may be than the request in it. As in etcd, a request that is
 /// a little too large is then refused with etcd's text.
-const MESSAGE_OVERHEAD: usize = 512 * 1024;
+const MESSAGE_OVERHEAD_BYTES: usize = 512 * 1024;
 /// The bytes in a peer's message around the payload of one entry: the term, the index and the
 /// lengths of fields; and as many for the message itself.
-pub(super) const ENTRY_OVERHEAD: usize = 64;
+pub(super) const ENTRY_OVERHEAD_BYTES: usize = 64;
 /// The largest store manifest that is accepted. A manifest has about 80 bytes per segment and 12
 /// per lease. So this fits 200,000 segments (16 MB) with terabytes of data, and four million
 /// leases.
-const MAX_MANIFEST: usize = 64 << 20;
+const MAX_MANIFEST_BYTES: usize = 64 << 20;
 /// A stream that needs a leader ends after this many election timeouts without one.
-const LEADERLESS: u32 = 3;
+const MAX_LEADERLESS_ELECTION_TIMEOUTS: u32 = 3;
 
 /// Recovers the member and starts everything around it.
 pub(super) fn assemble(
@@ -53,7 +53,7 @@ pub(super) fn assemble(
     let signer = Signer::open(&options.limits.login_tokens)?.map(Arc::new);
     let clock = Clock::start();
     let config = options.member_config(identity, first_request_id());
-    let max_message = config.max_request_bytes + MESSAGE_OVERHEAD;
+    let max_message_bytes = config.max_request_bytes + MESSAGE_OVERHEAD_BYTES;
     let max_operations = config.max_txn_operations;
     let max_frame = max_frame(&config);
     let request_timeout = Duration::from_nanos(config.request_timeout_ns);
@@ -65,22 +65,23 @@ pub(super) fn assemble(
     member.set_strict_reconfiguration(settings.strict_reconfig_check);
     check_name(options, identity, &member)?;
     let in_doubt = member.view().abstains;
-    let unheard_peer_urls = options.unheard_of(advertised_urls(identity, &member));
-    let names = Names::of(&identity.members);
+    let unheard_peer_urls = options.without_listener(advertised_urls(identity, &member));
+    let names = MemberRegistry::of(&identity.members);
     let (metrics, faults) = (Metrics::default(), Faults::none());
     let (is_ready, ready) = watch::channel(false);
-    let (is_led, led) = watch::channel(false);
+    let (knows_leader, has_leader) = watch::channel(false);
     let (is_learner, learns) = watch::channel(false);
     let election_timeout = options.timing.election_timeout;
-    let watched = (is_ready, is_led, is_learner);
-    let observer =
-        Observer::new(&member, names.clone(), election_timeout, watched, metrics.clone());
-    let waits = (request_timeout, LEADERLESS * election_timeout);
-    let lists = ListBudget::new(settings.list_memory_bytes, max_message, settings.max_list_bytes);
+    let watched = (is_ready, knows_leader, is_learner);
+    let logger =
+        EventLogger::new(&member, names.clone(), election_timeout, watched, metrics.clone());
+    let waits = (request_timeout, MAX_LEADERLESS_ELECTION_TIMEOUTS * election_timeout);
+    let lists =
+        ListBudget::new(settings.list_memory_bytes, max_message_bytes, settings.max_list_bytes);
     let api = Api::new(
         (handle.clone(), metrics.clone()),
         identity.cluster_id,
-        (led, learns),
+        (has_leader, learns),
         waits,
         lists,
     );
@@ -109,15 +110,15 @@ pub(super) fn assemble(
             &member_thread,
         ),
         disk: batches,
-        waiting: Waiting::default(),
+        waiting: WaitingClients::default(),
         streams: BTreeMap::new(),
         outbox: Outbox::default(),
-        observer,
-        roster: Roster::new(names.clone(), identity.members.clone(), identity.joins),
+        logger,
+        membership: MembershipTracker::new(names.clone(), identity.members.clone(), identity.joins),
         faults: faults.clone(),
     };
     // The peer service has to refuse removed members even before the driver runs.
-    driver.roster.update(&driver.member, &mut driver.links);
+    driver.membership.update(&driver.member, &mut driver.links);
     let driver = member_thread.spawn(driver.run(inbox, stopping.clone()));
     let urls = |listeners: &[Listener]| listeners.iter().flat_map(Listener::urls).collect();
     let about = About {
@@ -139,7 +140,7 @@ pub(super) fn assemble(
         bcrypt_cost: settings.valid_bcrypt_cost(),
         cors: settings.cors.clone(),
         quota_bytes,
-        max_message,
+        max_message_bytes,
         max_operations,
         max_concurrent_streams: settings.connections.max_concurrent_streams,
     };
@@ -168,9 +169,9 @@ pub(super) fn assemble(
 /// one more large request, a part of a snapshot, or a snapshot's manifest.
 pub(super) fn max_frame(config: &Config) -> usize {
     let full = usize::try_from(config.raft.max_bytes_per_message).unwrap_or(usize::MAX / 2);
-    let overhead = (config.raft.max_entries_per_message + 1) * ENTRY_OVERHEAD;
+    let overhead = (config.raft.max_entries_per_message + 1) * ENTRY_OVERHEAD_BYTES;
     let append = full + config.max_request_bytes + overhead;
-    append.max(config.chunk_bytes as usize + ENTRY_OVERHEAD).max(MAX_MANIFEST)
+    append.max(config.chunk_bytes as usize + ENTRY_OVERHEAD_BYTES).max(MAX_MANIFEST_BYTES)
 }
 
 /// The first of 2³² request ids, at random. The ids of an earlier process of this member overlap

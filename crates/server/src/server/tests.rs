@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
-use super::startup::{ENTRY_OVERHEAD, max_frame};
+use super::startup::{ENTRY_OVERHEAD_BYTES, max_frame};
 use super::*;
 use crate::net::stubs::etcdserverpb::cluster_client::ClusterClient;
 use crate::net::stubs::etcdserverpb::kv_client::KvClient;
@@ -18,7 +18,7 @@ use crate::net::stubs::quoratepb::peer_client::PeerClient;
 use crate::options::Timing;
 
 /// Longer than several elections.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The log of the server on the thread of a test.
 #[derive(Clone, Default)]
@@ -84,7 +84,7 @@ async fn send_frame(options: &Options, server: &Server, payload: Bytes) -> Optio
     let forward = Forward { from, to, payload, ..Forward::default() };
     let (frames, stream) = tokio::sync::mpsc::channel(2);
     for frame in [frame::Frame::Hello(hello), frame::Frame::Forward(forward)] {
-        frames.try_send(Frame { frame: Some(frame) }).expect("there is room");
+        frames.try_send(Frame { frame: Some(frame) }).expect("there is space");
     }
     let url = server.about().peer_urls[0].to_string();
     let mut peer = PeerClient::connect(url).await.expect("it listens");
@@ -104,7 +104,7 @@ async fn a_frame_larger_than_any_member_sends_is_refused() {
     let config = Config::new(identity.id, identity.cluster_id, None, 0);
     assert!(largest > (config.raft.max_bytes_per_message as usize) + config.max_request_bytes);
 
-    let fits = Bytes::from(vec![0; largest - ENTRY_OVERHEAD]);
+    let fits = Bytes::from(vec![0; largest - ENTRY_OVERHEAD_BYTES]);
     assert_eq!(send_frame(options, &server, fits).await.map(|status| status.code()), None);
     assert!(!log.text().contains("refused"), "{}", log.text());
     for _ in 0..2 {
@@ -129,9 +129,9 @@ async fn the_log_reports_when_a_peer_is_unreachable_and_when_it_is_back() {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(PATIENCE, logs("(two) is not reached at")).await.expect("it is logged");
+    timeout(TEST_TIMEOUT, logs("(two) is not reached at")).await.expect("it is logged");
     let _two = Server::start(&options[1]).await.expect("it starts");
-    timeout(PATIENCE, logs("(two) is reached again")).await.expect("it is logged");
+    timeout(TEST_TIMEOUT, logs("(two) is reached again")).await.expect("it is logged");
 }
 
 #[tokio::test]
@@ -143,7 +143,7 @@ async fn a_server_is_ready_when_it_serves_and_not_before() {
     timeout(Duration::from_secs(2), one.ready()).await.expect_err("nobody leads");
     let two = Server::start(&options[1]).await.expect("it starts");
     for server in [&one, &two] {
-        timeout(PATIENCE, server.ready()).await.expect("there is a leader");
+        timeout(TEST_TIMEOUT, server.ready()).await.expect("there is a leader");
         let url = server.about().client_urls[0].to_string();
         let mut client = KvClient::connect(url).await.expect("it listens");
         let put = PutRequest { key: "key".into(), value: "value".into(), ..Default::default() };
@@ -159,7 +159,7 @@ async fn a_peer_that_sends_nothing_is_told_of_its_removal_once_that_is_committed
     let three = options[2].first_identity().expect("a member");
     let hello = Hello { cluster_id: three.cluster_id, from: three.id.0, to: one.about().member_id };
     let (frames, stream) = tokio::sync::mpsc::channel(1);
-    frames.try_send(Frame { frame: Some(frame::Frame::Hello(hello)) }).expect("there is room");
+    frames.try_send(Frame { frame: Some(frame::Frame::Hello(hello)) }).expect("there is space");
     let url = one.about().peer_urls[0].to_string();
     let mut peer = PeerClient::connect(url).await.expect("it listens");
     let call = tokio::spawn(async move { peer.deliver(ReceiverStream::new(stream)).await });
@@ -168,7 +168,7 @@ async fn a_peer_that_sends_nothing_is_told_of_its_removal_once_that_is_committed
     let two = Server::start(&options[1]).await.expect("it starts");
     let url = one.about().client_urls[0].to_string();
     let mut members = ClusterClient::connect(url).await.expect("it listens");
-    timeout(PATIENCE, one.ready()).await.expect("the two are a quorum");
+    timeout(TEST_TIMEOUT, one.ready()).await.expect("the two are a quorum");
 
     // The remaining member leads for a moment, and logs a removal that it cannot commit.
     two.run(async {}).await.expect("it stops");
@@ -183,7 +183,7 @@ async fn a_peer_that_sends_nothing_is_told_of_its_removal_once_that_is_committed
             sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(PATIENCE, removal).await.expect("it is told in time");
+    timeout(TEST_TIMEOUT, removal).await.expect("it is told in time");
     let status = call.await.expect("the call does not panic").expect_err("it is refused");
     assert!(status.message().contains("permanently removed"), "{status}");
 }

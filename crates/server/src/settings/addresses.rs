@@ -5,7 +5,7 @@ use crate::options::{OptionsError, SocketAddress, Url};
 
 /// What a socket serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Serves {
+pub(crate) enum PortKind {
     GrpcAndHttp,
     Grpc,
     Http,
@@ -19,7 +19,7 @@ pub(crate) struct ListenAddress {
     pub(crate) socket: SocketAddress,
     /// One URL, or two if the socket takes connections with TLS and without.
     pub(crate) urls: Vec<Url>,
-    pub(crate) serves: Serves,
+    pub(crate) serves: PortKind,
 }
 
 impl Settings {
@@ -30,13 +30,13 @@ impl Settings {
         options.client_tls.check(&self.listen_client_http_urls)?;
         self.check_tls()?;
         let has_http_urls = !self.listen_client_http_urls.is_empty();
-        let clients = if has_http_urls { Serves::Grpc } else { Serves::GrpcAndHttp };
+        let clients = if has_http_urls { PortKind::Grpc } else { PortKind::GrpcAndHttp };
         let mut addresses = Vec::new();
         for (urls, serves) in [
             (&options.listen_client_urls, clients),
-            (&self.listen_client_http_urls, Serves::Http),
-            (&options.listen_peer_urls, Serves::Peers),
-            (&options.listen_metrics_urls, Serves::Metrics),
+            (&self.listen_client_http_urls, PortKind::Http),
+            (&options.listen_peer_urls, PortKind::Peers),
+            (&options.listen_metrics_urls, PortKind::Metrics),
         ] {
             urls.iter().try_for_each(|url| add(&mut addresses, url, serves))?;
         }
@@ -44,7 +44,11 @@ impl Settings {
     }
 }
 
-fn add(addresses: &mut Vec<ListenAddress>, url: &Url, serves: Serves) -> Result<(), OptionsError> {
+fn add(
+    addresses: &mut Vec<ListenAddress>,
+    url: &Url,
+    serves: PortKind,
+) -> Result<(), OptionsError> {
     let socket = url.listen_address()?;
     // Each URL with the port 0 gets a port of its own.
     let same = addresses.iter_mut().find(|known| known.socket == socket && url.port() != Some(0));

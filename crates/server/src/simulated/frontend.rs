@@ -24,7 +24,7 @@ use crate::net::stubs::quoratepb::peer_server::PeerServer;
 use crate::net::{Certificates, Spawner};
 use crate::options::{SocketAddress, Url};
 use crate::peer::PeerService;
-use crate::settings::{ListenAddress, Serves, Settings};
+use crate::settings::{ListenAddress, PortKind, Settings};
 
 /// An address. The simulated network binds and serves at once.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl Listeners {
                 })
                 .collect()
         };
-        let (clients, peers) = (those(Serves::GrpcAndHttp), those(Serves::Peers));
+        let (clients, peers) = (those(PortKind::GrpcAndHttp), those(PortKind::Peers));
         Ok(Listeners { clients, peers, metrics: Vec::new(), certificates: None })
     }
 }

@@ -12,7 +12,7 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 use tonic::transport::{self, Channel, Endpoint};
 
-use crate::join_handle::{self, Thread};
+use crate::join_handle::{self, JoinHandle};
 use crate::options::{LoginTokens, Url};
 
 #[allow(missing_docs, unreachable_pub, clippy::all, reason = "generated")]
@@ -57,12 +57,12 @@ impl Signer {
     }
 }
 
-pub(crate) fn statement(_: &MetadataMap) -> Option<String> {
+pub(crate) fn verified_identity(_: &MetadataMap) -> Option<String> {
     None
 }
 
 /// Starts a task instead of a thread.
-pub(crate) fn spawn<F>(_name: &str, future: F) -> io::Result<Thread<F::Output>>
+pub(crate) fn spawn<F>(_name: &str, future: F) -> io::Result<JoinHandle<F::Output>>
 where
     F: Future<Output: Send> + Send + 'static,
 {
@@ -82,7 +82,7 @@ impl Spawner {
         Ok(Spawner)
     }
 
-    pub(crate) fn spawn<F>(&self, task: F) -> Thread<F::Output>
+    pub(crate) fn spawn<F>(&self, task: F) -> JoinHandle<F::Output>
     where
         F: Future<Output: Send> + Send + 'static,
     {

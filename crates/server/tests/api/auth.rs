@@ -9,15 +9,16 @@ use quorate_server::client::{self, AuthClient, ClusterClient};
 use tempfile::TempDir;
 use tonic::{Code, Request};
 
-use crate::support::{PATIENCE, Running, alone, get, put, refusal};
-use crate::watches::{Watching, prefix};
+use crate::support::{Running, TEST_TIMEOUT, alone, get, put, refusal};
+use crate::watches::{WatchStream, prefix};
 
 #[tokio::test]
 async fn users_log_in_by_their_passwords_and_do_what_their_roles_allow() {
     let folder = TempDir::new().expect("a folder");
     let mut server = Running::start(&alone(folder.path())).await;
     server.is_ready().await;
-    let channel = client::connect(&server.client_url.to_string(), PATIENCE).expect("it is a URL");
+    let channel =
+        client::connect(&server.client_url.to_string(), TEST_TIMEOUT).expect("it is a URL");
     let members =
         ClusterClient::new(channel.clone()).member_list(MemberListRequest::default()).await;
     assert_eq!(members.expect("it answers").into_inner().members.len(), 1);
@@ -43,7 +44,7 @@ async fn users_log_in_by_their_passwords_and_do_what_their_roles_allow() {
     assert_eq!(nobody, (Code::InvalidArgument, "etcdserver: user name is empty".to_owned()));
     let status = client.maintenance.status(StatusRequest {}).await;
     assert_eq!(refusal(status), nobody);
-    let mut watching = Watching::open(&mut client, &[]).await;
+    let mut watching = WatchStream::open(&mut client, &[]).await;
     watching.create(prefix("a", "b")).await;
     let told = watching.try_receive().await.expect("the stream goes on");
     let text = "rpc error: code = InvalidArgument desc = etcdserver: user name is empty";

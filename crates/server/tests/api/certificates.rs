@@ -20,7 +20,7 @@ use tokio_rustls::rustls::{CipherSuite, RootCertStore, ServerConfig};
 
 use crate::cluster::encrypted_members;
 use crate::pki::{Identity, authority, local, named, pem, provider, with};
-use crate::support::{PATIENCE, Running, alone, put};
+use crate::support::{Running, TEST_TIMEOUT, alone, put};
 use crate::tls_and_http::{encrypted, write};
 
 /// A member whose clients need a certificate of one of these authorities; the first signs its own.
@@ -281,7 +281,7 @@ async fn dialled(
     let config = config.with_client_cert_verifier(verifier.build().expect("it has a root"));
     let acceptor = TlsAcceptor::from(Arc::new(config.with_cert_resolver(peer.resolver())));
     let (socket, from) =
-        timeout(PATIENCE, listener.accept()).await.expect("it dials").expect("a socket");
+        timeout(TEST_TIMEOUT, listener.accept()).await.expect("it dials").expect("a socket");
     let socket = acceptor.accept(socket).await.ok();
     server.stop().await;
     Some((socket?.get_ref().1.peer_certificates()?[0].clone(), from.ip()))

@@ -15,7 +15,9 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request};
 
 use crate::pki::{Identity, authority, local, named, with};
-use crate::support::{Client, PATIENCE, Running, alone, free_urls, get, put, refusal, until_ok};
+use crate::support::{
+    Client, Running, TEST_TIMEOUT, alone, free_urls, get, put, refusal, until_ok,
+};
 use crate::tls_and_http::{ask, encrypted, write};
 
 /// The preface of HTTP/2, and a frame without settings.
@@ -37,13 +39,13 @@ async fn connect(url: &Url, first: &[u8]) -> TcpStream {
 /// Waits until the server has closed the connection.
 async fn closed(mut socket: TcpStream) {
     // It may end with a reset.
-    let _ = timeout(PATIENCE, socket.read_to_end(&mut Vec::new())).await.expect("it is closed");
+    let _ = timeout(TEST_TIMEOUT, socket.read_to_end(&mut Vec::new())).await.expect("it is closed");
 }
 
 /// The next frame of HTTP/2: its type and its payload.
 async fn next_frame(socket: &mut TcpStream) -> (u8, Vec<u8>) {
     let mut header = [0; 9];
-    timeout(PATIENCE, socket.read_exact(&mut header)).await.expect("in time").expect("a frame");
+    timeout(TEST_TIMEOUT, socket.read_exact(&mut header)).await.expect("in time").expect("a frame");
     let mut payload = vec![0; u32::from_be_bytes([0, header[0], header[1], header[2]]) as usize];
     socket.read_exact(&mut payload).await.expect("a whole frame");
     (header[3], payload)
@@ -138,7 +140,7 @@ async fn urls_for_http_take_it_from_those_for_grpc() {
     server.client().put(put("a", "1")).await.expect("it is written");
     assert!(ask(&http, "/health").await.starts_with("HTTP/1.1 200"));
     assert!(ask(&server.client_url, "/health").await.starts_with("HTTP/1.1 404"));
-    let mut client = Client::new(client::connect(&http.to_string(), PATIENCE).expect("a URL"));
+    let mut client = Client::new(client::connect(&http.to_string(), TEST_TIMEOUT).expect("a URL"));
     assert_eq!(refusal(client.put(put("a", "2")).await).0, Code::Unimplemented);
     server.stop().await;
 
@@ -210,7 +212,7 @@ async fn a_silent_connection_makes_way_for_a_client() {
     let folder = TempDir::new().expect("a folder");
     let server = start(&folder, |it| {
         it.connections.max_client_connections = 1;
-        it.connections.handshake_timeout = 10 * PATIENCE;
+        it.connections.handshake_timeout = 10 * TEST_TIMEOUT;
     })
     .await;
     let silent = connect(&server.client_url, b"").await;
@@ -261,7 +263,7 @@ async fn a_stopped_server_has_closed_its_silent_connections_and_freed_its_ports(
     let peers = free_urls(1).remove(0);
     let server = start(&folder, |it| {
         it.options.listen_peer_urls = vec![peers.clone()];
-        it.connections.handshake_timeout = 10 * PATIENCE;
+        it.connections.handshake_timeout = 10 * TEST_TIMEOUT;
     })
     .await;
     let mut sockets = Vec::new();

@@ -9,7 +9,7 @@ use quorate_server::{Options, RunError, Settings};
 use tempfile::TempDir;
 
 use crate::cluster::members;
-use crate::support::{PATIENCE, Running, all, alone, put, until_ok};
+use crate::support::{Running, TEST_TIMEOUT, all, alone, put, until_ok};
 
 /// The backup of a store with one key.
 async fn backup_with(folder: &Path, value: &str) -> Backup {
@@ -85,14 +85,14 @@ async fn a_forced_member_goes_on_alone_with_its_data_and_ids_and_expels_the_othe
         write(&server, number, number).await;
         expected.push(number.to_owned());
         assert_eq!(values(&server).await, expected);
-        let channel = client::connect(&server.client_url.to_string(), PATIENCE).expect("a URL");
+        let channel = client::connect(&server.client_url.to_string(), TEST_TIMEOUT).expect("a URL");
         let listed = ClusterClient::new(channel).member_list(MemberListRequest::default()).await;
         let listed = listed.expect("it answers").into_inner().members;
         assert_eq!(listed.iter().map(|member| member.id).collect::<Vec<_>>(), [ids.0]);
 
         let old = Running::start(&options[0]).await;
         let ended =
-            tokio::time::timeout(PATIENCE, old.ended()).await.expect("it learns it in time");
+            tokio::time::timeout(TEST_TIMEOUT, old.ended()).await.expect("it learns it in time");
         assert!(matches!(ended, Err(RunError::Removed)), "{ended:?}");
         server.stop().await;
     }

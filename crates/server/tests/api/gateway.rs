@@ -14,7 +14,7 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 
 use crate::http_client::{Answer, Connection, connect, request};
 use crate::metrics::until_metric;
-use crate::support::{PATIENCE, Running, alone, put};
+use crate::support::{Running, TEST_TIMEOUT, alone, put};
 
 const CHUNKED: &str = "transfer-encoding: chunked";
 const KEY: &str = r#"{"key":"aw=="}"#;
@@ -197,7 +197,7 @@ async fn open(url: &Url, path: &str, header: (&'static str, &str)) -> WebSocketS
 }
 
 async fn receive(socket: &mut WebSocketStream<TcpStream>) -> Message {
-    let message = timeout(PATIENCE, socket.next()).await.expect("it comes in time");
+    let message = timeout(TEST_TIMEOUT, socket.next()).await.expect("it comes in time");
     message.expect("it is open").expect("it is sound")
 }
 

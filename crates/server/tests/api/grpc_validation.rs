@@ -17,7 +17,7 @@ use tonic::{Code, Status};
 use crate::grpc_framing::framed;
 use crate::http_client;
 use crate::metrics::until_metric;
-use crate::support::{PATIENCE, Running, alone, get, put};
+use crate::support::{Running, TEST_TIMEOUT, alone, get, put};
 
 const PUT: &str = "/etcdserverpb.KV/Put";
 
@@ -49,7 +49,7 @@ async fn call(server: &Running, head: Builder, bytes: Vec<u8>) -> (u16, Code, St
         let status = Status::from_header_map(&last).expect("it has one");
         (head.status.as_u16(), status.code(), status.message().to_owned())
     };
-    timeout(PATIENCE, answer).await.expect("the call ends")
+    timeout(TEST_TIMEOUT, answer).await.expect("the call ends")
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::support::PATIENCE;
+use crate::support::TEST_TIMEOUT;
 
 pub(crate) struct Connection(BufReader<TcpStream>);
 
@@ -96,14 +96,15 @@ impl Connection {
 
     async fn line(&mut self) -> String {
         let mut line = String::new();
-        let read = timeout(PATIENCE, self.0.read_line(&mut line)).await.expect("it comes in time");
+        let read =
+            timeout(TEST_TIMEOUT, self.0.read_line(&mut line)).await.expect("it comes in time");
         assert!(read.expect("it is UTF-8") > 0, "the server has closed the connection");
         line
     }
 
     async fn text(&mut self, length: usize) -> String {
         let mut bytes = vec![0; length];
-        let read = timeout(PATIENCE, self.0.read_exact(&mut bytes)).await;
+        let read = timeout(TEST_TIMEOUT, self.0.read_exact(&mut bytes)).await;
         read.expect("it comes in time").expect("it is whole");
         String::from_utf8(bytes).expect("it is UTF-8")
     }

@@ -14,7 +14,7 @@ use tonic::transport::Channel;
 
 use crate::logins::add_users;
 use crate::pki::{local, pem, with};
-use crate::support::{PATIENCE, Running, alone, get, put, refusal};
+use crate::support::{Running, TEST_TIMEOUT, alone, get, put, refusal};
 use crate::tls_and_http::{Authority, channel, encrypted, files, write};
 
 fn signing(folder: &TempDir, method: &str, private: Option<&str>, public: Option<&str>) -> Options {
@@ -32,7 +32,7 @@ async fn log_in(options: &Options) -> (Running, AuthClient<Channel>, String) {
     let mut server =
         Running::start_with(&with(Settings::new(options.clone()), |it| it.bcrypt_cost = 4)).await;
     server.is_ready().await;
-    let channel = client::connect(&server.client_url.to_string(), PATIENCE).expect("a URL");
+    let channel = client::connect(&server.client_url.to_string(), TEST_TIMEOUT).expect("a URL");
     let mut auth = AuthClient::new(channel);
     add_users(&mut auth).await;
     let login = AuthenticateRequest { name: "root".into(), password: "secret".into() };

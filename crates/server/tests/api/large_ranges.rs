@@ -21,10 +21,10 @@ use tonic::{Code, Status};
 
 use crate::grpc_framing::framed;
 use crate::http_client;
-use crate::support::{PATIENCE, Running, all, alone, get, put, range, refusal};
+use crate::support::{Running, TEST_TIMEOUT, all, alone, get, put, range, refusal};
 
 /// Memory for one step of one list, and for no whole answer.
-const LITTLE_MEMORY: u64 = 2 << 20;
+const SMALL_BUDGET_BYTES: u64 = 2 << 20;
 
 /// A server with 2.6 MB in values of many sizes, and its keys as single reads return them.
 async fn filled(change: impl FnOnce(&mut Settings)) -> (TempDir, Running, Vec<KeyValue>) {
@@ -65,7 +65,7 @@ async fn stalled(server: &Running, deadline: &str) -> Incoming {
 
 /// The status of a stalled list, and the bytes behind its first frame.
 async fn read_on(body: Incoming) -> (Code, bytes::Bytes) {
-    let rest = timeout(PATIENCE, body.collect()).await.expect("it ends").expect("it is sound");
+    let rest = timeout(TEST_TIMEOUT, body.collect()).await.expect("it ends").expect("it is sound");
     let status = rest.trailers().and_then(Status::from_header_map).expect("it has a status");
     (status.code(), rest.to_bytes())
 }
@@ -87,7 +87,7 @@ fn ranges_of(response: Response) -> Vec<(Vec<KeyValue>, i64, bool)> {
 
 #[tokio::test]
 async fn lists_are_answered_whether_or_not_they_fit_into_the_memory() {
-    for memory in [LITTLE_MEMORY, 256 << 20] {
+    for memory in [SMALL_BUDGET_BYTES, 256 << 20] {
         let (_folder, server, kvs) = filled(|settings| settings.list_memory_bytes = memory).await;
         let mut client = server.client();
         let mut zipped = client.kv.clone().send_compressed(CompressionEncoding::Gzip);
@@ -116,7 +116,8 @@ async fn lists_are_answered_whether_or_not_they_fit_into_the_memory() {
 
 #[tokio::test]
 async fn the_gateway_streams_the_text_of_a_whole_answer() {
-    let (_folder, server, _) = filled(|settings| settings.list_memory_bytes = LITTLE_MEMORY).await;
+    let (_folder, server, _) =
+        filled(|settings| settings.list_memory_bytes = SMALL_BUDGET_BYTES).await;
     let post = async |path: &str, body: serde_json::Value| {
         http_client::request(
             &server.client_url,
@@ -144,7 +145,7 @@ async fn the_gateway_streams_the_text_of_a_whole_answer() {
 #[tokio::test]
 async fn a_slow_client_gets_its_revision_while_writes_and_a_compaction_pass() {
     let (_folder, server, kvs) =
-        filled(|settings| settings.list_memory_bytes = LITTLE_MEMORY).await;
+        filled(|settings| settings.list_memory_bytes = SMALL_BUDGET_BYTES).await;
     let (slow, mut client) = (stalled(&server, "1H").await, server.client());
     client.put(put("k39", "new")).await.expect("it is written");
     client.compact(42).await.expect("it is compacted");
@@ -159,7 +160,7 @@ async fn a_slow_client_gets_its_revision_while_writes_and_a_compaction_pass() {
 #[tokio::test]
 async fn a_stalled_list_frees_its_memory_with_its_client_at_its_deadline_or_for_others() {
     let (_folder, server, kvs) =
-        filled(|settings| settings.list_memory_bytes = LITTLE_MEMORY).await;
+        filled(|settings| settings.list_memory_bytes = SMALL_BUDGET_BYTES).await;
     drop(stalled(&server, "1H").await);
     for (deadline, code) in [("5S", Code::DeadlineExceeded), ("1H", Code::ResourceExhausted)] {
         let slow = stalled(&server, deadline).await;

@@ -9,8 +9,8 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 
-use crate::support::{PATIENCE, Running, get, put, refusal, until_ok};
-use crate::watches::{Watching, events, prefix};
+use crate::support::{Running, TEST_TIMEOUT, get, put, refusal, until_ok};
+use crate::watches::{WatchStream, events, prefix};
 
 #[tokio::test]
 async fn leases_and_watches_go_on_when_the_leader_dies() {
@@ -39,11 +39,11 @@ async fn leases_and_watches_go_on_when_the_leader_dies() {
     let mut kept = kept.expect("it is opened").into_inner();
     let mut renew = async || {
         renews.send(LeaseKeepAliveRequest { id: lease.id }).await.expect("the stream is open");
-        let renewed = timeout(PATIENCE, kept.message()).await.expect("it is renewed in time");
+        let renewed = timeout(TEST_TIMEOUT, kept.message()).await.expect("it is renewed in time");
         renewed.expect("the stream goes on").expect("the stream goes on").ttl
     };
     assert_eq!(renew().await, 60);
-    let mut watching = Watching::open(&mut client, &[("hasleader", "true")]).await;
+    let mut watching = WatchStream::open(&mut client, &[("hasleader", "true")]).await;
     watching.create(prefix("a", "b")).await;
     assert!(watching.try_receive().await.expect("it is created").created);
 

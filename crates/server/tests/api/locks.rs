@@ -9,14 +9,14 @@ use tempfile::TempDir;
 use tokio::time::timeout;
 use tonic::Code;
 
-use crate::support::{PATIENCE, Running, alone, get, range, refusal};
+use crate::support::{Running, TEST_TIMEOUT, alone, get, range, refusal};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lock_has_one_holder_and_a_client_that_leaves_loses_its_place() {
     let folder = TempDir::new().expect("a folder");
     let mut server = Running::start(&alone(folder.path())).await;
     server.is_ready().await;
-    let channel = client::connect(&server.client_url.to_string(), PATIENCE).expect("a URL");
+    let channel = client::connect(&server.client_url.to_string(), TEST_TIMEOUT).expect("a URL");
     let locks = LockClient::new(channel);
     let lock = || {
         let mut locks = locks.clone();
@@ -38,13 +38,13 @@ async fn a_lock_has_one_holder_and_a_client_that_leaves_loses_its_place() {
 
     // The second client gives up, and the third one gets the lock all the same.
     assert!(timeout(Duration::from_millis(300), lock()).await.is_err(), "it is held");
-    timeout(PATIENCE, queue_has(1)).await.expect("its place is given up");
+    timeout(TEST_TIMEOUT, queue_has(1)).await.expect("its place is given up");
     let third = tokio::spawn(lock());
-    timeout(PATIENCE, queue_has(2)).await.expect("it stands in the queue");
+    timeout(TEST_TIMEOUT, queue_has(2)).await.expect("it stands in the queue");
     assert!(!third.is_finished(), "it is still held");
     let mut unlocks = locks.clone();
     unlocks.unlock(UnlockRequest { key: held.key }).await.expect("it was held");
-    let next = timeout(PATIENCE, third).await.expect("in time").expect("it does not panic");
+    let next = timeout(TEST_TIMEOUT, third).await.expect("in time").expect("it does not panic");
     unlocks
         .unlock(UnlockRequest { key: next.expect("it is free").into_inner().key })
         .await
@@ -57,7 +57,7 @@ async fn observers_receive_what_an_elected_leader_proclaims() {
     let folder = TempDir::new().expect("a folder");
     let mut server = Running::start(&alone(folder.path())).await;
     server.is_ready().await;
-    let channel = client::connect(&server.client_url.to_string(), PATIENCE).expect("a URL");
+    let channel = client::connect(&server.client_url.to_string(), TEST_TIMEOUT).expect("a URL");
     let mut elections = ElectionClient::new(channel);
     let name = || LeaderRequest { name: "office".into() };
     let nobody = (Code::Unknown, "election: no leader".to_owned());

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use tonic::transport::Channel;
 use tonic::{Code, Request};
 
-use crate::support::{PATIENCE, Running, alone, get, put, refusal};
+use crate::support::{Running, TEST_TIMEOUT, alone, get, put, refusal};
 use crate::tls_and_http::{Authority, channel, encrypted, files, write};
 
 /// Adds `root`, who may do everything, and `ann`, who may do nothing, and enables auth.
@@ -50,7 +50,8 @@ async fn a_signed_token_is_good_at_once_and_until_the_password_changes() {
     assert!(refused.to_string().contains("other.pem"), "{refused}");
     let mut server = Running::start(&options).await;
     server.is_ready().await;
-    let channel = client::connect(&server.client_url.to_string(), PATIENCE).expect("it is a URL");
+    let channel =
+        client::connect(&server.client_url.to_string(), TEST_TIMEOUT).expect("it is a URL");
     let mut auth = AuthClient::new(channel);
     add_users(&mut auth).await;
     let login = AuthenticateRequest { name: "root".into(), password: "secret".into() };

@@ -181,7 +181,7 @@ async fn a_snapshot_outlasts_a_compaction_and_delays_it_only_while_its_client_st
 
     assert!(!compaction.is_finished());
     drop(unread);
-    let compacted = tokio::time::timeout(crate::support::PATIENCE, compaction).await;
+    let compacted = tokio::time::timeout(crate::support::TEST_TIMEOUT, compaction).await;
     compacted.expect("nothing delays it").expect("it ends").expect("it is compacted");
     server.stop().await;
 }

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use tonic::Code;
 use tonic::transport::Channel;
 
-use crate::support::{self, PATIENCE, Running, alone, free_urls, refusal, timing, until_ok};
+use crate::support::{self, Running, TEST_TIMEOUT, alone, free_urls, refusal, timing, until_ok};
 
 /// The options of a member with this number, which knows the others as an operator would name them.
 pub(crate) fn options(folder: &TempDir, own: usize, urls: &[Url], state: InitialState) -> Options {
@@ -30,7 +30,7 @@ pub(crate) fn options(folder: &TempDir, own: usize, urls: &[Url], state: Initial
 }
 
 pub(crate) fn members_of(server: &Running) -> ClusterClient<Channel> {
-    let channel = client::connect(&server.client_url.to_string(), PATIENCE).expect("a URL");
+    let channel = client::connect(&server.client_url.to_string(), TEST_TIMEOUT).expect("a URL");
     ClusterClient::new(channel)
 }
 
@@ -88,7 +88,8 @@ async fn a_cluster_grows_is_led_by_a_newcomer_and_shrinks_again() {
         async move { members.member_remove(MemberRemoveRequest { id }).await }
     })
     .await;
-    let ended = tokio::time::timeout(PATIENCE, first.ended()).await.expect("it is told in time");
+    let ended =
+        tokio::time::timeout(TEST_TIMEOUT, first.ended()).await.expect("it is told in time");
     assert!(matches!(ended, Err(RunError::Removed)), "{ended:?}");
 
     let read = until_ok(|| {
@@ -167,7 +168,9 @@ async fn members_know_themselves_and_each_other_from_their_data_directories() {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, are_listed).await.expect("all URLs are as at the beginning");
+        tokio::time::timeout(TEST_TIMEOUT, are_listed)
+            .await
+            .expect("all URLs are as at the beginning");
         for server in servers {
             server.stop().await;
         }

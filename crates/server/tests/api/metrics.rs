@@ -12,13 +12,13 @@ use tonic::Code;
 
 use crate::cluster::members;
 use crate::http_client::{get, request};
-use crate::support::{PATIENCE, Running, alone, put, refusal, until_ok};
-use crate::watches::{Watching, prefix};
+use crate::support::{Running, TEST_TIMEOUT, alone, put, refusal, until_ok};
+use crate::watches::{WatchStream, prefix};
 
 const PAGE: &str = include_str!("../../../../docs/operating/monitoring.md");
 
 /// All metrics in the queries of etcd's dashboard and alerts, in the form in which each is stored.
-const ASKED_FOR: &[&str] = &[
+const DASHBOARD_METRICS: &[&str] = &[
     "etcd_disk_backend_commit_duration_seconds_bucket",
     "etcd_disk_wal_fsync_duration_seconds_bucket",
     "etcd_mvcc_db_total_size_in_bytes",
@@ -63,7 +63,7 @@ pub(crate) async fn until_metric(server: &Running, series: &str, value: f64) {
         if sum == Some(value) {
             return;
         }
-        assert!(begun.elapsed() < PATIENCE, "{series} is {sum:?}, not {value}");
+        assert!(begun.elapsed() < TEST_TIMEOUT, "{series} is {sum:?}, not {value}");
         tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     }
 }
@@ -92,7 +92,7 @@ async fn etcds_dashboard_and_alerts_find_what_they_ask_for() {
     let watching = client.clone().watch.watch(asks).await.expect("it begins");
 
     let found = scrape(server).await;
-    for name in ASKED_FOR {
+    for name in DASHBOARD_METRICS {
         let has_it = |found: &&String| found.split('{').next() == Some(name);
         assert!(found.keys().any(|key| has_it(&key)), "{name} is not there");
     }
@@ -144,7 +144,7 @@ async fn the_metrics_of_the_store_count_what_clients_have_done() {
     let mut server = Running::start(&options).await;
     server.is_ready().await;
     let mut client = server.client();
-    let mut watching = Watching::open(&mut client, &[]).await;
+    let mut watching = WatchStream::open(&mut client, &[]).await;
     for _ in 0..2 {
         watching.create(prefix("a", "c")).await;
         assert!(watching.try_receive().await.expect("it is open").created);

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tonic::{Code, Request};
 
 use crate::membership::{members_of, options};
-use crate::support::{PATIENCE, Running, alone, free_urls, get, put, refusal, until_ok};
+use crate::support::{Running, TEST_TIMEOUT, alone, free_urls, get, put, refusal, until_ok};
 
 async fn start_all(options: &[Options]) -> Vec<Running> {
     let mut servers = Vec::new();
@@ -71,7 +71,7 @@ async fn a_member_that_has_run_does_not_serve_from_an_empty_directory() {
     let mut servers = start_all(&options).await;
     servers.pop().expect("there are three").stop().await;
     let emptied = Options { data_dir: folder.path().join("new volume"), ..options[2].clone() };
-    let ended = timeout(PATIENCE, Running::start(&emptied).await.ended()).await;
+    let ended = timeout(TEST_TIMEOUT, Running::start(&emptied).await.ended()).await;
     let error = ended.expect("it ends by itself").expect_err("it has run before");
     assert!(
         matches!(error, RunError::Halted { reason: HaltReason::AlreadyStarted(_), .. }),
@@ -127,8 +127,8 @@ async fn without_the_strict_check_a_voter_is_added_while_another_is_missing() {
         tokio::spawn(server.run(std::future::pending()));
     }
     let (url, ready) = servers.remove(0);
-    timeout(PATIENCE, ready).await.expect("two of three are a quorum");
-    let channel = quorate_server::client::connect(&url, PATIENCE).expect("a URL");
+    timeout(TEST_TIMEOUT, ready).await.expect("two of three are a quorum");
+    let channel = quorate_server::client::connect(&url, TEST_TIMEOUT).expect("a URL");
     let add = MemberAddRequest { peer_ur_ls: vec![urls[3].to_string()], is_learner: false };
     // Three of four commit the change, so the answer comes only once the new member runs.
     let mut cluster = quorate_server::client::ClusterClient::new(channel);

@@ -21,7 +21,7 @@ use tokio_rustls::rustls::{
     ClientConfig, DEFAULT_VERSIONS, RootCertStore, SupportedProtocolVersion,
 };
 
-use crate::support::PATIENCE;
+use crate::support::TEST_TIMEOUT;
 use crate::tls_and_http::write;
 
 /// A certificate with its key, and the authorities between it and the root.
@@ -164,6 +164,6 @@ impl Identity {
             socket.write_all(b"GET /version HTTP/1.1\r\nhost: test\r\n\r\n").await?;
             io::Result::Ok(socket.read_u8().await? == b'H')
         };
-        tokio::time::timeout(PATIENCE, ask).await.expect("it decides").unwrap_or(false)
+        tokio::time::timeout(TEST_TIMEOUT, ask).await.expect("it decides").unwrap_or(false)
     }
 }

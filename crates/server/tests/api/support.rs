@@ -20,7 +20,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
 /// The time limit for anything that should happen soon.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A server that runs until it is stopped.
 pub(crate) struct Running {
@@ -43,7 +43,7 @@ impl Running {
             match Server::start_with(settings).await {
                 Ok(server) => break server,
                 // The system may have given the port to another connection for a moment.
-                Err(StartError::Listen { .. }) if begun.elapsed() < PATIENCE => {
+                Err(StartError::Listen { .. }) if begun.elapsed() < TEST_TIMEOUT => {
                     tokio::time::sleep(Duration::from_millis(50)).await;
                 }
                 Err(error) => panic!("it does not start: {error}"),
@@ -67,12 +67,12 @@ impl Running {
 
     /// Waits until the server serves clients. A single member of a larger cluster never does.
     pub(crate) async fn is_ready(&mut self) {
-        tokio::time::timeout(PATIENCE, &mut self.ready).await.expect("it is ready in time");
+        tokio::time::timeout(TEST_TIMEOUT, &mut self.ready).await.expect("it is ready in time");
     }
 
     pub(crate) fn client(&self) -> Client {
         let url = self.client_url.to_string();
-        let channel = client::connect(&url, PATIENCE).expect("the URL is fine");
+        let channel = client::connect(&url, TEST_TIMEOUT).expect("the URL is fine");
         Client::new(channel)
     }
 
@@ -203,7 +203,7 @@ where
     loop {
         match attempt().await {
             Ok(answer) => return answer,
-            Err(status) => assert!(begun.elapsed() < PATIENCE, "still {status}"),
+            Err(status) => assert!(begun.elapsed() < TEST_TIMEOUT, "still {status}"),
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

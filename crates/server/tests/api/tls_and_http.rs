@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
-use crate::support::{Client, PATIENCE, Running, alone, get, put, refusal};
+use crate::support::{Client, Running, TEST_TIMEOUT, alone, get, put, refusal};
 
 /// An authority that signs the certificates of a test.
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
@@ -74,7 +74,7 @@ pub(crate) async fn channel(
         tls = tls.identity(Identity::from_pem(certificate, key));
     }
     let endpoint = Endpoint::from_shared(url.to_string()).expect("it is a URL").tls_config(tls)?;
-    endpoint.timeout(PATIENCE).connect().await
+    endpoint.timeout(TEST_TIMEOUT).connect().await
 }
 
 pub(crate) fn encrypted() -> Url {

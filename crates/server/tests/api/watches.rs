@@ -12,23 +12,26 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Streaming};
 
-use crate::support::{Client, PATIENCE, Running, alone, put, refusal};
+use crate::support::{Client, Running, TEST_TIMEOUT, alone, put, refusal};
 
 /// A stream of watches, from the client's side.
-pub(crate) struct Watching {
+pub(crate) struct WatchStream {
     asks: mpsc::Sender<WatchRequest>,
     told: Streaming<WatchResponse>,
 }
 
-impl Watching {
-    pub(crate) async fn open(client: &mut Client, metadata: &[(&'static str, &str)]) -> Watching {
+impl WatchStream {
+    pub(crate) async fn open(
+        client: &mut Client,
+        metadata: &[(&'static str, &str)],
+    ) -> WatchStream {
         let (asks, asked) = mpsc::channel(16);
         let mut request = Request::new(ReceiverStream::new(asked));
         for (name, value) in metadata {
             request.metadata_mut().insert(*name, value.parse().expect("it is ASCII"));
         }
         let told = client.watch.watch(request).await.expect("it is opened").into_inner();
-        Watching { asks, told }
+        WatchStream { asks, told }
     }
 
     async fn ask(&self, request: RequestUnion) {
@@ -41,7 +44,7 @@ impl Watching {
     }
 
     pub(crate) async fn try_receive(&mut self) -> Result<WatchResponse, tonic::Status> {
-        let told = timeout(PATIENCE, self.told.message()).await.expect("it is told in time");
+        let told = timeout(TEST_TIMEOUT, self.told.message()).await.expect("it is told in time");
         told.map(|told| told.expect("the stream goes on"))
     }
 
@@ -79,7 +82,7 @@ async fn each_watch_of_a_stream_receives_its_own_events() {
     let first = client.put(put("a", "1")).await.expect("it is written");
     let revision = first.header.expect("there is one").revision;
 
-    let mut watching = Watching::open(&mut client, &[]).await;
+    let mut watching = WatchStream::open(&mut client, &[]).await;
     // The client chooses the watch's id. A second watch with that id is refused.
     let all = WatchCreateRequest {
         watch_id: 7,
@@ -130,10 +133,10 @@ async fn a_slow_watcher_delays_no_other_client_and_loses_no_event() {
     let mut server = Running::start(&alone(folder.path())).await;
     server.is_ready().await;
     let mut client = server.client();
-    let mut idle = Watching::open(&mut client, &[]).await;
+    let mut idle = WatchStream::open(&mut client, &[]).await;
     idle.create(prefix("a", "b")).await;
     assert!(idle.receive().await.created);
-    let mut other = Watching::open(&mut server.client(), &[]).await;
+    let mut other = WatchStream::open(&mut server.client(), &[]).await;
     other.create(prefix("a", "b")).await;
     assert!(other.receive().await.created);
     // Together the puts are several times as large as a stream's flow-control credit.
@@ -167,7 +170,7 @@ async fn requests_that_require_a_leader_fail_without_one() {
     first.is_ready().await;
     second.is_ready().await;
     let mut client = first.client();
-    let mut watching = Watching::open(&mut client, &[("hasleader", "true")]).await;
+    let mut watching = WatchStream::open(&mut client, &[("hasleader", "true")]).await;
     watching.create(prefix("a", "b")).await;
     assert!(watching.receive().await.created);
     second.stop().await;

@@ -10,7 +10,7 @@ use quorate_proto::v3electionpb as pb;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{Waiting, from_recipe};
+use super::{WaiterGuard, from_recipe};
 use crate::api::{Api, Caller, kv_responses, wrong_kind};
 use crate::net::stubs::v3electionpb::election_server::Election;
 
@@ -35,14 +35,14 @@ impl Election for ElectionService {
         &self,
         request: Request<pb::CampaignRequest>,
     ) -> Result<Response<pb::CampaignResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
+        let (metadata, _, message) = request.into_parts();
         let caller = Caller::of(&metadata);
-        let lease = self.0.lease(&caller, asked.lease).await?;
-        let mut acquisition = Acquisition::campaign(asked.name, lease, asked.value);
-        let waiting = Waiting::new(&self.0, &caller, &acquisition);
+        let lease = self.0.lease(&caller, message.lease).await?;
+        let mut acquisition = Acquisition::campaign(message.name, lease, message.value);
+        let guard = WaiterGuard::new(&self.0, &caller, &acquisition);
         let (header, place) = self.0.run_recipe(&caller, &mut acquisition).await?;
         let place = place.map_err(from_recipe)?;
-        waiting.end();
+        guard.disarm();
         Ok(Response::new(pb::CampaignResponse { header, leader: Some(from_place(place)) }))
     }
 
@@ -50,9 +50,9 @@ impl Election for ElectionService {
         &self,
         request: Request<pb::ProclaimRequest>,
     ) -> Result<Response<pb::ProclaimResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        let request = proclaim(&to_place(asked.leader)?, asked.value);
-        match self.0.ask(&metadata, request).await? {
+        let (metadata, _, message) = request.into_parts();
+        let request = proclaim(&to_place(message.leader)?, message.value);
+        match self.0.call(&metadata, request).await? {
             (header, ResponseBody::Txn(answer)) => {
                 proclaimed(&answer).map_err(from_recipe)?;
                 Ok(Response::new(pb::ProclaimResponse { header: Some(header) }))
@@ -65,14 +65,14 @@ impl Election for ElectionService {
         &self,
         request: Request<pb::LeaderRequest>,
     ) -> Result<Response<pb::LeaderResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        match self.0.ask(&metadata, leader(&asked.name)).await? {
+        let (metadata, _, message) = request.into_parts();
+        match self.0.call(&metadata, leader(&message.name)).await? {
             (header, ResponseBody::Range(answer)) => {
                 let kv = led_by(&answer).map_err(from_recipe)?.clone();
                 let kv = Some(kv_responses::from_key_value(kv));
                 Ok(Response::new(pb::LeaderResponse { header: Some(header), kv }))
             }
-            (_, other) => wrong_kind("question about a leader", &other),
+            (_, other) => wrong_kind("query about a leader", &other),
         }
     }
 
@@ -82,12 +82,12 @@ impl Election for ElectionService {
         &self,
         request: Request<pb::LeaderRequest>,
     ) -> Result<Response<Self::ObserveStream>, Status> {
-        let (metadata, _, asked) = request.into_parts();
+        let (metadata, _, message) = request.into_parts();
         let (api, caller) = (self.0.clone(), Caller::of(&metadata));
         Ok(self.0.stream(caller.needs_leader, |answers| async move {
-            let mut observation = Observation::of(asked.name);
+            let mut observation = Observation::of(message.name);
             loop {
-                let asked = match observation.next() {
+                let message = match observation.next() {
                     Step::Done(error) => return Err(from_recipe(error)),
                     Step::Wait(watch) => {
                         api.wait_for(&caller, watch).await?;
@@ -96,10 +96,10 @@ impl Election for ElectionService {
                     }
                     Step::Ask(request) => request,
                 };
-                let answer = api.try_asking(&caller, asked).await?;
+                let answer = api.try_call(&caller, message).await?;
                 let header = answer.as_ref().ok().map(|answer| api.header_of(answer));
-                let Some(word) = observation.answered(answer) else { continue };
-                if answers.send(Ok(to_response(header, word))).await.is_err() {
+                let Some(proclamation) = observation.answered(answer) else { continue };
+                if answers.send(Ok(to_response(header, proclamation))).await.is_err() {
                     return Ok(());
                 }
             }
@@ -110,8 +110,8 @@ impl Election for ElectionService {
         &self,
         request: Request<pb::ResignRequest>,
     ) -> Result<Response<pb::ResignResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        let mut departure = Departure::resign(&to_place(asked.leader)?);
+        let (metadata, _, message) = request.into_parts();
+        let mut departure = Departure::resign(&to_place(message.leader)?);
         let (header, left) = self.0.run_recipe(&Caller::of(&metadata), &mut departure).await?;
         left.map_err(from_recipe)?;
         Ok(Response::new(pb::ResignResponse { header }))
@@ -120,7 +120,7 @@ impl Election for ElectionService {
 
 fn to_response(
     header: Option<quorate_proto::etcdserverpb::ResponseHeader>,
-    word: KeyValue,
+    proclamation: KeyValue,
 ) -> pb::LeaderResponse {
-    pb::LeaderResponse { header, kv: Some(kv_responses::from_key_value(word)) }
+    pb::LeaderResponse { header, kv: Some(kv_responses::from_key_value(proclamation)) }
 }

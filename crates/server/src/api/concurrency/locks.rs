@@ -5,7 +5,7 @@ use quorate_member::{Error, Response as Answer};
 use quorate_proto::v3lockpb as pb;
 use tonic::{Request, Response, Status};
 
-use super::{Recipe, Waiting, from_recipe};
+use super::{Recipe, WaiterGuard, from_recipe};
 use crate::api::{Api, Caller};
 use crate::net::stubs::v3lockpb::lock_server::Lock;
 
@@ -48,14 +48,14 @@ impl Lock for LockService {
         &self,
         request: Request<pb::LockRequest>,
     ) -> Result<Response<pb::LockResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
+        let (metadata, _, message) = request.into_parts();
         let caller = Caller::of(&metadata);
-        let lease = self.0.lease(&caller, asked.lease).await?;
-        let mut acquisition = Acquisition::lock(asked.name, lease);
-        let waiting = Waiting::new(&self.0, &caller, &acquisition);
+        let lease = self.0.lease(&caller, message.lease).await?;
+        let mut acquisition = Acquisition::lock(message.name, lease);
+        let guard = WaiterGuard::new(&self.0, &caller, &acquisition);
         let (header, place) = self.0.run_recipe(&caller, &mut acquisition).await?;
         let place = place.map_err(from_recipe)?;
-        waiting.end();
+        guard.disarm();
         Ok(Response::new(pb::LockResponse { header, key: place.key }))
     }
 
@@ -63,8 +63,8 @@ impl Lock for LockService {
         &self,
         request: Request<pb::UnlockRequest>,
     ) -> Result<Response<pb::UnlockResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        let mut departure = Departure::unlock(asked.key);
+        let (metadata, _, message) = request.into_parts();
+        let mut departure = Departure::unlock(message.key);
         let (header, left) = self.0.run_recipe(&Caller::of(&metadata), &mut departure).await?;
         left.map_err(from_recipe)?;
         Ok(Response::new(pb::UnlockResponse { header }))

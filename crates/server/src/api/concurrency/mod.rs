@@ -18,14 +18,14 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 use tonic::Status;
 
 use super::{Api, Caller, wrong_kind};
-use crate::channel::{ConnectionId, Ended, Refusal};
+use crate::channel::{ConnectionId, MemberStopped, Refusal};
 
 /// The pause before a request is retried after a transient refusal.
-const RETRY: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// The TTL of the lease for a client that names none: etcd's default.
-const LEASE_SECONDS: i64 = 60;
+const DEFAULT_TTL_SECONDS: i64 = 60;
 /// Only the first event of a watch matters, so it needs little flow-control credit.
-const ROOM: u64 = 1 << 16;
+const WATCH_CREDIT_BYTES: u64 = 1 << 16;
 
 /// The interface of the recipes, each with its own type of outcome.
 pub(super) trait Recipe {
@@ -38,23 +38,27 @@ pub(super) trait Recipe {
 
 /// Deletes a waiter's key if its client leaves before it holds the lock or leads the election.
 /// Otherwise the waiters behind it would wait for ever.
-pub(super) struct Waiting {
+pub(super) struct WaiterGuard {
     api: Api,
     caller: Caller,
     key: Option<Bytes>,
 }
 
-impl Waiting {
-    pub(super) fn new(api: &Api, caller: &Caller, acquisition: &Acquisition) -> Waiting {
-        Waiting { api: api.clone(), caller: caller.clone(), key: Some(acquisition.key().clone()) }
+impl WaiterGuard {
+    pub(super) fn new(api: &Api, caller: &Caller, acquisition: &Acquisition) -> WaiterGuard {
+        WaiterGuard {
+            api: api.clone(),
+            caller: caller.clone(),
+            key: Some(acquisition.key().clone()),
+        }
     }
 
-    pub(super) fn end(mut self) {
+    pub(super) fn disarm(mut self) {
         self.key = None;
     }
 }
 
-impl Drop for Waiting {
+impl Drop for WaiterGuard {
     fn drop(&mut self) {
         let Some(key) = self.key.take() else { return };
         let (api, caller) = (self.api.clone(), self.caller.clone());
@@ -81,7 +85,7 @@ impl Api {
                     recipe.woken();
                 }
                 Step::Ask(request) => {
-                    let answer = self.try_asking(caller, request).await?;
+                    let answer = self.try_call(caller, request).await?;
                     header = answer.as_ref().ok().map(|answer| self.header_of(answer)).or(header);
                     recipe.answered(answer);
                 }
@@ -91,7 +95,7 @@ impl Api {
 
     /// Sends a request to the member. A refusal is returned after a pause, since the recipe may
     /// repeat the request.
-    pub(super) async fn try_asking(
+    pub(super) async fn try_call(
         &self,
         caller: &Caller,
         request: Request,
@@ -102,7 +106,7 @@ impl Api {
             Err(Refusal::Overloaded) => Error::TooManyRequests,
             Err(refusal) => return Err(refusal.into()),
         };
-        tokio::time::sleep(RETRY).await;
+        tokio::time::sleep(RETRY_DELAY).await;
         Ok(Err(refused))
     }
 
@@ -112,19 +116,19 @@ impl Api {
         caller: &Caller,
         watch: WatchRequest,
     ) -> Result<(), Status> {
-        let stopped = |Ended| Refusal::Stopped;
+        let stopped = |MemberStopped| Refusal::Stopped;
         let mut stream = self.open_stream(ConnectionId::default()).await?;
         if let Some(token) = caller.token.clone() {
             stream.send(StreamRequest::Identify(token)).await.map_err(stopped)?;
         }
-        stream.send(StreamRequest::Room(ROOM)).await.map_err(stopped)?;
+        stream.send(StreamRequest::Room(WATCH_CREDIT_BYTES)).await.map_err(stopped)?;
         stream.send(StreamRequest::Create(watch)).await.map_err(stopped)?;
         loop {
-            match stream.next().await.ok_or(Ended).map_err(stopped)? {
+            match stream.next().await.ok_or(MemberStopped).map_err(stopped)? {
                 Ok(news) if news.response.news == WatchNews::Created => {}
                 Ok(_) => return Ok(()),
                 Err(_) => {
-                    tokio::time::sleep(RETRY).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                     return Ok(());
                 }
             }
@@ -132,12 +136,12 @@ impl Api {
     }
 
     /// The lease that the client names, or a new one.
-    pub(super) async fn lease(&self, caller: &Caller, asked: i64) -> Result<LeaseId, Status> {
-        if let Some(lease) = LeaseId::from_wire(asked) {
+    pub(super) async fn lease(&self, caller: &Caller, message: i64) -> Result<LeaseId, Status> {
+        if let Some(lease) = LeaseId::from_wire(message) {
             return Ok(lease);
         }
-        let grant = LeaseRequest::Grant { id: None, ttl: Ttl::from_wire(LEASE_SECONDS) };
-        match self.ask_for(caller, Request::Lease(grant)).await? {
+        let grant = LeaseRequest::Grant { id: None, ttl: Ttl::from_wire(DEFAULT_TTL_SECONDS) };
+        match self.call_as(caller, Request::Lease(grant)).await? {
             (_, ResponseBody::Lease(LeaseResponse::Granted(granted))) => Ok(granted.id),
             (_, other) => wrong_kind("grant", &other),
         }

@@ -54,7 +54,7 @@ pub(super) struct Pool {
 
 /// Reserved memory. Dropping it returns the memory to its pool.
 #[derive(Debug)]
-pub(crate) struct Share(OwnedSemaphorePermit);
+pub(crate) struct Reservation(OwnedSemaphorePermit);
 
 impl Pool {
     fn new(bytes: u64) -> Pool {
@@ -69,7 +69,7 @@ impl Pool {
 
     /// Waits until `bytes` are free, and reserves them. A request larger than the pool takes all of
     /// it.
-    pub(super) async fn take(&self, bytes: u64) -> Share {
+    pub(super) async fn take(&self, bytes: u64) -> Reservation {
         struct Waiting<'a>(&'a AtomicUsize);
         impl Drop for Waiting<'_> {
             fn drop(&mut self) {
@@ -77,17 +77,17 @@ impl Pool {
             }
         }
         let bytes = bytes.min(self.bytes());
-        if let Some(share) = self.try_take(bytes) {
-            return share;
+        if let Some(reservation) = self.try_take(bytes) {
+            return reservation;
         }
         self.waiting.fetch_add(1, Relaxed);
         let _waiting = Waiting(&self.waiting);
         let taken = Arc::clone(&self.free).acquire_many_owned(permits(bytes)).await;
-        Share(taken.expect("nobody closes a pool"))
+        Reservation(taken.expect("nobody closes a pool"))
     }
 
-    pub(super) fn try_take(&self, bytes: u64) -> Option<Share> {
-        Arc::clone(&self.free).try_acquire_many_owned(permits(bytes)).ok().map(Share)
+    pub(super) fn try_take(&self, bytes: u64) -> Option<Reservation> {
+        Arc::clone(&self.free).try_acquire_many_owned(permits(bytes)).ok().map(Reservation)
     }
 
     pub(super) fn is_awaited(&self) -> bool {
@@ -95,7 +95,7 @@ impl Pool {
     }
 }
 
-impl Share {
+impl Reservation {
     pub(super) fn shrink_to(&mut self, bytes: u64) {
         drop(self.0.split(self.0.num_permits().saturating_sub(permits(bytes) as usize)));
     }

@@ -18,53 +18,53 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 pub(crate) use self::budget::ListBudget;
-use self::budget::Share;
-use super::{Api, Asked, Caller, kv_responses};
+use self::budget::Reservation;
+use super::{Api, Caller, PendingRequest, kv_responses};
 use crate::channel::Refusal;
 
 /// The size of the chunks that a connection gets. It buffers a few of them outside the budget.
-pub(crate) const PIECE_BYTES: usize = 64 << 10;
+pub(crate) const CHUNK_BYTES: usize = 64 << 10;
 /// One list takes at most `1 / MIN_LISTS_PER_POOL` of the pool for sorts or for whole answers.
-const LISTS_A_POOL: u64 = 4;
+const MIN_LISTS_PER_POOL: u64 = 4;
 /// The memory that a sort reserves for each key, up to the request's limit.
 const SORTED_KEY_BYTES: u64 = 16 << 10;
 /// How long a client may take for the keys of one step while other lists wait for their memory.
-const MAX_STALL: Duration = Duration::from_secs(10);
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a list checks again whether a damaged record is repaired.
-const REPAIR_PAUSE: Duration = Duration::from_millis(50);
+const REPAIR_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A pending request whose response may be a list.
-pub(crate) struct AskedForList {
-    asked: Asked,
+pub(crate) struct PendingList {
+    pending: PendingRequest,
     scan: Option<oneshot::Receiver<Box<Scan>>>,
 }
 
-pub(crate) enum Answered {
+pub(crate) enum ListResponse {
     Whole(ResponseBody),
     /// See [`List::begin`].
-    InSteps(Box<Scan>),
+    Streamed(Box<Scan>),
 }
 
-impl AskedForList {
-    pub(super) fn send(api: &Api, caller: Caller, request: Request) -> AskedForList {
-        let (taker, scan) = request.is_read_only().then(oneshot::channel).unzip();
-        AskedForList { asked: api.send_with(caller, request, taker), scan }
+impl PendingList {
+    pub(super) fn send(api: &Api, caller: Caller, request: Request) -> PendingList {
+        let (scan_sender, scan) = request.is_read_only().then(oneshot::channel).unzip();
+        PendingList { pending: api.send_with(caller, request, scan_sender), scan }
     }
 
-    pub(crate) async fn answer(self) -> Result<(ResponseHeader, Answered), Refusal> {
-        let (header, body) = self.asked.answer().await?;
+    pub(crate) async fn answer(self) -> Result<(ResponseHeader, ListResponse), Refusal> {
+        let (header, body) = self.pending.answer().await?;
         let scan = self.scan.and_then(|mut scan| scan.try_recv().ok());
-        Ok((header, scan.map_or(Answered::Whole(body), Answered::InSteps)))
+        Ok((header, scan.map_or(ListResponse::Whole(body), ListResponse::Streamed)))
     }
 }
 
 /// The keys of one scan step, and their reserved memory.
-pub(crate) struct Step {
+pub(crate) struct KeyBatch {
     pub(crate) parts: Vec<ScanPart>,
-    share: Share,
+    reservation: Reservation,
 }
 
-impl Step {
+impl KeyBatch {
     /// Counts each key twice: it may keep as many other bytes of a disk read alive, or be held
     /// together with its encoding.
     fn bytes(&self) -> u64 {
@@ -86,9 +86,9 @@ pub(crate) struct List {
     header: ResponseHeader,
     /// `None` once the list needs no more steps of the member.
     scan: Option<Box<Scan>>,
-    sort_share: Option<Share>,
+    sort_reservation: Option<Reservation>,
     /// All keys, if the first pass could cache them.
-    kept: VecDeque<Step>,
+    cached: VecDeque<KeyBatch>,
 }
 
 impl List {
@@ -96,10 +96,10 @@ impl List {
     pub(crate) async fn begin(api: Api, header: ResponseHeader, mut scan: Box<Scan>) -> List {
         let sorts = &api.lists.sorts;
         let wanted = scan.sorted_keys().saturating_mul(SORTED_KEY_BYTES);
-        let bytes = wanted.min(sorts.bytes() / LISTS_A_POOL);
+        let bytes = wanted.min(sorts.bytes() / MIN_LISTS_PER_POOL);
         scan.limit_sorts(bytes);
-        let sort_share = if bytes > 0 { Some(sorts.take(bytes).await) } else { None };
-        List { api, header, scan: Some(scan), sort_share, kept: VecDeque::new() }
+        let sort_reservation = if bytes > 0 { Some(sorts.take(bytes).await) } else { None };
+        List { api, header, scan: Some(scan), sort_reservation, cached: VecDeque::new() }
     }
 
     /// The first pass. It is needed because a gRPC message begins with its length, and the index
@@ -110,32 +110,35 @@ impl List {
         if let (Some(scan), Some(bytes)) = (&mut self.scan, budget.max_list_bytes) {
             scan.limit_answer(bytes);
         }
-        let (mut kept, mut room) =
-            (Some(VecDeque::new()), budget.whole_answers.bytes() / LISTS_A_POOL);
-        let (mut marks, mut sizes) = (Vec::<ScanPart>::new(), Vec::new());
+        let (mut cached, mut cache_budget) =
+            (Some(VecDeque::new()), budget.whole_answers.bytes() / MIN_LISTS_PER_POOL);
+        let (mut placeholders, mut sizes) = (Vec::<ScanPart>::new(), Vec::new());
         while let Some(mut step) = self.next().await? {
             for part in &mut step.parts {
                 let kvs = std::mem::replace(&mut part.kvs, vec![KeyValue::default()]);
-                if marks.last().is_none_or(|last| last.range != part.range) {
-                    marks.push(part.clone());
+                if placeholders.last().is_none_or(|last| last.range != part.range) {
+                    placeholders.push(part.clone());
                     sizes.push(0);
                 }
-                sizes[marks.len() - 1] += kvs.iter().map(size).sum::<u64>();
+                sizes[placeholders.len() - 1] += kvs.iter().map(size).sum::<u64>();
                 part.kvs = kvs;
             }
             if sizes.iter().sum::<u64>() > u64::from(u32::MAX) {
                 return Err(Refusal::Member(Error::AnswerTooLarge { took_effect: false }));
             }
-            kept = kept.and_then(|mut kept| {
+            cached = cached.and_then(|mut cached| {
                 let bytes = step.bytes();
-                room = room.checked_sub(bytes)?;
-                kept.push_back(Step { share: budget.whole_answers.try_take(bytes)?, ..step });
-                Some(kept)
+                cache_budget = cache_budget.checked_sub(bytes)?;
+                cached.push_back(KeyBatch {
+                    reservation: budget.whole_answers.try_take(bytes)?,
+                    ..step
+                });
+                Some(cached)
             });
         }
-        let response = self.response(marks);
-        match kept {
-            Some(kept) => (self.kept, self.scan, self.sort_share) = (kept, None, None),
+        let response = self.response(placeholders);
+        match cached {
+            Some(cached) => (self.cached, self.scan, self.sort_reservation) = (cached, None, None),
             None => self.scan.iter_mut().for_each(|scan| scan.rewind()),
         }
         Ok(Outline { response, sizes })
@@ -153,37 +156,39 @@ impl List {
     }
 
     /// The next keys. The caller has to drop the previous batch first, or lists might deadlock.
-    pub(crate) async fn next(&mut self) -> Result<Option<Step>, Refusal> {
+    pub(crate) async fn next(&mut self) -> Result<Option<KeyBatch>, Refusal> {
         let (budget, mut blocked_since) = (&self.api.lists, None);
         while let Some(scan) = self.scan.take_if(|scan| !scan.is_done()) {
             let turn = budget.steps.acquire().await.expect("nobody closes it");
-            let share = budget.parts.take(budget.max_step_bytes).await;
+            let reservation = budget.parts.take(budget.max_step_bytes).await;
             let stepped = self.api.member.continue_scan(scan).await?;
             self.scan = Some(stepped.scan);
-            let mut step = Step { parts: stepped.parts, share };
+            let mut step = KeyBatch { parts: stepped.parts, reservation };
             if !step.parts.is_empty() {
-                step.share.shrink_to(step.bytes());
+                step.reservation.shrink_to(step.bytes());
                 return Ok(Some(step));
             }
             drop((turn, step));
             if !stepped.is_blocked {
                 blocked_since = None;
-            } else if blocked_since.get_or_insert_with(Instant::now).elapsed() < self.api.patience {
-                sleep(REPAIR_PAUSE).await;
+            } else if blocked_since.get_or_insert_with(Instant::now).elapsed()
+                < self.api.request_timeout
+            {
+                sleep(REPAIR_POLL_INTERVAL).await;
             } else {
                 return Err(Refusal::Member(Error::TimedOut));
             }
         }
-        Ok(self.kept.pop_front())
+        Ok(self.cached.pop_front())
     }
 
     /// Waits until the client has read a batch. The client may be arbitrarily slow, unless other
     /// lists wait for the memory that this one holds.
     pub(crate) async fn deliver(&self, sending: impl Future<Output = ()>) -> Result<(), Status> {
         let (mut sending, budget) = (pin!(sending), &self.api.lists);
-        while timeout(MAX_STALL, &mut sending).await.is_err() {
+        while timeout(STALL_TIMEOUT, &mut sending).await.is_err() {
             let holds_parts = self.scan.is_some() && budget.parts.is_awaited();
-            if holds_parts || self.sort_share.is_some() && budget.sorts.is_awaited() {
+            if holds_parts || self.sort_reservation.is_some() && budget.sorts.is_awaited() {
                 return Err(Status::resource_exhausted(
                     "etcdserver: the client reads its answer too slowly while others wait for memory; \
                      read faster, or raise --list-memory-bytes",

@@ -15,7 +15,7 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use tonic::Status;
 
-use crate::net::codec::PREFIX;
+use crate::net::codec::PREFIX_BYTES;
 
 /// From this number on, a float may be the rounded form of another integer.
 const MAX_EXACT_FLOAT: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
@@ -29,13 +29,13 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 
 /// Encodes a JSON object as a protobuf message with gRPC's prefix.
 pub(super) fn to_message(kind: &MessageDescriptor, object: &[u8]) -> Result<Vec<u8>, Status> {
-    let mut bytes = vec![0; PREFIX];
+    let mut bytes = vec![0; PREFIX_BYTES];
     serde_json::Deserializer::from_slice(object)
         .deserialize_map(Message { kind, bytes: &mut bytes })
         .map_err(|error| Status::invalid_argument(error.to_string()))?;
     // A length that does not fit is beyond every limit, and is refused as such.
-    let length = u32::try_from(bytes.len() - PREFIX).unwrap_or(u32::MAX);
-    bytes[1..PREFIX].copy_from_slice(&length.to_be_bytes());
+    let length = u32::try_from(bytes.len() - PREFIX_BYTES).unwrap_or(u32::MAX);
+    bytes[1..PREFIX_BYTES].copy_from_slice(&length.to_be_bytes());
     Ok(bytes)
 }
 

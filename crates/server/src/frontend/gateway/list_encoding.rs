@@ -11,13 +11,13 @@ use tonic::Status;
 
 use super::responses::to_json;
 use crate::api::list::Outline;
-use crate::frontend::list_encoding::{Format, Surroundings};
+use crate::frontend::list_encoding::{Envelope, Format};
 use crate::proto_descriptors;
 
 pub(super) const JSON: Format =
-    Format { surroundings, key_value, separator: b",", has_trailers: false };
+    Format { envelope, key_value, separator: b",", has_trailers: false };
 
-fn surroundings(outline: Outline) -> Result<Surroundings, Status> {
+fn envelope(outline: Outline) -> Result<Envelope, Status> {
     let (name, bytes) = match outline.response {
         Response::ResponseRange(range) => ("etcdserverpb.RangeResponse", range.encode_to_vec()),
         Response::ResponseTxn(txn) => ("etcdserverpb.TxnResponse", txn.encode_to_vec()),

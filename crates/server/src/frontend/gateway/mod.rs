@@ -26,16 +26,16 @@ use tokio::time::{Instant, timeout};
 use tonic::Status;
 
 use self::requests::Requests;
-use self::responses::Answers;
+use self::responses::JsonResponses;
 pub(crate) use self::websocket::{Upgrade, is_websocket};
 use super::grpc::Grpc;
 use super::grpc_deadline;
-use super::http::in_json;
+use super::http::json_response;
 use super::list_encoding::Format;
-use super::message_limits::Limits;
+use super::message_limits::MessageLimits;
 use super::router::Client;
 use crate::channel::ConnectionId;
-use crate::net::caller_identity::Peer;
+use crate::net::caller_identity::CertificateUser;
 
 /// The gateway to the services of one thread.
 #[derive(Clone)]
@@ -95,15 +95,18 @@ impl Gateway {
         });
         let lines = Body::from_stream(lines);
         match code {
-            Some(code) => in_json(code, lines),
+            Some(code) => json_response(code, lines),
             None => success(lines),
         }
     }
 
     /// The limits for one message in JSON, which is larger than in protobuf: base64 adds a third,
     /// and fields have names.
-    fn limits(&self) -> Limits {
-        Limits { max_bytes: self.grpc.limits.max_bytes.saturating_mul(2), ..self.grpc.limits }
+    fn limits(&self) -> MessageLimits {
+        MessageLimits {
+            max_bytes: self.grpc.limits.max_bytes.saturating_mul(2),
+            ..self.grpc.limits
+        }
     }
 
     /// Calls a method with the messages in a body.
@@ -113,7 +116,7 @@ impl Gateway {
         headers: &HeaderMap,
         body: Body,
         connection: ConnectionId,
-    ) -> Answers {
+    ) -> JsonResponses {
         to_answers(method, self.send(method, headers, body, connection, None).await)
     }
 
@@ -126,7 +129,7 @@ impl Gateway {
         body: Body,
         connection: ConnectionId,
         format: Option<&'static Format>,
-    ) -> Called {
+    ) -> CallResult {
         let timeout = grpc_deadline::timeout(headers)
             .map_err(|text| Status::invalid_argument(format!("invalid grpc-timeout: {text}")))?;
         // In etcd's gateway, zero stands for no timeout.
@@ -143,7 +146,8 @@ impl Gateway {
         *request.headers_mut() = metadata(headers);
         request.extensions_mut().insert(format);
         // As in etcd, the gateway does not log clients in by their certificates.
-        let Ok(response) = self.grpc.call(request, deadline, connection, &Peer::default()).await;
+        let Ok(response) =
+            self.grpc.call(request, deadline, connection, &CertificateUser::default()).await;
         Ok(response.map(|body| {
             tonic::body::Body::new(body.map_frame(move |frame| {
                 let _held_by_the_body = &permit;
@@ -159,9 +163,9 @@ impl Gateway {
     }
 }
 
-type Called = Result<hyper::Response<tonic::body::Body>, Status>;
+type CallResult = Result<hyper::Response<tonic::body::Body>, Status>;
 
-fn to_answers(method: &MethodDescriptor, called: Called) -> Answers {
+fn to_answers(method: &MethodDescriptor, called: CallResult) -> JsonResponses {
     let answers = called.and_then(|response| responses::of(method.output(), response));
     answers.unwrap_or_else(|refusal| stream::iter([Err(refusal)]).boxed())
 }
@@ -181,14 +185,14 @@ fn metadata(headers: &HeaderMap) -> HeaderMap {
 }
 
 fn success(body: impl Into<Body>) -> Response {
-    let mut response = in_json(StatusCode::OK, body);
+    let mut response = json_response(StatusCode::OK, body);
     let kind = "application/grpc".parse().expect("it can stand in a header");
     response.headers_mut().insert("grpc-metadata-content-type", kind);
     response
 }
 
 fn refusal(status: &Status) -> Response {
-    let mut response = in_json(responses::http_status(status), responses::error(status));
+    let mut response = json_response(responses::http_status(status), responses::error(status));
     if response.status() == StatusCode::UNAUTHORIZED
         && let Ok(challenge) = status.message().parse()
     {

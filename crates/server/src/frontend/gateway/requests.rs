@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use super::json_to_protobuf;
-use crate::frontend::message_limits::Limits;
+use crate::frontend::message_limits::MessageLimits;
 
 /// How long the rest of a refused body is still read. Closing a connection with unread bytes resets
 /// it, and a client that is still sending would lose the refusal.
@@ -25,14 +25,14 @@ pub(super) const LINGER_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct Requests {
     body: Body,
     kind: MessageDescriptor,
-    limits: Limits,
+    limits: MessageLimits,
     unread: BytesMut,
     /// The number of bytes consumed since the last object of a stream.
     passed: usize,
 }
 
 impl Requests {
-    pub(super) fn new(body: Body, kind: MessageDescriptor, limits: Limits) -> Requests {
+    pub(super) fn new(body: Body, kind: MessageDescriptor, limits: MessageLimits) -> Requests {
         Requests { body, kind, limits, unread: BytesMut::new(), passed: 0 }
     }
 
@@ -195,7 +195,8 @@ mod tests {
     use crate::net::codec::framed;
     use crate::proto_descriptors;
 
-    const LIMITS: Limits = Limits { max_bytes: 40, timeout: Duration::from_millis(200) };
+    const LIMITS: MessageLimits =
+        MessageLimits { max_bytes: 40, timeout: Duration::from_millis(200) };
 
     fn pieces(text: &'static str, size: usize) -> impl Stream<Item = &'static [u8]> {
         stream::iter(text.as_bytes().chunks(size))

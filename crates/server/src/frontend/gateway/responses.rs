@@ -11,10 +11,13 @@ use tonic::codec::{DecodeBuf, Decoder};
 use tonic::{Code, Status, Streaming};
 
 /// Each message of an answer in JSON, and then the error that has ended the call, if there is one.
-pub(super) type Answers = BoxStream<'static, Result<String, Status>>;
+pub(super) type JsonResponses = BoxStream<'static, Result<String, Status>>;
 
 /// Decodes a response. Fails if the call was refused at once, with a status in its headers.
-pub(super) fn of(kind: MessageDescriptor, response: Response<Body>) -> Result<Answers, Status> {
+pub(super) fn of(
+    kind: MessageDescriptor,
+    response: Response<Body>,
+) -> Result<JsonResponses, Status> {
     if let Some(refusal) = Status::from_header_map(response.headers()) {
         return Err(refusal);
     }

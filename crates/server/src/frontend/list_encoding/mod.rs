@@ -20,19 +20,19 @@ use tonic::body::Body;
 pub(super) use self::protobuf::PROTOBUF;
 use super::grpc_deadline;
 use crate::api::kv_responses::from_key_value;
-use crate::api::list::{List, Outline, PIECE_BYTES};
+use crate::api::list::{CHUNK_BYTES, List, Outline};
 
 /// Extra capacity for the last key of a chunk, which avoids a reallocation.
-const SPARE_BYTES: usize = PIECE_BYTES / 4;
+const SPARE_BYTES: usize = CHUNK_BYTES / 4;
 
 /// The encoded response without its keys: the bytes before, between and after the non-empty ranges.
-pub(super) type Surroundings = Vec<Vec<u8>>;
+pub(super) type Envelope = Vec<Vec<u8>>;
 
 /// How a list is encoded. A request's extension `Option<&Format>` replaces [`PROTOBUF`]; `None`
 /// asks for a whole message. A response that streams a list has the extension `&Format`.
 #[derive(Clone, Copy)]
 pub(super) struct Format {
-    pub(super) surroundings: fn(Outline) -> Result<Surroundings, Status>,
+    pub(super) envelope: fn(Outline) -> Result<Envelope, Status>,
     pub(super) key_value: fn(&KeyValue, &mut Vec<u8>),
     /// Separates two keys of a range.
     pub(super) separator: &'static [u8],
@@ -48,11 +48,10 @@ pub(super) async fn body(
     format: Format,
     deadline: Option<Instant>,
 ) -> Result<Body, Status> {
-    let surroundings = (format.surroundings)(list.measure(protobuf::size).await?)?.into_iter();
+    let envelope = (format.envelope)(list.measure(protobuf::size).await?)?.into_iter();
     let (frames, body) = mpsc::channel(1);
     tokio::spawn(async move {
-        let writer =
-            Writer { format, surroundings, range: None, piece: Vec::new(), frames: &frames };
+        let writer = Writer { format, envelope, range: None, chunk: Vec::new(), frames: &frames };
         let ended = tokio::select! {
             biased;
             () = frames.closed() => return,
@@ -78,10 +77,10 @@ fn trailers(status: &Status) -> Result<Frame<Bytes>, Status> {
 
 struct Writer<'a> {
     format: Format,
-    surroundings: std::vec::IntoIter<Vec<u8>>,
+    envelope: std::vec::IntoIter<Vec<u8>>,
     /// The range of the last key.
     range: Option<usize>,
-    piece: Vec<u8>,
+    chunk: Vec<u8>,
     frames: &'a Frames,
 }
 
@@ -91,7 +90,7 @@ impl Writer<'_> {
             list.deliver(self.write_keys(std::mem::take(&mut step.parts))).await?;
         }
         drop(list);
-        self.write_surroundings();
+        self.write_envelope();
         self.flush().await;
         Ok(())
     }
@@ -99,39 +98,39 @@ impl Writer<'_> {
     async fn write_keys(&mut self, parts: Vec<ScanPart>) {
         for part in parts {
             for kv in part.kvs {
-                if self.piece.is_empty() {
-                    self.piece.reserve(PIECE_BYTES + SPARE_BYTES);
+                if self.chunk.is_empty() {
+                    self.chunk.reserve(CHUNK_BYTES + SPARE_BYTES);
                 }
                 if self.range.replace(part.range) == Some(part.range) {
-                    self.piece.extend_from_slice(self.format.separator);
+                    self.chunk.extend_from_slice(self.format.separator);
                 } else {
-                    self.write_surroundings();
+                    self.write_envelope();
                 }
-                (self.format.key_value)(&from_key_value(kv), &mut self.piece);
-                if self.piece.len() >= PIECE_BYTES {
+                (self.format.key_value)(&from_key_value(kv), &mut self.chunk);
+                if self.chunk.len() >= CHUNK_BYTES {
                     self.flush().await;
                 }
             }
         }
     }
 
-    fn write_surroundings(&mut self) {
-        self.piece.extend(self.surroundings.next().expect("both passes find the same keys"));
+    fn write_envelope(&mut self) {
+        self.chunk.extend(self.envelope.next().expect("both passes find the same keys"));
     }
 
     async fn flush(&mut self) {
-        let piece = std::mem::take(&mut self.piece);
-        if (1..=PIECE_BYTES + SPARE_BYTES).contains(&piece.len()) {
-            return self.send(piece.into()).await;
+        let chunk = std::mem::take(&mut self.chunk);
+        if (1..=CHUNK_BYTES + SPARE_BYTES).contains(&chunk.len()) {
+            return self.send(chunk.into()).await;
         }
         // Copies, since a slice in a stalled connection would keep all of a large value alive.
-        for smaller in piece.chunks(PIECE_BYTES) {
+        for smaller in chunk.chunks(CHUNK_BYTES) {
             self.send(Bytes::copy_from_slice(smaller)).await;
         }
     }
 
-    async fn send(&self, piece: Bytes) {
+    async fn send(&self, chunk: Bytes) {
         // If the client is gone, the task ends at its next wait.
-        let _ = self.frames.send(Ok(Frame::data(piece))).await;
+        let _ = self.frames.send(Ok(Frame::data(chunk))).await;
     }
 }

@@ -7,7 +7,7 @@ use quorate_proto::etcdserverpb::RangeResponse;
 use quorate_proto::etcdserverpb::response_op::Response;
 use tonic::Status;
 
-use super::{Format, Surroundings};
+use super::{Envelope, Format};
 use crate::api::list::Outline;
 use crate::net::codec::prefix;
 
@@ -18,7 +18,7 @@ const RANGE_FIELD: u32 = 1;
 const TXN_FIELD: u32 = 4;
 
 pub(in crate::frontend) const PROTOBUF: Format = Format {
-    surroundings,
+    envelope,
     key_value: |kv, bytes| message::encode(KVS_FIELD, kv, bytes),
     separator: b"",
     has_trailers: true,
@@ -33,21 +33,21 @@ pub(super) fn size(kv: &KeyValue) -> u64 {
     bytes(numbers + bytes(kv.key.len() as u64) + bytes(kv.value.len() as u64))
 }
 
-fn surroundings(outline: Outline) -> Result<Surroundings, Status> {
+fn envelope(outline: Outline) -> Result<Envelope, Status> {
     let message = Encoded::of(outline.response, &mut outline.sizes.into_iter());
-    Ok(Encoded::new(prefix(message.len)?.to_vec()).then(message).surroundings)
+    Ok(Encoded::new(prefix(message.len)?.to_vec()).then(message).envelope)
 }
 
 /// A message with gaps for keys.
 struct Encoded {
-    surroundings: Surroundings,
+    envelope: Envelope,
     /// The length including the keys.
     len: u64,
 }
 
 impl Encoded {
     fn new(bytes: Vec<u8>) -> Encoded {
-        Encoded { len: bytes.len() as u64, surroundings: vec![bytes] }
+        Encoded { len: bytes.len() as u64, envelope: vec![bytes] }
     }
 
     fn of(response: Response, sizes: &mut impl Iterator<Item = u64>) -> Encoded {
@@ -59,7 +59,7 @@ impl Encoded {
                 let before = RangeResponse { header: range.header, ..RangeResponse::default() };
                 let behind = RangeResponse { header: None, kvs: Vec::new(), ..range };
                 let len = sizes.next().expect("a range with keys has a size");
-                let gap = Encoded { surroundings: vec![Vec::new(); 2], len };
+                let gap = Encoded { envelope: vec![Vec::new(); 2], len };
                 Encoded::new(before.encode_to_vec())
                     .then(gap)
                     .then(Encoded::new(behind.encode_to_vec()))
@@ -87,10 +87,10 @@ impl Encoded {
     }
 
     fn then(mut self, next: Encoded) -> Encoded {
-        let mut rest = next.surroundings.into_iter();
-        let last = self.surroundings.last_mut().expect("bytes follow the last gap");
+        let mut rest = next.envelope.into_iter();
+        let last = self.envelope.last_mut().expect("bytes follow the last gap");
         last.extend(rest.next().unwrap_or_default());
-        self.surroundings.extend(rest);
+        self.envelope.extend(rest);
         self.len += next.len;
         self
     }

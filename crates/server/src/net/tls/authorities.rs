@@ -17,7 +17,7 @@ use tracing::warn;
 use webpki::{EndEntityCert, Error, ExtendedKeyUsageValidator, KeyPurposeIdIter, VerifiedPath};
 
 use super::TlsError;
-use super::x509::{Certificate, Usage, VERIFIED_KEYS};
+use super::x509::{Certificate, Usage, VERIFYING_KEYS_HINT};
 
 /// Trusted certificates.
 #[derive(Debug, Default)]
@@ -69,16 +69,16 @@ impl Authorities {
     /// Checks that the certificate is a trusted one, or has a chain to one.
     pub(super) fn verify(
         &self,
-        (shown, intermediates): (&Certificate<'_>, &[CertificateDer<'_>]),
+        (presented, intermediates): (&Certificate<'_>, &[CertificateDer<'_>]),
         algorithms: &[&dyn SignatureVerificationAlgorithm],
         usage: Usage,
         now: UnixTime,
     ) -> Result<(), String> {
-        shown.check(usage, now)?;
-        if self.certificates.iter().any(|trusted| **trusted == *shown.der()) {
+        presented.check(usage, now)?;
+        if self.certificates.iter().any(|trusted| **trusted == *presented.der()) {
             return Ok(());
         }
-        let end_entity = shown.as_end_entity();
+        let end_entity = presented.as_end_entity();
         let (rewritten, signed) = (&end_entity.rewritten[..], end_entity.signed);
         let algorithms =
             algorithms.iter().map(|&algorithm| AsSigned { algorithm, rewritten, signed });
@@ -99,7 +99,9 @@ impl Authorities {
                 .verify_for_usage(&algorithms, anchors, intermediates, now, AnyUsage, None, check)
                 .map(drop)
         });
-        verified.map_err(|error| refusal.take().unwrap_or_else(|| self.in_words(shown, &error)))
+        verified.map_err(|error| {
+            refusal.take().unwrap_or_else(|| self.describe_error(presented, &error))
+        })
     }
 
     fn check_signers(
@@ -117,10 +119,12 @@ impl Authorities {
         })
     }
 
-    fn in_words(&self, shown: &Certificate<'_>, error: &Error) -> String {
-        let issuer = shown.issuer();
+    fn describe_error(&self, presented: &Certificate<'_>, error: &Error) -> String {
+        let issuer = presented.issuer();
         match error {
-            Error::UnknownIssuer => format!("{shown} is signed by {issuer}, an unknown authority"),
+            Error::UnknownIssuer => {
+                format!("{presented} is signed by {issuer}, an unknown authority")
+            }
             Error::InvalidSignatureForPublicKey
             | Error::UnsupportedSignatureAlgorithmContext(_)
             | Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
@@ -129,13 +133,13 @@ impl Authorities {
                     trusted.filter(|trusted| trusted.to_string().ends_with(&issuer));
                 let key = namesakes.next().map(|it| format!(", whose key is {}", it.kind_of_key()));
                 format!(
-                    "{shown} has a signature ({}) that cannot be verified as that of {issuer}{}. \
-                     {VERIFIED_KEYS}",
-                    shown.kind_of_signature(),
+                    "{presented} has a signature ({}) that cannot be verified as that of {issuer}{}. \
+                     {VERIFYING_KEYS_HINT}",
+                    presented.kind_of_signature(),
                     key.unwrap_or_default()
                 )
             }
-            error => format!("{shown} has no valid chain to an authority: {error}"),
+            error => format!("{presented} has no valid chain to an authority: {error}"),
         }
     }
 }

@@ -34,18 +34,22 @@ impl PeerAddresses {
 
     /// A certificate passes if it names no host at all, if it names the address, if one of its
     /// names resolves to the address, or if the address resolves to one of its names.
-    pub(crate) async fn check(&self, shown: &Certificate<'_>, from: IpAddr) -> Result<(), String> {
+    pub(crate) async fn check(
+        &self,
+        presented: &Certificate<'_>,
+        from: IpAddr,
+    ) -> Result<(), String> {
         let from = from.to_canonical();
-        let names: Vec<&str> = shown.dns_names().collect();
-        if shown.addresses().any(|address| address == from)
-            || (names.is_empty() && shown.addresses().next().is_none())
+        let names: Vec<&str> = presented.dns_names().collect();
+        if presented.addresses().any(|address| address == from)
+            || (names.is_empty() && presented.addresses().next().is_none())
         {
             return Ok(());
         }
         // The system's reverse lookup returns only one name, where Go's returns all, and a pod has
         // one for each of its services. So a wildcard is also tried with the peers' host names.
         let mut hosts: BTreeSet<String> = self.dialled().clone();
-        hosts.retain(|host| shown.is_valid_for(host));
+        hosts.retain(|host| presented.is_valid_for(host));
         hosts.extend(names.iter().filter(|it| !it.starts_with("*.")).map(|it| (*it).to_owned()));
         let mut lookups = JoinSet::new();
         for host in hosts {
@@ -67,9 +71,9 @@ impl PeerAddresses {
             }
         }
         Err(format!(
-            "{shown} is valid for {}, not for {from}, from where it connects; add that address to \
+            "{presented} is valid for {}, not for {from}, from where it connects; add that address to \
              it, or set --peer-skip-client-san-verification",
-            shown.hosts()
+            presented.hosts()
         ))
     }
 }

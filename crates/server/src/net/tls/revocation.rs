@@ -13,7 +13,7 @@ use tokio_rustls::rustls::pki_types::CertificateRevocationListDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 use super::x509::Certificate;
-use super::{Stamp, TlsError, stamp};
+use super::{FileStamp, TlsError, stamp};
 
 type Serials = BTreeSet<Vec<u8>>;
 
@@ -21,7 +21,7 @@ type Serials = BTreeSet<Vec<u8>>;
 pub(super) struct Revocations {
     file: PathBuf,
     /// The serial numbers, and the stamp of the file that has them.
-    current: Mutex<(Option<Stamp>, Serials)>,
+    current: Mutex<(Option<FileStamp>, Serials)>,
 }
 
 impl Revocations {

@@ -16,7 +16,7 @@ use tokio_rustls::rustls::{
 
 use super::authorities::Authorities;
 use super::revocation::Revocations;
-use super::x509::{Certificate, Usage, VERIFIED_KEYS};
+use super::x509::{Certificate, Usage, VERIFYING_KEYS_HINT};
 use crate::settings::CertificateRules;
 
 /// The authorities that may sign a certificate.
@@ -63,7 +63,7 @@ impl Verifier {
     /// Checks the certificate of a client, or that of a server which was dialled as `host`.
     fn verify(
         &self,
-        (shown, intermediates): (&[u8], &[CertificateDer<'_>]),
+        (presented, intermediates): (&[u8], &[CertificateDer<'_>]),
         host: Option<&str>,
         now: UnixTime,
     ) -> Result<(), String> {
@@ -72,29 +72,29 @@ impl Verifier {
             Trust::System => Authorities::of_system(),
             Trust::Anybody => return Ok(()),
         };
-        let shown = Certificate::parse(shown)?;
+        let presented = Certificate::parse(presented)?;
         let usage = if host.is_some() { Usage::Server } else { Usage::Client };
-        authorities.verify((&shown, intermediates), self.algorithms.all, usage, now)?;
-        if let Some(host) = host.filter(|host| !shown.is_valid_for(host)) {
-            return Err(format!("{shown} is valid for {}, not for {host}", shown.hosts()));
+        authorities.verify((&presented, intermediates), self.algorithms.all, usage, now)?;
+        if let Some(host) = host.filter(|host| !presented.is_valid_for(host)) {
+            return Err(format!("{presented} is valid for {}, not for {host}", presented.hosts()));
         }
         if let Some(revocations) = &self.revocations {
-            revocations.check(&shown)?;
+            revocations.check(&presented)?;
             for intermediate in intermediates {
                 revocations.check(&Certificate::parse(intermediate)?)?;
             }
         }
         let CertificateRules { allowed_common_names: names, allowed_hostnames: hosts, .. } =
             &self.rules;
-        if !names.is_empty() && !names.iter().any(|name| shown.common_name() == Some(name)) {
+        if !names.is_empty() && !names.iter().any(|name| presented.common_name() == Some(name)) {
             return Err(format!(
-                "{shown} has none of the allowed common names: {}",
+                "{presented} has none of the allowed common names: {}",
                 names.join(", ")
             ));
         }
-        if !hosts.is_empty() && !hosts.iter().any(|host| shown.is_valid_for(host)) {
+        if !hosts.is_empty() && !hosts.iter().any(|host| presented.is_valid_for(host)) {
             return Err(format!(
-                "{shown} is valid for none of the allowed hosts: {}",
+                "{presented} is valid for none of the allowed hosts: {}",
                 hosts.join(", ")
             ));
         }
@@ -106,15 +106,15 @@ impl Verifier {
         &self,
         verify: VerifySignature,
         message: &[u8],
-        shown: &[u8],
+        presented: &[u8],
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let shown = Certificate::parse(shown).map_err(refusal)?;
-        verify(message, &shown.as_end_entity().der.into(), signed, &self.algorithms).map_err(|_| {
+        let presented = Certificate::parse(presented).map_err(refusal)?;
+        verify(message, &presented.as_end_entity().der.into(), signed, &self.algorithms).map_err(|_| {
             refusal(format!(
-                "the handshake's signature cannot be verified with the key of {shown}, which is {}. \
-                 {VERIFIED_KEYS}",
-                shown.kind_of_key()
+                "the handshake's signature cannot be verified with the key of {presented}, which is {}. \
+                 {VERIFYING_KEYS_HINT}",
+                presented.kind_of_key()
             ))
         })
     }
@@ -138,30 +138,30 @@ impl ClientCertVerifier for Verifier {
 
     fn verify_client_cert(
         &self,
-        shown: &CertificateDer<'_>,
+        presented: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.verify((shown, intermediates), None, now).map_err(refusal)?;
+        self.verify((presented, intermediates), None, now).map_err(refusal)?;
         Ok(ClientCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
         &self,
         message: &[u8],
-        shown: &CertificateDer<'_>,
+        presented: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.verify_signature(verify_tls12_signature, message, shown, signed)
+        self.verify_signature(verify_tls12_signature, message, presented, signed)
     }
 
     fn verify_tls13_signature(
         &self,
         message: &[u8],
-        shown: &CertificateDer<'_>,
+        presented: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.verify_signature(verify_tls13_signature, message, shown, signed)
+        self.verify_signature(verify_tls13_signature, message, presented, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -172,32 +172,32 @@ impl ClientCertVerifier for Verifier {
 impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
-        shown: &CertificateDer<'_>,
+        presented: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         host: &ServerName<'_>,
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.verify((shown, intermediates), Some(&host.to_str()), now).map_err(refusal)?;
+        self.verify((presented, intermediates), Some(&host.to_str()), now).map_err(refusal)?;
         Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
         &self,
         message: &[u8],
-        shown: &CertificateDer<'_>,
+        presented: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.verify_signature(verify_tls12_signature, message, shown, signed)
+        self.verify_signature(verify_tls12_signature, message, presented, signed)
     }
 
     fn verify_tls13_signature(
         &self,
         message: &[u8],
-        shown: &CertificateDer<'_>,
+        presented: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.verify_signature(verify_tls13_signature, message, shown, signed)
+        self.verify_signature(verify_tls13_signature, message, presented, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -12,10 +12,10 @@ use x509_parser::public_key::PublicKey;
 use x509_parser::x509::{SubjectPublicKeyInfo, X509Version};
 
 /// For error messages: the keys with which ring can sign.
-pub(crate) const OWN_KEYS: &str =
+pub(crate) const SIGNING_KEYS_HINT: &str =
     "A member's own key can be RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519";
 /// For error messages: the keys and signatures that ring can verify.
-pub(super) const VERIFIED_KEYS: &str = "A member verifies RSA of 2048 to 8192 bits with SHA-2, ECDSA on \
+pub(super) const VERIFYING_KEYS_HINT: &str = "A member verifies RSA of 2048 to 8192 bits with SHA-2, ECDSA on \
                                         P-256 or P-384 with SHA-256 or SHA-384, and Ed25519";
 
 /// The tag of a sequence in DER.
@@ -23,7 +23,7 @@ pub(crate) const SEQUENCE: u8 = 0x30;
 /// The field that makes a certificate one of version 3.
 const VERSION_3: [u8; 5] = [0xa0, 3, 2, 1, 2];
 /// How much of a name goes into a message. Anybody can send a certificate, with any name.
-const MAX_SHOWN_CHARS: usize = 200;
+const MAX_LOGGED_CHARS: usize = 200;
 
 /// The side of a connection that presents a certificate.
 #[derive(Clone, Copy, Debug)]
@@ -154,8 +154,8 @@ impl<'a> Certificate<'a> {
             return Err(format!("{self} may not sign others: it needs CA:TRUE and keyCertSign"));
         }
         match constraints.and_then(|constraints| constraints.path_len_constraint) {
-            Some(most) if below > most as usize => {
-                Err(format!("{self} allows only {most} authorities below it"))
+            Some(max_depth) if below > max_depth as usize => {
+                Err(format!("{self} allows only {max_depth} authorities below it"))
             }
             _ => Ok(()),
         }
@@ -219,8 +219,8 @@ pub(crate) fn kind_of_key(key: &SubjectPublicKeyInfo<'_>) -> String {
 
 /// Truncates and escapes an untrusted string for the log.
 fn quoted(text: &str) -> String {
-    let shown: String = text.chars().take(MAX_SHOWN_CHARS).collect();
-    format!("'{}'", shown.escape_debug())
+    let presented: String = text.chars().take(MAX_LOGGED_CHARS).collect();
+    format!("'{}'", presented.escape_debug())
 }
 
 /// An element of DER without its tag and its length.

@@ -115,7 +115,7 @@ fn a_member_that_lacks_entries_is_refused() {
 
     for mut disk in [joined, damaged, in_doubt] {
         for _ in 0..2 {
-            assert!(matches!(apply_once(true, &mut disk), Err(Refusal::Incomplete)));
+            assert!(matches!(apply_once(true, &mut disk), Err(ForceError::Incomplete)));
         }
     }
 }

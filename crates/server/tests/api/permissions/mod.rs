@@ -21,12 +21,12 @@ use tonic::transport::Channel;
 
 use self::cases::{METHODS, Needs};
 use crate::grpc_framing::framed;
-use crate::support::{PATIENCE, Running, alone};
+use crate::support::{Running, TEST_TIMEOUT, alone};
 use crate::tls_and_http::{Authority, channel, encrypted, files};
 
 /// The route by which a request reaches its service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Door {
+enum Route {
     /// The fast path for unary KV calls.
     Direct,
     /// A call that names its encoding always goes through tonic.
@@ -96,7 +96,7 @@ struct Caller {
 }
 
 /// The callers, and the state of the store that the cases describe.
-struct Walk {
+struct Fixture {
     methods: BTreeMap<String, MethodDescriptor>,
     /// An anonymous connection.
     channel: Channel,
@@ -112,10 +112,10 @@ fn described_methods() -> BTreeMap<String, MethodDescriptor> {
     methods.map(|method| (path(&method), method)).collect()
 }
 
-impl Walk {
-    async fn begin(channel: Channel) -> Walk {
+impl Fixture {
+    async fn begin(channel: Channel) -> Fixture {
         let tokens = BTreeMap::from([(Identity::InvalidToken, "0123456789abcdef.1".to_owned())]);
-        let mut walk = Walk { methods: described_methods(), channel, tokens };
+        let mut walk = Fixture { methods: described_methods(), channel, tokens };
         for (_, name) in USERS {
             walk.as_root("auth/user/add", json!({ "name": name, "password": name })).await;
         }
@@ -150,7 +150,7 @@ impl Walk {
     async fn as_root(&self, path: &str, request: Value) -> Value {
         let root =
             Caller { channel: self.channel.clone(), certificate: None, token: Identity::Root };
-        let answer = self.call(&root, Door::Json, ("", path), &request.to_string()).await;
+        let answer = self.call(&root, Route::Json, ("", path), &request.to_string()).await;
         assert!(answer.starts_with("{\"header\""), "{path}: {answer}");
         serde_json::from_str(&answer).expect(&answer)
     }
@@ -160,11 +160,11 @@ impl Walk {
     async fn call(
         &self,
         by: &Caller,
-        door: Door,
+        route: Route,
         (method, path): (&str, &str),
         json: &str,
     ) -> String {
-        let (mut head, body) = if door == Door::Json {
+        let (mut head, body) = if route == Route::Json {
             (Request::post(format!("/v3/{path}")), Bytes::from(json.to_owned()))
         } else {
             let (kind, json) =
@@ -175,13 +175,15 @@ impl Walk {
                 Request::post(format!("/{method}")).header("content-type", "application/grpc");
             (head, framed(&message.expect("it is a request")).into())
         };
-        if door == Door::Tonic {
+        if route == Route::Tonic {
             head = head.header("grpc-encoding", "identity");
         }
         if let Some(token) = self.tokens.get(&by.token) {
-            head = match door {
-                Door::Direct => head.header("token", token),
-                Door::Tonic | Door::Json => head.header("authorization", format!("Bearer {token}")),
+            head = match route {
+                Route::Direct => head.header("token", token),
+                Route::Tonic | Route::Json => {
+                    head.header("authorization", format!("Bearer {token}"))
+                }
             };
         }
         let request = head.body(Body::new(Full::new(body))).expect("it is a request");
@@ -190,7 +192,7 @@ impl Walk {
         let (head, mut body) = channel.call(request).await.expect("it is answered").into_parts();
         let mut status = Status::from_header_map(&head.headers);
         if status.is_none() {
-            let frame = tokio::time::timeout(PATIENCE, body.frame()).await.expect("in time");
+            let frame = tokio::time::timeout(TEST_TIMEOUT, body.frame()).await.expect("in time");
             match frame.expect("it says something").expect("it is sound").into_data() {
                 Ok(data) => return String::from_utf8_lossy(&data).into_owned(),
                 Err(frame) => status = frame.trailers_ref().and_then(Status::from_header_map),
@@ -200,24 +202,27 @@ impl Walk {
     }
 
     /// Makes every call, and fails with a list of those whose outcome is not etcd's.
-    async fn run(mut self, callers: &[Caller], doors: &[Door]) {
+    async fn run(mut self, callers: &[Caller], routes: &[Route]) {
         let mut wrong = Vec::new();
         let cases = METHODS.iter().flat_map(|&(method, path, requests)| {
-            let doors = doors.iter().filter(move |door| **door != Door::Json || !path.is_empty());
-            doors.flat_map(move |door| requests.iter().map(move |case| (method, path, *door, case)))
+            let routes =
+                routes.iter().filter(move |route| **route != Route::Json || !path.is_empty());
+            routes.flat_map(move |route| {
+                requests.iter().map(move |case| (method, path, *route, case))
+            })
         });
-        for (method, path, door, &(request, needs)) in cases {
+        for (method, path, route, &(request, needs)) in cases {
             for by @ &Caller { certificate, token, .. } in callers {
                 let expected = match (certificate, token) {
-                    (Some(_), _) if door == Door::Json => Outcome::CertificateRefused,
+                    (Some(_), _) if route == Route::Json => Outcome::CertificateRefused,
                     (Some(named), Identity::Nobody) => Outcome::expected(needs, named),
                     _ => Outcome::expected(needs, token),
                 };
-                let answer = self.call(by, door, (method, path), request).await;
+                let answer = self.call(by, route, (method, path), request).await;
                 let outcome = Outcome::of(&answer);
                 if outcome != expected {
                     wrong.push(format!(
-                        "{method} {request} by {door:?}, certificate {certificate:?}, token {token:?}: \
+                        "{method} {request} by {route:?}, certificate {certificate:?}, token {token:?}: \
                          {outcome:?}, not {expected:?}"
                     ));
                 }
@@ -260,9 +265,10 @@ fn every_method_has_an_expectation() {
 async fn each_door_admits_the_tokens_that_etcd_admits() {
     let folder = TempDir::new().expect("a folder");
     let server = start(Settings::new(alone(folder.path()))).await;
-    let channel = client::connect(&server.client_url.to_string(), PATIENCE).expect("it is a URL");
+    let channel =
+        client::connect(&server.client_url.to_string(), TEST_TIMEOUT).expect("it is a URL");
     let callers = by_token(&channel);
-    Walk::begin(channel).await.run(&callers, &[Door::Direct, Door::Tonic, Door::Json]).await;
+    Fixture::begin(channel).await.run(&callers, &[Route::Direct, Route::Tonic, Route::Json]).await;
     server.stop().await;
 }
 
@@ -291,6 +297,6 @@ async fn each_door_admits_the_certificates_that_etcd_admits() {
         }
     }
     // Such a server answers no call directly.
-    Walk::begin(nameless).await.run(&callers, &[Door::Tonic, Door::Json]).await;
+    Fixture::begin(nameless).await.run(&callers, &[Route::Tonic, Route::Json]).await;
     server.stop().await;
 }

@@ -12,8 +12,8 @@ fn read<M: prost::Message + Default>(kind: &str, json: &str) -> Result<M, String
     let kind = services().get_message_by_name(&format!("etcdserverpb.{kind}"));
     let bytes = to_message(&kind.expect("it is described"), json.as_bytes());
     let bytes = bytes.map_err(|status| status.message().to_owned())?;
-    assert_eq!(bytes[..PREFIX], u64::to_be_bytes((bytes.len() - PREFIX) as u64)[3..]);
-    Ok(M::decode(&bytes[PREFIX..]).expect("it is a message"))
+    assert_eq!(bytes[..PREFIX_BYTES], u64::to_be_bytes((bytes.len() - PREFIX_BYTES) as u64)[3..]);
+    Ok(M::decode(&bytes[PREFIX_BYTES..]).expect("it is a message"))
 }
 
 fn range(json: &str) -> Result<RangeRequest, String> {

@@ -41,7 +41,7 @@ pub enum Error {
     #[error(transparent)]
     Run(#[from] RunError),
     /// The member has started, but does not serve clients.
-    #[error("member {0} has not become ready within {READY_TIMEOUT:?}: without a quorum none does")]
+    #[error("member {0} has not become ready within {READY_TIMEOUT:?}; it needs a quorum")]
     NotReady(usize),
     /// Loopback has no free port.
     #[error("no port is free on loopback: {0}")]

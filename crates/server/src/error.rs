@@ -86,7 +86,7 @@ pub enum StartError {
     #[error(transparent)]
     Login(#[from] LoginError),
     /// The operating system cannot create a thread or a runtime.
-    #[error("the operating system refuses a thread or what it needs: {0}")]
+    #[error("cannot start a thread or a runtime: {0}")]
     System(#[from] io::Error),
 }
 
@@ -106,7 +106,7 @@ pub enum RunError {
     #[error("the member has been permanently removed from the cluster")]
     Removed,
     /// A thread panicked, which is a bug.
-    #[error("the thread of the {0} panicked: this is a bug in quorate, what it says stands above")]
+    #[error("the {0} thread panicked: this is a bug in quorate; see the panic message above")]
     Panicked(&'static str),
     /// The server can no longer listen.
     #[error("cannot listen any longer: {0}")]

@@ -159,7 +159,7 @@ pub struct InitialCluster(BTreeMap<String, Vec<Url>>);
 #[non_exhaustive]
 pub enum OptionsError {
     /// The string is not a valid [`Url`].
-    #[error("'{0}' is no address of a member")]
+    #[error("'{0}' is not a valid URL of a member")]
     Url(String),
     /// An `https` URL has no certificate.
     #[error("{0} needs a certificate")]
@@ -168,7 +168,7 @@ pub enum OptionsError {
     #[error("a certificate and its key belong together, and only one of them is named")]
     HalfACertificate,
     /// The host is a name, and the server needs an address to listen at.
-    #[error("'{0}' cannot be listened at")]
+    #[error("cannot listen at '{0}', whose host is a name")]
     ListenHost(Url),
     /// The string is not a list of members.
     #[error("'{0}' names no members")]
@@ -207,7 +207,7 @@ pub enum OptionsError {
     #[error("{0} is in two lists of URLs to listen at")]
     SharedSocket(Url),
     /// No cipher suite has this name.
-    #[error("'{0}' is no cipher suite")]
+    #[error("'{0}' is not a known cipher suite")]
     CipherSuite(String),
     /// The versions and the cipher suites exclude each other.
     #[error("--tls-min-version, --tls-max-version and --cipher-suites leave no version of TLS")]

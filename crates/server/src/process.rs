@@ -97,7 +97,7 @@ fn run_process(
                 return served;
             }
             restarts += 1;
-            warn!("{reason}; starts anew, to pass it over");
+            warn!("{reason}; restarts the member to recover without the damaged data");
         }
     });
     // Tasks that still run are abandoned: the server had its time to stop.
@@ -127,7 +127,7 @@ async fn serve_once(
     };
     let stopped = async {
         stopped.await;
-        info!("stops, as a signal has asked");
+        info!("stops after a signal");
         systemd::notify("STOPPING=1");
     };
     let ran = tokio::select! {

@@ -37,7 +37,7 @@ pub enum RestoreError {
     #[error(transparent)]
     Options(#[from] OptionsError),
     /// The directory exists, and is not empty.
-    #[error("{} is there already", .0.display())]
+    #[error("{} already exists", .0.display())]
     Exists(PathBuf),
     /// The backup cannot be used.
     #[error(transparent)]

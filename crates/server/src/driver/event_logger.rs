@@ -230,7 +230,7 @@ impl EventLogger {
     fn log_recovered_log(&mut self, member: &Member) {
         let abstains = member.view().abstains;
         if self.abstains && !abstains {
-            info!("has again what its log had lost, and takes part in elections");
+            info!("has recovered its lost log entries, and takes part in elections");
         }
         self.abstains = abstains;
     }
@@ -270,10 +270,10 @@ impl EventLogger {
         if health.logs_damaged > self.health.logs_damaged
             && let Some(damage) = member.log_damage()
         {
-            warn!("found damage in the log: {damage}; new snapshots are taken to do without it");
+            warn!("found damage in the log: {damage}; takes new snapshots to replace that part");
         }
         if health.logs_renewed > self.health.logs_renewed {
-            info!("the log is sound again: what was damaged of it is not needed any more");
+            info!("the log is sound again: the damaged entries are no longer needed");
         }
         let rewritten = health.snapshots_rewritten - self.health.snapshots_rewritten;
         if rewritten > 0 {
@@ -298,8 +298,8 @@ fn places(count: u64) -> String {
 fn repair_source(member: &Member) -> &'static str {
     let view = member.view();
     if view.configuration.members() == [view.id] {
-        "it is looked for in the log and in the older snapshot"
+        "searches the log and the older snapshot for a copy"
     } else {
-        "the other members are asked for it"
+        "requests a copy from the other members"
     }
 }

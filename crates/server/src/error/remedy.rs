@@ -23,17 +23,17 @@ impl StartError {
         match self {
             StartError::Options(error) => error.remedy(),
             StartError::Listen { source, .. } | StartError::ListenUnix { source, .. } if source.kind() == io::ErrorKind::AddrInUse => {
-                Some("stop what listens there, or choose another address".to_owned())
+                Some("stop the process that listens there, or choose another address".to_owned())
             }
             StartError::Tls(_) => Some(
-                "name files in PEM: a certificate with those that it is signed with, and its own key"
+                "name files in PEM: a certificate chain, and the private key of its first certificate"
                     .to_owned(),
             ),
             StartError::Join(JoinError::Unknown(urls)) => Some(format!(
                 "add it first, with 'etcdctl member add NAME --peer-urls={urls}' at another member"
             )),
             StartError::Join(JoinError::Alone(_)) => Some(
-                "name members that run in --initial-cluster, beside this one, with their peer URLs"
+                "list this member and the running ones in --initial-cluster, with their peer URLs"
                     .to_owned(),
             ),
             StartError::OtherMember { owner, name, .. } => Some(format!(
@@ -81,7 +81,7 @@ impl RunError {
         match self {
             RunError::Halted { reason, .. } => of_halt(reason).map(str::to_owned),
             RunError::Removed => Some(
-                "to have it back, add it again and start it with an empty --data-dir and \
+                "to rejoin, add the member again and start it with an empty --data-dir and \
                  --initial-cluster-state existing"
                     .to_owned(),
             ),
@@ -100,9 +100,9 @@ fn of_halt(reason: &HaltReason) -> Option<&'static str> {
         HaltReason::Disk(_) | HaltReason::Snapshot(_) => {
             Some("start it again: what the disk holds is known only after a restart")
         }
-        HaltReason::Unrepairable(_) => Some(
-            "start it again: it goes on from an older snapshot, or with what another member has",
-        ),
+        HaltReason::Unrepairable(_) => {
+            Some("start it again: it recovers from an older snapshot, or from another member")
+        }
         HaltReason::AlreadyStarted(_) => Some(
             "name its own --data-dir; if that is lost, remove the member ('etcdctl member remove'), \
              add it anew ('etcdctl member add'), and start it with --initial-cluster-state existing",

@@ -46,7 +46,7 @@ pub(super) async fn open(
     let limit = port.connections.handshake_timeout;
     let opened = tokio::select! {
         opened = timeout(limit, handshake(accepted, permit, port)) => opened,
-        () = port.limit.evicted() => return Err("it is silent, and others are waiting".to_owned()),
+        () = port.limit.evicted() => return Err("evicted while idle in its handshake".to_owned()),
     };
     match opened {
         Ok(Ok(opened)) => Ok(Some(opened)),

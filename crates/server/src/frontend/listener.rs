@@ -179,7 +179,7 @@ impl Port {
                 format!("too many connections: this port takes {max}")
             }
             _ => format!(
-                "too many connections: this member takes {max} of clients; close some, or raise \
+                "too many connections: this member takes {max} from clients; close some, or raise \
                  --max-client-connections and the limit of open files"
             ),
         }

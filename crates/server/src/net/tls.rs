@@ -63,7 +63,7 @@ pub enum TlsError {
     #[error("{}: {}", .0, describe_error(.1))]
     Refused(String, rustls::Error),
     /// A self-signed certificate cannot be generated.
-    #[error("no certificate can be made: {0}")]
+    #[error("cannot generate a self-signed certificate: {0}")]
     Made(#[from] rcgen::Error),
 }
 
@@ -122,7 +122,9 @@ impl Certificates {
                     *current = renewed;
                     info!("took new certificates");
                 }
-                Err(error) => warn!("goes on with the certificates that it has: {error}"),
+                Err(error) => {
+                    warn!("cannot reload the certificates, and keeps the old ones: {error}")
+                }
             }
         }
         current

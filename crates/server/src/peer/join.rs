@@ -73,7 +73,7 @@ async fn query(url: &Url, certificates: Option<&Arc<Certificates>>) -> Result<In
     let channel = connect(url, certificates).await.map_err(|error| cause(&error))?;
     let mut client = PeerClient::new(channel);
     let introduced = timeout(RESPONSE_TIMEOUT, client.introduce(Introduction {})).await;
-    let introduced = introduced.map_err(|_| format!("it is silent for {RESPONSE_TIMEOUT:?}"))?;
+    let introduced = introduced.map_err(|_| format!("no response within {RESPONSE_TIMEOUT:?}"))?;
     introduced.map(Response::into_inner).map_err(|status| status.message().to_owned())
 }
 

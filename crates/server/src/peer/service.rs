@@ -132,7 +132,7 @@ impl PeerService {
         let message =
             wire::from_frame(frame).map_err(|error| Status::invalid_argument(error.to_string()))?;
         if message.from() != peer {
-            return Err(Status::invalid_argument("a peer speaks for itself only"));
+            return Err(Status::invalid_argument("the message names another sender than the peer"));
         }
         if self.faults.is_partitioned() {
             return Ok(());

@@ -55,7 +55,7 @@ pub(super) enum WireError {
         field: &'static str,
     },
     /// The entries are not consecutive.
-    #[error("entry {found} stands where entry {expected} belongs")]
+    #[error("expected entry {expected}, but found entry {found}")]
     Order {
         /// The index that belongs there.
         expected: u64,
@@ -63,7 +63,7 @@ pub(super) enum WireError {
         found: u64,
     },
     /// The reason of a refusal is unknown to this version.
-    #[error("the leader refuses something for reason {0}, which this version does not know")]
+    #[error("the leader refuses a request for reason {0}, which this version does not know")]
     Refusal(u32),
     /// A change of the membership cannot be decoded.
     #[error("entry {0} changes the membership in a way that this version does not know")]

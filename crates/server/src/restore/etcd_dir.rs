@@ -43,7 +43,7 @@ pub enum MigrateError {
     Log(String),
     /// The log has requests that the database lacks.
     #[error(
-        "etcd has not been stopped in good order: its database is as of entry {applied}, and its \
+        "etcd was not shut down cleanly: its database is as of entry {applied}, and its \
          log goes on to {last}, with writes that may have been acknowledged"
     )]
     Unapplied {

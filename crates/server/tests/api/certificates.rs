@@ -211,7 +211,7 @@ async fn only_the_named_versions_and_cipher_suites_are_spoken() {
         ((old, new), &[WEAK], Ok([false, false, true])),
         ((old, old), &[WEAK], Err("leave no version of TLS")),
         ((new, old), &[], Err("leave no version of TLS")),
-        ((old, new), &["AES"], Err("'AES' is no cipher suite")),
+        ((old, new), &["AES"], Err("'AES' is not a known cipher suite")),
     ] {
         let folder = TempDir::new().expect("a folder");
         let mut settings = for_clients(folder.path(), &[&root]);

@@ -116,8 +116,8 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
                 operations.push((*id, HistoryOperation { at, client: client.0, op, end: None }));
             }
             EventKind::Operation { id, step, .. } => {
-                if let Some(place) = found.get(id) {
-                    operations[*place].1.end = Some((event.time.0, step));
+                if let Some(position) = found.get(id) {
+                    operations[*position].1.end = Some((event.time.0, step));
                 }
             }
             // The trace knows when planned faults struck, and which nodes.
@@ -135,6 +135,37 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
             faults.extend(timeline_lanes::fault(event.time, fault));
         }
     }
+    let (columns, texts) = to_columns(page, &operations);
+    let position = |id: &OperationId| found.get(id).copied();
+    let finding = page.finding.as_ref().map(|finding| Finding {
+        sentences: finding.sentences.clone(),
+        operations: finding.operations.iter().filter_map(position).collect(),
+        wrong: finding.wrong.as_ref().and_then(position),
+        valid_until: finding.valid_until,
+        at: finding.at,
+        is_sound: finding.is_sound,
+    });
+    PageData {
+        title: page.title.clone(),
+        diagram: None,
+        finding,
+        anomalies: page.anomalies.clone(),
+        leases: leases(history),
+        operations: columns,
+        texts: texts.all,
+        faults,
+        notes,
+        members: timeline_lanes::members(page.events),
+        until: page.events.last().map_or(0, |event| event.time),
+        is_timed: history.place(0).is_none_or(|place| place.is_timed),
+    }
+}
+
+fn to_columns(
+    page: &TracedRun<'_>,
+    operations: &[(OperationId, HistoryOperation<'_>)],
+) -> (Columns, StringTable) {
+    let history = page.history;
     let mut texts = StringTable::default();
     // Descriptions omit the key if the history has only one.
     let mut keys = operations.iter().filter_map(|(_, found)| key(found.op));
@@ -143,7 +174,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
     let wording = Wording::of(history);
     let mut columns = Columns::default();
     let (mut before, mut last) = (0, (0, 0));
-    for (id, HistoryOperation { at, client, op, end }) in &operations {
+    for (id, HistoryOperation { at, client, op, end }) in operations {
         let begun = history.events()[*at].time.0;
         let is_watch = matches!(op, Op::Etcd(EtcdOp::Watch(_)));
         let line = history.place(*at).map_or(0, |place| i64::from(place.line));
@@ -186,29 +217,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
             _ => 0,
         });
     }
-    let place = |id: &OperationId| found.get(id).copied();
-    let finding = page.finding.as_ref().map(|finding| Finding {
-        sentences: finding.sentences.clone(),
-        operations: finding.operations.iter().filter_map(place).collect(),
-        wrong: finding.wrong.as_ref().and_then(place),
-        valid_until: finding.valid_until,
-        at: finding.at,
-        is_sound: finding.is_sound,
-    });
-    PageData {
-        title: page.title.clone(),
-        diagram: None,
-        finding,
-        anomalies: page.anomalies.clone(),
-        leases: leases(history),
-        operations: columns,
-        texts: texts.all,
-        faults,
-        notes,
-        members: timeline_lanes::members(page.events),
-        until: page.events.last().map_or(0, |event| event.time),
-        is_timed: history.place(0).is_none_or(|place| place.is_timed),
-    }
+    (columns, texts)
 }
 
 /// The interval in which each lease existed, according to the responses to clients.

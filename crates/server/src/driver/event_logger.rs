@@ -26,11 +26,12 @@ pub(crate) struct EventLogger {
     not_ready_log_delay: Duration,
     /// Why the member is not ready, and since when; the time is `None` once that was logged.
     not_ready: (NotReadyReason, Option<Instant>),
-    ready: watch::Sender<bool>,
+    /// Becomes true once the member serves clients.
+    pub(crate) ready: watch::Sender<bool>,
     /// Whether the member knows a leader.
-    has_leader: watch::Sender<bool>,
+    pub(crate) has_leader: watch::Sender<bool>,
     /// Whether the member is a learner.
-    is_learner: watch::Sender<bool>,
+    pub(crate) is_learner: watch::Sender<bool>,
     leadership: Leadership,
     snapshot: LogIndex,
     applied: LogIndex,
@@ -78,11 +79,6 @@ impl EventLogger {
         member: &Member,
         names: MemberRegistry,
         election_timeout: Duration,
-        (ready, has_leader, is_learner): (
-            watch::Sender<bool>,
-            watch::Sender<bool>,
-            watch::Sender<bool>,
-        ),
         metrics: Metrics,
     ) -> EventLogger {
         let view = member.view();
@@ -91,9 +87,9 @@ impl EventLogger {
             metrics,
             not_ready_log_delay: 2 * election_timeout,
             not_ready: (NotReadyReason::of(member), Some(Instant::now())),
-            ready,
-            has_leader,
-            is_learner,
+            ready: watch::Sender::new(false),
+            has_leader: watch::Sender::new(false),
+            is_learner: watch::Sender::new(false),
             leadership: Leadership::Nobody,
             snapshot: view.snapshot.index,
             applied: member.applied(),

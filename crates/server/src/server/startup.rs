@@ -1,10 +1,11 @@
 //! Recovers a member from its disk, and starts the threads and services around it.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_member::{Config, Member};
+use quorate_member::{Config, Member, Recovery};
 use quorate_vfs::Disk;
 use tokio::sync::{mpsc, watch};
 
@@ -12,17 +13,19 @@ use super::member_identity::{advertised_urls, check_name};
 use super::{About, Server, force_new_cluster};
 use crate::api::list::ListBudget;
 use crate::api::{Api, Services};
-use crate::channel::{self, Outbox};
+use crate::channel::{self, MemberHandle, Outbox};
+use crate::driver::disk_thread::{self, DiskQueue};
 use crate::driver::event_logger::EventLogger;
 use crate::driver::membership::MembershipTracker;
 use crate::driver::timers::Timers;
-use crate::driver::{Driver, WaitingClients, disk_thread};
+use crate::driver::{Driver, WaitingClients};
 use crate::error::StartError;
 use crate::fault_injection::Faults;
 use crate::frontend::{self, Listener, Listeners};
+use crate::join_handle::Serving;
 use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
-use crate::net::{self, Clock, Signer};
+use crate::net::{self, Clock, Signer, Spawner};
 use crate::options::Identity;
 use crate::peer::{Links, PeerService};
 use crate::settings::Settings;
@@ -44,7 +47,7 @@ const MAX_LEADERLESS_ELECTION_TIMEOUTS: u32 = 3;
 pub(super) fn assemble(
     settings: &Settings,
     identity: &Identity,
-    Listeners { clients, peers, metrics: about_itself, certificates }: Listeners,
+    listeners: Listeners,
     mut disk: impl Disk + Send + 'static,
     reader: impl AsRef<dyn Disk> + Send + 'static,
 ) -> Result<Server, StartError> {
@@ -53,116 +56,159 @@ pub(super) fn assemble(
     let signer = Signer::open(&options.limits.login_tokens)?.map(Arc::new);
     let clock = Clock::start();
     let config = options.member_config(identity, first_request_id());
-    let max_message_bytes = config.max_request_bytes + MESSAGE_OVERHEAD_BYTES;
-    let max_operations = config.max_txn_operations;
-    let max_frame = max_frame(&config);
-    let request_timeout = Duration::from_nanos(config.request_timeout_ns);
     let (handle, inbox) = channel::open(&config);
     let data_dir = options.data_dir.display().to_string();
     force_new_cluster::apply(settings, &mut disk)?;
-    let (mut member, recovery) = Member::start(config, &mut disk, clock.now())
+    let (mut member, recovery) = Member::start(config.clone(), &mut disk, clock.now())
         .map_err(|error| StartError::Recovery { data_dir: data_dir.clone(), error })?;
     member.set_strict_reconfiguration(settings.strict_reconfig_check);
     check_name(options, identity, &member)?;
-    let in_doubt = member.view().abstains;
-    let unheard_peer_urls = options.without_listener(advertised_urls(identity, &member));
-    let names = MemberRegistry::of(&identity.members);
+
     let (metrics, faults) = (Metrics::default(), Faults::none());
-    let (is_ready, ready) = watch::channel(false);
-    let (knows_leader, has_leader) = watch::channel(false);
-    let (is_learner, learns) = watch::channel(false);
-    let election_timeout = options.timing.election_timeout;
-    let watched = (is_ready, knows_leader, is_learner);
-    let logger =
-        EventLogger::new(&member, names.clone(), election_timeout, watched, metrics.clone());
-    let waits = (request_timeout, MAX_LEADERLESS_ELECTION_TIMEOUTS * election_timeout);
-    let lists =
-        ListBudget::new(settings.list_memory_bytes, max_message_bytes, settings.max_list_bytes);
-    let api = Api::new(
-        (handle.clone(), metrics.clone()),
-        identity.cluster_id,
-        (has_leader, learns),
-        waits,
-        lists,
-    );
     let (stop, stopping) = watch::channel(false);
     let (batches, submitted) = mpsc::unbounded_channel();
-    let disk = disk_thread::serve(
-        disk,
-        submitted,
-        handle.clone(),
-        metrics.clone(),
-        settings.unsafe_no_fsync,
-    );
+    let skips_syncs = settings.unsafe_no_fsync;
+    let disk = disk_thread::serve(disk, submitted, handle.clone(), metrics.clone(), skips_syncs);
     let disk = net::spawn("disk", disk)?;
-    // Waking another thread for a peer's message would cost more than handling it.
-    let member_thread = net::Spawner::start("member")?;
-    let mut driver = Driver {
-        member,
-        reader,
-        clock,
-        timers: Timers::new(options.timing, options.limits.watch_progress),
-        links: Links::open(
-            (identity.cluster_id, identity.id),
-            &identity.members,
-            (&handle, &names, &metrics, &faults),
-            certificates.as_ref(),
-            &member_thread,
-        ),
-        disk: batches,
-        waiting: WaitingClients::default(),
-        streams: BTreeMap::new(),
-        outbox: Outbox::default(),
-        logger,
-        membership: MembershipTracker::new(names.clone(), identity.members.clone(), identity.joins),
-        faults: faults.clone(),
-    };
-    // The peer service has to refuse removed members even before the driver runs.
-    driver.membership.update(&driver.member, &mut driver.links);
-    let driver = member_thread.spawn(driver.run(inbox, stopping.clone()));
-    let urls = |listeners: &[Listener]| listeners.iter().flat_map(Listener::urls).collect();
-    let about = About {
-        name: options.name.clone(),
-        member_id: identity.id.0,
-        cluster_id: identity.cluster_id,
-        client_urls: urls(&clients),
-        peer_urls: urls(&peers),
-        metrics_urls: urls(&about_itself),
-        unheard_peer_urls,
-        recovery,
-        in_doubt,
-    };
-    let quota_bytes = options.quota_bytes;
-    let services = Services {
-        api,
-        metrics: metrics.clone(),
-        signer,
-        bcrypt_cost: settings.valid_bcrypt_cost(),
-        cors: settings.cors.clone(),
-        quota_bytes,
-        max_message_bytes,
-        max_operations,
-        max_concurrent_streams: settings.connections.max_concurrent_streams,
-    };
-    let mut listeners = services.serve(clients, &stopping)?;
-    listeners.extend(services.serve_metrics(about_itself, &stopping));
-    let own = (identity.cluster_id, identity.id);
-    let member = handle.clone();
-    let service = PeerService::new((handle, metrics, faults.clone()), own, names, stopping.clone());
-    listeners.extend(frontend::serve_peers(peers, service, max_frame, &member_thread, &stopping));
+    let thread = Spawner::start("member")?;
+    let names = MemberRegistry::of(&identity.members);
+    let startup = Startup { settings, identity, config, handle, names, metrics, faults, thread };
+    let about = startup.about(&member, recovery, &listeners);
+    let driver = startup.driver(member, reader, clock, batches, &listeners);
+    let services = startup.services(&driver.logger, signer);
+    let ready = driver.logger.ready.subscribe();
+    let driver = startup.thread.spawn(driver.run(inbox, stopping.clone()));
+    let listeners = startup.serve(&services, listeners, &stopping)?;
     Ok(Server {
         about,
-        faults,
+        faults: startup.faults,
         data_dir,
-        member,
-        election_timeout,
+        member: startup.handle,
+        election_timeout: options.timing.election_timeout,
         ready,
         stop,
         driver,
         disk,
         listeners,
-        _member_thread: member_thread,
+        _member_thread: startup.thread,
     })
+}
+
+/// The settings and handles that the parts of a starting server share.
+struct Startup<'a> {
+    settings: &'a Settings,
+    identity: &'a Identity,
+    config: Config,
+    handle: MemberHandle,
+    names: MemberRegistry,
+    metrics: Metrics,
+    faults: Faults,
+    /// Runs the driver and the peers' connections: waking another thread for a peer's message
+    /// would cost more than handling it.
+    thread: Spawner,
+}
+
+impl Startup<'_> {
+    fn about(&self, member: &Member, recovery: Recovery, listeners: &Listeners) -> About {
+        let options = &self.settings.options;
+        let urls = |listeners: &[Listener]| listeners.iter().flat_map(Listener::urls).collect();
+        About {
+            name: options.name.clone(),
+            member_id: self.identity.id.0,
+            cluster_id: self.identity.cluster_id,
+            client_urls: urls(&listeners.clients),
+            peer_urls: urls(&listeners.peers),
+            metrics_urls: urls(&listeners.metrics),
+            unheard_peer_urls: options.without_listener(advertised_urls(self.identity, member)),
+            recovery,
+            in_doubt: member.view().abstains,
+        }
+    }
+
+    fn driver<R>(
+        &self,
+        member: Member,
+        reader: R,
+        clock: Clock,
+        disk: DiskQueue,
+        listeners: &Listeners,
+    ) -> Driver<R> {
+        let Startup { settings, identity, handle, names, metrics, faults, thread, .. } = self;
+        let timing = settings.options.timing;
+        let logger =
+            EventLogger::new(&member, names.clone(), timing.election_timeout, metrics.clone());
+        let mut links = Links::open(
+            (identity.cluster_id, identity.id),
+            &identity.members,
+            (handle, names, metrics, faults),
+            listeners.certificates.as_ref(),
+            thread,
+        );
+        let mut membership =
+            MembershipTracker::new(names.clone(), identity.members.clone(), identity.joins);
+        // The peer service has to refuse removed members even before the driver runs.
+        membership.update(&member, &mut links);
+        Driver {
+            member,
+            reader,
+            clock,
+            timers: Timers::new(timing, settings.options.limits.watch_progress),
+            links,
+            disk,
+            waiting: WaitingClients::default(),
+            streams: BTreeMap::new(),
+            outbox: Outbox::default(),
+            logger,
+            membership,
+            faults: faults.clone(),
+        }
+    }
+
+    fn services(&self, logger: &EventLogger, signer: Option<Arc<Signer>>) -> Services {
+        let Startup { settings, config, metrics, .. } = self;
+        let max_message_bytes = config.max_request_bytes + MESSAGE_OVERHEAD_BYTES;
+        let request_timeout = Duration::from_nanos(config.request_timeout_ns);
+        let election_timeout = settings.options.timing.election_timeout;
+        let api = Api::new(
+            (self.handle.clone(), metrics.clone()),
+            self.identity.cluster_id,
+            (logger.has_leader.subscribe(), logger.is_learner.subscribe()),
+            (request_timeout, MAX_LEADERLESS_ELECTION_TIMEOUTS * election_timeout),
+            ListBudget::new(settings.list_memory_bytes, max_message_bytes, settings.max_list_bytes),
+        );
+        Services {
+            api,
+            metrics: metrics.clone(),
+            signer,
+            bcrypt_cost: settings.valid_bcrypt_cost(),
+            cors: settings.cors.clone(),
+            quota_bytes: settings.options.quota_bytes,
+            max_message_bytes,
+            max_operations: config.max_txn_operations,
+            max_concurrent_streams: settings.connections.max_concurrent_streams,
+        }
+    }
+
+    /// Starts to serve clients, metrics and peers.
+    fn serve(
+        &self,
+        services: &Services,
+        listeners: Listeners,
+        stop: &watch::Receiver<bool>,
+    ) -> io::Result<Vec<Serving>> {
+        let Listeners { clients, peers, metrics, .. } = listeners;
+        let mut serving = services.serve(clients, stop)?;
+        serving.extend(services.serve_metrics(metrics, stop));
+        let service = PeerService::new(
+            (self.handle.clone(), self.metrics.clone(), self.faults.clone()),
+            (self.identity.cluster_id, self.identity.id),
+            self.names.clone(),
+            stop.clone(),
+        );
+        let max_frame = max_frame(&self.config);
+        serving.extend(frontend::serve_peers(peers, service, max_frame, &self.thread, stop));
+        Ok(serving)
+    }
 }
 
 /// The size of the largest frame that a member with this configuration sends: a full append with

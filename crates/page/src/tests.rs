@@ -50,7 +50,7 @@ fn a_page_has_operations_faults_members_and_what_is_wrong() {
         trace: &trace,
     };
     let mut written = Vec::new();
-    page.write(&mut written).expect("there is room");
+    page.write(&mut written).expect("there is space");
     let data = data(&written);
     assert_eq!(data["operations"]["after"], json!([10, 10]));
     assert_eq!(data["operations"]["took"], json!([20, 20]));

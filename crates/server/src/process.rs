@@ -97,7 +97,7 @@ fn run_process(
                 return served;
             }
             restarts += 1;
-            warn!("{reason}; restarts the member to recover without the damaged data");
+            warn!("{reason}; the member starts anew, to recover without the damaged data");
         }
     });
     // Tasks that still run are abandoned: the server had its time to stop.
@@ -127,7 +127,7 @@ async fn serve_once(
     };
     let stopped = async {
         stopped.await;
-        info!("stops after a signal");
+        info!("stops, as a signal has arrived");
         systemd::notify("STOPPING=1");
     };
     let ran = tokio::select! {

@@ -75,7 +75,7 @@ impl Script {
     fn explain(self, finding: Finding) -> Vec<String> {
         let history: History = self.recorder.into_history();
         let run = TracedRun::new("test", &history, &self.events, Some(finding));
-        run.write_page(&mut Vec::new()).expect("there is room");
+        run.write_page(&mut Vec::new()).expect("there is space");
         let steps = run.explain().steps;
         assert!(steps.len() <= 15 && steps.is_sorted_by_key(|step| step.position), "{steps:#?}");
         steps.into_iter().map(|step| step.text).collect()

@@ -125,8 +125,9 @@ impl EventLogger {
             let whose = self.names.name(*member);
             match kind {
                 AlarmKind::NoSpace => warn!(
-                    "{whose} has raised the alarm NOSPACE: writes that need space are refused until \
-                     somebody has deleted keys, and run etcdctl's 'compact', 'defrag' and 'alarm disarm'"
+                    "{whose} has raised the alarm NOSPACE: writes that need space are refused \
+                     until somebody has deleted keys, and run etcdctl's 'compact', 'defrag' and \
+                     'alarm disarm'"
                 ),
                 AlarmKind::Corrupt => warn!(
                     "the alarm CORRUPT is active for {whose}: its store differs from the others', \
@@ -277,7 +278,8 @@ impl EventLogger {
         }
         if health.snapshots_replaced > self.health.snapshots_replaced {
             warn!(
-                "found damage in files that only a snapshot needs; another one is taken without them"
+                "found damage in files that only a snapshot needs; another one is taken without \
+                 them"
             );
         }
         (self.health, self.damage_logged) = (health, Some(now));

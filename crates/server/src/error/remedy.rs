@@ -12,8 +12,8 @@ use quorate_wal::WalError;
 use super::{RunError, StartError};
 use crate::peer::JoinError;
 
-const REPLACE_MEMBER_REMEDY: &str = "in a cluster, remove this member, empty its data directory and add it anew; \
-                       alone, restore a backup";
+const REPLACE_MEMBER_REMEDY: &str = "in a cluster, remove this member, empty its data directory \
+    and add it anew; alone, restore a backup";
 const FREE_SPACE_REMEDY: &str = "free some space, then start it again";
 
 impl StartError {
@@ -22,11 +22,14 @@ impl StartError {
     pub fn remedy(&self) -> Option<String> {
         match self {
             StartError::Options(error) => error.remedy(),
-            StartError::Listen { source, .. } | StartError::ListenUnix { source, .. } if source.kind() == io::ErrorKind::AddrInUse => {
+            StartError::Listen { source, .. } | StartError::ListenUnix { source, .. }
+                if source.kind() == io::ErrorKind::AddrInUse =>
+            {
                 Some("stop the process that listens there, or choose another address".to_owned())
             }
             StartError::Tls(_) => Some(
-                "name files in PEM: a certificate chain, and the private key of its first certificate"
+                "name files in PEM: a certificate chain, and the private key of its first \
+                 certificate"
                     .to_owned(),
             ),
             StartError::Join(JoinError::Unknown(urls)) => Some(format!(
@@ -39,7 +42,9 @@ impl StartError {
             StartError::OtherMember { owner, name, .. } => Some(format!(
                 "name the --data-dir of '{name}', or start the member with --name '{owner}'"
             )),
-            StartError::Listen { .. } | StartError::ListenUnix { .. } | StartError::System(_) => None,
+            StartError::Listen { .. } | StartError::ListenUnix { .. } | StartError::System(_) => {
+                None
+            }
             StartError::Login(_) => None,
             StartError::Restore { error, .. } => error.remedy(),
             StartError::CannotForce { .. } => Some(
@@ -101,11 +106,12 @@ fn of_halt(reason: &HaltReason) -> Option<&'static str> {
             Some("start it again: what the disk holds is known only after a restart")
         }
         HaltReason::Unrepairable(_) => {
-            Some("start it again: it recovers from an older snapshot, or from another member")
+            Some("start it again: it goes on from an older snapshot, or from another member")
         }
         HaltReason::AlreadyStarted(_) => Some(
-            "name its own --data-dir; if that is lost, remove the member ('etcdctl member remove'), \
-             add it anew ('etcdctl member add'), and start it with --initial-cluster-state existing",
+            "name its own --data-dir; if that is lost, remove the member ('etcdctl member \
+             remove'), add it anew ('etcdctl member add'), and start it with \
+             --initial-cluster-state existing",
         ),
         // The other messages name the remedy themselves.
         _ => None,

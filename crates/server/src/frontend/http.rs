@@ -53,8 +53,8 @@ impl Http {
             self.gateway.as_ref().filter(|_| gateway::method_path(path).is_some())
         {
             if self.expects_login_by_certificate(client).await {
-                let what = "the gateway does not log in by a certificate's CommonName: use gRPC, or \
-                            a certificate without one and a token\n";
+                let what = "the gateway does not log in by a certificate's CommonName: use gRPC, \
+                    or a certificate without one and a token\n";
                 return (StatusCode::BAD_REQUEST, what).into_response();
             }
             let headers = request.headers();

@@ -55,7 +55,8 @@ pub enum LoginError {
     },
     /// The file holds no key for this method.
     #[error(
-        "{}: this is no key for {method}, or the two keys are no pair: {problem}. {SIGNING_KEYS_HINT}",
+        "{}: this is no key for {method}, or the two keys are no pair: {problem}. \
+         {SIGNING_KEYS_HINT}",
         path.display()
     )]
     Key {

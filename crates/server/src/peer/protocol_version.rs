@@ -47,8 +47,8 @@ impl Versions {
             return Ok(());
         }
         Err(Status::failed_precondition(format!(
-            "one member speaks {self} and the other {ours}: upgrade all members to a release between \
-             the two first"
+            "one member speaks {self} and the other {ours}: upgrade all members to a release \
+             between the two first"
         )))
     }
 

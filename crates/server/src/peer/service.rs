@@ -66,9 +66,9 @@ impl PeerService {
             let is_founded_apart = to == self.own.0 && self.members.contains(NodeId(from));
             return Err(Status::failed_precondition(match is_founded_apart {
                 true => format!(
-                    "etcdserver: cluster ID mismatch: members {from:x} and {to:x} were founded with \
-                     different data, or different --initial-cluster; restore all members from the \
-                     same snapshot, with the same options"
+                    "etcdserver: cluster ID mismatch: members {from:x} and {to:x} were founded \
+                     with different data, or different --initial-cluster; restore all members from \
+                     the same snapshot, with the same options"
                 ),
                 false => "etcdserver: cluster ID mismatch".to_owned(),
             }));

@@ -63,8 +63,8 @@ impl MigrateError {
             MigrateError::Running => "stop etcd first",
             MigrateError::Database(_) => "use the directory of another member, or a snapshot",
             MigrateError::Log(_) | MigrateError::Unapplied { .. } => {
-                "start etcd once more, with a quorum, and stop it with SIGTERM or restore a snapshot \
-                 of it. To give up the last writes: 'quorate restore DIR/member/snap/db \
+                "start etcd once more, with a quorum, and stop it with SIGTERM or restore a \
+                 snapshot of it. To give up the last writes: 'quorate restore DIR/member/snap/db \
                  --skip-hash-check'"
             }
         }

@@ -81,7 +81,8 @@ fn convert(options: &Options) -> Result<DirFormat, RestoreError> {
     staging::rename(&converted, &member)?;
     let (revision, etcds) = (restored.revision.0, etcds.display());
     info!(
-        "converted the store at revision {revision}; etcd's files are in {etcds}, which you may delete"
+        "converted the store at revision {revision}; etcd's files are in {etcds}, which you may \
+         delete"
     );
     Ok(DirFormat::Quorate)
 }

@@ -90,7 +90,7 @@ async fn send_frame(options: &Options, server: &Server, payload: Bytes) -> Optio
     let mut peer = PeerClient::connect(url).await.expect("it listens");
     let ended = timeout(Duration::from_secs(2), peer.deliver(ReceiverStream::new(stream))).await;
     drop(frames);
-    ended.ok().map(|ended| ended.expect_err("it was not told that this is all"))
+    ended.ok().map(|ended| ended.expect_err("it was not notified that this is all"))
 }
 
 #[tokio::test]
@@ -152,7 +152,7 @@ async fn a_server_is_ready_when_it_serves_and_not_before() {
 }
 
 #[tokio::test]
-async fn a_peer_that_sends_nothing_is_told_of_its_removal_once_that_is_committed() {
+async fn a_peer_that_sends_nothing_is_notified_of_its_removal_once_that_is_committed() {
     let folder = TempDir::new().expect("a folder");
     let options = cluster(&folder, &["one", "two", "three"]);
     let one = Server::start(&options[0]).await.expect("it starts");
@@ -174,7 +174,7 @@ async fn a_peer_that_sends_nothing_is_told_of_its_removal_once_that_is_committed
     two.run(async {}).await.expect("it stops");
     let request = members.member_remove(MemberRemoveRequest { id: three.id.0 });
     let _ = timeout(Duration::from_secs(2), request).await;
-    assert!(!call.is_finished(), "it was told of a removal that may be overwritten");
+    assert!(!call.is_finished(), "it was notified of a removal that may be overwritten");
 
     let _two = Server::start(&options[1]).await.expect("it starts again");
     let removal = async {
@@ -183,7 +183,7 @@ async fn a_peer_that_sends_nothing_is_told_of_its_removal_once_that_is_committed
             sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(TEST_TIMEOUT, removal).await.expect("it is told in time");
+    timeout(TEST_TIMEOUT, removal).await.expect("it is notified in time");
     let status = call.await.expect("the call does not panic").expect_err("it is refused");
     assert!(status.message().contains("permanently removed"), "{status}");
 }

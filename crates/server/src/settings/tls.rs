@@ -222,8 +222,8 @@ impl Settings {
                 }));
             } else {
                 warnings.push(format!(
-                    "{whom} get in without a certificate, whatever the other flags say about theirs; \
-                     to require one, set --{prefix}cert-file and --{prefix}trusted-ca-file"
+                    "{whom} get in without a certificate, whatever the other flags say about \
+                     theirs; to require one, set --{prefix}cert-file and --{prefix}trusted-ca-file"
                 ));
             }
         }

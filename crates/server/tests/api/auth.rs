@@ -46,9 +46,9 @@ async fn users_log_in_by_their_passwords_and_do_what_their_roles_allow() {
     assert_eq!(refusal(status), nobody);
     let mut watching = WatchStream::open(&mut client, &[]).await;
     watching.create(prefix("a", "b")).await;
-    let told = watching.try_receive().await.expect("the stream goes on");
+    let received = watching.try_receive().await.expect("the stream goes on");
     let text = "rpc error: code = InvalidArgument desc = etcdserver: user name is empty";
-    assert_eq!((told.canceled, told.cancel_reason.as_str()), (true, text));
+    assert_eq!((received.canceled, received.cancel_reason.as_str()), (true, text));
     let login =
         |password: &str| AuthenticateRequest { name: "ann".into(), password: password.into() };
     let (_, wrong) = refusal(auth.authenticate(login("a guess")).await);

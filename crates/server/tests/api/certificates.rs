@@ -145,7 +145,7 @@ async fn a_revocation_counts_from_the_next_connection_and_a_damaged_list_admits_
     settings.client_certificates.crl_file = Some(file.clone());
     assert!(refusal(&settings).await.contains("there is no revocation list in it"));
 
-    std::fs::write(&file, revoking(&[])).expect("there is room");
+    std::fs::write(&file, revoking(&[])).expect("there is space");
     let server = Running::start_with(&settings).await;
     for (list, expected) in [
         (revoking(&[0x81]), [false, true, true]),
@@ -153,7 +153,7 @@ async fn a_revocation_counts_from_the_next_connection_and_a_damaged_list_admits_
         (b"damaged".to_vec(), [false, false, false]),
         (revoking(&[]), [true, true, true]),
     ] {
-        std::fs::write(&file, list).expect("there is room");
+        std::fs::write(&file, list).expect("there is space");
         for (shown, is_taken) in [&one, &two, &below_three].into_iter().zip(expected) {
             assert_eq!(root.admits(&server.client_url, shown).await, is_taken, "{expected:?}");
         }

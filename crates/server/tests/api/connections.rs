@@ -178,7 +178,7 @@ async fn plain_http_needs_a_listed_host_and_the_gateway_can_be_turned_off() {
 }
 
 #[tokio::test]
-async fn a_connection_beyond_the_limit_is_told_so_while_the_others_are_served() {
+async fn a_connection_beyond_the_limit_gets_an_error_while_the_others_are_served() {
     let folder = TempDir::new().expect("a folder");
     let metrics = free_urls(1);
     let server = start(&folder, |it| {

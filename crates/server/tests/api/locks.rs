@@ -67,8 +67,8 @@ async fn observers_receive_what_an_elected_leader_proclaims() {
     let leader =
         elections.campaign(campaign).await.expect("nobody else stands").into_inner().leader;
     let mut heard = elections.observe(name()).await.expect("a stream").into_inner();
-    let value = |told: Option<quorate_proto::v3electionpb::LeaderResponse>| {
-        told.and_then(|told| told.kv).expect("a word").value
+    let value = |received: Option<quorate_proto::v3electionpb::LeaderResponse>| {
+        received.and_then(|received| received.kv).expect("a word").value
     };
     assert_eq!(value(heard.message().await.expect("it goes on")), "ann");
     let proclaim = ProclaimRequest { leader: leader.clone(), value: "ann, still".into() };

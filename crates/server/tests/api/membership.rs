@@ -89,7 +89,7 @@ async fn a_cluster_grows_is_led_by_a_newcomer_and_shrinks_again() {
     })
     .await;
     let ended =
-        tokio::time::timeout(TEST_TIMEOUT, first.ended()).await.expect("it is told in time");
+        tokio::time::timeout(TEST_TIMEOUT, first.ended()).await.expect("it is notified in time");
     assert!(matches!(ended, Err(RunError::Removed)), "{ended:?}");
 
     let read = until_ok(|| {

@@ -86,10 +86,10 @@ async fn etcds_dashboard_and_alerts_find_what_they_ask_for() {
     })
     .await;
     assert_eq!(refusal(client.clone().put(put("", "")).await).0, Code::InvalidArgument);
-    let asks =
+    let requests =
         WatchRequest { request_union: Some(RequestUnion::ProgressRequest(Default::default())) };
-    let asks = tokio_stream::iter([asks]);
-    let watching = client.clone().watch.watch(asks).await.expect("it begins");
+    let requests = tokio_stream::iter([requests]);
+    let watching = client.clone().watch.watch(requests).await.expect("it begins");
 
     let found = scrape(server).await;
     for name in DASHBOARD_METRICS {

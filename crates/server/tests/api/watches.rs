@@ -16,8 +16,8 @@ use crate::support::{Client, Running, TEST_TIMEOUT, alone, put, refusal};
 
 /// A stream of watches, from the client's side.
 pub(crate) struct WatchStream {
-    asks: mpsc::Sender<WatchRequest>,
-    told: Streaming<WatchResponse>,
+    requests: mpsc::Sender<WatchRequest>,
+    received: Streaming<WatchResponse>,
 }
 
 impl WatchStream {
@@ -25,18 +25,18 @@ impl WatchStream {
         client: &mut Client,
         metadata: &[(&'static str, &str)],
     ) -> WatchStream {
-        let (asks, asked) = mpsc::channel(16);
+        let (requests, asked) = mpsc::channel(16);
         let mut request = Request::new(ReceiverStream::new(asked));
         for (name, value) in metadata {
             request.metadata_mut().insert(*name, value.parse().expect("it is ASCII"));
         }
-        let told = client.watch.watch(request).await.expect("it is opened").into_inner();
-        WatchStream { asks, told }
+        let received = client.watch.watch(request).await.expect("it is opened").into_inner();
+        WatchStream { requests, received }
     }
 
     async fn ask(&self, request: RequestUnion) {
         let request = WatchRequest { request_union: Some(request) };
-        self.asks.send(request).await.expect("the stream is open");
+        self.requests.send(request).await.expect("the stream is open");
     }
 
     pub(crate) async fn create(&self, watch: WatchCreateRequest) {
@@ -44,8 +44,9 @@ impl WatchStream {
     }
 
     pub(crate) async fn try_receive(&mut self) -> Result<WatchResponse, tonic::Status> {
-        let told = timeout(TEST_TIMEOUT, self.told.message()).await.expect("it is told in time");
-        told.map(|told| told.expect("the stream goes on"))
+        let received =
+            timeout(TEST_TIMEOUT, self.received.message()).await.expect("it is notified in time");
+        received.map(|received| received.expect("the stream goes on"))
     }
 
     async fn receive(&mut self) -> WatchResponse {
@@ -104,8 +105,8 @@ async fn each_watch_of_a_stream_receives_its_own_events() {
     assert_ne!(other, 7);
 
     client.put(put("a", "2")).await.expect("it is written");
-    let told = watching.receive().await;
-    assert_eq!((told.watch_id, events(&told)), (7, vec!["put a=2 after 1".to_owned()]));
+    let received = watching.receive().await;
+    assert_eq!((received.watch_id, events(&received)), (7, vec!["put a=2 after 1".to_owned()]));
     watching.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await;
     let progress = watching.receive().await;
     assert_eq!((progress.watch_id, progress.events.len()), (-1, 0));
@@ -116,8 +117,8 @@ async fn each_watch_of_a_stream_receives_its_own_events() {
     let delete =
         quorate_proto::etcdserverpb::DeleteRangeRequest { key: "a".into(), ..Default::default() };
     client.delete(delete).await.expect("it is deleted");
-    let told = watching.receive().await;
-    assert_eq!((told.watch_id, events(&told)), (other, vec!["delete a=".to_owned()]));
+    let received = watching.receive().await;
+    assert_eq!((received.watch_id, events(&received)), (other, vec!["delete a=".to_owned()]));
 
     client.compact(revision + 2).await.expect("it is compacted");
     watching.create(WatchCreateRequest { start_revision: revision, ..prefix("a", "c") }).await;

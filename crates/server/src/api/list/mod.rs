@@ -190,8 +190,8 @@ impl List {
             let holds_parts = self.scan.is_some() && budget.parts.is_awaited();
             if holds_parts || self.sort_reservation.is_some() && budget.sorts.is_awaited() {
                 return Err(Status::resource_exhausted(
-                    "etcdserver: the client reads its answer too slowly while others wait for memory; \
-                     read faster, or raise --list-memory-bytes",
+                    "etcdserver: the client reads its answer too slowly while others wait for \
+                     memory; read faster, or raise --list-memory-bytes",
                 ));
             }
         }

@@ -55,7 +55,9 @@ pub(super) async fn body(
         let ended = tokio::select! {
             biased;
             () = frames.closed() => return,
-            ended = grpc_deadline::within(deadline, writer.write(list)) => ended.and_then(|ended| ended),
+            ended = grpc_deadline::within(deadline, writer.write(list)) => {
+                ended.and_then(|ended| ended)
+            }
         };
         let last = match ended {
             ended if format.has_trailers => {

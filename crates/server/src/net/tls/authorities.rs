@@ -133,8 +133,8 @@ impl Authorities {
                     trusted.filter(|trusted| trusted.to_string().ends_with(&issuer));
                 let key = namesakes.next().map(|it| format!(", whose key is {}", it.kind_of_key()));
                 format!(
-                    "{presented} has a signature ({}) that cannot be verified as that of {issuer}{}. \
-                     {VERIFYING_KEYS_HINT}",
+                    "{presented} has a signature ({}) that cannot be verified as that of \
+                     {issuer}{}. {VERIFYING_KEYS_HINT}",
                     presented.kind_of_signature(),
                     key.unwrap_or_default()
                 )

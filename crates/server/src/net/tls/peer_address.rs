@@ -71,8 +71,8 @@ impl PeerAddresses {
             }
         }
         Err(format!(
-            "{presented} is valid for {}, not for {from}, from where it connects; add that address to \
-             it, or set --peer-skip-client-san-verification",
+            "{presented} is valid for {}, not for {from}, from where it connects; add that address \
+             to it, or set --peer-skip-client-san-verification",
             presented.hosts()
         ))
     }

@@ -112,8 +112,8 @@ impl Verifier {
         let presented = Certificate::parse(presented).map_err(refusal)?;
         verify(message, &presented.as_end_entity().der.into(), signed, &self.algorithms).map_err(|_| {
             refusal(format!(
-                "the handshake's signature cannot be verified with the key of {presented}, which is {}. \
-                 {VERIFYING_KEYS_HINT}",
+                "the handshake's signature cannot be verified with the key of {presented}, which \
+                 is {}. {VERIFYING_KEYS_HINT}",
                 presented.kind_of_key()
             ))
         })

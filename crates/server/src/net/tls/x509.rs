@@ -15,8 +15,8 @@ use x509_parser::x509::{SubjectPublicKeyInfo, X509Version};
 pub(crate) const SIGNING_KEYS_HINT: &str =
     "A member's own key can be RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519";
 /// For error messages: the keys and signatures that ring can verify.
-pub(super) const VERIFYING_KEYS_HINT: &str = "A member verifies RSA of 2048 to 8192 bits with SHA-2, ECDSA on \
-                                        P-256 or P-384 with SHA-256 or SHA-384, and Ed25519";
+pub(super) const VERIFYING_KEYS_HINT: &str = "A member verifies RSA of 2048 to 8192 bits with \
+    SHA-2, ECDSA on P-256 or P-384 with SHA-256 or SHA-384, and Ed25519";
 
 /// The tag of a sequence in DER.
 pub(crate) const SEQUENCE: u8 = 0x30;

@@ -21,11 +21,10 @@ use tonic::body::Body;
 
 use super::authority_header::ValidAuthority;
 use super::buffered_socket::BufferedSocket;
-use super::gateway::Upgrade;
+use super::handler::{Client, Handler, ResponseFuture, Upgrade};
 use super::handshake::OpenConnection;
-use super::listener::Port;
 use super::port_access;
-use super::router::{Client, ResponseFuture};
+use super::port_state::Port;
 use crate::channel::ConnectionId;
 use crate::settings::PortKind;
 
@@ -46,11 +45,6 @@ const PEER_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Streams whose connection is not known share the number 0.
 static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
-
-/// Answers the requests at a port.
-pub(super) trait Handler: Send + Sync {
-    fn answer(&self, request: Request<Incoming>, client: &Client) -> ResponseFuture;
-}
 
 /// Takes the requests of one connection.
 struct ConnectionService {

@@ -15,9 +15,9 @@ use tonic::service::Routes;
 use tonic::{Code, Status};
 
 use super::grpc_deadline;
+use super::handler::{Client, ResponseFuture};
 use super::kv_fast_path::KvFastPath;
 use super::message_limits::{LimitedMessages, MessageBoundaries, MessageLimits};
-use super::router::{Client, ResponseFuture};
 use crate::api::watch::WatchService;
 use crate::channel::ConnectionId;
 use crate::metrics::{Call, Method, Metrics};

@@ -10,8 +10,8 @@ use tokio_rustls::TlsAcceptor;
 
 use super::connection_limits::Permit;
 use super::counted_socket::CountedSocket;
-use super::listener::Port;
 use super::listening_socket::AcceptedSocket;
+use super::port_state::Port;
 use crate::net::Socket;
 use crate::net::caller_identity::CertificateUser;
 use crate::net::tls::{self, x509::Certificate};

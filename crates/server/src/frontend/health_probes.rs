@@ -6,7 +6,7 @@ use quorate_member::AlarmKind;
 use serde_json::json;
 use tonic::Status;
 
-use super::http::json_response;
+use super::gateway::json_response;
 use crate::api::Api;
 use crate::metrics::Metrics;
 

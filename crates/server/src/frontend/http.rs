@@ -10,9 +10,9 @@ use quorate_raft::{NodeId, Role};
 use serde_json::json;
 
 use super::cors::Cors;
-use super::gateway::{self, Gateway};
+use super::gateway::{self, Gateway, json_response};
+use super::handler::Client;
 use super::health_probes::Probe;
-use super::router::Client;
 use crate::ETCD_VERSION;
 use crate::api::Api;
 use crate::metrics::{self, Metrics};
@@ -132,10 +132,6 @@ fn version() -> Response {
         "{{\"etcdserver\":\"{version}\",\"etcdcluster\":\"{version}\",\"storage\":\"{version}\"}}"
     );
     json_response(StatusCode::OK, body)
-}
-
-pub(super) fn json_response(code: StatusCode, body: impl Into<Body>) -> Response {
-    (code, [(CONTENT_TYPE, "application/json")], body.into()).into_response()
 }
 
 /// Answers of plain HTTP have a date. Those of gRPC have none, as in etcd.

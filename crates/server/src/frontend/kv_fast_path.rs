@@ -22,9 +22,9 @@ use tonic::codegen::{Service, StdError};
 use tonic::metadata::MetadataMap;
 use tonic::{Status, Streaming};
 
+use super::handler::ResponseFuture;
 use super::list_encoding::{self, Format, PROTOBUF};
 use super::message_limits::LimitedMessages;
-use super::router::ResponseFuture;
 use crate::api::kv::{KvService, Unary};
 use crate::api::list::{List, ListResponse, PendingList};
 use crate::net::codec::{Codec, framed};

@@ -9,17 +9,19 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::connection::{self, Handler};
-use super::connection_limits::{self, ConnectionLimit, Permit};
+use super::connection;
+use super::connection_limits::{self, Permit};
+use super::handler::Handler;
 use super::handshake;
 use super::listening_socket::{AcceptedSocket, ListeningSocket};
 use super::port_access::PortAccess;
+use super::port_state::Port;
 use super::rejection_log::RejectionLog;
 use crate::error::StartError;
 use crate::metrics::Traffic;
 use crate::net::tls::Certificates;
 use crate::options::{SocketAddress, Url};
-use crate::settings::{Connections, ListenAddress, PortKind, Settings};
+use crate::settings::{ListenAddress, PortKind, Settings};
 
 /// The pause after a connection that could not be accepted.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(5);
@@ -41,20 +43,6 @@ pub(crate) struct Listeners {
 pub(crate) struct Listener {
     socket: ListeningSocket,
     port: Port,
-}
-
-/// The settings and state that the connections of one listener share.
-pub(super) struct Port {
-    /// The URLs, with the real port: one with TLS, one without, or both.
-    pub(super) urls: Vec<Url>,
-    pub(super) access: PortAccess,
-    pub(super) connections: Connections,
-    pub(super) certificates: Arc<Certificates>,
-    /// Whether a caller's certificate has to name the address that it comes from.
-    pub(super) checks_address: bool,
-    pub(super) traffic: Traffic,
-    pub(super) limit: Arc<ConnectionLimit>,
-    refusals: Arc<RejectionLog>,
 }
 
 impl Listeners {
@@ -169,19 +157,6 @@ impl Port {
                 // An error such as too many open files would recur at once.
                 Err(_) => sleep(ACCEPT_RETRY_DELAY).await,
             }
-        }
-    }
-
-    pub(super) fn too_many(&self) -> String {
-        let max = self.limit.max;
-        match self.access.serves {
-            PortKind::Peers | PortKind::Metrics => {
-                format!("too many connections: this port takes {max}")
-            }
-            _ => format!(
-                "too many connections: this member takes {max} from clients; close some, or raise \
-                 --max-client-connections and the limit of open files"
-            ),
         }
     }
 

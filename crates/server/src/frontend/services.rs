@@ -12,16 +12,16 @@ use tonic::codegen::Service as _;
 use tonic::service::Routes;
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
 
-use super::connection::Handler;
 use super::cors::Cors;
 use super::gateway::Gateway;
 use super::grpc::Grpc;
+use super::handler::{Client, Handler, ResponseFuture};
 use super::http::Http;
 use super::kv_fast_path::KvFastPath;
 use super::listener::ConnectionQueue;
 use super::listener::Listener;
 use super::message_limits::MessageLimits;
-use super::router::{Client, ClientRouter, ResponseFuture};
+use super::router::ClientRouter;
 use crate::api::Services;
 use crate::api::cluster::ClusterService;
 use crate::api::concurrency::elections::ElectionService;
@@ -166,12 +166,6 @@ pub(crate) fn serve_peers(
 impl Handler for PeerServer<PeerService> {
     fn answer(&self, request: Request<Incoming>, _: &Client) -> ResponseFuture {
         self.clone().call(request)
-    }
-}
-
-impl Handler for ClientRouter {
-    fn answer(&self, request: Request<Incoming>, client: &Client) -> ResponseFuture {
-        ClientRouter::answer(self, request, client)
     }
 }
 

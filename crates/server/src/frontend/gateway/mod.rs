@@ -15,10 +15,10 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use futures_util::{StreamExt as _, stream};
 use http_body_util::BodyExt as _;
-use hyper::header::{AUTHORIZATION, HeaderName, WWW_AUTHENTICATE};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, Method, Request, StatusCode};
 use prost_reflect::MethodDescriptor;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -27,13 +27,12 @@ use tonic::Status;
 
 use self::requests::Requests;
 use self::responses::JsonResponses;
-pub(crate) use self::websocket::{Upgrade, is_websocket};
+pub(crate) use self::websocket::is_websocket;
 use super::grpc::Grpc;
 use super::grpc_deadline;
-use super::http::json_response;
+use super::handler::Client;
 use super::list_encoding::Format;
 use super::message_limits::MessageLimits;
-use super::router::Client;
 use crate::channel::ConnectionId;
 use crate::net::caller_identity::CertificateUser;
 
@@ -182,6 +181,10 @@ fn metadata(headers: &HeaderMap) -> HeaderMap {
         Some((name, value.clone()))
     });
     passed_on.collect()
+}
+
+pub(super) fn json_response(code: StatusCode, body: impl Into<Body>) -> Response {
+    (code, [(CONTENT_TYPE, "application/json")], body.into()).into_response()
 }
 
 fn success(body: impl Into<Body>) -> Response {

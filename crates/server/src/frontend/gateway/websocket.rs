@@ -2,12 +2,9 @@
 //! request at the same time. The client's messages are the body of a call, and each answer is a
 //! text message.
 
-use std::sync::{Arc, Mutex, PoisonError};
-
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use futures_util::{SinkExt as _, StreamExt as _};
 use hyper::header::{
     AUTHORIZATION, CONNECTION, COOKIE, HeaderName, HeaderValue, SEC_WEBSOCKET_ACCEPT,
@@ -29,26 +26,10 @@ use tonic::Status;
 use super::requests::{LINGER_TIMEOUT, too_large};
 use super::{Gateway, refusal, responses};
 use crate::channel::ConnectionId;
-use crate::frontend::router::Client;
+use crate::frontend::handler::Client;
 
 /// The library would reserve 128 KiB for each connection.
 const READ_BUFFER_BYTES: usize = 4 << 10;
-
-/// The future that serves a connection after its upgrade to a WebSocket. The connection's own task
-/// runs it, so that the connection is flushed and counted as before.
-#[derive(Clone, Default)]
-pub(crate) struct Upgrade(Arc<Mutex<Option<BoxFuture<'static, ()>>>>);
-
-impl Upgrade {
-    /// Serves the WebSocket, if a request has asked for one. Call it after the HTTP connection has
-    /// ended.
-    pub(crate) async fn serve(&self) {
-        let work = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if let Some(work) = work {
-            work.await;
-        }
-    }
-}
 
 /// Whether a request asks for a WebSocket.
 pub(crate) fn is_websocket(headers: &HeaderMap) -> bool {
@@ -91,7 +72,7 @@ pub(super) fn accept(
             serve(socket, &gateway, &method, &headers, connection).await;
         }
     };
-    *client.upgrade.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::pin(work));
+    client.upgrade.set(Box::pin(work));
     (StatusCode::SWITCHING_PROTOCOLS, switch, accept, protocol, ()).into_response()
 }
 

@@ -2,13 +2,13 @@
 
 use serde::Serialize;
 
-use crate::cause::Explanation;
-use crate::cause::links::{Links, nodes_of};
-use crate::cause::sentence::Sentence;
-use crate::data::Texts;
+use crate::explanation::Explanation;
+use crate::explanation::causal_links::{CausalLinks, nodes_of};
+use crate::explanation::sentence::Sentence;
+use crate::string_table::StringTable;
 use crate::trace::{DiskAction, Kind, Output, TraceEvent};
 
-/// Rows and lanes are named by their numbers.
+/// Rows and lanes are identified by their indexes.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Diagram {
     lanes: Vec<Lane>,
@@ -24,7 +24,7 @@ pub(crate) struct Diagram {
 #[derive(Debug, Serialize)]
 struct Lane {
     name: String,
-    /// Whether it is a server, which the diagram shows even if it has no part in the explanation.
+    /// The diagram shows a server's lane even if it has no part in the explanation.
     is_server: bool,
 }
 
@@ -33,12 +33,12 @@ struct Lane {
 struct Rows {
     /// The time since the row before.
     after: Vec<u64>,
-    /// The step's number, less that of the last row with a lane.
+    /// The step's number, minus that of the last row with a lane.
     step: Vec<i64>,
     /// -1 for an event of the world.
     lane: Vec<i64>,
     mark: Vec<u8>,
-    /// How many rows earlier its message was sent; 0 without one.
+    /// How many rows earlier the arriving message was sent; 0 without one.
     sender: Vec<usize>,
     text: Vec<u32>,
 }
@@ -60,7 +60,7 @@ enum Mark {
 struct Undelivered {
     row: usize,
     lane: usize,
-    /// Otherwise it is still under way when the trace ends.
+    /// If false, the message is still in flight when the trace ends.
     is_lost: bool,
 }
 
@@ -68,18 +68,22 @@ struct Undelivered {
 struct Fault {
     from: usize,
     to: usize,
-    /// None if it strikes all.
+    /// Empty if the fault strikes all nodes.
     lanes: Vec<usize>,
 }
 
-pub(crate) fn of(links: &Links<'_>, sentences: &[Sentence], explanation: Explanation) -> Diagram {
+pub(crate) fn of(
+    links: &CausalLinks<'_>,
+    sentences: &[Sentence],
+    explanation: Explanation,
+) -> Diagram {
     let nodes: Vec<u32> = links.nodes.iter().copied().collect();
     let lane = |node: u32| nodes.binary_search(&node).ok();
     let lanes = nodes
         .iter()
         .map(|node| Lane { name: links.name(*node), is_server: links.is_server(*node) });
     let mut diagram = Diagram { lanes: lanes.collect(), ..Diagram::default() };
-    let (mut texts, mut row_of) = (Texts::default(), Vec::with_capacity(links.events.len()));
+    let (mut texts, mut row_of) = (StringTable::default(), Vec::with_capacity(links.events.len()));
     let (mut time, mut step) = (0, 0);
     for (position, (event, sentence)) in links.events.iter().zip(sentences).enumerate() {
         let rows = &mut diagram.rows;
@@ -88,7 +92,7 @@ pub(crate) fn of(links: &Links<'_>, sentences: &[Sentence], explanation: Explana
         let is_message = matches!(event.kind, Kind::Message { .. });
         let sender =
             links.causes[position].filter(|_| is_message).map_or(0, |cause| row - row_of[cause]);
-        // A step that only prints has no row but those of its lines.
+        // A step that only prints gets only the rows of its output.
         let own =
             sentence.without_output(event.output.len()).map(|text| (mark(event), sender, text));
         let lines = event.output.iter().map(|line| {
@@ -102,16 +106,16 @@ pub(crate) fn of(links: &Links<'_>, sentences: &[Sentence], explanation: Explana
             rows.lane.push(event.node.and_then(lane).map_or(-1, |lane| lane as i64));
             rows.mark.push(mark as u8);
             rows.sender.push(sender);
-            rows.text.push(texts.place_of(&text));
+            rows.text.push(texts.intern(&text));
             (time, step) = (time.max(event.time), number);
         }
     }
     for (position, event) in links.events.iter().enumerate() {
-        for (place, sent) in event.sent.iter().enumerate() {
+        for (index, sent) in event.sent.iter().enumerate() {
             if let Some(lane) =
-                lane(sent.to).filter(|_| !links.arrived.contains_key(&(position, place)))
+                lane(sent.to).filter(|_| !links.arrived.contains_key(&(position, index)))
             {
-                let is_lost = links.undelivered.contains_key(&(position, place));
+                let is_lost = links.undelivered.contains_key(&(position, index));
                 diagram.undelivered.push(Undelivered { row: row_of[position], lane, is_lost });
             }
         }

@@ -1,23 +1,24 @@
 //! Describes operations and values as people write them: `read 2`, `cas 2 → 3`. Jepsen's lists,
 //! sets, locks and queues have the names that Jepsen gives them.
 
+mod etcd;
+mod shorten;
+
 use quorate_history::{
     Data, EtcdOp, EtcdResponse, EventKind, History, KvOp, KvResult, Model, Op, OpResult,
     RegisterOp, RegisterResult, Step, Value, WatchResponse, WorkloadKind,
 };
 
-use crate::etcd_wording;
+use self::shorten::short;
 
-/// Longer texts are cut in the middle, since mostly their ends differ.
-const LONGEST: usize = 24;
-
-/// An anomaly shows this many elements of a list: all that Elle's workload appends to a key by default.
+/// An anomaly shows this many elements of a list: all that Elle's workload appends to a key by
+/// default.
 const MAX_ELEMENTS: usize = 32;
 
 /// This text follows an operation whose outcome is unknown.
 pub const NO_ANSWER: &str = ", no answer";
 
-/// The kind of things that a history is about, which decides how its operations are described.
+/// The data type of a history's workload, which decides how its operations are described.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wording {
     /// Registers, texts and etcd stores.
@@ -30,8 +31,8 @@ pub enum Wording {
     Registers,
     /// Registers that are null or `locked`.
     Locks,
-    /// Registers that are elements of a queue: null, `queued` or `taken`. Also the texts of FIFO queues, banks and
-    /// generators of ids, whose keys name their functions.
+    /// Registers that are elements of a queue: null, `queued` or `taken`. Also the texts of FIFO
+    /// queues, banks and generators of ids, whose keys name their functions.
     Queues,
 }
 
@@ -104,13 +105,13 @@ impl Wording {
         inner.filter(|_| self.has_elements()).map_or(text.clone(), str::to_owned)
     }
 
-    /// Whether it is about lists or sets, which only grow.
+    /// Whether the workload has lists or sets, which only grow.
     #[must_use]
     pub const fn has_elements(self) -> bool {
         matches!(self, Self::Lists | Self::Sets)
     }
 
-    /// The action that brings a value about: mostly to write it.
+    /// Describes the action that produces a value: `write 2`, `append 2`, `acquire it`.
     #[must_use]
     pub fn to_write(self, part: &Value) -> String {
         match (self, part) {
@@ -132,14 +133,14 @@ impl Wording {
         }
     }
 
-    /// A request with its key and all else that the client sent: `put k1 = v7 if version(k1) > 2`.
+    /// Describes a request with its key and options: `put k1 = v7 if version(k1) > 2`.
     #[must_use]
     pub fn request(self, op: &Op) -> String {
         let text = || self.operation(op, Some(&Step::Invoke(op.clone())));
         match (op, key_of(op)) {
-            (Op::Etcd(op), _) => etcd_wording::request(op),
+            (Op::Etcd(op), _) => etcd::request(op),
             (_, Some(key)) if self != Self::Queues => {
-                let (text, key) = (text(), etcd_wording::data(key));
+                let (text, key) = (text(), etcd::data(key));
                 match text.split_once(' ') {
                     Some(("write", value)) => format!("write {key} = {value}"),
                     Some((verb, rest)) => format!("{verb} {key} {rest}"),
@@ -150,11 +151,11 @@ impl Wording {
         }
     }
 
-    /// What an answer says: `k1 = v7 at revision 9`.
+    /// Describes a response: `k1 = v7 at revision 9`.
     #[must_use]
     pub fn answer(self, result: &OpResult) -> String {
         match result {
-            OpResult::Etcd(result) => etcd_wording::answer(result),
+            OpResult::Etcd(result) => etcd::answer(result),
             OpResult::Register(RegisterResult::Read { value: Some(value) }) => self.value(value),
             OpResult::Register(RegisterResult::Add { value: Some(value) }) => value.to_string(),
             OpResult::Register(RegisterResult::Cas { succeeded: Some(false) }) => "no".to_owned(),
@@ -167,8 +168,8 @@ impl Wording {
         }
     }
 
-    /// The reads and writes of an operation in Elle's notation: `[:append 3 1]`, `[:r 3 [1]]`. A read
-    /// without an answer has `?`. `end` is the last event of the operation.
+    /// The reads and writes of an operation in Elle's notation: `[:append 3 1]`, `[:r 3 [1]]`. A
+    /// read without an answer has `?`. `end` is the last event of the operation.
     #[must_use]
     pub fn micro_ops(self, op: &Op, end: Option<&Step>) -> Vec<String> {
         let answer = match end {
@@ -228,13 +229,14 @@ impl Wording {
             .collect()
     }
 
-    /// What a watch was told: `put k1 = v7 at revision 9`.
+    /// Describes a watch response: `put k1 = v7 at revision 9`.
     #[must_use]
     pub fn watch_response(self, response: &WatchResponse) -> String {
-        etcd_wording::watch_response(response)
+        etcd::watch_response(response)
     }
 
-    /// The request and, if it is known, the answer, in short. `end` is the last event of the operation.
+    /// The request and, if it is known, the answer, in short. `end` is the last event of the
+    /// operation.
     #[must_use]
     pub fn operation(self, op: &Op, end: Option<&Step>) -> String {
         let answer = match end {
@@ -374,16 +376,4 @@ fn list(text: &Data) -> String {
     let elements: Vec<&str> = text.split_whitespace().collect();
     let (earlier, last) = elements.split_at(elements.len().saturating_sub(MAX_ELEMENTS));
     format!("[{}{}]", if earlier.is_empty() { "" } else { "… " }, last.join(" "))
-}
-
-/// A text without its middle, if it is long.
-pub(crate) fn short(text: &str) -> String {
-    let length = text.chars().count();
-    if length <= LONGEST {
-        return text.to_owned();
-    }
-    let half = (LONGEST - 1) / 2;
-    let start: String = text.chars().take(half).collect();
-    let end: String = text.chars().skip(length - half).collect();
-    format!("{start}…{end}")
 }

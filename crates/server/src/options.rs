@@ -1,4 +1,4 @@
-//! The options of a server, and the checks that refuse impossible ones.
+//! The options of a server, and their validation.
 
 mod tokens;
 mod url;
@@ -12,7 +12,7 @@ use std::time::Duration;
 use quorate_member::{Attributes, Config, Retention, Version};
 use quorate_raft::NodeId;
 
-use crate::identity;
+use crate::ids;
 pub use tokens::{LoginTokens, SignedTokens};
 pub(crate) use url::SocketAddress;
 pub use url::Url;
@@ -29,11 +29,11 @@ pub struct Options {
     /// The URLs at which it listens for the other members; at least one.
     pub listen_peer_urls: Vec<Url>,
     /// All members that found the cluster, with their peer URLs. Like the next two options, this
-    /// has a meaning only at the member's first start.
+    /// applies only to the member's first start.
     pub initial_cluster: InitialCluster,
     /// Whether the members found the cluster now, or this member joins it.
     pub initial_state: InitialState,
-    /// A token that tells apart clusters whose members have the same addresses.
+    /// A token that distinguishes clusters whose members have the same addresses.
     pub initial_cluster_token: String,
     /// The heartbeat interval and the election timeout.
     pub timing: Timing,
@@ -42,7 +42,8 @@ pub struct Options {
     /// How much the store may take, on disk and in memory together, in bytes; `None` for no limit.
     pub quota_bytes: Option<u64>,
     /// How much memory the answer to one request may take, in bytes. The default does not apply to
-    /// lists, which are streamed: see [`Settings::max_list_bytes`](crate::Settings::max_list_bytes).
+    /// lists, which are streamed: see
+    /// [`Settings::max_list_bytes`](crate::Settings::max_list_bytes).
     pub max_answer_bytes: u64,
     /// The URLs at which clients reach the member; if there are none, those at which it listens.
     pub advertise_client_urls: Vec<Url>,
@@ -101,14 +102,14 @@ impl Default for Limits {
 /// Certificates, as files in PEM. The server reads them again when they have changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tls {
-    /// The member's certificate, with those that have signed it.
+    /// The member's certificate chain.
     pub cert_file: Option<PathBuf>,
     /// The certificate's private key.
     pub key_file: Option<PathBuf>,
     /// The trusted authorities. Each client of the connection has to show a certificate that one of
     /// them has signed.
     pub trusted_ca_file: Option<PathBuf>,
-    /// Makes a certificate at each start if no file is named. Nobody can verify it.
+    /// Generates a self-signed certificate at each start if no file is named.
     pub auto: bool,
 }
 
@@ -137,7 +138,7 @@ pub struct Timing {
 }
 
 /// etcd's limit.
-const LONGEST_ELECTION_TIMEOUT: Duration = Duration::from_secs(50);
+const MAX_ELECTION_TIMEOUT: Duration = Duration::from_secs(50);
 
 /// Whether the cluster exists when a member starts for the first time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -157,8 +158,8 @@ pub struct InitialCluster(BTreeMap<String, Vec<Url>>);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum OptionsError {
-    /// The text is no URL of that form.
-    #[error("'{0}' is no address of a member")]
+    /// The string is not a valid [`Url`].
+    #[error("'{0}' is not a valid URL of a member")]
     Url(String),
     /// An `https` URL has no certificate.
     #[error("{0} needs a certificate")]
@@ -167,9 +168,9 @@ pub enum OptionsError {
     #[error("a certificate and its key belong together, and only one of them is named")]
     HalfACertificate,
     /// The host is a name, and the server needs an address to listen at.
-    #[error("'{0}' cannot be listened at")]
+    #[error("cannot listen at '{0}', whose host is a name")]
     ListenHost(Url),
-    /// The text is no list of members.
+    /// The string is not a list of members.
     #[error("'{0}' names no members")]
     InitialCluster(String),
     /// There is no URL to listen at.
@@ -206,7 +207,7 @@ pub enum OptionsError {
     #[error("{0} is in two lists of URLs to listen at")]
     SharedSocket(Url),
     /// No cipher suite has this name.
-    #[error("'{0}' is no cipher suite")]
+    #[error("'{0}' is not a known cipher suite")]
     CipherSuite(String),
     /// The versions and the cipher suites exclude each other.
     #[error("--tls-min-version, --tls-max-version and --cipher-suites leave no version of TLS")]
@@ -239,7 +240,7 @@ impl OptionsError {
             OptionsError::SharedUrls => "give each its own".to_owned(),
             OptionsError::Timing { least, .. } => format!("make it at least {least:?}"),
             OptionsError::LongElection(_) => {
-                format!("make it at most {LONGEST_ELECTION_TIMEOUT:?}")
+                format!("make it at most {MAX_ELECTION_TIMEOUT:?}")
             }
             OptionsError::SharedSocket(_) => "give each list its own ports".to_owned(),
             OptionsError::CipherSuite(_) => {
@@ -255,7 +256,7 @@ impl OptionsError {
 
 /// A member of the cluster, as the others know it before it runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Founder {
+pub(crate) struct InitialMember {
     pub(crate) id: NodeId,
     pub(crate) name: String,
     pub(crate) peer_urls: Vec<Url>,
@@ -267,7 +268,7 @@ pub(crate) struct Identity {
     pub(crate) id: NodeId,
     pub(crate) cluster_id: u64,
     /// The members that are known before the log is read.
-    pub(crate) members: Vec<Founder>,
+    pub(crate) members: Vec<InitialMember>,
     /// Whether the member joins the cluster, instead of founding it.
     pub(crate) joins: bool,
 }
@@ -306,7 +307,7 @@ impl Options {
         }
     }
 
-    /// Checks the options that have a meaning at every start.
+    /// Checks the options that apply to every start.
     pub(crate) fn check(&self) -> Result<(), OptionsError> {
         self.timing.check()?;
         if self.snapshot_count == 0 {
@@ -325,8 +326,8 @@ impl Options {
         Ok(())
     }
 
-    /// Whether the member has run before, so that it knows from [`Options::data_dir`] which one it
-    /// is, and who the others are.
+    /// Whether the member has run before, so that [`Options::data_dir`] has its identity and its
+    /// peers.
     #[must_use]
     pub fn has_data(&self) -> bool {
         self.data_dir.join("member/wal").exists()
@@ -337,11 +338,11 @@ impl Options {
         let members = &self.initial_cluster.0;
         let id_of = |urls: &[Url]| {
             let urls: Vec<String> = urls.iter().map(Url::to_string).collect();
-            identity::member_id(&urls, &self.initial_cluster_token)
+            ids::member_id(&urls, &self.initial_cluster_token)
         };
-        let founders: Vec<Founder> = members
+        let founders: Vec<InitialMember> = members
             .iter()
-            .map(|(name, urls)| Founder {
+            .map(|(name, urls)| InitialMember {
                 id: id_of(urls),
                 name: name.clone(),
                 peer_urls: urls.clone(),
@@ -358,7 +359,7 @@ impl Options {
         }
         Ok(Identity {
             id: id_of(urls),
-            cluster_id: identity::cluster_id(ids),
+            cluster_id: ids::cluster_id(ids),
             members: founders,
             joins: self.initial_state == InitialState::Existing,
         })
@@ -375,7 +376,7 @@ impl Options {
     }
 
     /// Those of the advertised peer URLs at which this member does not listen itself.
-    pub(crate) fn unheard_of(&self, mut advertised: Vec<Url>) -> Vec<Url> {
+    pub(crate) fn without_listener(&self, mut advertised: Vec<Url>) -> Vec<Url> {
         advertised.retain(|url| !self.listen_peer_urls.iter().any(|listens| listens.covers(url)));
         advertised
     }
@@ -425,7 +426,7 @@ impl Timing {
         if heartbeat.is_zero() {
             return Err(OptionsError::Zero("the heartbeat interval, in milliseconds,"));
         }
-        if election > LONGEST_ELECTION_TIMEOUT {
+        if election > MAX_ELECTION_TIMEOUT {
             return Err(OptionsError::LongElection(election));
         }
         let least = heartbeat.saturating_mul(5);
@@ -531,7 +532,7 @@ mod tests {
             options.listen_peer_urls = vec![listens.parse().expect("a URL")];
             let own: Url = own.parse().expect("a URL");
             let unheard = if is_covered { vec![] } else { vec![own.clone()] };
-            assert_eq!(options.unheard_of(vec![own.clone()]), unheard, "{listens} and {own}");
+            assert_eq!(options.without_listener(vec![own.clone()]), unheard, "{listens} and {own}");
         }
     }
 

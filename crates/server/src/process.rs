@@ -9,14 +9,15 @@ use quorate_member::HaltReason;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing::{info, warn};
 
+use crate::error::{RunError, StartError};
 use crate::options::Options;
-use crate::server::{About, RunError, Server, StartError};
+use crate::server::{About, Server};
 use crate::settings::Settings;
 use crate::systemd;
 
 /// How often a process restarts its member. After each restart fewer snapshots are left to start
 /// from, and further restarts would only hide a problem that needs a person.
-const MOST_NEW_STARTS: u32 = 3;
+const MAX_RESTARTS: u32 = 3;
 
 /// Why [`serve`] has failed.
 #[derive(Debug, thiserror::Error)]
@@ -68,19 +69,21 @@ pub fn serve_with(
     run_process(settings, &started, &ready)
 }
 
-/// Not generic, so that the server is compiled with this crate's optimisation, and not with its caller's.
+/// Not generic, so that the server is compiled with this crate's optimisation, and not with its
+/// caller's.
 fn run_process(
     settings: &Settings,
     started: &dyn Fn(&About),
     ready: &dyn Fn(&About),
 ) -> Result<(), ServeError> {
-    crate::net::raise_file_limit();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    crate::frontend::raise_file_limit();
+    // The callbacks run on this thread and may block, so other threads have to accept connections.
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(StartError::System)?;
     let served = runtime.block_on(async {
-        let stop = Stop::listen().map_err(StartError::System)?;
+        let stop = StopSignals::listen().map_err(StartError::System)?;
         let mut stopped = pin!(stop.received());
-        let mut new_starts = 0;
+        let mut restarts = 0;
         loop {
             let served = serve_once(settings, stopped.as_mut(), started, ready).await;
             let Err(ServeError::Run(RunError::Halted {
@@ -90,11 +93,11 @@ fn run_process(
             else {
                 return served;
             };
-            if new_starts == MOST_NEW_STARTS {
+            if restarts == MAX_RESTARTS {
                 return served;
             }
-            new_starts += 1;
-            warn!("{reason}; starts anew, to pass it over");
+            restarts += 1;
+            warn!("{reason}; the member starts anew, to recover without the damaged data");
         }
     });
     // Tasks that still run are abandoned: the server had its time to stop.
@@ -124,7 +127,7 @@ async fn serve_once(
     };
     let stopped = async {
         stopped.await;
-        info!("stops, as a signal has asked");
+        info!("stops, as a signal has arrived");
         systemd::notify("STOPPING=1");
     };
     let ran = tokio::select! {
@@ -134,20 +137,20 @@ async fn serve_once(
     if !had_data
         && matches!(ran, Err(RunError::Halted { reason: HaltReason::AlreadyStarted(_), .. }))
     {
-        // The directory is as empty again as it was, so that the member can join from it under a new id.
+        // Empties the directory again, so that the member can join from it under a new id.
         let _ = std::fs::remove_dir_all(settings.options.data_dir.join("member"));
     }
     Ok(ran?)
 }
 
-struct Stop {
+struct StopSignals {
     interrupt: Signal,
     terminate: Signal,
 }
 
-impl Stop {
-    fn listen() -> io::Result<Stop> {
-        Ok(Stop {
+impl StopSignals {
+    fn listen() -> io::Result<StopSignals> {
+        Ok(StopSignals {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
         })

@@ -5,11 +5,8 @@
     reason = "a data directory is made of a file"
 )]
 
-mod etcd_dir;
-mod prepare;
-mod staging;
-#[cfg(test)]
-mod tests;
+pub(crate) mod etcd_dir;
+pub(crate) mod staging;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,16 +20,16 @@ use quorate_vfs::{Disk, DiskOp, DiskPath};
 use quorate_wal::{Wal, WalError, WalOptions};
 
 pub use self::etcd_dir::{MigrateError, backup_of_etcd};
-pub(crate) use self::prepare::prepare;
 use self::staging::{MEMBER, Staging, UNFINISHED, unwritable};
+use crate::cluster_file;
+use crate::ids;
 use crate::options::{Identity, Options, OptionsError};
-use crate::{cluster_file, identity};
 
-/// What an empty data directory may hold: the directory of a file system's root, the file by which
-/// a disk is locked on NFS, and what an interrupted restore has left.
-const NO_DATA: [&str; 3] = ["lost+found", "lock", UNFINISHED];
+/// Entries that do not count as data: a file system's `lost+found`, the lock file on NFS, and the
+/// remains of an interrupted restore.
+const IGNORED_ENTRIES: [&str; 3] = ["lost+found", "lock", UNFINISHED];
 
-/// Why a backup gives no data directory. After an error no part of one is left.
+/// Why a restore has failed. A failed restore leaves no partial data directory.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RestoreError {
@@ -40,12 +37,12 @@ pub enum RestoreError {
     #[error(transparent)]
     Options(#[from] OptionsError),
     /// The directory exists, and is not empty.
-    #[error("{} is there already", .0.display())]
+    #[error("{} already exists", .0.display())]
     Exists(PathBuf),
     /// The backup cannot be used.
     #[error(transparent)]
     Backup(#[from] BackupError),
-    /// No member could start from it.
+    /// No member could start from the backup.
     #[error(transparent)]
     Recovery(#[from] RecoveryError),
     /// A file cannot be written.
@@ -59,7 +56,7 @@ pub enum RestoreError {
     /// The directory cannot be used.
     #[error(transparent)]
     DataDir(#[from] OpenError),
-    /// An earlier restore has not ended. Only the start of a member says this.
+    /// An earlier restore was interrupted. Only the start of a member returns this.
     #[error("a restore into this directory was interrupted, so that it has no store")]
     Unfinished,
 }
@@ -103,10 +100,11 @@ pub struct Restored {
 }
 
 /// Fills [`Options::data_dir`], which has to be empty or missing, from a backup. Every member that
-/// founds the cluster needs the same backup and the same [`Options::initial_cluster`]: the cluster's
-/// id depends on both, so that members with different data refuse each other.
+/// founds the cluster needs the same backup and the same [`Options::initial_cluster`]: the
+/// cluster's id depends on both, so that members with different data refuse each other.
 ///
-/// If the process dies meanwhile, no member starts from the directory, and the call can be repeated.
+/// If the process dies meanwhile, no member starts from the directory, and the call can be
+/// repeated.
 ///
 /// # Errors
 /// If the directory has data, or the backup cannot be used.
@@ -121,7 +119,7 @@ pub fn restore(options: &Options, backup: &Backup) -> Result<Restored, RestoreEr
     })?;
     for entry in fs::read_dir(dir).map_err(unwritable(dir))? {
         let name = entry.map_err(unwritable(dir))?.file_name();
-        if !NO_DATA.iter().any(|harmless| name == *harmless) {
+        if !IGNORED_ENTRIES.iter().any(|harmless| name == *harmless) {
             return Err(RestoreError::Exists(dir.clone()));
         }
     }
@@ -130,7 +128,7 @@ pub fn restore(options: &Options, backup: &Backup) -> Result<Restored, RestoreEr
     match write_member(options, identity, backup, staging.path()) {
         Ok(restored) => staging.publish(&dir.join(MEMBER)).map(|()| restored),
         Err(error) => {
-            // The directory becomes what it was. The first error is the one that matters.
+            // Rolls the directory back. Errors in doing so would only hide the first one.
             let _ = staging::remove_all(&staging.path().join(MEMBER));
             if !was_interrupted {
                 let _ = staging::remove_all(staging.path());
@@ -144,15 +142,15 @@ pub fn restore(options: &Options, backup: &Backup) -> Result<Restored, RestoreEr
 }
 
 /// Writes the files of a founder whose store is the backup's. They are durable on return.
-fn write_member(
+pub(crate) fn write_member(
     options: &Options,
     mut identity: Identity,
     backup: &Backup,
     dir: &Path,
 ) -> Result<Restored, RestoreError> {
-    // A single founder has nobody to differ from, and keeps the id that etcd would have.
+    // A single founder has no peer whose data could differ, so it keeps etcd's cluster id.
     if identity.members.len() > 1 {
-        identity.cluster_id = identity::restored_cluster_id(identity.cluster_id, &backup.digest()?);
+        identity.cluster_id = ids::restored_cluster_id(identity.cluster_id, &backup.digest()?);
     }
     let mut disk = FsDisk::open(dir)?;
     cluster_file::write(&mut disk, identity.cluster_id, &identity.members)
@@ -168,7 +166,7 @@ fn write_member(
                 .enter(change, compacted)
                 .map_err(|reason| BackupError::History { revision: at, reason })?;
             changes += 1;
-            // The store gathers records by their size, and has nothing to write before that.
+            // The store buffers records up to a size, so most of these calls write nothing.
             write_out(store, disk).map_err(unwritable(dir))
         })?;
         store
@@ -188,7 +186,7 @@ fn write_member(
     })
 }
 
-/// Replaces a founder's log by one that begins behind its snapshot. No entry has the backup's data,
+/// Replaces a founder's log by one that begins after its snapshot. No entry has the backup's data,
 /// so a member whose snapshot is damaged must not fall back on the log's beginning: it would serve
 /// an empty store.
 fn begin_log_at_snapshot(disk: &mut dyn Disk, options: WalOptions) -> Result<(), WalError> {
@@ -204,3 +202,6 @@ fn begin_log_at_snapshot(disk: &mut dyn Disk, options: WalOptions) -> Result<(),
     wal.append(Some(hard_state), [] as [Entry; 0]);
     Ok(DiskOp::execute_all(&wal.take_ops(), disk)?)
 }
+
+#[cfg(test)]
+mod tests;

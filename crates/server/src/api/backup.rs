@@ -1,7 +1,7 @@
-//! The Maintenance service's Snapshot: a backup of the store as of one moment, as a database of etcd's.
+//! The Maintenance service's Snapshot: streams a point-in-time backup in etcd's database format.
 //!
-//! The member's thread reads the history in steps, and twice: first for the database's size, which
-//! precedes its content, and then as fast as the client takes it. So a backup needs no space on the disk.
+//! The member's thread reads the history twice, in steps: first to compute the database's size,
+//! which precedes its content, and then at the client's pace. So a backup needs no disk space.
 
 use std::io::{self, Seek, Write};
 use std::time::Duration;
@@ -15,21 +15,22 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tonic::Status;
 
-use super::{Api, VERSION};
+use super::Api;
+use crate::ETCD_VERSION;
 use crate::net::spawn_blocking;
 
 const PART_BYTES: usize = 256 << 10;
-/// How long to wait for the repair of a damaged change.
-const PAUSE: Duration = Duration::from_millis(20);
+/// The pause before the backup checks again whether a damaged record is repaired.
+const REPAIR_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-type Answers = mpsc::Sender<Result<pb::SnapshotResponse, Status>>;
+type ResponseSender = mpsc::Sender<Result<pb::SnapshotResponse, Status>>;
 
 /// Sends a backup part by part, and its checksum at the end.
 pub(super) async fn send(
     api: Api,
     start: BackupStart,
     header: pb::ResponseHeader,
-    answers: Answers,
+    answers: ResponseSender,
 ) -> Result<(), Status> {
     let BackupStart { history, leases, auth, applied, voters } = start;
     let beside = Beside { compacted: history.compacted(), leases, auth, applied, voters };
@@ -40,7 +41,7 @@ pub(super) async fn send(
     }
     let layout = blocking(|| pass.writer.finish()).await?;
 
-    let mut client = Client { answers, header, remaining_bytes: layout.size() };
+    let mut client = SnapshotSender { answers, header, remaining_bytes: layout.size() };
     let mut pass = Pass::begin(Stream::new(layout), history, beside)?;
     let mut unsent = Vec::new();
     while !pass.is_done {
@@ -71,7 +72,7 @@ impl<W: Write + Seek + Send + 'static> Pass<W> {
         Ok(Pass { history, writer: Writer::begin(file, beside).map_err(failed)?, is_done: false })
     }
 
-    /// Writes the next changes, and returns what `take` then gets of the file.
+    /// Writes the next changes, and then calls `take` on the file.
     async fn step<T: Send + 'static>(
         self,
         api: &Api,
@@ -80,7 +81,7 @@ impl<W: Write + Seek + Send + 'static> Pass<W> {
         let Pass { history, mut writer, .. } = self;
         let (history, part) = api.member.read_history(history).await?;
         if part.is_none() {
-            sleep(PAUSE).await;
+            sleep(REPAIR_POLL_INTERVAL).await;
         }
         let Part { changes, is_last } = part.unwrap_or_default();
         blocking(move || {
@@ -92,21 +93,25 @@ impl<W: Write + Seek + Send + 'static> Pass<W> {
     }
 }
 
-struct Client {
-    answers: Answers,
+struct SnapshotSender {
+    answers: ResponseSender,
     header: pb::ResponseHeader,
     /// As in etcd, the checksum does not count.
     remaining_bytes: u64,
 }
 
-impl Client {
+impl SnapshotSender {
     async fn send(&mut self, mut bytes: Bytes) {
         while !bytes.is_empty() {
             let blob = bytes.split_to(PART_BYTES.min(bytes.len()));
             self.remaining_bytes = self.remaining_bytes.saturating_sub(blob.len() as u64);
             let (header, remaining_bytes) = (Some(self.header), self.remaining_bytes);
-            let part =
-                pb::SnapshotResponse { header, remaining_bytes, blob, version: VERSION.to_owned() };
+            let part = pb::SnapshotResponse {
+                header,
+                remaining_bytes,
+                blob,
+                version: ETCD_VERSION.to_owned(),
+            };
             // If the client has left, `Api::stream` drops the whole backup.
             let _ = self.answers.send(Ok(part)).await;
         }

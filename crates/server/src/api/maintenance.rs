@@ -8,14 +8,15 @@ use quorate_raft::NodeId;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{Api, Caller, Needs, VERSION, backup, status, wrong_kind};
-use crate::driver::cleanups::Cleanup;
+use super::{Api, Caller, Privilege, backup, error_codes, wrong_kind};
+use crate::ETCD_VERSION;
+use crate::channel::Cleanup;
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
 
-/// The block that the store's directory takes. So no store has the size 0, by which etcdctl would divide.
+/// The size of the store's directory itself. It keeps the reported size above 0: etcdctl divides by
+/// it.
 const DIRECTORY_BYTES: u64 = 4096;
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct MaintenanceService {
     pub(crate) api: Api,
@@ -45,18 +46,18 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::AlarmRequest>,
     ) -> Result<Response<pb::AlarmResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
+        let (metadata, _, message) = request.into_parts();
         // As in etcd, a request for the alarm NONE is answered, and has no effect.
-        let is_about_none = asked.alarm() == pb::AlarmType::None
-            && asked.action() != pb::alarm_request::AlarmAction::Get;
+        let is_about_none = message.alarm() == pb::AlarmType::None
+            && message.action() != pb::alarm_request::AlarmAction::Get;
         if is_about_none {
-            self.api.authorize(&Caller::of(&metadata), Needs::Root).await?;
+            self.api.authorize(&Caller::of(&metadata), Privilege::Root).await?;
         }
-        let asked = match is_about_none {
+        let message = match is_about_none {
             true => AlarmRequest::List(None),
-            false => alarms::to_request(&asked).map_err(status::from_malformed)?,
+            false => alarms::to_request(&message).map_err(error_codes::from_malformed)?,
         };
-        match self.api.ask(&metadata, MemberRequest::Alarm(asked)).await? {
+        match self.api.call(&metadata, MemberRequest::Alarm(message)).await? {
             (header, ResponseBody::Alarm { alarms, .. }) => {
                 let alarms = alarms.into_iter().filter(|_| !is_about_none);
                 let alarms = alarms.map(alarms::to_member).collect();
@@ -71,7 +72,7 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
-        self.api.authorize(&Caller::of(request.metadata()), Needs::Login).await?;
+        self.api.authorize(&Caller::of(request.metadata()), Privilege::Login).await?;
         let (header, status) = self.api.member_status().await?;
         let mut errors: Vec<String> = status
             .alarms
@@ -86,8 +87,8 @@ impl Maintenance for MaintenanceService {
         }
         Ok(Response::new(pb::StatusResponse {
             header: Some(header),
-            storage_version: VERSION.to_owned(),
-            version: VERSION.to_owned(),
+            storage_version: ETCD_VERSION.to_owned(),
+            version: ETCD_VERSION.to_owned(),
             db_size: to_wire(DIRECTORY_BYTES + status.bytes),
             db_size_in_use: to_wire(DIRECTORY_BYTES + status.live_bytes),
             db_size_quota: to_wire(self.quota_bytes.unwrap_or(0)),
@@ -100,15 +101,15 @@ impl Maintenance for MaintenanceService {
         }))
     }
 
-    /// Members free unused space by themselves, in the background. This frees the rest as well, and answers
-    /// once the space is free, so that an alarm which is disarmed next stays away.
+    /// Members free most unused space in the background. This frees the rest, and responds only
+    /// then, so that a NOSPACE alarm which is disarmed next does not return.
     async fn defragment(
         &self,
         request: Request<pb::DefragmentRequest>,
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
-        self.api.authorize(&Caller::of(request.metadata()), Needs::Root).await?;
-        // Another member may have answered the compaction that this one has yet to apply. Without a leader
-        // there is nothing to wait for.
+        self.api.authorize(&Caller::of(request.metadata()), Privilege::Root).await?;
+        // A linearizable read makes this member apply any compaction that another one has
+        // acknowledged. Without a leader the read fails at once.
         let _ = self.api.can_read(false).await;
         self.api.member.clean_up(Cleanup::Defragmentation).await?;
         Ok(Response::new(pb::DefragmentResponse::default()))
@@ -118,7 +119,7 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::HashRequest>,
     ) -> Result<Response<pb::HashResponse>, Status> {
-        match self.api.ask(request.metadata(), MemberRequest::Hash).await? {
+        match self.api.call(request.metadata(), MemberRequest::Hash).await? {
             (header, ResponseBody::Hash { hash, .. }) => {
                 Ok(Response::new(pb::HashResponse { header: Some(header), hash: hash as u32 }))
             }
@@ -130,9 +131,9 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::HashKvRequest>,
     ) -> Result<Response<pb::HashKvResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        let revision = Revision::from_wire(asked.revision);
-        match self.api.ask(&metadata, MemberRequest::HashKv(revision)).await? {
+        let (metadata, _, message) = request.into_parts();
+        let revision = Revision::from_wire(message.revision);
+        match self.api.call(&metadata, MemberRequest::HashKv(revision)).await? {
             (header, ResponseBody::HashKv(hash)) => Ok(Response::new(pb::HashKvResponse {
                 header: Some(header),
                 hash: hash.hash as u32,
@@ -147,10 +148,10 @@ impl Maintenance for MaintenanceService {
         &self,
         request: Request<pb::MoveLeaderRequest>,
     ) -> Result<Response<pb::MoveLeaderResponse>, Status> {
-        let (metadata, _, asked) = request.into_parts();
-        let target = NodeId(asked.target_id);
+        let (metadata, _, message) = request.into_parts();
+        let target = NodeId(message.target_id);
         let (header, _) =
-            self.api.ask(&metadata, MemberRequest::TransferLeadership(target)).await?;
+            self.api.call(&metadata, MemberRequest::TransferLeadership(target)).await?;
         Ok(Response::new(pb::MoveLeaderResponse { header: Some(header) }))
     }
 }

@@ -1,24 +1,24 @@
-//! etcd's v3 API: a file for each service, and another one for the translation of messages.
+//! etcd's v3 API, with a file for each service.
 //!
-//! This module owns gRPC: its requests, answers and statuses. The member decides what a store
-//! answers. Every request goes through [`Api`].
+//! The services translate between gRPC's messages and statuses and the member's types; the member
+//! decides the results. Every request goes through [`Api`].
 
-mod asked;
 pub(crate) mod auth;
 mod backup;
+pub(crate) mod cluster;
+#[cfg(not(madsim))]
+pub(crate) mod concurrency;
+mod error_codes;
 #[cfg(not(madsim))]
 pub(crate) mod health;
 pub(crate) mod kv;
+pub(crate) mod kv_responses;
 pub(crate) mod lease;
 pub(crate) mod list;
 pub(crate) mod maintenance;
-pub(crate) mod members;
+mod pending_request;
 mod range_stream;
-#[cfg(not(madsim))]
-pub(crate) mod recipes;
 mod services;
-mod status;
-pub(crate) mod translate;
 pub(crate) mod watch;
 
 use std::sync::Arc;
@@ -36,20 +36,19 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-pub(crate) use self::asked::Asked;
-use self::asked::Way;
 use self::list::ListBudget;
+pub(crate) use self::pending_request::PendingRequest;
+use self::pending_request::RequestStage;
 pub(crate) use self::services::Services;
-use crate::driver::handle::{Ended, MemberHandle, Refusal, ScanTaker, Sent, WatchStream};
-use crate::driver::turns::ConnectionId;
+use crate::channel::{
+    ConnectionId, MemberHandle, MemberStopped, PendingResponse, Refusal, ScanSender, WatchStream,
+};
+use crate::credentials::without_scheme;
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
 
-/// The version of etcd whose API this is. Clients decide by it what a server can do.
-pub(crate) const VERSION: &str = "3.6.0";
-
-/// How many answers of a stream may wait until the connection takes them.
-pub(crate) const UNREAD: usize = 4;
+/// How many responses of a stream may be queued for its connection.
+pub(crate) const STREAM_QUEUE_CAPACITY: usize = 4;
 
 /// Carries requests to the member and answers back, for all services: it reads the caller's token,
 /// waits for a leader where one is needed, adds the header, and turns errors into etcd's.
@@ -60,14 +59,14 @@ pub(crate) struct Api {
     lists: Arc<ListBudget>,
     cluster_id: u64,
     /// Whether the member knows a leader.
-    led: Receiver<bool>,
+    has_leader: Receiver<bool>,
     /// Whether the member is still a learner.
-    learns: Receiver<bool>,
+    is_learner: Receiver<bool>,
     /// How long a request waits for a leader.
-    patience: Duration,
+    request_timeout: Duration,
     /// How long a stream that needs a leader continues without one. A change of leaders takes less
     /// time.
-    grace: Duration,
+    leaderless_timeout: Duration,
 }
 
 /// The metadata that etcd's clients send beside a request.
@@ -75,13 +74,13 @@ pub(crate) struct Api {
 struct Caller {
     /// The token that the client got when it logged in.
     token: Option<String>,
-    /// The client wants no answer from a member without a leader.
+    /// etcd's `hasleader`: a member without a leader has to refuse the request.
     needs_leader: bool,
 }
 
-/// What a caller needs for a request, if authentication is on.
+/// The privilege that a request requires, if authentication is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Needs {
+enum Privilege {
     Login,
     Root,
 }
@@ -90,34 +89,38 @@ impl Caller {
     fn of(metadata: &MetadataMap) -> Caller {
         let text = |name| metadata.get(name).and_then(|value| value.to_str().ok());
         let token = || text("token").or_else(|| text("authorization")).map(without_scheme);
-        let token = crate::net::statement(metadata).or_else(|| token().map(str::to_owned));
+        let token = crate::net::verified_identity(metadata).or_else(|| token().map(str::to_owned));
         Caller { token, needs_leader: text("hasleader") == Some("true") }
     }
-}
-
-/// A client may write its token as HTTP's `Authorization` has it.
-pub(crate) fn without_scheme(token: &str) -> &str {
-    token.strip_prefix("Bearer ").unwrap_or(token)
 }
 
 impl Api {
     pub(crate) fn new(
         (member, metrics): (MemberHandle, Metrics),
         cluster_id: u64,
-        (led, learns): (Receiver<bool>, Receiver<bool>),
-        (patience, grace): (Duration, Duration),
+        (has_leader, is_learner): (Receiver<bool>, Receiver<bool>),
+        (request_timeout, leaderless_timeout): (Duration, Duration),
         lists: ListBudget,
     ) -> Api {
-        Api { member, metrics, lists: Arc::new(lists), cluster_id, led, learns, patience, grace }
+        Api {
+            member,
+            metrics,
+            lists: Arc::new(lists),
+            cluster_id,
+            has_leader,
+            is_learner,
+            request_timeout,
+            leaderless_timeout,
+        }
     }
 
-    /// The same for the tasks of the runtime in which this is called.
+    /// A clone for the tasks of the current runtime, with a batcher of its own.
     pub(crate) fn for_this_thread(&self) -> Api {
         Api { member: self.member.for_this_thread(), ..self.clone() }
     }
 
     /// Sends a request to the member, with the caller that the metadata describes.
-    async fn ask(
+    async fn call(
         &self,
         metadata: &MetadataMap,
         request: Request,
@@ -125,8 +128,8 @@ impl Api {
         Ok(self.send(Caller::of(metadata), request).answer().await?)
     }
 
-    /// The same for callers that handle a refusal themselves.
-    async fn ask_for(
+    /// Like [`Api::call`], but returns the `Refusal` instead of a gRPC status.
+    async fn call_as(
         &self,
         caller: &Caller,
         request: Request,
@@ -134,39 +137,50 @@ impl Api {
         self.send(caller.clone(), request).answer().await
     }
 
-    /// Sends a request at once if there is a leader. Otherwise it is sent while its answer is awaited.
-    fn send(&self, caller: Caller, request: Request) -> Asked {
+    /// Sends a request at once if there is a leader. Otherwise it is sent while its answer is
+    /// awaited.
+    fn send(&self, caller: Caller, request: Request) -> PendingRequest {
         self.send_with(caller, request, None)
     }
 
-    fn send_with(&self, caller: Caller, request: Request, taker: ScanTaker) -> Asked {
+    fn send_with(
+        &self,
+        caller: Caller,
+        request: Request,
+        scan_sender: ScanSender,
+    ) -> PendingRequest {
         let metrics = (!request.is_read_only()).then(|| self.metrics.clone());
-        let is_led = *self.led.borrow();
-        let way = if is_led {
-            Way::Taken(self.enqueue(caller, request, taker))
+        let knows_leader = *self.has_leader.borrow();
+        let stage = if knows_leader {
+            RequestStage::Enqueued(self.enqueue(caller, request, scan_sender))
         } else {
             let api = self.clone();
-            Way::AwaitsLeader(Box::pin(async move {
+            RequestStage::AwaitsLeader(Box::pin(async move {
                 api.wait_for_leader(&caller, &request).await?;
-                Ok(api.enqueue(caller, request, taker))
+                Ok(api.enqueue(caller, request, scan_sender))
             }))
         };
-        Asked { way, metrics, cluster_id: self.cluster_id }
+        PendingRequest { stage, metrics, cluster_id: self.cluster_id }
     }
 
-    fn enqueue(&self, caller: Caller, request: Request, taker: ScanTaker) -> Result<Sent, Refusal> {
-        if *self.learns.borrow() && !request.is_serializable() {
+    fn enqueue(
+        &self,
+        caller: Caller,
+        request: Request,
+        scan_sender: ScanSender,
+    ) -> Result<PendingResponse, Refusal> {
+        if *self.is_learner.borrow() && !request.is_serializable() {
             return Err(Refusal::Learner);
         }
-        self.member.send_with(caller.token, request, taker)
+        self.member.send_with(caller.token, request, scan_sender)
     }
 
     fn header_of(&self, answer: &Response) -> ResponseHeader {
-        asked::header_of(self.cluster_id, answer)
+        pending_request::header_of(self.cluster_id, answer)
     }
 
-    /// Waits for a leader: clients do not repeat a request that was refused without one, and mostly
-    /// there is one soon.
+    /// Waits for a leader, since clients do not retry after `NoLeader`, and elections are usually
+    /// short.
     async fn wait_for_leader(&self, caller: &Caller, request: &Request) -> Result<(), Refusal> {
         if caller.needs_leader {
             return Err(Refusal::Member(Error::NoLeader));
@@ -174,29 +188,37 @@ impl Api {
         if request.is_serializable() {
             return Ok(());
         }
-        match timeout(self.patience, self.led.clone().wait_for(|led| *led)).await {
+        match timeout(
+            self.request_timeout,
+            self.has_leader.clone().wait_for(|has_leader| *has_leader),
+        )
+        .await
+        {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) => Err(Refusal::Stopped),
             Err(_) => Err(Refusal::Member(Error::TimedOut)),
         }
     }
 
-    /// Waits until there has been no leader for too long.
+    /// Waits until there has been no leader for `leaderless_timeout`.
     async fn leaderless(&self) {
-        let mut led = self.led.clone();
+        let mut has_leader = self.has_leader.clone();
         loop {
             // If the sender is gone, the member has ended, which ends its streams as well.
-            if led.wait_for(|led| !*led).await.is_err() {
+            if has_leader.wait_for(|has_leader| !*has_leader).await.is_err() {
                 return std::future::pending().await;
             }
-            if timeout(self.grace, led.wait_for(|led| *led)).await.is_err() {
+            if timeout(self.leaderless_timeout, has_leader.wait_for(|has_leader| *has_leader))
+                .await
+                .is_err()
+            {
                 return;
             }
         }
     }
 
-    /// Answers on a stream until everything is sent, or until the client or the member is gone, or
-    /// the leader if the client needs one.
+    /// Runs `serve` in a task that feeds a response stream. The stream ends early if the client
+    /// leaves, if the member stops, or if `needs_leader` is set and the leader is lost.
     fn stream<T, F>(
         &self,
         needs_leader: bool,
@@ -206,9 +228,9 @@ impl Api {
         T: Send + 'static,
         F: Future<Output = Result<(), Status>> + Send + 'static,
     {
-        let (answers, stream) = mpsc::channel(UNREAD);
+        let (answers, stream) = mpsc::channel(STREAM_QUEUE_CAPACITY);
         let (api, served) = (self.clone(), serve(answers.clone()));
-        let is_refused = needs_leader && !*self.led.borrow();
+        let is_refused = needs_leader && !*self.has_leader.borrow();
         tokio::spawn(async move {
             let ended = tokio::select! {
                 () = async {}, if is_refused => Err(Refusal::Member(Error::NoLeader).into()),
@@ -229,33 +251,36 @@ impl Api {
 
     /// Waits until the member has ended.
     async fn ended(&self) {
-        let _ = self.led.clone().wait_for(|_| false).await;
+        let _ = self.has_leader.clone().wait_for(|_| false).await;
     }
 
     async fn open_stream(&self, connection: ConnectionId) -> Result<WatchStream, Refusal> {
-        self.member.open_stream(connection).await.map_err(|Ended| Refusal::Stopped)
+        self.member.open_stream(connection).await.map_err(|MemberStopped| Refusal::Stopped)
     }
 
-    /// Refuses a caller who lacks what a request needs that the server answers itself. It takes no quorum.
-    async fn authorize(&self, caller: &Caller, needs: Needs) -> Result<(), Refusal> {
-        if caller.needs_leader && !*self.led.borrow() {
+    /// Checks the caller's privilege for a request that the server answers itself. Works without a
+    /// quorum.
+    async fn authorize(&self, caller: &Caller, needs: Privilege) -> Result<(), Refusal> {
+        if caller.needs_leader && !*self.has_leader.borrow() {
             return Err(Refusal::Member(Error::NoLeader));
         }
-        let judge = || async {
-            let judged = self.member.authorize(caller.token.clone(), needs == Needs::Root).await;
-            judged.map_err(|Ended| Refusal::Stopped)
+        let check = || async {
+            let verdict =
+                self.member.authorize(caller.token.clone(), needs == Privilege::Root).await;
+            verdict.map_err(|MemberStopped| Refusal::Stopped)
         };
-        let mut judged = judge().await?;
-        if judged.is_none() {
-            // The token's entry is not applied here. After a linearizable read it is, if it exists.
+        let mut verdict = check().await?;
+        if verdict.is_none() {
+            // This member has not applied the token's entry. If the entry exists, a linearizable
+            // read waits for it.
             let _ = self.can_read(false).await;
-            judged = judge().await?;
+            verdict = check().await?;
         }
-        judged.unwrap_or(Err(Error::Auth(AuthError::InvalidToken))).map_err(Refusal::Member)
+        verdict.unwrap_or(Err(Error::Auth(AuthError::InvalidToken))).map_err(Refusal::Member)
     }
 
-    /// Checks whether the member can read its store, and returns what is wrong if not. A refusal
-    /// because of a missing login or an alarm also shows that it can, and a learner can as well.
+    /// Checks that the member, which may be a learner, can read its store. A refusal because of a
+    /// missing login or an alarm counts as success.
     pub(crate) async fn can_read(&self, serializable: bool) -> Result<(), String> {
         let range = RangeRequest {
             key: Bytes::from_static(b"health"),
@@ -264,7 +289,7 @@ impl Api {
             ..RangeRequest::default()
         };
         let read = async {
-            if !serializable && !*self.led.borrow() {
+            if !serializable && !*self.has_leader.borrow() {
                 return Err(Refusal::Member(Error::NoLeader));
             }
             self.member.send(None, Request::Range(range))?.answer().await
@@ -279,7 +304,7 @@ impl Api {
 
     /// The member's state, with a header for answers that do not come from the member.
     pub(crate) async fn member_status(&self) -> Result<(ResponseHeader, MemberStatus), Refusal> {
-        let status = self.member.status().await.map_err(|Ended| Refusal::Stopped)?;
+        let status = self.member.status().await.map_err(|MemberStopped| Refusal::Stopped)?;
         let MemberStatus { member, term, revision, .. } = status;
         Ok((self.header(member.0, term.0, revision.0), status))
     }
@@ -289,7 +314,7 @@ impl Api {
     }
 }
 
-/// The answer does not belong to the request, which is a mistake in the member.
-fn wrong_kind(asked: &str, answer: &ResponseBody) -> ! {
-    unreachable!("the member answered a {asked} with {answer:?}")
+/// Panics because a response does not match its request, which is a bug in the member.
+fn wrong_kind(request_kind: &str, answer: &ResponseBody) -> ! {
+    unreachable!("the member answered a {request_kind} with {answer:?}")
 }

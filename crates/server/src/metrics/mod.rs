@@ -1,8 +1,10 @@
-//! The metrics of a running server. Names, types and labels are etcd's, so that its dashboards and alerts
-//! work; a name that etcd lacks begins with `quorate_`. The help texts say what quorate measures.
+//! The metrics of a running server. Names, types and labels are etcd's, so that its dashboards and
+//! alerts work; a name that etcd lacks begins with `quorate_`. The help texts say what quorate
+//! measures.
 //!
 //! This module owns the counters, in a file for each kind; the code that does the work reports to
-//! them. `docs/operating/monitoring.md` lists every metric, and a test compares that page with `/metrics`.
+//! them. `docs/operating/monitoring.md` lists every metric, and a test compares that page with
+//! `/metrics`.
 
 mod disk;
 mod health;
@@ -10,8 +12,8 @@ mod histogram;
 mod member;
 mod peers;
 mod process;
+mod prometheus_format;
 mod requests;
-mod text;
 mod traffic;
 
 use std::sync::Arc;
@@ -24,8 +26,8 @@ use quorate_vfs::DiskOp;
 pub(crate) use self::health::HealthCounts;
 pub(crate) use self::peers::PeerCounts;
 pub(crate) use self::process::max_open_files;
+use self::prometheus_format::Exposition;
 pub(crate) use self::requests::{Call, Method};
-use self::text::Text;
 pub(crate) use self::traffic::Traffic;
 use crate::member_status::MemberStatus;
 
@@ -64,7 +66,7 @@ impl Metrics {
         self.0.leader_changes.fetch_add(1, Relaxed);
     }
 
-    /// Counts a write of which the client was told that its outcome is unknown.
+    /// Counts a write that ended with an unknown outcome for its client.
     pub(crate) fn proposal_failed(&self) {
         self.0.failed_proposals.fetch_add(1, Relaxed);
     }
@@ -120,7 +122,7 @@ impl Metrics {
 
     /// All metrics in the format of Prometheus.
     pub(crate) fn render(&self, status: &MemberStatus, quota_bytes: Option<u64>) -> String {
-        let mut text = Text::default();
+        let mut text = Exposition::default();
         member::render(status, quota_bytes, &mut text);
         self.0.render(&mut text);
         self.0.disk.render(&mut text);
@@ -133,7 +135,7 @@ impl Metrics {
 }
 
 impl Counts {
-    fn render(&self, text: &mut Text) {
+    fn render(&self, text: &mut Exposition) {
         let mut counter = |name, help, count: &AtomicU64| {
             text.counter(name, help).value(count.load(Relaxed));
         };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_raft::NodeId;
 
 use super::histogram::Histogram;
-use super::text::Text;
+use super::prometheus_format::Exposition;
 use crate::member_status::MemberStatus;
 
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub(crate) struct PeerCounts {
     received: AtomicU64,
     lost: AtomicU64,
     round_trips: Histogram,
-    /// The number of connections to it that are open, and of those that have ended.
+    /// The number of open connections to the peer.
     connections: AtomicU64,
     disconnections: AtomicU64,
 }
@@ -41,7 +41,7 @@ impl Peers {
         }))
     }
 
-    pub(super) fn render(&self, status: &MemberStatus, text: &mut Text) {
+    pub(super) fn render(&self, status: &MemberStatus, text: &mut Exposition) {
         let peers = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let pair = format!("Local=\"{:x}\",Remote", status.member.0);
         let mut by_peer = |name, help, label: &str, count: fn(&PeerCounts) -> &AtomicU64| {
@@ -60,7 +60,7 @@ impl Peers {
         by_peer("etcd_network_disconnected_peers_total", help, &pair, |peer| &peer.disconnections);
         let help = "1 while this member has a connection to the other one, else 0.";
         let mut active = text.gauge("etcd_network_active_peers", help);
-        // A member that was removed is not missing.
+        // A removed member must not appear as an inactive peer.
         let is_member = |id: NodeId| status.members.iter().any(|member| member.id == id);
         for (id, peer) in peers.iter().filter(|(id, _)| is_member(**id)) {
             let is_active = peer.connections.load(Relaxed) > 0;

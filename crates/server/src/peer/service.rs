@@ -15,16 +15,15 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::warn;
 
-use super::link::EXPELLED;
-use super::protocol::Versions;
+use super::link::REMOVED_CODE;
+use super::protocol_version::Versions;
 use super::wire;
-use crate::driver::handle::MemberHandle;
-use crate::faults::Faults;
+use crate::channel::MemberHandle;
+use crate::fault_injection::Faults;
+use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
-use crate::names::Names;
 use crate::net::stubs::quoratepb::peer_server::Peer;
 
-/// The service at one member.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerService {
     member: MemberHandle,
@@ -33,8 +32,8 @@ pub(crate) struct PeerService {
     own: NodeId,
     cluster_id: u64,
     /// The members of the cluster.
-    members: Names,
-    refused: Arc<Mutex<Refused>>,
+    members: MemberRegistry,
+    refused: Arc<Mutex<LoggedRefusals>>,
     stop: watch::Receiver<bool>,
 }
 
@@ -42,7 +41,7 @@ impl PeerService {
     pub(crate) fn new(
         (member, metrics, faults): (MemberHandle, Metrics, Faults),
         (cluster_id, own): (u64, NodeId),
-        members: Names,
+        members: MemberRegistry,
         stop: watch::Receiver<bool>,
     ) -> PeerService {
         PeerService {
@@ -67,9 +66,9 @@ impl PeerService {
             let is_founded_apart = to == self.own.0 && self.members.contains(NodeId(from));
             return Err(Status::failed_precondition(match is_founded_apart {
                 true => format!(
-                    "etcdserver: cluster ID mismatch: members {from:x} and {to:x} were founded with \
-                     different data, or different --initial-cluster; restore all members from the \
-                     same snapshot, with the same options"
+                    "etcdserver: cluster ID mismatch: members {from:x} and {to:x} were founded \
+                     with different data, or different --initial-cluster; restore all members from \
+                     the same snapshot, with the same options"
                 ),
                 false => "etcdserver: cluster ID mismatch".to_owned(),
             }));
@@ -93,7 +92,7 @@ impl PeerService {
 
     /// Refuses a peer that was removed from the cluster. It may not know that yet.
     fn refuse_removed(&self, peer: NodeId) -> Result<(), Status> {
-        if self.members.is_removed(peer) { Err(expelled()) } else { Ok(()) }
+        if self.members.is_removed(peer) { Err(removed()) } else { Ok(()) }
     }
 
     /// Hands a peer's messages to the member, until the peer closes the connection.
@@ -122,8 +121,8 @@ impl PeerService {
             format!("refused what {who} sent, and closed its connection: {}", status.message());
         let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
-        refused.retain(|_, logged| now.duration_since(*logged) < BETWEEN_REFUSALS);
-        if refused.len() < MOST_REFUSALS && !refused.contains_key(&line) {
+        refused.retain(|_, logged| now.duration_since(*logged) < REFUSAL_LOG_INTERVAL);
+        if refused.len() < MAX_LOGGED_REFUSALS && !refused.contains_key(&line) {
             warn!("{line}");
             refused.insert(line, now);
         }
@@ -133,7 +132,7 @@ impl PeerService {
         let message =
             wire::from_frame(frame).map_err(|error| Status::invalid_argument(error.to_string()))?;
         if message.from() != peer {
-            return Err(Status::invalid_argument("a peer speaks for itself only"));
+            return Err(Status::invalid_argument("the message names another sender than the peer"));
         }
         if self.faults.is_partitioned() {
             return Ok(());
@@ -144,17 +143,18 @@ impl PeerService {
     }
 }
 
-fn expelled() -> Status {
-    Status::new(EXPELLED, "the member has been permanently removed from the cluster")
+fn removed() -> Status {
+    Status::new(REMOVED_CODE, "the member has been permanently removed from the cluster")
 }
 
 /// The refusals that were logged, and when.
-type Refused = BTreeMap<String, Instant>;
+type LoggedRefusals = BTreeMap<String, Instant>;
 
-/// A refused peer connects again at once, which is not worth a line each time.
-const BETWEEN_REFUSALS: Duration = Duration::from_secs(60);
-/// The largest number of different refusals in that time: any program may connect to a peer's port.
-const MOST_REFUSALS: usize = 32;
+/// A refused peer reconnects at once, so the same refusal is logged only once in this interval.
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// How many different refusals are logged in that interval: any program may connect to the peer
+/// port.
+const MAX_LOGGED_REFUSALS: usize = 32;
 
 #[tonic::async_trait]
 impl Peer for PeerService {
@@ -174,7 +174,7 @@ impl Peer for PeerService {
                 received = self.receive(greeted, frames) => received?,
                 // A peer may have the entry that removes it, and never hear that the entry is
                 // committed. Then it sends nothing that could be refused.
-                () = self.members.removal(greeted) => return Err(expelled()),
+                () = self.members.removal(greeted) => return Err(removed()),
             }
             Ok(Response::new(Delivered {}))
         };
@@ -202,7 +202,7 @@ impl Peer for PeerService {
         });
         let introduced = Introduced { cluster_id: self.cluster_id, members: members.collect() };
         let mut response = Response::new(introduced);
-        Versions::tell(response.metadata_mut());
+        Versions::add_ours(response.metadata_mut());
         Ok(response)
     }
 }

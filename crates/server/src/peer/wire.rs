@@ -32,10 +32,10 @@ use quorate_raft::{
 };
 
 /// etcd's mark of a vote request that the leader has caused by a transfer.
-const TRANSFER: &[u8] = b"CampaignTransfer";
+const TRANSFER_CONTEXT: &[u8] = b"CampaignTransfer";
 /// Our mark of a follower whose disk has lost entries. Then index is the last entry that it knows
 /// to be committed, and rejectHint the last one that it may have acknowledged.
-const LOST: &[u8] = b"EntriesLost";
+const ENTRIES_LOST_CONTEXT: &[u8] = b"EntriesLost";
 
 /// Why a frame is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -55,7 +55,7 @@ pub(super) enum WireError {
         field: &'static str,
     },
     /// The entries are not consecutive.
-    #[error("entry {found} stands where entry {expected} belongs")]
+    #[error("expected entry {expected}, but found entry {found}")]
     Order {
         /// The index that belongs there.
         expected: u64,
@@ -63,7 +63,7 @@ pub(super) enum WireError {
         found: u64,
     },
     /// The reason of a refusal is unknown to this version.
-    #[error("the leader refuses something for reason {0}, which this version does not know")]
+    #[error("the leader refuses a request for reason {0}, which this version does not know")]
     Refusal(u32),
     /// A change of the membership cannot be decoded.
     #[error("entry {0} changes the membership in a way that this version does not know")]
@@ -151,7 +151,7 @@ fn to_raft(message: Message, mut payloads: Vec<Bytes>) -> raftpb::Message {
         }
         Body::RequestVote { last_index, last_term, transfer } => {
             (wire.index, wire.log_term) = (last_index.0, last_term.0);
-            wire.context = transfer.then(|| Bytes::from_static(TRANSFER));
+            wire.context = transfer.then(|| Bytes::from_static(TRANSFER_CONTEXT));
             MessageType::MsgVote
         }
         Body::RequestVoteReply { granted } => {
@@ -176,7 +176,7 @@ fn to_raft(message: Message, mut payloads: Vec<Bytes>) -> raftpb::Message {
         Body::AppendReply(AppendOutcome::Lost { committed, doubtful }) => {
             (wire.index, wire.reject) = (committed.0, true);
             wire.reject_hint = doubtful.0;
-            wire.context = Some(Bytes::from_static(LOST));
+            wire.context = Some(Bytes::from_static(ENTRIES_LOST_CONTEXT));
             MessageType::MsgAppResp
         }
         Body::Commit { commit } => {
@@ -243,15 +243,15 @@ fn from_raft(wire: raftpb::Message) -> Result<PeerMessage, WireError> {
         MessageType::MsgPreVote => Body::PreVote {
             last_index: index,
             last_term: log_term,
-            // No member sends a larger number. Taking it for the highest priority costs an election
-            // at most.
+            // No member sends a larger number. Treating one as the highest priority costs at most
+            // an election.
             priority: u32::try_from(wire.reject_hint).unwrap_or(u32::MAX),
         },
         MessageType::MsgPreVoteResp => {
             Body::PreVoteReply { campaign: Term(wire.index), granted: !wire.reject }
         }
         MessageType::MsgVote => {
-            let transfer = wire.context.is_some_and(|context| context == TRANSFER);
+            let transfer = wire.context.is_some_and(|context| context == TRANSFER_CONTEXT);
             Body::RequestVote { last_index: index, last_term: log_term, transfer }
         }
         MessageType::MsgVoteResp => Body::RequestVoteReply { granted: !wire.reject },
@@ -290,7 +290,7 @@ fn from_append_reply(wire: &raftpb::Message) -> AppendOutcome {
         return AppendOutcome::Accepted { matched: index };
     }
     let hint_index = LogIndex(wire.reject_hint);
-    if wire.context.as_ref().is_some_and(|mark| mark == LOST) {
+    if wire.context.as_ref().is_some_and(|mark| mark == ENTRIES_LOST_CONTEXT) {
         return AppendOutcome::Lost { committed: index, doubtful: hint_index };
     }
     AppendOutcome::Rejected { previous_index: index, hint_index, hint_term: Term(wire.log_term) }

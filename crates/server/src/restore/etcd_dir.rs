@@ -1,7 +1,7 @@
-//! Reads the data directory of an etcd that does not run, and changes nothing in it.
+//! Reads the data directory of a stopped etcd, without changing it.
 //!
 //! etcd acknowledges a write once its log has it, and commits its database later. So the database
-//! is a complete backup only if the log has no request behind the last one that was applied.
+//! is a complete backup only if the log has no request after the applied index.
 
 use std::fs::File;
 use std::io;
@@ -20,10 +20,10 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
 use super::staging::MEMBER;
-use crate::options::{Founder, Identity};
+use crate::options::{Identity, InitialMember};
 
 /// The path of etcd's store below its data directory.
-pub(super) const DATABASE: &str = "member/snap/db";
+pub(crate) const DATABASE: &str = "member/snap/db";
 
 /// Why the data directory of an etcd gives no backup.
 #[derive(Debug, thiserror::Error)]
@@ -43,7 +43,7 @@ pub enum MigrateError {
     Log(String),
     /// The log has requests that the database lacks.
     #[error(
-        "etcd has not been stopped in good order: its database is as of entry {applied}, and its \
+        "etcd was not shut down cleanly: its database is as of entry {applied}, and its \
          log goes on to {last}, with writes that may have been acknowledged"
     )]
     Unapplied {
@@ -55,7 +55,7 @@ pub enum MigrateError {
 }
 
 impl MigrateError {
-    /// What to do about it.
+    /// The remedy.
     #[must_use]
     pub fn remedy(&self) -> &'static str {
         match self {
@@ -63,8 +63,8 @@ impl MigrateError {
             MigrateError::Running => "stop etcd first",
             MigrateError::Database(_) => "use the directory of another member, or a snapshot",
             MigrateError::Log(_) | MigrateError::Unapplied { .. } => {
-                "start etcd once more, with a quorum, and stop it with SIGTERM or restore a snapshot \
-                 of it. To give up the last writes: 'quorate restore DIR/member/snap/db \
+                "start etcd once more, with a quorum, and stop it with SIGTERM or restore a \
+                 snapshot of it. To give up the last writes: 'quorate restore DIR/member/snap/db \
                  --skip-hash-check'"
             }
         }
@@ -97,9 +97,9 @@ pub fn backup_of_etcd(data_dir: &Path) -> Result<Backup, MigrateError> {
 
 /// A summary of the log in a data directory.
 #[derive(Debug, Default)]
-pub(super) struct EtcdLog {
-    /// Whether it has a seal, so that it is a log of ours after all.
-    pub(super) is_sealed: bool,
+pub(crate) struct EtcdLog {
+    /// Whether the log has a seal, which only quorate writes.
+    pub(crate) is_sealed: bool,
     owner: Option<Metadata>,
     /// The index of the last entry that carries a request, or an index above it. An entry counts
     /// whether it is known to be committed or not: etcd does not sync a new commit index.
@@ -107,15 +107,15 @@ pub(super) struct EtcdLog {
     /// The index of the newest snapshot.
     snapshot: u64,
     /// The members that the entries of the first term add.
-    founders: Vec<Founder>,
-    /// Whether it has any other entry.
+    founders: Vec<InitialMember>,
+    /// Whether the log has any entry that does not add a founder.
     has_run: bool,
-    /// The first place that cannot be read.
+    /// The location and cause of the first read error.
     unreadable: Option<String>,
 }
 
 impl EtcdLog {
-    pub(super) fn read(data_dir: &Path) -> Result<EtcdLog, MigrateError> {
+    pub(crate) fn read(data_dir: &Path) -> Result<EtcdLog, MigrateError> {
         // The caller may hold the lock of the data directory itself.
         let disk = ReadOnlyDisk::open(data_dir.join(MEMBER))
             .map_err(|error| MigrateError::Log(error.to_string()))?;
@@ -130,8 +130,8 @@ impl EtcdLog {
                 What::Snapshot(snapshot) => log.snapshot = log.snapshot.max(snapshot.index),
                 What::Seal(_) | What::SealOfDamaged(_) => log.is_sealed = true,
                 What::Undecodable(why) | What::Unreadable { found: why, .. } => {
-                    let place = format!("{MEMBER}/{}, byte {}", segment.file, found.offset);
-                    log.unreadable.get_or_insert(format!("{place}: {why}"));
+                    let location = format!("{MEMBER}/{}, byte {}", segment.file, found.offset);
+                    log.unreadable.get_or_insert(format!("{location}: {why}"));
                 }
                 _ => {}
             })
@@ -144,7 +144,7 @@ impl EtcdLog {
         let is_empty = entry.data.as_ref().is_none_or(|data| data.is_empty());
         self.last_request = match entry.r#type == EntryType::EntryNormal as i32 && !is_empty {
             true => entry.index,
-            // The entry replaces all from its index on.
+            // The entry overwrites all entries from its index on.
             false => self.last_request.min(entry.index.saturating_sub(1)),
         };
         match founder_of(entry) {
@@ -153,9 +153,9 @@ impl EtcdLog {
         }
     }
 
-    /// The member and its cluster, if `etcdutl snapshot restore` has written the log and no etcd has
-    /// added to it. Such a log has an entry for each founder, and a snapshot of just these.
-    pub(super) fn restored_identity(self) -> Option<Identity> {
+    /// The member and its cluster, if `etcdutl snapshot restore` has written the log and no etcd
+    /// has added to it. Such a log has an entry for each founder, and a snapshot of just these.
+    pub(crate) fn restored_identity(self) -> Option<Identity> {
         let Metadata { node_id, cluster_id } = self.owner?;
         let (id, members) = (NodeId(node_id), self.founders);
         let is_restored = !self.has_run
@@ -166,7 +166,7 @@ impl EtcdLog {
 }
 
 /// The member that an entry of the first term adds. etcd describes it in JSON.
-fn founder_of(entry: &Entry) -> Option<Founder> {
+fn founder_of(entry: &Entry) -> Option<InitialMember> {
     if entry.r#type != EntryType::EntryConfChange as i32 || entry.term != 1 {
         return None;
     }
@@ -176,7 +176,7 @@ fn founder_of(entry: &Entry) -> Option<Founder> {
     }
     let member: serde_json::Value = serde_json::from_slice(&change.context?).ok()?;
     let urls = member["peerURLs"].as_array()?.iter().map(|url| url.as_str()?.parse().ok());
-    Some(Founder {
+    Some(InitialMember {
         id: NodeId(change.node_id),
         name: member["name"].as_str()?.to_owned(),
         peer_urls: urls.collect::<Option<_>>()?,

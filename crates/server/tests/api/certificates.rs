@@ -20,8 +20,8 @@ use tokio_rustls::rustls::{CipherSuite, RootCertStore, ServerConfig};
 
 use crate::cluster::encrypted_members;
 use crate::pki::{Identity, authority, local, named, pem, provider, with};
-use crate::support::{PATIENCE, Running, alone, put};
-use crate::transport::{encrypted, write};
+use crate::support::{Running, TEST_TIMEOUT, alone, put};
+use crate::tls_and_http::{encrypted, write};
 
 /// A member whose clients need a certificate of one of these authorities; the first signs its own.
 fn for_clients(folder: &Path, trusted: &[&Identity]) -> Settings {
@@ -145,7 +145,7 @@ async fn a_revocation_counts_from_the_next_connection_and_a_damaged_list_admits_
     settings.client_certificates.crl_file = Some(file.clone());
     assert!(refusal(&settings).await.contains("there is no revocation list in it"));
 
-    std::fs::write(&file, revoking(&[])).expect("there is room");
+    std::fs::write(&file, revoking(&[])).expect("there is space");
     let server = Running::start_with(&settings).await;
     for (list, expected) in [
         (revoking(&[0x81]), [false, true, true]),
@@ -153,7 +153,7 @@ async fn a_revocation_counts_from_the_next_connection_and_a_damaged_list_admits_
         (b"damaged".to_vec(), [false, false, false]),
         (revoking(&[]), [true, true, true]),
     ] {
-        std::fs::write(&file, list).expect("there is room");
+        std::fs::write(&file, list).expect("there is space");
         for (shown, is_taken) in [&one, &two, &below_three].into_iter().zip(expected) {
             assert_eq!(root.admits(&server.client_url, shown).await, is_taken, "{expected:?}");
         }
@@ -211,7 +211,7 @@ async fn only_the_named_versions_and_cipher_suites_are_spoken() {
         ((old, new), &[WEAK], Ok([false, false, true])),
         ((old, old), &[WEAK], Err("leave no version of TLS")),
         ((new, old), &[], Err("leave no version of TLS")),
-        ((old, new), &["AES"], Err("'AES' is no cipher suite")),
+        ((old, new), &["AES"], Err("'AES' is not a known cipher suite")),
     ] {
         let folder = TempDir::new().expect("a folder");
         let mut settings = for_clients(folder.path(), &[&root]);
@@ -257,8 +257,8 @@ async fn a_peer_has_to_connect_from_an_address_that_its_certificate_names() {
     }
 }
 
-/// Starts a member that dials a peer with this certificate. If it finishes the handshake, returns the
-/// certificate that it shows, and the address that it comes from.
+/// Starts a member that dials a peer with this certificate. If it finishes the handshake, returns
+/// the certificate that it shows, and the address that it comes from.
 async fn dialled(
     (root, peer): (&Identity, &Identity),
     change: impl FnOnce(&mut Settings, &Path),
@@ -281,7 +281,7 @@ async fn dialled(
     let config = config.with_client_cert_verifier(verifier.build().expect("it has a root"));
     let acceptor = TlsAcceptor::from(Arc::new(config.with_cert_resolver(peer.resolver())));
     let (socket, from) =
-        timeout(PATIENCE, listener.accept()).await.expect("it dials").expect("a socket");
+        timeout(TEST_TIMEOUT, listener.accept()).await.expect("it dials").expect("a socket");
     let socket = acceptor.accept(socket).await.ok();
     server.stop().await;
     Some((socket?.get_ref().1.peer_certificates()?[0].clone(), from.ip()))
@@ -328,7 +328,7 @@ async fn members_form_a_cluster_with_one_self_signed_certificate_or_with_automat
         let folder = TempDir::new().expect("a folder");
         let shared = Identity::self_signed(authority("all"));
         let files = shared.files(folder.path(), &[&shared]);
-        // As in etcd, automatic certificates put the flags about authorities out of force.
+        // As in etcd, automatic certificates override the flags about authorities.
         let automatic = Tls { auto: true, cert_file: None, key_file: None, ..files.clone() };
         let mut members = Vec::new();
         for options in encrypted_members(folder.path(), 2) {

@@ -1,10 +1,10 @@
-//! Tests the pages that tell of a member's health, in the states in which they differ.
+//! Tests the health endpoints, in the states in which their responses differ.
 
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType};
 use tempfile::TempDir;
 
 use crate::cluster::members;
-use crate::http::{get, request};
+use crate::http_client::{get, request};
 use crate::metrics::until_metric;
 use crate::support::{Running, alone};
 

@@ -21,8 +21,8 @@ use tokio_rustls::rustls::{
     ClientConfig, DEFAULT_VERSIONS, RootCertStore, SupportedProtocolVersion,
 };
 
-use crate::support::PATIENCE;
-use crate::transport::write;
+use crate::support::TEST_TIMEOUT;
+use crate::tls_and_http::write;
 
 /// A certificate with its key, and the authorities between it and the root.
 pub(crate) struct Identity {
@@ -138,7 +138,8 @@ impl Identity {
         Arc::new(CertifiedKey::new(self.chain.clone(), key).into())
     }
 
-    /// Whether a server whose certificate this authority has signed answers one who shows that.
+    /// Whether a server with a certificate of this authority answers a client with the given
+    /// identity.
     pub(crate) async fn admits(&self, url: &Url, shown: &Identity) -> bool {
         self.admits_with(url, shown, DEFAULT_VERSIONS, provider()).await
     }
@@ -163,6 +164,6 @@ impl Identity {
             socket.write_all(b"GET /version HTTP/1.1\r\nhost: test\r\n\r\n").await?;
             io::Result::Ok(socket.read_u8().await? == b'H')
         };
-        tokio::time::timeout(PATIENCE, ask).await.expect("it decides").unwrap_or(false)
+        tokio::time::timeout(TEST_TIMEOUT, ask).await.expect("it decides").unwrap_or(false)
     }
 }

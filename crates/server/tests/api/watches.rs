@@ -12,28 +12,31 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Streaming};
 
-use crate::support::{Client, PATIENCE, Running, alone, put, refusal};
+use crate::support::{Client, Running, TEST_TIMEOUT, alone, put, refusal};
 
 /// A stream of watches, from the client's side.
-pub(crate) struct Watching {
-    asks: mpsc::Sender<WatchRequest>,
-    told: Streaming<WatchResponse>,
+pub(crate) struct WatchStream {
+    requests: mpsc::Sender<WatchRequest>,
+    received: Streaming<WatchResponse>,
 }
 
-impl Watching {
-    pub(crate) async fn open(client: &mut Client, metadata: &[(&'static str, &str)]) -> Watching {
-        let (asks, asked) = mpsc::channel(16);
+impl WatchStream {
+    pub(crate) async fn open(
+        client: &mut Client,
+        metadata: &[(&'static str, &str)],
+    ) -> WatchStream {
+        let (requests, asked) = mpsc::channel(16);
         let mut request = Request::new(ReceiverStream::new(asked));
         for (name, value) in metadata {
             request.metadata_mut().insert(*name, value.parse().expect("it is ASCII"));
         }
-        let told = client.watch.watch(request).await.expect("it is opened").into_inner();
-        Watching { asks, told }
+        let received = client.watch.watch(request).await.expect("it is opened").into_inner();
+        WatchStream { requests, received }
     }
 
     async fn ask(&self, request: RequestUnion) {
         let request = WatchRequest { request_union: Some(request) };
-        self.asks.send(request).await.expect("the stream is open");
+        self.requests.send(request).await.expect("the stream is open");
     }
 
     pub(crate) async fn create(&self, watch: WatchCreateRequest) {
@@ -41,8 +44,9 @@ impl Watching {
     }
 
     pub(crate) async fn try_receive(&mut self) -> Result<WatchResponse, tonic::Status> {
-        let told = timeout(PATIENCE, self.told.message()).await.expect("it is told in time");
-        told.map(|told| told.expect("the stream goes on"))
+        let received =
+            timeout(TEST_TIMEOUT, self.received.message()).await.expect("it is notified in time");
+        received.map(|received| received.expect("the stream goes on"))
     }
 
     async fn receive(&mut self) -> WatchResponse {
@@ -79,7 +83,7 @@ async fn each_watch_of_a_stream_receives_its_own_events() {
     let first = client.put(put("a", "1")).await.expect("it is written");
     let revision = first.header.expect("there is one").revision;
 
-    let mut watching = Watching::open(&mut client, &[]).await;
+    let mut watching = WatchStream::open(&mut client, &[]).await;
     // The client chooses the watch's id. A second watch with that id is refused.
     let all = WatchCreateRequest {
         watch_id: 7,
@@ -101,8 +105,8 @@ async fn each_watch_of_a_stream_receives_its_own_events() {
     assert_ne!(other, 7);
 
     client.put(put("a", "2")).await.expect("it is written");
-    let told = watching.receive().await;
-    assert_eq!((told.watch_id, events(&told)), (7, vec!["put a=2 after 1".to_owned()]));
+    let received = watching.receive().await;
+    assert_eq!((received.watch_id, events(&received)), (7, vec!["put a=2 after 1".to_owned()]));
     watching.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await;
     let progress = watching.receive().await;
     assert_eq!((progress.watch_id, progress.events.len()), (-1, 0));
@@ -113,8 +117,8 @@ async fn each_watch_of_a_stream_receives_its_own_events() {
     let delete =
         quorate_proto::etcdserverpb::DeleteRangeRequest { key: "a".into(), ..Default::default() };
     client.delete(delete).await.expect("it is deleted");
-    let told = watching.receive().await;
-    assert_eq!((told.watch_id, events(&told)), (other, vec!["delete a=".to_owned()]));
+    let received = watching.receive().await;
+    assert_eq!((received.watch_id, events(&received)), (other, vec!["delete a=".to_owned()]));
 
     client.compact(revision + 2).await.expect("it is compacted");
     watching.create(WatchCreateRequest { start_revision: revision, ..prefix("a", "c") }).await;
@@ -130,13 +134,13 @@ async fn a_slow_watcher_delays_no_other_client_and_loses_no_event() {
     let mut server = Running::start(&alone(folder.path())).await;
     server.is_ready().await;
     let mut client = server.client();
-    let mut idle = Watching::open(&mut client, &[]).await;
+    let mut idle = WatchStream::open(&mut client, &[]).await;
     idle.create(prefix("a", "b")).await;
     assert!(idle.receive().await.created);
-    let mut other = Watching::open(&mut server.client(), &[]).await;
+    let mut other = WatchStream::open(&mut server.client(), &[]).await;
     other.create(prefix("a", "b")).await;
     assert!(other.receive().await.created);
-    // The puts have several times the size of what may be on its way to one client.
+    // Together the puts are several times as large as a stream's flow-control credit.
     const PUTS: usize = 100;
     let mut heard = 0;
     for number in 0..PUTS {
@@ -167,7 +171,7 @@ async fn requests_that_require_a_leader_fail_without_one() {
     first.is_ready().await;
     second.is_ready().await;
     let mut client = first.client();
-    let mut watching = Watching::open(&mut client, &[("hasleader", "true")]).await;
+    let mut watching = WatchStream::open(&mut client, &[("hasleader", "true")]).await;
     watching.create(prefix("a", "b")).await;
     assert!(watching.receive().await.created);
     second.stop().await;

@@ -1,7 +1,8 @@
 //! A list of revoked certificates, which may be replaced while the member runs.
 //!
 //! As in etcd, only serial numbers count: the operator has put the file there, so neither its
-//! signature nor its dates are checked. While the file cannot be read, all certificates are refused.
+//! signature nor its dates are checked. While the file cannot be read, all certificates are
+//! refused.
 #![expect(clippy::disallowed_methods, reason = "the list is a file")]
 
 use std::collections::BTreeSet;
@@ -12,7 +13,7 @@ use tokio_rustls::rustls::pki_types::CertificateRevocationListDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 use super::x509::Certificate;
-use super::{Stamp, TlsError, stamp};
+use super::{FileStamp, TlsError, stamp};
 
 type Serials = BTreeSet<Vec<u8>>;
 
@@ -20,7 +21,7 @@ type Serials = BTreeSet<Vec<u8>>;
 pub(super) struct Revocations {
     file: PathBuf,
     /// The serial numbers, and the stamp of the file that has them.
-    current: Mutex<(Option<Stamp>, Serials)>,
+    current: Mutex<(Option<FileStamp>, Serials)>,
 }
 
 impl Revocations {

@@ -1,0 +1,58 @@
+//! Faults that a test can inject into a running server, to see how other code reacts.
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+/// The switches for one server's faults. All are off when it starts.
+#[derive(Clone, Debug)]
+pub struct Faults(Arc<Switches>);
+
+#[derive(Debug)]
+struct Switches {
+    is_paused: watch::Sender<bool>,
+    is_partitioned: watch::Sender<bool>,
+}
+
+impl Faults {
+    pub(crate) fn none() -> Faults {
+        let (is_paused, is_partitioned) = (watch::Sender::new(false), watch::Sender::new(false));
+        Faults(Arc::new(Switches { is_paused, is_partitioned }))
+    }
+
+    /// Pauses the member as long as this is on, as if its process had been stopped by a signal. Its
+    /// clients wait.
+    pub fn set_paused(&self, is_on: bool) {
+        self.0.is_paused.send_replace(is_on);
+    }
+
+    /// Partitions the member from the other members as long as this is on. Clients still reach it.
+    pub fn set_partitioned(&self, is_on: bool) {
+        self.0.is_partitioned.send_replace(is_on);
+    }
+
+    /// The old name of [`Faults::set_paused`].
+    #[deprecated(note = "it is called `set_paused`")]
+    pub fn stand_still(&self, is_on: bool) {
+        self.set_paused(is_on);
+    }
+
+    /// The old name of [`Faults::set_partitioned`].
+    #[deprecated(note = "it is called `set_partitioned`")]
+    pub fn cut_off(&self, is_on: bool) {
+        self.set_partitioned(is_on);
+    }
+
+    pub(crate) fn is_partitioned(&self) -> bool {
+        *self.0.is_partitioned.borrow()
+    }
+
+    /// Waits as long as the member is paused.
+    pub(crate) async fn wait_while_paused(&self) {
+        if *self.0.is_paused.borrow() {
+            let mut is_paused = self.0.is_paused.subscribe();
+            // The sender lives as long as `self`.
+            let _ = is_paused.wait_for(|is_paused| !is_paused).await;
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Makes a backup from the data directory of a stopped member, for recovery after the loss of a
+//! quorum.
+#![expect(clippy::disallowed_types, reason = "a backup is a file")]
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use quorate_backup::{Backup, BackupError, Beside, Writer};
+use quorate_disk::{Overlay, ReadOnlyDisk};
+use quorate_member::{
+    BackupStart, Config, Input, Member, Output, PeerMessage, RecoveryError, Time,
+};
+use quorate_mvcc::Part;
+use quorate_raft::{Body, List, Message, Term};
+use quorate_vfs::{Disk, DiskOp};
+
+/// The number of bytes that are read at once.
+const READ_STEP_BYTES: usize = 1 << 20;
+
+/// Why a data directory gives no backup.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum OfflineError {
+    /// The directory cannot be used.
+    #[error(transparent)]
+    DataDir(#[from] quorate_disk::OpenError),
+    /// The directory has no log of a member.
+    #[error("no member has its data here")]
+    Nobody,
+    /// The member could not start from it either.
+    #[error(transparent)]
+    Recovery(#[from] RecoveryError),
+    /// A damaged record of the store could only be repaired by another member.
+    #[error("a record of the store is damaged")]
+    Damaged,
+    /// The backup cannot be written.
+    #[error("the backup cannot be written: {0}")]
+    Io(#[from] io::Error),
+    /// The backup cannot be read again.
+    #[error(transparent)]
+    Backup(#[from] BackupError),
+}
+
+/// Makes a backup of everything in the member's log. The directory does not change.
+///
+/// It includes entries that the member does not know to be committed. Clients may have got an
+/// answer for those, and no member is left that could show otherwise.
+///
+/// # Errors
+/// If the member could not start from the directory, or still runs.
+pub fn backup_of(data_dir: &Path) -> Result<Backup, OfflineError> {
+    let mut disk = Overlay::over(ReadOnlyDisk::open(data_dir)?);
+    let (cluster_id, id) = Member::owner_of(&disk).ok_or(OfflineError::Nobody)?;
+    let config = Config::new(id, cluster_id, None, 0);
+    let (mut member, _) = Member::start(config, &mut disk, Time(0))?;
+    complete_disk_writes(&mut member, &mut disk);
+    commit_everything(&mut member, &mut disk);
+    let BackupStart { mut history, leases, auth, applied, voters } = member.backup();
+    let beside = Beside { compacted: history.compacted(), leases, auth, applied, voters };
+    let mut writer: Writer<File> = Writer::begin(tempfile::tempfile_in(data_dir)?, beside)?;
+    loop {
+        let part = member.read_history(&mut history, READ_STEP_BYTES, &disk);
+        let part = part.expect("nobody compacts it meanwhile");
+        let Part { changes, is_last } = part.ok_or(OfflineError::Damaged)?;
+        changes.iter().try_for_each(|change| writer.add(change))?;
+        if is_last {
+            return Ok(Backup::open(writer.finish()?)?);
+        }
+    }
+}
+
+/// Makes the member commit its whole log, by an append that appears to come from a new leader.
+fn commit_everything(member: &mut Member, disk: &mut dyn Disk) {
+    let view = member.view();
+    let others = view.configuration.members();
+    let Some(from) = others.into_iter().find(|other| *other != view.id) else { return };
+    let body = Body::Append {
+        previous_index: view.log.last_index(),
+        previous_term: view.log.last_term(),
+        entries: List::default(),
+        changes: Vec::new(),
+        commit: view.log.last_index(),
+    };
+    let message = Message { from, to: view.id, term: Term(view.term.0 + 1), body };
+    member.handle(Time(0), Input::Peer(PeerMessage::Raft { message, payloads: Vec::new() }), disk);
+    complete_disk_writes(member, disk);
+}
+
+/// Carries out the member's disk operations until it has no more of them.
+fn complete_disk_writes(member: &mut Member, disk: &mut dyn Disk) {
+    while let Some(output) = member.poll() {
+        if let Output::Disk { batch, operations } = output {
+            let result = DiskOp::execute_all(&operations, disk);
+            member.handle(Time(0), Input::Disk { batch, result }, disk);
+        }
+    }
+}

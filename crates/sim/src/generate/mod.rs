@@ -4,15 +4,23 @@
 //! whether it needs them or not. So a new field in a scenario, or one more fault of one kind, leaves
 //! all other entries of the schedule as they were. This module runs nothing.
 
-mod authority;
-mod catching_up;
-mod holders;
-mod lockers;
-mod membership;
 mod odd_values;
-mod watchers;
-mod workload;
-mod world;
+mod random_world;
+
+#[path = "../workloads/auth/generator.rs"]
+mod auth;
+#[path = "../workloads/membership/catch_up_time.rs"]
+mod catch_up_time;
+#[path = "../workloads/kv/generator.rs"]
+mod kv;
+#[path = "../workloads/leases/generator.rs"]
+mod leases;
+#[path = "../workloads/locks/generator.rs"]
+mod locks;
+#[path = "../workloads/membership/generator.rs"]
+mod membership;
+#[path = "../workloads/watches/generator.rs"]
+mod watches;
 
 use crate::Seed;
 use crate::engine::nemesis::SeededNemesis;
@@ -48,12 +56,12 @@ const MAX_DRAIN_TIME: Nanos = Nanos::from_millis(2_500);
 /// The schedule that `seed` draws from `scenario`: the same on every machine.
 pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     let draw = Draw { seed: NoiseSeed(seed.0) };
-    let (spec, nemesis) = &world::draw_settings(scenario.spec(), seed);
+    let (spec, nemesis) = &random_world::draw_settings(scenario.spec(), seed);
     let members = *spec.cluster.members.draw(&mut draw.stream("members", 0, 0));
     let churn = membership::draw(spec, draw, members);
     let cluster = cluster(spec, draw, members, churn.spares);
     let clients = spec.cluster.clients.draw(&mut draw.stream("clients", 0, 0));
-    let everybody = clients + holders::count(spec, draw);
+    let everybody = clients + leases::count(spec, draw);
     let nodes = cluster.member_nodes();
     let faults = nemesis.faults(nodes, everybody, &|at| churn.members_around(at));
     let clock = |node: NodeConfig| ClockPlan { offset: node.clock_offset, drift: node.clock_drift };
@@ -79,8 +87,8 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         network: nemesis.network(),
         disk: nemesis.disk(),
         clocks: (0..nodes).map(|member| clock(nemesis.machine(NodeId(member)))).collect(),
-        clients: workload::draw(spec, draw, &churn, nodes, clients),
-        watchers: watchers::draw(spec, draw, nodes),
+        clients: kv::draw(spec, draw, &churn, nodes, clients),
+        watchers: watches::draw(spec, draw, nodes),
         lockers: Vec::new(),
         operator: churn.operator.clone(),
         faults,
@@ -91,17 +99,17 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         let replaces = |action: &OperatorAction| matches!(action, OperatorAction::ReplaceDisk(_));
         schedule.operator.operations.retain(|planned| !replaces(&planned.action));
     }
-    let holders = holders::draw(spec, draw, &churn, clients..everybody, &schedule);
+    let holders = leases::draw(spec, draw, &churn, clients..everybody, &schedule);
     schedule.clients.extend(holders);
-    schedule.lockers = lockers::draw(spec, draw, &schedule);
-    authority::draw(spec, draw, nodes, &mut schedule);
-    workload::add_any_requests(spec, draw, &mut schedule.clients);
+    schedule.lockers = locks::draw(spec, draw, &schedule);
+    auth::draw(spec, draw, nodes, &mut schedule);
+    kv::add_any_requests(spec, draw, &mut schedule.clients);
     odd_values::draw(draw, &mut schedule);
     schedule.phases.altered = altered(spec, draw, &schedule);
     add_last_death(nemesis, &mut schedule);
     schedule.phases.at_rest = at_rest(spec, draw, &schedule);
     schedule.cluster.lease = lease(spec, draw, &schedule);
-    catching_up::allow_for(&mut schedule);
+    catch_up_time::allow_for(&mut schedule);
     schedule
 }
 
@@ -157,7 +165,7 @@ fn cluster(spec: &Spec, draw: Draw, members: u32, spares: u32) -> ClusterPlan {
         // The lease is drawn later, since it depends on the clocks.
         lease: None,
         quota: quota(spec, draw, wal_segment_bytes),
-        token_ttl: authority::token_ttl(spec, draw),
+        token_ttl: auth::token_ttl(spec, draw),
         retention: retention(spec, draw),
     }
 }

@@ -30,8 +30,10 @@ mod message_term;
 mod monotonic_match;
 mod more_up_to_date;
 mod no_disjoint_quorums;
+#[path = "../workloads/leases/invariant.rs"]
 mod no_early_expiry;
 mod one_pending_configuration;
+#[path = "../workloads/locks/invariant.rs"]
 mod place_kept;
 mod promoted_in_step;
 mod quorum_log;
@@ -47,6 +49,7 @@ mod starts_again;
 mod stops_for_its_disk;
 mod stores_agree;
 mod time_bounds;
+#[path = "../workloads/watches/invariant.rs"]
 mod watch_prefix;
 mod within_limits;
 

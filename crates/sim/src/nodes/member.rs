@@ -18,12 +18,12 @@ use quorate_vfs::{DiskError, DiskPath};
 use quorate_wal::WalError;
 use serde_json::{Value, json};
 
-use super::confirmation::Confirmation;
+use super::coverage_marks::Milestones;
 use super::message::Message;
-use super::milestones::Milestones;
-use super::moments;
-use super::streams::Streams;
-use super::{settings, trace_message};
+use super::read_index_messages::Confirmation;
+use super::trigger_moments;
+use super::watch_streams::Streams;
+use super::{settings, spec_messages};
 use crate::engine::{Input, Io, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
 use crate::model::{Kind, Route};
 use crate::schedule::{MessageKind, Schedule, StepsPlan};
@@ -345,7 +345,7 @@ impl MemberNode {
         let input = match input {
             Input::Message { message: Message::Peer(message), .. } => {
                 if let PeerMessage::Raft { message, .. } = &message {
-                    self.activity.received = Some(trace_message::to_arrival(message));
+                    self.activity.received = Some(spec_messages::to_arrival(message));
                     if let Some(received) = Confirmation::received(&message.body) {
                         self.activity.confirmations.push((
                             message.term,
@@ -461,7 +461,7 @@ impl MemberNode {
         while let Some(output) = self.member.poll() {
             self.monitor.note_output(&output);
             if is_moment_awaited {
-                moments::of_output(&output, &self.member, io);
+                trigger_moments::of_output(&output, &self.member, io);
             }
             match output {
                 Output::Send(message) => {
@@ -528,7 +528,7 @@ impl MemberNode {
         self.note_scans();
         self.activity.changed_from = self.member.take_changed_from();
         if let Some(first) = self.activity.changed_from.filter(|_| is_moment_awaited) {
-            moments::of_entries(first, &self.member, io);
+            trigger_moments::of_entries(first, &self.member, io);
         }
     }
 
@@ -552,7 +552,7 @@ impl MemberNode {
             | PeerMessage::Refuse { to, .. }
             | PeerMessage::Store { to, .. } => to_node(*to),
             PeerMessage::Raft { message, .. } => {
-                activity.sent.push((to_node(message.to).0, trace_message::to_trace(message)));
+                activity.sent.push((to_node(message.to).0, spec_messages::to_trace(message)));
                 activity.sent_term = activity.sent_term.max(message.term);
                 if let Some(sent) = Confirmation::sent(&message.body) {
                     activity.confirmations.push((message.term, to_node(message.to).index(), sent));

@@ -6,7 +6,7 @@ use quorate_member::{Error, LeaseMessage, PeerMessage, Request, Response, StoreM
 use quorate_raft::{AppendOutcome, Body};
 use serde_json::{Value, json};
 
-use super::streams::{Connection, Frame};
+use super::watch_streams::{Connection, Frame};
 use crate::engine::DigestHasher;
 use crate::schedule::MessageKind;
 

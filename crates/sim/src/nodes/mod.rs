@@ -5,26 +5,34 @@
 //! over. The last nodes are the lockers, the operator, if there is anything for it to do, and the watchers.
 //! [`run`](crate::run) connects the nodes to the world.
 
-mod administration;
 mod alarm_recovery;
-mod authority;
-mod client;
-mod confirmation;
-mod disks;
-mod locker;
-mod login;
+mod coverage_marks;
+pub(crate) mod descriptions;
+mod disk_layout;
 mod member;
 mod message;
-mod milestones;
-mod moments;
-mod operator;
+mod read_index_messages;
 mod session;
 pub(crate) mod settings;
-mod streams;
-mod trace_message;
+mod spec_messages;
 mod translate;
+mod trigger_moments;
+mod watch_streams;
+
+#[path = "../workloads/membership/admin_requests.rs"]
+mod admin_requests;
+#[path = "../workloads/auth/requests.rs"]
+mod auth;
+#[path = "../workloads/kv/client.rs"]
+mod client;
+#[path = "../workloads/locks/client.rs"]
+mod locker;
+#[path = "../workloads/auth/login.rs"]
+mod login;
+#[path = "../workloads/membership/operator.rs"]
+mod operator;
+#[path = "../workloads/watches/client.rs"]
 mod watcher;
-pub(crate) mod wording;
 
 use std::collections::BTreeSet;
 
@@ -40,8 +48,7 @@ use crate::phase::Phase;
 
 pub use client::ClientCounts;
 pub(crate) use client::{ClientNode, FIRST_PROBE_KEY};
-pub(crate) use confirmation::Confirmation;
-pub(crate) use disks::{
+pub(crate) use disk_layout::{
     directory, doubtful, exposed, harmful_rot, is_set_aside, log_is_durable, rot_to_repair,
 };
 pub(crate) use locker::{LockerNode, Loss};
@@ -53,9 +60,10 @@ pub(crate) use member::{
 };
 pub use message::Message;
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
+pub(crate) use read_index_messages::Confirmation;
 pub(crate) use settings::MAX_REQUEST_BYTES;
 pub(crate) use settings::store_segment_bytes;
-pub use streams::{Connection, Frame};
+pub use watch_streams::{Connection, Frame};
 pub(crate) use watcher::WatcherNode;
 
 /// While clients may not write, they look again after this time whether they may.

@@ -20,7 +20,7 @@ use crate::engine::{
     WorldTime,
 };
 use crate::invariants::{Event, Invariants, Observed, ShadowCluster};
-use crate::nodes::wording::{self, MemberState};
+use crate::nodes::descriptions::{self, MemberState};
 use crate::nodes::{
     ClientContext, ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message,
     OperatorContext, OperatorNode, WatcherNode, directory, exposed, from_timer_id, to_node,
@@ -242,7 +242,7 @@ impl System for Cluster {
             let booted = MemberNode::boot(&self.schedule, founds, io);
             return match booted {
                 Ok(member) => {
-                    io.note(|| wording::of_start(&member.member).into());
+                    io.note(|| descriptions::of_start(&member.member).into());
                     Ok(ClusterNode::Member(Box::new(member)))
                 }
                 Err((NoStart::Refused, reason)) => {
@@ -289,7 +289,7 @@ impl System for Cluster {
                 let before = io.is_traced().then(|| MemberState::of(&member.member));
                 member.handle(input, acknowledged, io);
                 if let Some(before) = before {
-                    wording::note_step(&before, member, io);
+                    descriptions::note_step(&before, member, io);
                 }
             }
             ClusterNode::Client(client) => client.handle(input, &mut self.client_context(), io),
@@ -370,7 +370,7 @@ impl System for Cluster {
     }
 
     fn message_text(&self, message: &Message) -> Option<String> {
-        Some(wording::of_message(message))
+        Some(descriptions::of_message(message))
     }
 
     fn node_name(&self, node: NodeId) -> Option<String> {

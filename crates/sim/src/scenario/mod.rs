@@ -4,12 +4,17 @@
 //! schedule ([`crate::generate`]). This module reads and checks scenarios and knows those that come
 //! with the program. It draws nothing.
 
-mod authority;
-mod check;
-mod lockers;
-mod membership;
 mod spec;
-mod watchers;
+mod validation;
+
+#[path = "../workloads/auth/settings.rs"]
+mod auth;
+#[path = "../workloads/locks/settings.rs"]
+mod locks;
+#[path = "../workloads/membership/settings.rs"]
+mod membership;
+#[path = "../workloads/watches/settings.rs"]
+mod watches;
 
 use std::path::Path;
 
@@ -143,7 +148,7 @@ impl Scenario {
     /// # Errors
     /// If the text is no scenario, or describes something impossible.
     pub fn read(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        let spec = document::read_all(file, text, check::check)?;
+        let spec = document::read_all(file, text, validation::check)?;
         let stem = Path::new(file).file_stem().unwrap_or_default();
         let name = stem.to_string_lossy().into_owned();
         if !is_name(&name) {

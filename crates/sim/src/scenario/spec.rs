@@ -5,13 +5,13 @@
 
 use serde::Deserialize;
 
-use super::authority::AuthSpec;
-use super::lockers::LockersSpec;
+use super::auth::AuthSpec;
+use super::locks::LockersSpec;
 use super::membership::{
     FalseAlarmsSpec, LeasesSpec, LimitsSpec, MembershipSpec, QuotaSpec, SnapshotsSpec,
     TransfersSpec,
 };
-use super::watchers::WatchersSpec;
+use super::watches::WatchersSpec;
 use crate::engine::nemesis::{
     ClocksSpec, DiskSpec, FaultsSpec, Nemesis, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
 };

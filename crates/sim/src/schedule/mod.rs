@@ -6,17 +6,24 @@
 //! the other draws as they were. A `repro.toml` holds such a schedule, and it outlives a change of the
 //! generators.
 
-mod authority;
-mod change;
 mod cluster;
-mod lease;
-mod locker;
 mod message_kind;
-mod moment;
-mod operation;
-mod steps;
+mod step_limit;
+mod trigger_moment;
 mod tuning;
-mod watcher;
+
+#[path = "../workloads/auth/plan.rs"]
+mod auth;
+#[path = "../workloads/kv/plan.rs"]
+mod kv;
+#[path = "../workloads/leases/plan.rs"]
+mod leases;
+#[path = "../workloads/locks/plan.rs"]
+mod locks;
+#[path = "../workloads/membership/plan.rs"]
+mod membership;
+#[path = "../workloads/watches/plan.rs"]
+mod watches;
 
 use std::collections::BTreeMap;
 
@@ -28,17 +35,17 @@ use crate::engine::{
     Trigger, WorldTime,
 };
 
-pub use authority::{AuthAction, Keys, Permits, ROOT};
-pub use change::{ChangeTextError, MemberChange, OperatorAction, PlannedChange};
+pub use auth::{AuthAction, Keys, Permits, ROOT};
 pub(crate) use cluster::MOST_DRIFT_PPM;
 pub use cluster::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
-pub use lease::{Lease, LeaseAction};
-pub use locker::{Ending, LockerPlan, Turn, Wants};
+pub use kv::{Action, Keeps, Key, OperationError, PlannedOperation, Value};
+pub use leases::{Lease, LeaseAction};
+pub use locks::{Ending, LockerPlan, Turn, Wants};
+pub use membership::{ChangeTextError, MemberChange, OperatorAction, PlannedChange};
 pub(crate) use message_kind::MessageKind;
-pub use moment::Moment;
-pub use operation::{Action, Keeps, Key, OperationError, PlannedOperation, Value};
-pub(crate) use steps::{FORMAT_WITHOUT_STEPS, StepsPlan};
-pub use watcher::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
+pub(crate) use step_limit::{FORMAT_WITHOUT_STEPS, StepsPlan};
+pub use trigger_moment::Moment;
+pub use watches::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
 
 /// The version of the schedule's form. A change of meaning raises it.
 ///

@@ -10,7 +10,7 @@
 //! Where an invariant broke, a candidate runs only a little further than up to that moment, and not to
 //! its end. So most runs of a search are short.
 
-mod simpler;
+mod simplifications;
 
 pub use quorate_engine::minimize;
 
@@ -22,7 +22,7 @@ use crate::engine::{Nanos, WorldTime, campaign};
 use crate::run::{self, Failure, FailureKind, Outcome, RunOptions};
 use crate::schedule::{Action, ClientPlan, Floors, PlannedOperation, Schedule};
 
-use simpler::{LOWER, SIMPLER, lower_file_sizes, without_last_member};
+use simplifications::{LOWER, SIMPLER, lower_file_sizes, without_last_member};
 
 /// The search tries no fault phase shorter than an election: it would not make the failure easier to
 /// understand.

@@ -16,7 +16,7 @@ use quorate_raft::{Change, MembershipChange};
 use super::{END_KEY, FIRST_KEY, options};
 use crate::model::Kind;
 use crate::model::validation::{MAX_DEPTH, MAX_OPERATIONS, MAX_TTL};
-use crate::nodes::administration::{BAD_URLS, NOBODY};
+use crate::nodes::admin_requests::{BAD_URLS, NOBODY};
 use crate::nodes::client::Knowledge;
 use crate::schedule::{Key, ROOT};
 
@@ -325,7 +325,7 @@ mod tests {
     use super::*;
     use crate::model::Model;
     use crate::model::validation::validate;
-    use crate::nodes::{Message, wording};
+    use crate::nodes::{Message, descriptions};
 
     #[test]
     fn each_kind_draws_a_request_of_that_kind() {
@@ -343,7 +343,7 @@ mod tests {
             let (request, credential) =
                 AnyRequest::new(Key(1), "v".into(), id, &knowledge).draw(None);
             let message = Message::Request { id, credential, request: Box::new(request) };
-            assert!(!wording::of_message(&message).is_empty(), "{message:?}");
+            assert!(!descriptions::of_message(&message).is_empty(), "{message:?}");
         }
     }
 

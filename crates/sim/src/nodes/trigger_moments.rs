@@ -1,0 +1,62 @@
+//! Reports the moments in a member's life that faults may wait for.
+
+use quorate_member::{Member, Output, PeerMessage, StoreMessage, Timer};
+use quorate_raft::{Body, LogIndex, Role};
+use quorate_vfs::DiskOp;
+
+use super::disk_layout::directory;
+use super::message::Message;
+use crate::engine::{FileKind, Io};
+use crate::schedule::Moment;
+
+/// The first byte of an entry that revokes a lease: field 9 of the message.
+const REVOKE: u8 = 9 << 3 | 2;
+
+/// Reports the moments that a member's output brings.
+pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_, Message>) {
+    match output {
+        Output::Send(PeerMessage::Raft { message, .. })
+            if matches!(message.body, Body::RequestVoteReply { granted: true }) =>
+        {
+            io.moment(Moment::VoteGranted.name());
+        }
+        Output::Send(PeerMessage::Store { message: StoreMessage::Chunk { .. }, .. }) => {
+            io.moment(Moment::SnapshotSent.name());
+        }
+        Output::Send(PeerMessage::Store { message: StoreMessage::Fetch { .. }, .. }) => {
+            io.moment(Moment::SnapshotWanted.name());
+        }
+        Output::SetTimer(Timer::Compaction) => io.moment(Moment::CompactionStep.name()),
+        Output::Disk { operations, .. } => {
+            let creates = |files| {
+                let is_there = |op: &DiskOp| matches!(op, DiskOp::Create { file } if file.is_below(&directory(files)));
+                operations.iter().any(is_there)
+            };
+            let view = member.view();
+            if view.log.last_index() > view.durable_index {
+                io.moment(Moment::EntryAppended.name());
+            }
+            for (files, moment) in [
+                (FileKind::Log, Moment::LogCut),
+                (FileKind::Snapshot, Moment::SnapshotWritten),
+                (FileKind::Store, Moment::StoreWritten),
+            ] {
+                if creates(files) {
+                    io.moment(moment.name());
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Reports the moment that a leader's entries from `first` on bring.
+pub(super) fn of_entries(first: LogIndex, member: &Member, io: &mut Io<'_, Message>) {
+    let view = member.view();
+    let mut entries = (first.0..=view.log.last_index().0).map(LogIndex);
+    let ends_lease =
+        |index| member.entry(index).is_some_and(|entry| entry.payload.first() == Some(&REVOKE));
+    if view.role == Role::Leader && entries.any(ends_lease) {
+        io.moment(Moment::LeaseEnding.name());
+    }
+}

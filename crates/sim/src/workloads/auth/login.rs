@@ -1,0 +1,143 @@
+//! How a client logs in.
+//!
+//! A client takes two steps, as a server does for its clients. It reads the hash with which the password is
+//! compared. Then it asks for a token, and names the revision at which the password was right. The hash is a
+//! real one, of the least cost there is. Each user has two passwords in turn: a client that is refused with
+//! one knows that the password was changed, and tries the other one next.
+
+use quorate_auth::{
+    Error as AuthError, Request as AuthRequest, Response as AuthResponse, passwords,
+};
+use quorate_history::EtcdOp;
+use quorate_member::{Error, Request, Response, ResponseBody};
+
+use crate::engine::{Io, NodeId};
+use crate::nodes::client::Attempt;
+use crate::nodes::message::Message;
+
+/// A client's knowledge of its own user.
+#[derive(Debug, Default)]
+pub(super) struct Login {
+    /// The user as whom the client logs in. A client without a user does not log in.
+    user: Option<String>,
+    /// The last token that the client was given.
+    pub(super) token: Option<String>,
+    /// Whether the client has to log in before it asks for anything else.
+    is_due: bool,
+    /// Whether the client tries the second of its user's two passwords, and not the first.
+    has_other_password: bool,
+    /// The member at which the client has just logged in.
+    given_by: Option<NodeId>,
+}
+
+/// The state of a login after one of its steps.
+pub(super) enum Step {
+    /// The login needs this request next.
+    Ask(Request),
+    /// The client is logged in, and may ask for anything: this answer has its token.
+    In(Response),
+    /// The login has failed.
+    Out(Error),
+}
+
+/// A user's password after this many changes.
+pub(super) fn password(user: &str, changes: u32) -> String {
+    format!("{user} {}", changes % 2)
+}
+
+impl Login {
+    pub(super) fn of(user: Option<String>) -> Login {
+        Login { user, ..Login::default() }
+    }
+
+    /// Whether a refusal means that it has to log in, for the first time or again.
+    pub(super) fn is_demanded(&mut self, refusal: Error) -> bool {
+        let says_so =
+            matches!(refusal, Error::Auth(AuthError::UserEmpty | AuthError::InvalidToken));
+        let is_demanded = says_so && self.user.is_some();
+        self.is_due |= is_demanded;
+        is_demanded
+    }
+
+    /// The outcome of an attempt that was refused, and the refusal's mark.
+    pub(super) fn refused(&mut self, error: AuthError) -> (Attempt, &'static str) {
+        if self.is_demanded(Error::Auth(error)) {
+            return (Attempt::Refused, "login-demanded");
+        }
+        match error {
+            // Users or permissions have changed since the member looked up the client's user.
+            AuthError::OldRevision => (Attempt::Refused, "identity-outdated"),
+            AuthError::PermissionDenied => (Attempt::Answered, "permission-denied"),
+            _ => (Attempt::Answered, "refused-by-auth"),
+        }
+    }
+
+    /// The first step, if it has to log in.
+    pub(super) fn begin(&mut self) -> Option<Request> {
+        let name = self.user.clone().filter(|_| self.is_due)?;
+        self.is_due = false;
+        Some(Request::Auth(AuthRequest::Password { name }))
+    }
+
+    /// The member to ask in place of the `planned` one. Once the faults are over, a client uses a new token
+    /// where it got it. Elsewhere it might wait for an absent member until the token is over, each time.
+    pub(super) fn next_member(&mut self, planned: NodeId, is_healed: bool) -> NodeId {
+        self.given_by.take().filter(|_| is_healed).unwrap_or(planned)
+    }
+
+    /// Takes a member's answer to a step. The token will have `nonce` in it, which no other client uses.
+    pub(super) fn take_answer(
+        &mut self,
+        member: NodeId,
+        result: Result<Response, Error>,
+        nonce: String,
+        io: &mut Io<'_, Message>,
+    ) -> Step {
+        let error = match result {
+            Ok(response) => match &response.body {
+                ResponseBody::Auth {
+                    response: AuthResponse::Password { hash: Some(hash), revision },
+                    ..
+                } => {
+                    let name = self.user.clone().expect("who logs in has a name");
+                    let password = password(&name, u32::from(self.has_other_password));
+                    if !passwords::verify(&password, hash) {
+                        io.mark("password-refused");
+                        self.has_other_password = !self.has_other_password;
+                        return Step::Out(Error::Auth(AuthError::AuthenticationFailed));
+                    }
+                    let request = AuthRequest::Authenticate { name, checked: *revision, nonce };
+                    return Step::Ask(Request::Auth(request));
+                }
+                ResponseBody::Auth { response: AuthResponse::Token(token), .. } => {
+                    self.token = Some(token.clone());
+                    self.given_by = Some(member);
+                    return Step::In(response);
+                }
+                _ => Error::Auth(AuthError::AuthenticationFailed),
+            },
+            Err(error) => error,
+        };
+        // There is no such user (any more), or the cluster demands no login any more.
+        let is_settled =
+            matches!(error, Error::Auth(AuthError::AuthenticationFailed | AuthError::NotEnabled));
+        self.is_due |= !is_settled;
+        Step::Out(error)
+    }
+}
+
+/// Whether a request is one of the two steps.
+pub(super) fn is_login(request: &Request) -> bool {
+    let Request::Auth(asked) = request else { return false };
+    matches!(asked, AuthRequest::Password { .. } | AuthRequest::Authenticate { .. })
+}
+
+/// The operation that a history records for a login that begins with this step.
+pub(super) fn to_login(first: &Request) -> EtcdOp {
+    match first {
+        Request::Auth(AuthRequest::Password { name }) => {
+            EtcdOp::Authenticate { name: name.clone() }
+        }
+        other => unreachable!("{other:?} begins no login"),
+    }
+}

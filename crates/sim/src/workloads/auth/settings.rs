@@ -1,0 +1,47 @@
+//! The part of a scenario file about users, roles and permissions.
+
+use serde::Deserialize;
+
+use crate::engine::Nanos;
+use crate::engine::document::{Misfit, misfit};
+use crate::engine::quantity::{Ppm, Within, single};
+use crate::scenario::spec::Spec;
+
+/// A run has no time for more changes than these.
+const MOST_CHANGES: u32 = 1_000;
+
+/// `[auth]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct AuthSpec {
+    /// How many runs have users and roles.
+    #[serde(default = "always", deserialize_with = "single")]
+    pub(crate) share: Ppm,
+    /// The number of changes of users, roles and permissions in a run, once all of these exist.
+    pub(crate) changes: Within<u32>,
+    /// The time between two of them.
+    #[serde(default = "now_and_then")]
+    pub(crate) think: Within<Nanos>,
+}
+
+fn always() -> Ppm {
+    Ppm(1_000_000)
+}
+
+fn now_and_then() -> Within<Nanos> {
+    Within::new(Nanos::from_millis(1), Nanos::from_millis(150))
+}
+
+/// # Errors
+/// The first value that does not fit.
+pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
+    let Some(auth) = &spec.auth else { return Ok(()) };
+    if auth.changes.most > MOST_CHANGES {
+        return misfit(
+            "auth.changes",
+            "no run has time for so many",
+            format!("give at most {MOST_CHANGES}"),
+        );
+    }
+    Ok(())
+}

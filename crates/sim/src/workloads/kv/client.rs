@@ -1,0 +1,524 @@
+//! A client in the world, which sends one operation after the other, whatever happens.
+//!
+//! It goes from member to member as its plan says. If a member certainly refused an operation, the client
+//! repeats it at another one. If an answer takes too long, the client gives the operation up without knowing
+//! its outcome, and goes on.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_auth::{Error as AuthError, Request as AuthRequest};
+use quorate_history::ClientId;
+use quorate_member::{AlarmKind, Error, Request, Response, ResponseBody};
+use quorate_mvcc::{KeyValue, LeaseId, ResponseOp, Revision};
+use serde_json::{Value as Json, json};
+
+use crate::engine::{Input, Io, LocalTime, Nanos, NodeId, TimerId};
+use crate::model::Route;
+use crate::nodes::alarm_recovery::AlarmRecovery;
+use crate::nodes::login::is_login;
+use crate::nodes::message::Message;
+use crate::nodes::session::{ClientSession, Reply};
+use crate::nodes::translate::{AnyRequest, to_request};
+use crate::nodes::{ClientContext, PAUSE};
+use crate::phase::Phase;
+use crate::schedule::{
+    Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
+};
+
+const NEXT: TimerId = TimerId(0);
+const TIMEOUT: TimerId = TimerId(1);
+
+/// How often a refused operation is repeated before the client goes on with its plan.
+const MAX_REPEATS: u32 = 8;
+/// How long a client waits before it repeats an operation.
+const BACKOFF: Nanos = Nanos::from_millis(50);
+/// The first of the keys that only probers write, one for each member.
+pub(crate) const FIRST_PROBE_KEY: u32 = 1_000_000;
+/// How often a client reads after a write of unknown outcome, before it writes again. If many writes took
+/// effect unseen, the checker could not tell their order.
+const READS_AFTER_UNKNOWN: u32 = 6;
+/// How long a prober waits after an operation of unknown outcome.
+const PROBE_BACKOFF: Nanos = Nanos::from_millis(400);
+/// How often a prober that has all its answers looks whether an alarm is active.
+const ALARM_POLL_INTERVAL: Nanos = Nanos::from_millis(1_000);
+/// How far apart the values of a prober's attempts are: more than there are probers.
+const PROBE_VALUES: u32 = 1_000;
+/// How long a prober's lease lives, in seconds.
+const PROBE_TTL: u32 = 5;
+
+/// The outcomes of all clients' operations.
+#[non_exhaustive]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClientCounts {
+    /// Operations invoked.
+    pub invoked: u64,
+    /// Operations that were answered.
+    pub ok: u64,
+    /// Operations that certainly failed.
+    pub failed: u64,
+    /// Operations whose outcome is unknown.
+    pub unknown: u64,
+    /// Operations of the schedule's clients that were answered after the faults were over.
+    pub ok_after_heal: u64,
+    /// For each member node whether its prober got all its answers.
+    pub probers_done: Vec<bool>,
+    /// Whether the faults were over when the run ended.
+    #[deprecated(note = "it is no count")]
+    pub healed: bool,
+    /// Whether the run ended while no client could write.
+    #[deprecated(note = "it is no count")]
+    pub quiet: bool,
+    /// Whether the run ended with an alarm that no client had begun to end.
+    #[deprecated(note = "it is no count")]
+    pub needs_relief: bool,
+    /// The highest revision that any client was told.
+    pub newest: i64,
+    /// The highest revision that any client had been told a while after the faults were over. All watchers
+    /// have to hear of it.
+    pub newest_after_heal: i64,
+}
+
+/// A client's knowledge from the answers that it got.
+#[derive(Debug, Default)]
+pub(crate) struct Knowledge {
+    /// The highest revision that it was told; 0 before the first answer.
+    pub(crate) revision: i64,
+    /// The last lease that it saw on a key of the workload.
+    pub(super) lease: Option<LeaseId>,
+    mod_revisions: BTreeMap<Bytes, i64>,
+    values: BTreeMap<Bytes, Bytes>,
+    /// How often it has changed each user's password since it added them.
+    password_changes: BTreeMap<String, u32>,
+}
+
+/// A client.
+#[derive(Debug)]
+pub(crate) struct ClientNode {
+    session: ClientSession,
+    schedule: Arc<Schedule>,
+    plan: Plan,
+    position: usize,
+    repeats: u32,
+    /// For how many more operations the client only reads. A prober does so until it has an answer.
+    wary: u32,
+    /// Whether a prober reads in place of its planned operation, which is still to do then.
+    reads_first: bool,
+    knowledge: Knowledge,
+    recovery: AlarmRecovery,
+    /// Whether the open request is there to end an alarm, and not in the client's plan.
+    is_recovering: bool,
+    /// The phase for which a prober asks.
+    phase: Phase,
+}
+
+#[derive(Debug)]
+enum Plan {
+    /// The schedule's client of this index.
+    Scheduled(usize),
+    /// A prober's operations, all for this member. The prober repeats each until it is answered.
+    Probe(NodeId, Vec<PlannedOperation>),
+}
+
+impl Knowledge {
+    /// The revision that lies this many before the last one that the client was told.
+    pub(super) fn revision_before(&self, revisions: u32) -> Revision {
+        Revision((self.revision - i64::from(revisions)).max(1))
+    }
+
+    /// The revision that last wrote the key, as far as the client knows; 0: it does not exist.
+    pub(crate) fn mod_revision(&self, key: &[u8]) -> i64 {
+        self.mod_revisions.get(key).copied().unwrap_or(0)
+    }
+
+    /// The value that the key has, as far as the client knows; empty if it does not.
+    pub(crate) fn value(&self, key: &[u8]) -> Bytes {
+        self.values.get(key).cloned().unwrap_or_default()
+    }
+
+    /// How often the client has changed a user's password.
+    pub(crate) fn password_changes(&self, user: &str) -> u32 {
+        self.password_changes.get(user).copied().unwrap_or(0)
+    }
+
+    fn note_response(&mut self, request: &Request, response: &Response) {
+        let revision = response.body.revision().0;
+        self.revision = self.revision.max(revision);
+        match (request, &response.body) {
+            (Request::Put(put), _) => {
+                self.mod_revisions.insert(put.key.clone(), revision);
+            }
+            (Request::Range(range), ResponseBody::Range(answer)) if range.revision.is_none() => {
+                self.note_range(&range.key, &answer.kvs);
+            }
+            (Request::DeleteRange(delete), _) => {
+                self.mod_revisions.remove(&delete.key);
+            }
+            (Request::Auth(AuthRequest::UserAdd { name, .. }), _) => {
+                self.password_changes.remove(name);
+            }
+            (Request::Auth(AuthRequest::UserChangePassword { name, .. }), _) => {
+                *self.password_changes.entry(name.clone()).or_default() += 1;
+            }
+            (Request::Txn(txn), ResponseBody::Txn(answer)) => {
+                let branch = if answer.succeeded { &txn.success } else { &txn.failure };
+                for (asked, answered) in branch.iter().zip(&answer.responses) {
+                    match (asked, answered) {
+                        (quorate_mvcc::RequestOp::Put(put), _) => {
+                            self.mod_revisions.insert(put.key.clone(), revision);
+                        }
+                        (quorate_mvcc::RequestOp::Range(range), ResponseOp::Range(answer)) => {
+                            self.note_range(&range.key, &answer.kvs);
+                        }
+                        _ => {}
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn note_range(&mut self, key: &Bytes, kvs: &[KeyValue]) {
+        if kvs.is_empty() {
+            self.mod_revisions.remove(key);
+        }
+        for kv in kvs {
+            self.lease = kv.lease.filter(|_| kv.key.starts_with(b"k")).or(self.lease);
+            self.mod_revisions.insert(kv.key.clone(), kv.mod_revision.0);
+            self.values.insert(kv.key.clone(), kv.value.clone());
+        }
+    }
+}
+
+impl ClientNode {
+    /// The client of this index: first the schedule's, then a prober for each member and
+    /// spare.
+    pub(crate) fn boot(
+        schedule: &Arc<Schedule>,
+        index: usize,
+        io: &mut Io<'_, Message>,
+    ) -> ClientNode {
+        let (plan, user) = match index.checked_sub(schedule.clients.len()) {
+            None => (Plan::Scheduled(index), schedule.clients[index].user.clone()),
+            Some(member) => {
+                let member = NodeId(member as u32);
+                let plan = Plan::Probe(member, probe_operations(member, &schedule.phases));
+                (plan, Some(ROOT.to_owned()))
+            }
+        };
+        let client = ClientNode {
+            session: ClientSession::new(ClientId(index as u64), TIMEOUT, 0, schedule).only(user),
+            schedule: Arc::clone(schedule),
+            plan,
+            position: 0,
+            repeats: 0,
+            wary: 0,
+            reads_first: false,
+            knowledge: Knowledge::default(),
+            recovery: AlarmRecovery::new(index >= schedule.clients.len()),
+            is_recovering: false,
+            phase: Phase::Recovery,
+        };
+        if let Some(first) = client.planned() {
+            io.set_timer(NEXT, first.think);
+        }
+        client
+    }
+
+    pub(crate) fn handle(
+        &mut self,
+        input: Input<Message>,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_, Message>,
+    ) {
+        match input {
+            Input::Timer(NEXT) => {
+                if !self.is_idle(run, io) {
+                    self.invoke(run, io);
+                }
+            }
+            Input::Timer(_) => self.give_up(run, io),
+            Input::Message { message: Message::Reply { id, result }, .. } => {
+                // An answer to an operation that the client gave up comes too late.
+                if self.session.waits_for(id) {
+                    self.complete(*result, run, io);
+                }
+            }
+            Input::Message { .. } | Input::Disk { .. } => unreachable!("clients get replies only"),
+        }
+    }
+
+    fn planned(&self) -> Option<&PlannedOperation> {
+        match &self.plan {
+            Plan::Scheduled(index) => self.schedule.clients[*index].operations.get(self.position),
+            Plan::Probe(_, operations) => operations.get(self.position),
+        }
+    }
+
+    /// Whether the client has nothing to do for now. While no client may write, the schedule's clients do
+    /// nothing, and probers only read, each thing once. After that probers begin anew.
+    fn is_idle(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) -> bool {
+        if let Plan::Probe(member, _) = self.plan {
+            // A prober's first request coincides with the heal.
+            let phase = if run.phase.is_healed() { run.phase } else { Phase::Recovery };
+            if self.phase != phase {
+                (self.phase, self.position) = (phase, 0);
+                self.recovery = AlarmRecovery::new(true);
+                return false;
+            }
+            if *run.alarm_is_active && self.sees_to_alarms(run, io) {
+                *run.alarm_is_active = false;
+                self.recovery.look();
+            }
+            if !run.counts.probers_done[member.index()] || !self.recovery.is_done() {
+                return false;
+            }
+        }
+        if run.phase.is_quiet() {
+            io.set_timer(NEXT, PAUSE);
+        }
+        run.phase.is_quiet()
+    }
+
+    fn invoke(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+        let Some(planned) = self.planned().map(|planned| planned.member) else { return };
+        let is_prober = matches!(self.plan, Plan::Probe(..));
+        // A prober's own member may never answer its reads, and other clients rely on it to end alarms.
+        let recovery =
+            self.recovery.request(&self.knowledge).filter(|_| is_prober || self.wary == 0);
+        let ends_alarm = recovery.is_some();
+        // A login may fail as well, before a step of the recovery does.
+        let others = self.repeats + if ends_alarm { self.recovery.failures() } else { 0 };
+        let next = NodeId((planned.0 + others) % self.schedule.cluster.member_nodes());
+        let next = self.session.login.next_member(next, run.phase.is_healed());
+        let member = match self.plan {
+            Plan::Probe(..) if !ends_alarm => planned,
+            _ => next,
+        };
+        (self.is_recovering, self.reads_first) = (false, false);
+        if let Some(login) = self.session.login.begin() {
+            run.counts.invoked += 1;
+            return self.session.begin(member, login, None, run.recorder, io);
+        }
+        if !ends_alarm && self.send_unrecorded(io) {
+            return self.proceed(Attempt::Answered, run, io);
+        }
+        self.is_recovering = ends_alarm;
+        self.reads_first = is_prober && self.wary > 0 && !run.phase.is_quiet();
+        let Some(planned) = self.planned() else { return };
+        let planned = match (&self.plan, &planned.action) {
+            (_, action) if self.wary > 0 || run.phase.is_quiet() => {
+                to_request(&action.reading(), &self.knowledge)
+            }
+            // A prober writes another value each time, so that a later answer tells which attempts took
+            // effect.
+            (Plan::Probe(..), Action::Put(key, value)) => {
+                let value = Value::short(value.number + self.session.next * PROBE_VALUES);
+                to_request(&Action::Put(*key, value), &self.knowledge)
+            }
+            (_, action) => to_request(action, &self.knowledge),
+        };
+        run.counts.invoked += 1;
+        self.session.begin(member, recovery.unwrap_or(planned), None, run.recorder, io);
+    }
+
+    /// Sends the planned request if it is one that only the model judges, and does not wait for its answer.
+    fn send_unrecorded(&mut self, io: &mut Io<'_, Message>) -> bool {
+        let Some(planned) = self.planned().filter(|_| self.wary == 0) else { return false };
+        let Action::Anything(key, Key::ANY, value, number) = planned.action else { return false };
+        let mut any = AnyRequest::new(key, value.bytes(), number, &self.knowledge);
+        if any.is_recorded {
+            return false;
+        }
+        let (request, credential) = any.draw(self.session.login.token.as_deref());
+        let (id, request) = (self.session.next, Box::new(request));
+        io.send(planned.member, Message::Request { id, credential, request });
+        self.session.next += 1;
+        true
+    }
+
+    fn give_up(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+        let Some(open) = self.session.give_up(run.recorder, io) else { return };
+        run.counts.unknown += 1;
+        self.note_unknown(&open.asked, io);
+        if self.is_recovering {
+            io.set_timer(NEXT, self.recovery.note(None));
+        } else {
+            self.proceed(Attempt::Unknown, run, io);
+        }
+    }
+
+    fn complete(&mut self, reply: Reply, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+        let Some((open, result)) = self.session.complete(reply, run.recorder, io) else { return };
+        match &result {
+            Ok(_) => run.counts.ok += 1,
+            Err(error) if error.is_definite() => run.counts.failed += 1,
+            Err(_) => run.counts.unknown += 1,
+        }
+        let pause = self.is_recovering.then(|| self.recovery.note(Some(&result)));
+        let attempt = match result {
+            // The planned operation is still to do after a login, unless there is no such user.
+            result if is_login(&open.asked) => match result {
+                Err(Error::Auth(AuthError::AuthenticationFailed)) => Attempt::Answered,
+                _ => Attempt::Refused,
+            },
+            Ok(response) => {
+                self.knowledge.note_response(&open.asked, &response);
+                run.counts.newest = run.counts.newest.max(self.knowledge.revision);
+                if run.phase.is_healed() && matches!(self.plan, Plan::Scheduled(_)) {
+                    run.counts.ok_after_heal += 1;
+                }
+                Attempt::Answered
+            }
+            Err(error) if error.is_definite() => {
+                self.refused(error, self.sees_to_alarms(run, io), io)
+            }
+            Err(_) => {
+                self.note_unknown(&open.asked, io);
+                Attempt::Unknown
+            }
+        };
+        match pause {
+            Some(pause) => io.set_timer(NEXT, pause),
+            None => self.proceed(attempt, run, io),
+        }
+    }
+
+    /// A refusal counts as an answer if a repetition would change nothing.
+    fn refused(&mut self, error: Error, ends_alarms: bool, io: &mut Io<'_, Message>) -> Attempt {
+        use Attempt::{Answered, Refused};
+        use quorate_mvcc::Error as Store;
+        let (attempt, mark) = match error {
+            Error::Store(Store::Compacted) => (Answered, "refused-as-compacted"),
+            Error::Store(Store::FutureRevision) => (Answered, "refused-as-future"),
+            Error::Store(Store::LeaseNotFound) => (Answered, "lease-found-gone"),
+            Error::Store(Store::TooManyOperations) => (Answered, "refused-as-too-long"),
+            Error::Store(Store::DuplicateKey) => (Answered, "refused-as-written-twice"),
+            Error::Store(_) => (Answered, "refused-by-store"),
+            Error::Auth(error) => self.session.login.refused(error),
+            Error::TooManyRequests => (Refused, "proposal-refused-uncommitted"),
+            Error::TooLarge => (Answered, "refused-as-too-large"),
+            Error::NoSpace => (Refused, "refused-as-full"),
+            Error::Corrupt => {
+                // The alarm also refuses the reads that would show what became of a write.
+                self.wary = 0;
+                (Refused, "refused-as-corrupt")
+            }
+            _ => return Refused,
+        };
+        io.mark(mark);
+        match error {
+            Error::NoSpace if ends_alarms => self.recovery.begin(AlarmKind::NoSpace),
+            Error::Corrupt if ends_alarms => self.recovery.begin(AlarmKind::Corrupt),
+            _ => {}
+        }
+        attempt
+    }
+
+    /// Whether clients see to alarms at this time.
+    fn sees_to_alarms(&self, run: &ClientContext<'_>, io: &Io<'_, Message>) -> bool {
+        self.schedule.phases.sees_to_alarms(io.now().since(LocalTime::EPOCH), run.phase.is_quiet())
+    }
+
+    fn note_unknown(&mut self, request: &Request, io: &mut Io<'_, Message>) {
+        io.mark("outcome-unknown");
+        // Only a write to the store makes the client read first. As long as an alarm refuses everything,
+        // reads would tell it nothing.
+        let is_of_store = !matches!(request, Request::Auth(_) | Request::Alarm(_));
+        if is_of_store && Route::of(request) == Route::Log {
+            // The count includes the present attempt.
+            self.wary = READS_AFTER_UNKNOWN + 1;
+        }
+    }
+
+    /// Whether the planned operation changes users or permissions. The client goes on only once it knows that
+    /// the change took effect.
+    fn administrates(&self) -> bool {
+        self.planned().is_some_and(|planned| matches!(planned.action, Action::Auth(_)))
+    }
+
+    fn proceed(&mut self, attempt: Attempt, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+        let is_prober = matches!(self.plan, Plan::Probe(..));
+        self.wary = match attempt {
+            Attempt::Answered if is_prober => 0,
+            // A member that has left may still pass writes on, and never hear their outcome. So a prober needs
+            // an answer to a read before it writes again. Otherwise the checker could not judge the history.
+            _ if is_prober => self.wary,
+            Attempt::Refused => self.wary,
+            Attempt::Answered | Attempt::Unknown => self.wary.saturating_sub(1),
+        };
+        let again = match (&self.plan, attempt) {
+            (_, Attempt::Answered) => self.reads_first,
+            (Plan::Probe(..), _) => true,
+            (Plan::Scheduled(_), Attempt::Unknown) if !self.administrates() => false,
+            (Plan::Scheduled(_), _) => self.repeats < MAX_REPEATS,
+        };
+        if again {
+            self.repeats += 1;
+            let backoff =
+                if is_prober && attempt == Attempt::Unknown { PROBE_BACKOFF } else { BACKOFF };
+            io.set_timer(NEXT, backoff);
+            return;
+        }
+        self.repeats = 0;
+        self.position += 1;
+        match self.planned() {
+            Some(next) => {
+                let think = next.think;
+                io.set_timer(NEXT, think);
+            }
+            None => {
+                if let Plan::Probe(member, _) = &self.plan {
+                    run.counts.probers_done[member.index()] = true;
+                    // Lockers and watchers still rely on the probers to see to alarms.
+                    self.position -= 1;
+                    if run.phase.is_quiet() {
+                        return io.set_timer(NEXT, PAUSE);
+                    }
+                    self.recovery.look();
+                    io.set_timer(NEXT, ALARM_POLL_INTERVAL);
+                }
+            }
+        }
+    }
+
+    pub(crate) fn describe(&self) -> Json {
+        json!({
+            "client": self.session.client.0,
+            "position": self.position,
+            "open": self.session.open.as_ref().map(|open| open.operation.0),
+        })
+    }
+}
+
+/// The outcome of one attempt at an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Attempt {
+    Answered,
+    Refused,
+    Unknown,
+}
+
+/// The operations that a member has to answer once the faults are over.
+fn probe_operations(member: NodeId, phases: &Phases) -> Vec<PlannedOperation> {
+    let key = Key(FIRST_PROBE_KEY + member.0);
+    let lease = Lease(FIRST_PROBE_KEY + member.0);
+    let mut actions =
+        vec![Action::Get(key), Action::Put(key, Value::short(FIRST_PROBE_KEY + member.0))];
+    if phases.probes_leases {
+        actions.extend([
+            Action::Lease(LeaseAction::Grant(lease, PROBE_TTL)),
+            Action::Lease(LeaseAction::KeepAlive(lease)),
+            Action::Lease(LeaseAction::TimeToLive(lease)),
+            Action::Lease(LeaseAction::Revoke(lease)),
+        ]);
+    }
+    // A prober that is done repeats the last one, which must not write: a write could free a stuck member.
+    actions.extend([Action::GetSerializable(key), Action::Get(key)]);
+    let operation = |(position, action)| {
+        let think = if position == 0 { phases.heal_at } else { Nanos::ZERO };
+        PlannedOperation { think, member, action }
+    };
+    actions.into_iter().enumerate().map(operation).collect()
+}

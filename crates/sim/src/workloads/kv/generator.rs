@@ -1,0 +1,208 @@
+//! The operations of the clients.
+
+use crate::engine::{Nanos, NodeId, Stream, scale};
+use crate::generate::Draw;
+use crate::generate::membership::Churn;
+use crate::model::validation::MAX_OPERATIONS;
+use crate::nodes::MAX_REQUEST_BYTES;
+use crate::scenario::{ActionKind, Spec};
+use crate::schedule::{Action, ClientPlan, Keeps, Key, PlannedOperation, Value};
+
+/// The numbers of one client's values lie between this many times its own number and its successor's.
+/// So a value tells which client wrote it, and no value is written twice.
+const VALUES_PER_CLIENT: u32 = 10_000;
+/// One value in this many ends in zeros, and the number of its zeros: enough to fill whole sectors of a
+/// disk.
+const PADDED_IN: u64 = 24;
+const ZEROS: (u64, u64) = (600, 3_000);
+/// A client that mostly reads does so this many times as often as others.
+const READERS_WEIGHT: u64 = 6;
+/// A read of the past goes back at most this many revisions.
+const MAX_REVISIONS_BACK: u64 = 24;
+/// A compaction keeps at least the first number of the last revisions, and at most the second number
+/// more.
+const KEEP: (u64, u64) = (5, 60);
+/// One operation in this many asks any node, member or not.
+const STRAY_IN: u64 = 12;
+/// The shares of plain reads that become requests of any kind: one is drawn for each run. Those requests
+/// fill the log, which must stay idle in other runs.
+const ANY_REQUEST_SHARES: [u32; 3] = [0, 150_000, 400_000];
+
+pub(super) fn draw(
+    spec: &Spec,
+    draw: Draw,
+    churn: &Churn,
+    nodes: u32,
+    clients: u32,
+) -> Vec<ClientPlan> {
+    let keys = spec.workload.keys.draw(&mut draw.stream("keys", 0, 0));
+    let who = Who { churn, nodes };
+    (0..clients).map(|client| plan(spec, draw, who, client, keys)).collect()
+}
+
+/// Turns some reads into requests of any kind from any user, in scenarios whose clients send `anything`.
+pub(super) fn add_any_requests(spec: &Spec, draw: Draw, clients: &mut [ClientPlan]) {
+    if spec.workload.weights.anything == 0 {
+        return;
+    }
+    let has_users = clients.iter().any(|client| client.user.is_some());
+    let shares = &ANY_REQUEST_SHARES[usize::from(has_users)..];
+    let share = *draw.stream("any-request-share", 0, 0).pick(shares);
+    for (client, plan) in (0..).zip(clients) {
+        let mut stream = draw.stream("any-requests", u64::from(client), 0);
+        for (position, planned) in plan.operations.iter_mut().enumerate() {
+            if let Action::Get(key) | Action::GetSerializable(key) = planned.action
+                && stream.chance(share)
+            {
+                let value = Value::short(value(client, position));
+                planned.action = Action::Anything(key, Key::ANY, value, stream.next_u64() as u32);
+            }
+        }
+    }
+}
+
+/// The nodes that clients can ask.
+#[derive(Clone, Copy)]
+pub(super) struct Who<'a> {
+    pub(super) churn: &'a Churn,
+    /// Members and spares.
+    pub(super) nodes: u32,
+}
+
+impl Who<'_> {
+    /// A node to ask: mostly one that belongs to the cluster at about that time.
+    pub(super) fn any_member(self, at: Nanos, stream: &mut Stream) -> NodeId {
+        let members = self.churn.members_around(at);
+        let bits = stream.next_u64();
+        // Stale answers come from nodes that do not know yet that they have left the cluster.
+        let strays = self.nodes as usize > members.len() && bits.is_multiple_of(STRAY_IN);
+        let index = |number: usize| scale(bits, number as u64) as usize;
+        if strays {
+            NodeId(index(self.nodes as usize) as u32)
+        } else {
+            members[index(members.len())]
+        }
+    }
+}
+
+/// The habits of a client.
+struct Habits {
+    /// Whether the client asks one member only: that of its first operation.
+    sticky: bool,
+    /// The kinds of its operations, with weights.
+    weights: Vec<(ActionKind, u64)>,
+}
+
+fn habits(spec: &Spec, draw: Draw, client: u32) -> Habits {
+    let workload = &spec.workload;
+    let mut stream = draw.stream("habits", u64::from(client), 0);
+    let sticky = stream.chance(workload.sticky.0);
+    let reader = stream.chance(workload.readers.0);
+    let weight = |(kind, weight, reads): (ActionKind, u32, bool)| {
+        let weight = u64::from(weight);
+        (kind, if reader && reads { weight * READERS_WEIGHT } else { weight })
+    };
+    Habits { sticky, weights: workload.weights.all().into_iter().map(weight).collect() }
+}
+
+fn plan(spec: &Spec, draw: Draw, who: Who<'_>, client: u32, keys: u32) -> ClientPlan {
+    let workload = &spec.workload;
+    let habits = habits(spec, draw, client);
+    let mut stream = draw.stream("operations", u64::from(client), 0);
+    let mut padding = draw.stream("padding", u64::from(client), 0);
+    let busy_until = spec.phases.fault_time + workload.tail;
+    let mut thought = Nanos::ZERO;
+    let mut operations = Vec::new();
+    while operations.len() < workload.operations as usize && thought <= busy_until {
+        let think = workload.think.draw(&mut stream);
+        // Operations are written in whole microseconds.
+        let think = Nanos::from_micros(think.as_nanos() / 1_000);
+        let think = if stream.chance(workload.bursts.0) { Nanos::ZERO } else { think };
+        let member = who.any_member(thought, &mut stream);
+        let number = value(client, operations.len());
+        let value = Value { number, zeros: zeros(&mut padding) };
+        let action = action(&habits.weights, keys, value, &mut stream);
+        let home = operations.first().map(|first: &PlannedOperation| first.member);
+        let member = home.filter(|_| habits.sticky).unwrap_or(member);
+        operations.push(PlannedOperation { think, member, action });
+        thought += think;
+    }
+    ClientPlan { user: None, operations }
+}
+
+/// The number of the value that a client writes with one of its operations.
+pub(super) fn value(client: u32, operation: usize) -> u32 {
+    client * VALUES_PER_CLIENT + operation as u32
+}
+
+/// The number of zeros that a value ends in; mostly none.
+fn zeros(stream: &mut Stream) -> u32 {
+    let (is_padded, more) = (stream.below(PADDED_IN) == 0, stream.below(ZEROS.1 - ZEROS.0 + 1));
+    if is_padded { (ZEROS.0 + more) as u32 } else { 0 }
+}
+
+/// Draws an action. Every kind takes the same number of draws.
+fn action(weights: &[(ActionKind, u64)], keys: u32, value: Value, stream: &mut Stream) -> Action {
+    let total: u64 = weights.iter().map(|(_, weight)| weight).sum();
+    let mut ticket = stream.below(total);
+    let drawn = weights.iter().find(|(_, weight)| {
+        let hit = ticket < *weight;
+        ticket = ticket.saturating_sub(*weight);
+        hit
+    });
+    let (kind, _) = drawn.expect("a ticket lies below the sum of the weights");
+    let first = stream.below(u64::from(keys)) as u32;
+    let apart = 1 + stream.below(u64::from(keys) - 1) as u32;
+    let number = stream.next_u64();
+    let (key, other) = (Key(first), Key((first + apart) % keys));
+    match kind {
+        ActionKind::Put => Action::Put(key, value),
+        ActionKind::Get => Action::Get(key),
+        ActionKind::GetSerializable => Action::GetSerializable(key),
+        ActionKind::GetBack => Action::GetBack(key, revisions_back(number)),
+        ActionKind::List => Action::List(limit(number)),
+        ActionKind::ListSerializable => Action::ListSerializable(limit(number)),
+        ActionKind::ListFrom => Action::ListFrom(key),
+        ActionKind::Delete => Action::Delete(key),
+        ActionKind::DeleteRange => {
+            // The store compares bytes: k10 comes before k2.
+            let in_order = key.to_string() < other.to_string();
+            let (from, to) = if in_order { (key, other) } else { (other, key) };
+            Action::DeleteRange(from, to)
+        }
+        ActionKind::CompareAndSwap => Action::CompareAndSwap(key, value),
+        ActionKind::WriteBoth => Action::WriteBoth(key, other, value),
+        ActionKind::WriteNested => Action::WriteNested(key, value),
+        ActionKind::WriteReadingBack => {
+            Action::WriteReadingBack(key, value, revisions_back(number))
+        }
+        ActionKind::ReadAhead => Action::ReadAhead(key, value, number as u32),
+        ActionKind::ListWith => Action::ListWith(number as u32),
+        ActionKind::PutKeeping => {
+            let keeps = [Keeps::Value, Keeps::Lease, Keeps::Both][(number % 3) as usize];
+            Action::PutKeeping(keeps, key, value)
+        }
+        ActionKind::WriteIf => Action::WriteIf(key, other, value, number as u32),
+        ActionKind::Anything => Action::Anything(key, other, value, number as u32),
+        // With its key and the rest of the request, the value exceeds the limit.
+        ActionKind::PutTooLarge => {
+            Action::Put(key, Value { zeros: MAX_REQUEST_BYTES as u32, ..value })
+        }
+        // The write itself is one operation more.
+        ActionKind::TxnTooLong => Action::WriteReadingOften(key, value, MAX_OPERATIONS as u32),
+        // No transaction may write one key twice.
+        ActionKind::WriteTwice => Action::WriteBoth(key, key, value),
+        ActionKind::ReadBoth => Action::ReadBoth(key, other),
+        ActionKind::Compact => Action::Compact((KEEP.0 + number % KEEP.1) as u32),
+    }
+}
+
+/// The number of revisions that a read of the past goes back.
+fn revisions_back(number: u64) -> u32 {
+    1 + (number % MAX_REVISIONS_BACK) as u32
+}
+
+/// A page's size; in half of the cases none.
+fn limit(number: u64) -> u32 {
+    (number % 8).saturating_sub(3) as u32
+}

@@ -1,0 +1,89 @@
+//! A client's operations with leases, as part of an operation's text: `lease-grant l7 2`.
+
+use std::fmt;
+
+use crate::schedule::{Key, Value};
+
+/// One of the workload's leases, unique within its schedule. From [`Lease::ODD`] on their ids are drawn
+/// from the whole range, as members and clients of a real cluster draw them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Lease(pub u32);
+
+/// The kinds of operations with leases.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LeaseAction {
+    /// Grant a lease that lives for this many seconds.
+    Grant(Lease, u32),
+    /// Write a key and attach it to the lease.
+    Put(Key, Value, Lease),
+    /// Renew the lease for all of its time.
+    KeepAlive(Lease),
+    /// Ask how much time the lease has left.
+    TimeToLive(Lease),
+    /// Revoke the lease.
+    Revoke(Lease),
+    /// Ask how much time the lease has left, and for its keys.
+    Keys(Lease),
+}
+
+impl Lease {
+    /// The first of the leases with odd ids.
+    pub const ODD: u32 = 2_000_000_000;
+
+    /// The lease's id in the store.
+    #[must_use]
+    pub fn id(self) -> i64 {
+        match self.0.checked_sub(Lease::ODD) {
+            // Each number gives another id, of either sign, and none is 0.
+            Some(odd) => (i64::from(odd) + 1).wrapping_mul(-0x61c8_8646_80b5_83eb),
+            None => i64::from(self.0) + 1,
+        }
+    }
+}
+
+impl LeaseAction {
+    /// The lease that the operation concerns.
+    pub(crate) fn lease_mut(&mut self) -> &mut Lease {
+        match self {
+            LeaseAction::Grant(lease, _)
+            | LeaseAction::Put(.., lease)
+            | LeaseAction::KeepAlive(lease)
+            | LeaseAction::TimeToLive(lease)
+            | LeaseAction::Keys(lease)
+            | LeaseAction::Revoke(lease) => lease,
+        }
+    }
+
+    /// An operation that reads the same key or lease and changes nothing.
+    pub(super) fn reading(&self) -> crate::schedule::Action {
+        match self {
+            LeaseAction::Put(key, ..) => crate::schedule::Action::Get(*key),
+            LeaseAction::Grant(lease, _)
+            | LeaseAction::KeepAlive(lease)
+            | LeaseAction::TimeToLive(lease)
+            | LeaseAction::Keys(lease)
+            | LeaseAction::Revoke(lease) => {
+                crate::schedule::Action::Lease(LeaseAction::TimeToLive(*lease))
+            }
+        }
+    }
+}
+
+impl fmt::Display for Lease {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "l{}", self.0)
+    }
+}
+
+impl fmt::Display for LeaseAction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            LeaseAction::Grant(lease, seconds) => write!(f, "lease-grant {lease} {seconds}"),
+            LeaseAction::Put(key, value, lease) => write!(f, "put-leased {key} {value} {lease}"),
+            LeaseAction::KeepAlive(lease) => write!(f, "lease-keep-alive {lease}"),
+            LeaseAction::TimeToLive(lease) => write!(f, "lease-time-to-live {lease}"),
+            LeaseAction::Keys(lease) => write!(f, "lease-keys {lease}"),
+            LeaseAction::Revoke(lease) => write!(f, "lease-revoke {lease}"),
+        }
+    }
+}

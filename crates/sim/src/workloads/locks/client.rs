@@ -1,0 +1,657 @@
+//! A client that acquires a lock or wins an election, again and again.
+//!
+//! The recipe ([`quorate_member::recipes`]) says which requests a locker has to send and which watches it has
+//! to wait for; this module carries them out. Once the locker holds the name, it writes a value that only the
+//! holder may write, under the condition that it still holds the name. Then it gives the name back. In other
+//! turns it asks for the name once more, dies, sleeps through its lease, or loses patience in the queue.
+//!
+//! In the history a locker is several clients: one for the name that it wants to hold, and one each for its
+//! requests, its renewals and its watches.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_history::{
+    ClientId, Data, EtcdOp, EtcdResponse, EtcdResult, LockResponse, MemberId, OperationId, Term,
+    Time,
+};
+use quorate_member::recipes::{Acquisition, Departure, Observation, Place, Step, proclaim};
+use quorate_member::{
+    Error, LeaseRequest, Request, Response, ResponseBody, StreamRequest, StreamResponse,
+};
+use quorate_mvcc::{
+    CancelReason, LeaseId, PutRequest, RangeRequest, RequestOp, Revision, Ttl, TxnRequest, WatchId,
+    WatchNews, WatchRequest,
+};
+use serde_json::{Value as Json, json};
+
+use crate::engine::{Input, Nanos, NodeId, TimerId};
+use crate::nodes::message::{Io, Message};
+use crate::nodes::session::ClientSession;
+use crate::nodes::translate::{lease, revision, to_watch, to_watch_response};
+use crate::nodes::watch_streams::{ClientStream, Frame};
+use crate::nodes::{ClientContext, PAUSE, world_time};
+use crate::schedule::{Ending, LockerPlan, Schedule, Turn, Wants};
+
+const ADVANCE: TimerId = TimerId(0);
+const TIMEOUT: TimerId = TimerId(1);
+const RENEW: TimerId = TimerId(2);
+const RENEWAL_TIMEOUT: TimerId = TimerId(3);
+const CHECK_CONNECTION: TimerId = TimerId(4);
+const GIVE_UP: TimerId = TimerId(5);
+
+/// How long a locker waits before it asks again.
+const BACKOFF: Nanos = Nanos::from_millis(30);
+/// The lowest of the lockers' client numbers in the history, behind the numbers of all other clients.
+const FIRST_CLIENT: u64 = 20_000;
+/// How many clients each locker is in the history.
+const CLIENTS_PER_LOCKER: u64 = 4;
+/// The lowest number of a locker's lease, behind those of all other clients' leases.
+const FIRST_LEASE: i64 = 1 << 32;
+/// More leases than one locker has in a run.
+const MAX_LEASES: i64 = 100_000;
+/// The one watch of each of its streams.
+const WATCH: WatchId = WatchId(1);
+/// The room for a watch's responses, in bytes. A locker reads each response at once.
+const WINDOW_BYTES: u64 = 1 << 20;
+
+/// A locker.
+#[derive(Debug)]
+pub(crate) struct LockerNode {
+    schedule: Arc<Schedule>,
+    index: usize,
+    /// How many turns it has begun.
+    turns: usize,
+    leases: i64,
+    connections: u32,
+    /// How often it went to another member.
+    moves: u32,
+    state: State,
+    /// The lock that it wants or gives back, as the history has it.
+    operation: Option<OperationId>,
+    asking: ClientSession,
+    renewing: ClientSession,
+    waiting: Option<Waiting>,
+    /// The last key whose deletion it waited for in this turn.
+    waited_for: Option<Bytes>,
+    /// The header of the last answer.
+    header: EtcdResult,
+    held_since_heal: bool,
+    /// Whether the locker has resigned, and may campaign again with the same lease. It takes no lock with the
+    /// lease of an earlier lock: an unlock deletes the key without a condition, as with etcd's clients, and a
+    /// late copy of the unlock would end the next hold.
+    has_session: bool,
+    /// The revision at which the observed leader joined the queue, and that of its last proclamation.
+    observed: Option<(Revision, Revision)>,
+    /// When the locker first asked for the name in this turn.
+    asked_at: Time,
+    /// The place that the locker held when it asked for the name once more in this turn.
+    asked_again_from: Option<Revision>,
+    /// The place that the locker has found gone in its last step, if any.
+    pub(crate) loss: Option<Loss>,
+}
+
+/// A locker's place is gone, and the locker has not given it up.
+#[derive(Debug)]
+pub(crate) struct Loss {
+    pub(crate) key: Bytes,
+    pub(crate) lease: LeaseId,
+    /// When the locker first asked for the place.
+    pub(crate) asked_at: Time,
+    /// A revision by which it was gone.
+    pub(crate) revision: Revision,
+}
+
+#[derive(Debug)]
+enum State {
+    /// The locker does nothing until its next turn.
+    Idle,
+    /// The locker needs a lease.
+    Granting,
+    Acquiring(Acquisition),
+    Holding(Hold),
+    Releasing(Departure),
+    Observing(Observation),
+}
+
+#[derive(Debug)]
+struct Hold {
+    place: Place,
+    /// How many writes are left.
+    writes: u32,
+    /// Whether the outcome of the last write is unknown.
+    is_unsure: bool,
+    has_slept: bool,
+}
+
+/// A watch that is open until something happens.
+#[derive(Debug)]
+struct Waiting {
+    stream: ClientStream,
+    operation: OperationId,
+    request: WatchRequest,
+}
+
+fn client(locker: usize, number: u64) -> ClientId {
+    ClientId(FIRST_CLIENT + locker as u64 * CLIENTS_PER_LOCKER + number)
+}
+
+impl LockerNode {
+    pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> LockerNode {
+        io.set_timer(ADVANCE, schedule.lockers[index].begin_at);
+        LockerNode {
+            schedule: Arc::clone(schedule),
+            index,
+            turns: 0,
+            leases: 0,
+            connections: 0,
+            moves: 0,
+            state: State::Idle,
+            operation: None,
+            asking: ClientSession::new(client(index, 1), TIMEOUT, 0, schedule),
+            renewing: ClientSession::new(client(index, 2), RENEWAL_TIMEOUT, 1, schedule),
+            waiting: None,
+            waited_for: None,
+            header: EtcdResult {
+                revision: None,
+                member: None,
+                term: None,
+                response: EtcdResponse::Done {},
+            },
+            held_since_heal: false,
+            has_session: false,
+            observed: None,
+            asked_at: Time(0),
+            asked_again_from: None,
+            loss: None,
+        }
+    }
+
+    fn plan(&self) -> &LockerPlan {
+        &self.schedule.lockers[self.index]
+    }
+
+    /// The present turn, or the first.
+    fn turn(&self) -> &Turn {
+        let turns = &self.plan().turns;
+        &turns[self.turns.saturating_sub(1) % turns.len()]
+    }
+
+    fn name(&self) -> Bytes {
+        Bytes::from(format!("lock{}", self.plan().name))
+    }
+
+    /// The key that only the holder of the name may write.
+    fn guarded_key(&self) -> Bytes {
+        Bytes::from(format!("guarded{}", self.plan().name))
+    }
+
+    fn lease(&self) -> LeaseId {
+        let number = FIRST_LEASE + self.index as i64 * MAX_LEASES + self.leases;
+        LeaseId::from_wire(number).expect("it is not 0")
+    }
+
+    fn ttl(&self) -> Nanos {
+        Nanos::from_secs(u64::from(self.plan().ttl))
+    }
+
+    /// Says why the locker is not at rest, if it is not. While no locker begins a turn, the turns under way
+    /// have to come to their end.
+    pub(crate) fn is_busy(&self) -> Option<String> {
+        let what = match self.state {
+            State::Idle => return None,
+            State::Acquiring(_) => "still waits for",
+            _ => "has not released",
+        };
+        Some(format!("locker {} {what} lock{}", self.index, self.plan().name))
+    }
+
+    /// Says what the locker lacks, if anything. Once the faults are over, every locker has to acquire
+    /// its lock, to write under it, and to release it.
+    pub(crate) fn lacks(&self) -> Option<String> {
+        let never = || format!("locker {} has not acquired lock{}", self.index, self.plan().name);
+        self.is_busy().or_else(|| (!self.held_since_heal).then(never))
+    }
+
+    pub(crate) fn handle(
+        &mut self,
+        input: Input<Message>,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        self.loss = None;
+        match input {
+            Input::Timer(ADVANCE) => self.advance(run, io),
+            Input::Timer(TIMEOUT) => {
+                self.asking.give_up(run.recorder, io);
+                self.answered(Err(Error::TimedOut), run, io);
+            }
+            Input::Timer(RENEW) => self.renew(run, io),
+            Input::Timer(RENEWAL_TIMEOUT) => {
+                self.renewing.give_up(run.recorder, io);
+                self.moves += 1;
+            }
+            Input::Timer(CHECK_CONNECTION) => self.check_connection(run, io),
+            Input::Timer(_) => self.give_up_waiting(run, io),
+            Input::Message { message: Message::Reply { id, result }, .. } => {
+                if self.renewing.waits_for(id) {
+                    let renewed = self.renewing.answered(*result, run.recorder, io);
+                    self.moves += u32::from(renewed.is_some_and(|renewed| renewed.is_err()));
+                } else if self.asking.waits_for(id)
+                    && let Some(result) = self.asking.answered(*result, run.recorder, io)
+                {
+                    self.answered(result, run, io);
+                }
+            }
+            Input::Message { message: Message::Stream { connection, number, frame }, .. } => {
+                let Some(waiting) = &mut self.waiting else { return };
+                for frame in waiting.stream.receive(connection, number, frame) {
+                    if self.ends_wait(&frame, run, io) {
+                        return self.end_wait(run, io);
+                    }
+                }
+            }
+            Input::Message { .. } | Input::Disk { .. } => unreachable!("clients get answers only"),
+        }
+    }
+
+    /// Takes the next step of the turn.
+    fn advance(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        match &self.state {
+            State::Idle => self.begin_turn(run, io),
+            State::Granting if self.has_session && self.turn().wants == Wants::Lead => {
+                io.mark("session-used-again");
+                self.has_session = false;
+                self.compete(run, io);
+                self.advance(run, io);
+            }
+            State::Granting => {
+                // An earlier request of unknown outcome may have granted a lease, which runs out by itself.
+                self.has_session = false;
+                self.leases += 1;
+                let (id, ttl) = (Some(self.lease()), Ttl(u64::from(self.plan().ttl)));
+                self.ask(Request::Lease(LeaseRequest::Grant { id, ttl }), run, io);
+            }
+            State::Acquiring(acquisition) => match acquisition.next() {
+                Step::Ask(request) => self.ask(request, run, io),
+                Step::Wait(watch) => {
+                    io.mark("lock-waited-for");
+                    self.waited_for = Some(watch.key.clone());
+                    self.wait(watch, run, io);
+                }
+                Step::Done(Ok(place)) => self.hold(place, run, io),
+                Step::Done(Err(error)) => {
+                    io.mark("lock-lost-in-the-row");
+                    let operation = self.operation.take().expect("it wants a lock");
+                    run.recorder.fail(world_time(io.now()), operation, error.to_string());
+                    self.rest(BACKOFF, io);
+                }
+            },
+            State::Holding(hold) => match self.next_request(hold, run.phase.is_healed()) {
+                Some(request) => self.ask(request, run, io),
+                None => self.end_turn(run, io),
+            },
+            State::Releasing(departure) => match departure.next() {
+                Step::Ask(request) => self.ask(request, run, io),
+                Step::Wait(_) => unreachable!("a release needs no watch"),
+                Step::Done(result) => {
+                    let operation = self.operation.take().expect("it gives a lock back");
+                    let now = world_time(io.now());
+                    match result {
+                        Ok(()) => {
+                            self.has_session =
+                                self.plan().session && self.turn().wants == Wants::Lead;
+                            run.recorder.ok(now, operation, self.header.clone());
+                        }
+                        Err(error) => run.recorder.info(now, operation, error.to_string()),
+                    }
+                    self.rest(self.turn().pace, io);
+                }
+            },
+            State::Observing(observation) => match observation.next() {
+                Step::Ask(request) => self.ask(request, run, io),
+                Step::Wait(watch) => self.wait(watch, run, io),
+                Step::Done(_) => self.rest(BACKOFF, io),
+            },
+        }
+    }
+
+    fn begin_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        if self.held_since_heal {
+            return;
+        }
+        if run.phase.is_quiet() {
+            return io.set_timer(ADVANCE, PAUSE);
+        }
+        self.turns += 1;
+        (self.waited_for, self.asked_again_from) = (None, None);
+        let is_bounded = self.turn().patience > Nanos::ZERO;
+        self.state = match self.turn().wants {
+            // In all other cases an observer competes for the name itself, so that there is a leader to
+            // observe.
+            Wants::Observe if is_bounded && !run.phase.is_healed() => {
+                io.set_timer(GIVE_UP, self.turn().patience);
+                self.observed = None;
+                State::Observing(Observation::of(self.name()))
+            }
+            _ => State::Granting,
+        };
+        self.advance(run, io);
+    }
+
+    fn ask(&mut self, request: Request, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let hasty = self.plan().haste.filter(|_| !run.phase.is_healed());
+        self.asking.wait_for(hasty.unwrap_or(self.schedule.cluster.client_timeout));
+        self.asking.ask(self.member(run), request, run.recorder, io);
+    }
+
+    fn member(&self, run: &ClientContext<'_>) -> NodeId {
+        run.members[(self.plan().member.0 + self.moves) as usize % run.members.len()]
+    }
+
+    fn answered(
+        &mut self,
+        result: Result<Response, Error>,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        if let Ok(response) = &result {
+            self.header.revision = Some(revision(response.body.revision()));
+            self.header.member = Some(MemberId(response.member.0));
+            self.header.term = Some(Term(response.term.0));
+        }
+        let failed = result.is_err();
+        let answered_at = result.as_ref().ok().map(|response| response.body.revision());
+        let (lease, asked_at) = (self.lease(), self.asked_at);
+        let loss = |key: &Bytes| {
+            answered_at.map(|revision| Loss { key: key.clone(), lease, asked_at, revision })
+        };
+        let mut pause = if failed { BACKOFF } else { Nanos::ZERO };
+        match &mut self.state {
+            State::Idle => {}
+            State::Granting if failed => {}
+            State::Granting => self.compete(run, io),
+            State::Acquiring(acquisition) => {
+                acquisition.answered(result);
+                if let Step::Done(Err(_)) = acquisition.next() {
+                    self.loss = loss(acquisition.key());
+                }
+            }
+            State::Holding(hold) => {
+                if hold.answered(result) {
+                    io.mark("lock-found-lost");
+                    self.loss = loss(&hold.place.key);
+                }
+                pause += self.turn().pace;
+            }
+            State::Releasing(departure) => departure.answered(result),
+            State::Observing(observation) => {
+                let word = last_proclamation(&result);
+                let news = observation.answered(result);
+                if news.is_some() {
+                    io.mark("leader-observed");
+                }
+                // Reads are linearizable, so a different proclamation is always a later one.
+                if word.is_some() && self.observed != word {
+                    assert!(
+                        news.is_some(),
+                        "an observer is not told what the leader says: {word:?}"
+                    );
+                    self.observed = word;
+                }
+            }
+        }
+        self.moves += u32::from(failed);
+        if pause > Nanos::ZERO { io.set_timer(ADVANCE, pause) } else { self.advance(run, io) }
+    }
+
+    /// Begins to compete for the name, now that the locker has a lease.
+    fn compete(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        io.set_timer(RENEW, self.renewal_interval());
+        if self.turn().patience > Nanos::ZERO {
+            io.set_timer(GIVE_UP, self.turn().patience);
+        }
+        let (name, id) = (self.name(), self.lease());
+        let (wanted, with) = (Data::from(&name[..]), lease(Some(id)).unwrap_or_default());
+        let asked = EtcdOp::Lock { name: wanted, lease: with };
+        let now = world_time(io.now());
+        if self.asked_again_from.is_none() {
+            self.asked_at = now;
+        }
+        self.operation = Some(run.recorder.invoke(now, client(self.index, 0), asked));
+        self.state = State::Acquiring(match self.turn().wants {
+            Wants::Lead => Acquisition::campaign(name, id, self.value_of_write(0)),
+            Wants::Lock | Wants::Observe => Acquisition::lock(name, id),
+        });
+    }
+
+    /// The value of one of the locker's writes, different each time.
+    fn value_of_write(&self, number: u32) -> Bytes {
+        let again = if self.asked_again_from.is_some() { "+" } else { "" };
+        Bytes::from(format!("{}.{}{again}.{number}", self.index, self.turns))
+    }
+
+    fn hold(&mut self, place: Place, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        io.mark("lock-held");
+        if self.asked_again_from.is_some_and(|before| before != place.revision) {
+            let (key, asked_at) = (place.key.clone(), self.asked_at);
+            self.loss = Some(Loss { key, lease: place.lease, asked_at, revision: place.revision });
+        }
+        if self.waited_for.take().is_some_and(|key| run.left_behind.contains(&key)) {
+            io.mark("lock-taken-over");
+        }
+        io.cancel_timer(GIVE_UP);
+        self.held_since_heal |= run.phase.is_healed();
+        let operation = self.operation.take().expect("it wants a lock");
+        let response = EtcdResponse::Lock(LockResponse { key: Some(Data::from(&place.key[..])) });
+        let answer = EtcdResult { response, ..self.header.clone() };
+        run.recorder.ok(world_time(io.now()), operation, answer);
+        let writes = if self.held_since_heal { 1 } else { self.turn().writes };
+        self.state = State::Holding(Hold { place, writes, is_unsure: false, has_slept: false });
+        io.set_timer(ADVANCE, self.turn().pace);
+    }
+
+    /// The request that the locker sends next as the holder; `None` once it is done.
+    fn next_request(&self, hold: &Hold, healed: bool) -> Option<Request> {
+        let key = match self.turn().wants {
+            Wants::Lead => hold.place.key.clone(),
+            Wants::Lock | Wants::Observe => self.guarded_key(),
+        };
+        if hold.is_unsure {
+            return Some(Request::Range(RangeRequest { key, ..RangeRequest::default() }));
+        }
+        if hold.writes == 0 || healed && !self.held_since_heal {
+            return None;
+        }
+        let word = self.value_of_write(hold.writes);
+        if self.turn().wants == Wants::Lead {
+            return Some(proclaim(&hold.place, word));
+        }
+        let before = RangeRequest { key: key.clone(), ..RangeRequest::default() };
+        let put = PutRequest { key, value: word, ..PutRequest::default() };
+        Some(Request::Txn(TxnRequest {
+            compare: vec![hold.place.is_held()],
+            success: vec![RequestOp::Range(before), RequestOp::Put(put)],
+            failure: Vec::new(),
+        }))
+    }
+
+    fn end_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let ends = if run.phase.is_healed() { Ending::Release } else { self.turn().ends };
+        let sleeps = self.ttl() + Nanos::from_nanos(self.ttl().as_nanos() / 2);
+        let State::Holding(hold) = &mut self.state else { unreachable!("it holds the name") };
+        match ends {
+            Ending::Sleep if !hold.has_slept => {
+                (hold.has_slept, hold.writes) = (true, 1);
+                self.stop_renewing(run, io);
+                io.set_timer(ADVANCE, sleeps);
+            }
+            Ending::Die => {
+                run.left_behind.insert(hold.place.key.clone());
+                self.rest(BACKOFF, io);
+                self.stop_renewing(run, io);
+            }
+            Ending::AskAgain if self.asked_again_from.is_none() => {
+                io.mark("lock-asked-for-again");
+                self.asked_again_from = Some(hold.place.revision);
+                self.compete(run, io);
+                self.advance(run, io);
+            }
+            Ending::Release | Ending::Sleep | Ending::AskAgain => {
+                let place = hold.place.clone();
+                let departure = match self.turn().wants {
+                    Wants::Lead => Departure::resign(&place),
+                    Wants::Lock | Wants::Observe => Departure::unlock(place.key.clone()),
+                };
+                self.release(place.key, departure, run, io);
+            }
+        }
+    }
+
+    fn release(
+        &mut self,
+        key: Bytes,
+        departure: Departure,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        let asked = EtcdOp::Unlock { key: Data::from(&key[..]) };
+        self.operation =
+            Some(run.recorder.invoke(world_time(io.now()), client(self.index, 0), asked));
+        self.state = State::Releasing(departure);
+        self.advance(run, io);
+    }
+
+    /// Ends a wait or an observation that has lasted for long enough.
+    fn give_up_waiting(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let key = match &self.state {
+            State::Acquiring(acquisition) if !run.phase.is_healed() => {
+                Some(acquisition.key().clone())
+            }
+            State::Observing(_) => None,
+            _ => return,
+        };
+        if self.waiting.is_none() {
+            // The locker first waits for the answer to its open request.
+            return io.set_timer(GIVE_UP, BACKOFF);
+        }
+        self.stop_waiting("it lost patience", run, io);
+        let Some(key) = key else { return self.rest(BACKOFF, io) };
+        io.mark("lock-given-up-in-the-row");
+        let operation = self.operation.take().expect("it wants a lock");
+        run.recorder.info(world_time(io.now()), operation, "it lost patience");
+        self.release(key.clone(), Departure::unlock(key), run, io);
+    }
+
+    fn rest(&mut self, pause: Nanos, io: &mut Io<'_>) {
+        self.state = State::Idle;
+        io.cancel_timer(GIVE_UP);
+        io.cancel_timer(RENEW);
+        io.set_timer(ADVANCE, pause);
+    }
+
+    /// The time between two renewals: a third of the lease's time, as with real clients.
+    fn renewal_interval(&self) -> Nanos {
+        Nanos::from_nanos(self.ttl().as_nanos() / 3)
+    }
+
+    fn renew(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        io.set_timer(RENEW, self.renewal_interval());
+        if !self.renewing.is_open() {
+            let request = Request::Lease(LeaseRequest::KeepAlive(self.lease()));
+            self.renewing.ask(self.member(run), request, run.recorder, io);
+        }
+    }
+
+    fn stop_renewing(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        io.cancel_timer(RENEW);
+        self.renewing.give_up(run.recorder, io);
+    }
+
+    fn wait(&mut self, watch: WatchRequest, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let request = WatchRequest { id: Some(WATCH), ..watch };
+        self.connections += 1;
+        let mut stream = ClientStream::open(self.member(run), self.connections);
+        stream.send(Frame::Ask(StreamRequest::Room(WINDOW_BYTES)), io);
+        if let Some(token) = self.asking.token() {
+            stream.send(Frame::Ask(StreamRequest::Identify(token.to_owned())), io);
+        }
+        stream.send(Frame::Ask(StreamRequest::Create(request.clone())), io);
+        let now = world_time(io.now());
+        let operation = run.recorder.invoke(now, client(self.index, 3), to_watch(&request));
+        self.waiting = Some(Waiting { stream, operation, request });
+        io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
+    }
+
+    /// Looks whether the member is still there.
+    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let Some(waiting) = &mut self.waiting else { return };
+        let has_left = !run.members.contains(&waiting.stream.member());
+        if waiting.stream.is_silent() || has_left {
+            io.mark("lock-watch-broken");
+            self.moves += 1;
+            return self.end_wait(run, io);
+        }
+        waiting.stream.send(Frame::Ping, io);
+        io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
+    }
+
+    /// Records the response to the watch, and says whether the wait is over.
+    fn ends_wait(&mut self, frame: &Frame, run: &mut ClientContext<'_>, io: &mut Io<'_>) -> bool {
+        let Frame::Tell(result) = frame else { return false };
+        let Ok(StreamResponse { response, .. }) = result.as_ref() else { return true };
+        if let WatchNews::Canceled(CancelReason::InvalidToken | CancelReason::NoToken) =
+            response.news
+        {
+            return true;
+        }
+        let Some(waiting) = &self.waiting else { return false };
+        let told = to_watch_response(&waiting.request, response);
+        run.recorder.watch(world_time(io.now()), waiting.operation, told);
+        !matches!(response.news, WatchNews::Created | WatchNews::Progress)
+    }
+
+    /// Ends the wait, for whatever reason, and looks again.
+    fn end_wait(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        self.stop_waiting("the wait is over", run, io);
+        match &mut self.state {
+            State::Acquiring(acquisition) => acquisition.woken(),
+            State::Observing(observation) => observation.woken(),
+            _ => unreachable!("nobody else waits"),
+        }
+        self.advance(run, io);
+    }
+
+    fn stop_waiting(&mut self, why: &'static str, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        if let Some(mut waiting) = self.waiting.take() {
+            io.cancel_timer(CHECK_CONNECTION);
+            waiting.stream.send(Frame::Ask(StreamRequest::Cancel(WATCH)), io);
+            run.recorder.info(world_time(io.now()), waiting.operation, why);
+        }
+    }
+
+    pub(crate) fn describe(&self) -> Json {
+        json!({ "locker": self.index, "turn": self.turns, "doing": format!("{:?}", self.state) })
+    }
+}
+
+/// The leader's last proclamation, by the revisions at which its key was created and last written.
+fn last_proclamation(answer: &Result<Response, Error>) -> Option<(Revision, Revision)> {
+    let Ok(Response { body: ResponseBody::Range(answer), .. }) = answer else { return None };
+    answer.kvs.first().map(|word| (word.create_revision, word.mod_revision))
+}
+
+impl Hold {
+    /// Takes the answer to the holder's last request. Says whether the name was found to be lost.
+    fn answered(&mut self, result: Result<Response, Error>) -> bool {
+        match result.map(|response| response.body) {
+            Ok(ResponseBody::Txn(answer)) if !answer.succeeded => {
+                self.writes = 0;
+                return true;
+            }
+            Ok(_) => (self.writes, self.is_unsure) = (self.writes.saturating_sub(1), false),
+            Err(error) => self.is_unsure |= !error.is_definite(),
+        }
+        false
+    }
+}

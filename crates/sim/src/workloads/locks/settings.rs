@@ -1,0 +1,42 @@
+//! The part of a scenario file about lockers.
+
+use serde::Deserialize;
+
+use crate::engine::document::{Misfit, misfit};
+use crate::engine::quantity::Within;
+use crate::scenario::spec::Spec;
+use crate::scenario::validation::LONGEST_TTL;
+
+/// More lockers than these would only wait for each other.
+const MOST_LOCKERS: u32 = 20;
+
+/// `[lockers]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct LockersSpec {
+    /// The number of lockers.
+    pub(crate) count: Within<u32>,
+    /// The time for which their leases are granted, in seconds.
+    pub(crate) ttl: Within<u32>,
+}
+
+impl Default for LockersSpec {
+    fn default() -> LockersSpec {
+        LockersSpec { count: Within::new(2, 4), ttl: Within::new(1, 2) }
+    }
+}
+
+/// # Errors
+/// The first value that does not fit.
+pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
+    let Some(lockers) = &spec.lockers else { return Ok(()) };
+    if lockers.count.least == 0 || lockers.count.most > MOST_LOCKERS {
+        let what = format!("count is {}..{}", lockers.count.least, lockers.count.most);
+        return misfit("lockers.count", what, format!("give 1 to {MOST_LOCKERS}"));
+    }
+    if lockers.ttl.least == 0 || lockers.ttl.most > LONGEST_TTL {
+        let what = "no run sees the end of such a lease";
+        return misfit("lockers.ttl", what, format!("give 1 to {LONGEST_TTL} seconds"));
+    }
+    Ok(())
+}

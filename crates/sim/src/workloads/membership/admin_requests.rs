@@ -1,0 +1,76 @@
+//! What an administrator asks beside changes of the group: for lists and hashes, for other addresses of a
+//! member, and for what the cluster has to refuse.
+
+use quorate_member::{
+    Alarm, AlarmKind, AlarmRequest, Error, LeaseRequest, MembersRequest, Request,
+};
+use quorate_mvcc::Revision;
+use quorate_raft::{Configuration, NodeId as RaftId};
+
+use crate::nodes::settings::peer_url;
+use crate::nodes::to_node;
+
+/// A member that there never is.
+pub(super) const NOBODY: RaftId = RaftId(2_000_000);
+/// Texts that are no address of a member.
+pub(super) const BAD_URLS: [&str; 5] =
+    ["", "n1:2380", "http://n1", "http://n1:2380/members", "ftp://n1:2380"];
+
+/// The request that a number stands for, with `present` in force.
+pub(super) fn request(number: u32, present: &Configuration) -> Request {
+    let (kind, number) = (number % 12, number as usize / 12);
+    let alarms = [AlarmKind::NoSpace, AlarmKind::Corrupt];
+    match kind {
+        0 => Request::Members(MembersRequest::List),
+        // All, or those of one kind.
+        1 => {
+            let of_kind = (number % 3).checked_sub(1).map(|at| alarms[at]);
+            Request::Alarm(AlarmRequest::List(of_kind))
+        }
+        // Nobody has raised this alarm.
+        2 => {
+            let raised = Alarm { member: NOBODY, kind: alarms[number % 2] };
+            Request::Alarm(AlarmRequest::Disarm(raised))
+        }
+        3 if number.is_multiple_of(2) => Request::Members(MembersRequest::Promote(NOBODY)),
+        3 => Request::Members(MembersRequest::Remove(NOBODY)),
+        4 => Request::Lease(LeaseRequest::List),
+        5 => Request::Hash,
+        6 => Request::HashKv(None),
+        7 => Request::HashKv(Some(Revision(number as i64 % 100))),
+        _ => Request::Members(update(number, present)),
+    }
+}
+
+/// Gives a member up to three addresses. Some of them may be another member's, or no addresses. Nobody takes the
+/// address with which a member comes to the cluster: the request may arrive when that member has left, and then
+/// it could not come back.
+fn update(number: usize, present: &Configuration) -> MembersRequest {
+    let mut members = present.members();
+    members.push(NOBODY);
+    let id = members[number % members.len()];
+    let number = number / members.len();
+    let own = peer_url(to_node(id));
+    // They are so few that two members often get the same one.
+    let [another, third] = [number, number + 1].map(|at| format!("http://10.0.0.{}:2380", at % 3));
+    let no_address = BAD_URLS[number % BAD_URLS.len()].to_owned();
+    let peer_urls = match number / 15 % 8 {
+        0 => vec![own],
+        1 => vec![another],
+        2 => vec![own, another],
+        3 => vec![another, own],
+        4 => vec![own, another, third],
+        5 => vec![third],
+        6 => vec![own, no_address],
+        _ => Vec::new(),
+    };
+    MembersRequest::Update { id, peer_urls }
+}
+
+/// Whether it is a final answer that a member, an address or a revision is not as the request needs it.
+pub(super) fn is_final(refusal: Error) -> bool {
+    matches!(
+        refusal,
+        Error::MemberNotFound | Error::PeerUrlsExist | Error::BadUrls | Error::Store(_)
+    )
+}

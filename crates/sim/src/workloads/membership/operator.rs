@@ -1,0 +1,547 @@
+//! The operator in the world, which changes the cluster as the schedule says, one thing after the other.
+//!
+//! It asks one member after the other for the leader, repeats a request that was refused for the moment, and
+//! never goes on while a change may still take effect. A refusal may come from a former leader. So the
+//! operator reads the outcome of an attempt without an answer off the configuration that is really committed,
+//! which the world shows it; a person would look until sure. The operator skips a change that makes no sense
+//! when its turn comes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_history::Recorder;
+use quorate_member::{
+    Alarm, AlarmKind, AlarmRequest, Error, MembersRequest, Request, Response, ResponseBody,
+};
+use quorate_raft::{
+    Change, ChangeError, Configuration, MembershipChange, NodeId as RaftId, Transition,
+};
+use serde_json::{Value as Json, json};
+
+use crate::engine::{Input, Io, LocalTime, Nanos, NodeId, TimerId};
+use crate::exceptions::Exception;
+use crate::nodes::admin_requests;
+use crate::nodes::login::{self, Login};
+use crate::nodes::message::Message;
+use crate::nodes::settings::peer_url;
+use crate::nodes::{to_node, to_raft_id, world_time};
+use crate::schedule::{MemberChange, OperatorAction, PlannedChange, ROOT, Schedule};
+
+const NEXT: TimerId = TimerId(0);
+const TIMEOUT: TimerId = TimerId(1);
+
+/// How long the operator waits before it asks again.
+const BACKOFF: Nanos = Nanos::from_millis(25);
+/// How long it takes to put another machine in a member's place.
+const REPLACEMENT_TIME: Nanos = Nanos::from_millis(20);
+/// How often the operator asks for a transfer. Then it leaves an unwilling cluster alone.
+const MAX_TRANSFERS: u32 = 6;
+/// How often the operator asks for a change that the cluster may refuse until other members change.
+const MAX_REFUSALS: u32 = 20;
+/// How often the operator looks whether a removed member's machine may be replaced.
+const MAX_WAITS: u32 = 40;
+
+/// A false alarm: it says that a member differs from the others, by an id that no member has.
+pub(crate) const FALSE_ALARM: Alarm = Alarm { member: RaftId(1_000_000), kind: AlarmKind::Corrupt };
+
+/// The operator.
+#[derive(Debug)]
+pub(crate) struct OperatorNode {
+    schedule: Arc<Schedule>,
+    /// The index of the present operation in the schedule.
+    position: usize,
+    /// The member that the operator asks: the leader, as far as it knows.
+    target: NodeId,
+    requests: u32,
+    open: Option<u32>,
+    login: Login,
+    /// Whether the open request is a step of the operator's login.
+    is_logging_in: bool,
+    attempts: u32,
+    /// How often the present replacement had to wait for others to hear of a removal.
+    waits: u32,
+    /// The configuration to which the present change leads, once the operator has asked for it.
+    expected: Option<Expected>,
+    /// The members whose machine was replaced, and the time from which nothing is left of their earlier
+    /// lives.
+    clean_from: BTreeMap<NodeId, LocalTime>,
+}
+
+/// The parts of the world that the operator needs for a moment.
+pub(crate) struct OperatorContext<'a> {
+    /// The latest configuration that is committed anywhere.
+    pub(crate) committed: &'a Configuration,
+    /// Whether a member may forget everything without harm to the cluster.
+    pub(crate) may_replace: &'a dyn Fn(NodeId) -> bool,
+    /// Whether a group has a quorum without the members whose disks are damaged.
+    pub(crate) may_change_to: &'a dyn Fn(&Configuration) -> bool,
+    /// Whether a member stays down, at least for now.
+    pub(crate) stays_down: &'a dyn Fn(NodeId) -> bool,
+    pub(crate) recorder: &'a mut Recorder,
+}
+
+/// The next step for the present operation.
+enum Step {
+    Ask(Request),
+    Wait(Nanos),
+    Skip(String),
+    ReplaceMachine(NodeId),
+}
+
+/// The change of the configuration that a request of the operator is to make.
+#[derive(Debug)]
+struct Expected {
+    from: Configuration,
+    to: Configuration,
+}
+
+impl OperatorNode {
+    pub(crate) fn boot(schedule: &Arc<Schedule>, io: &mut Io<'_, Message>) -> OperatorNode {
+        io.set_timer(NEXT, Nanos::ZERO);
+        OperatorNode {
+            schedule: Arc::clone(schedule),
+            position: 0,
+            target: NodeId(0),
+            requests: 0,
+            open: None,
+            login: Login::of(Some(ROOT.to_owned())),
+            is_logging_in: false,
+            attempts: 0,
+            waits: 0,
+            expected: None,
+            clean_from: BTreeMap::new(),
+        }
+    }
+
+    /// The request whose answer the operator waits for. It has closed the connections of all others.
+    pub(crate) fn open(&self) -> Option<u32> {
+        self.open
+    }
+
+    /// The present change; `None` once all is done.
+    pub(crate) fn present(&self) -> Option<&PlannedChange> {
+        self.schedule.operator.operations.get(self.position)
+    }
+
+    /// The configuration that the operator has asked for, and still waits for.
+    pub(crate) fn expected(&self) -> Option<&Configuration> {
+        self.expected.as_ref().map(|expected| &expected.to)
+    }
+
+    /// All changes that are left to do.
+    pub(crate) fn planned(&self) -> &[PlannedChange] {
+        &self.schedule.operator.operations[self.position..]
+    }
+
+    pub(crate) fn handle(
+        &mut self,
+        input: Input<Message>,
+        run: &mut OperatorContext<'_>,
+        io: &mut Io<'_, Message>,
+    ) {
+        match input {
+            Input::Timer(NEXT) => self.proceed(run, io),
+            Input::Timer(_) => {
+                self.open = None;
+                self.ask_another(io);
+            }
+            Input::Message { message: Message::Reply { id, result }, .. } => {
+                if self.open == Some(id) || self.is_late_hash(&result) {
+                    self.open = None;
+                    io.cancel_timer(TIMEOUT);
+                    match *result {
+                        result if self.is_logging_in => self.continue_login(id, result, io),
+                        Ok(response) => self.succeed(&response, run, io),
+                        Err(error) => self.fail(error, run, io),
+                    }
+                }
+            }
+            Input::Message { .. } | Input::Disk { .. } => unreachable!("it gets replies only"),
+        }
+    }
+
+    /// Whether an answer is a hash while the operator waits for one. A member takes a hash in many steps, which
+    /// may last longer than the operator's timeout. Each further request would only wait behind the earlier
+    /// ones.
+    fn is_late_hash(&self, result: &Result<Response, Error>) -> bool {
+        let is_hash = |response: &Response| {
+            matches!(response.body, ResponseBody::Hash { .. } | ResponseBody::HashKv(_))
+        };
+        let has_asked = self.attempts > 0 && !self.is_logging_in;
+        has_asked && result.as_ref().is_ok_and(is_hash) && self.wants_hash()
+    }
+
+    pub(crate) fn wants_hash(&self) -> bool {
+        let Some(OperatorAction::Administer(number)) = self.present().map(|it| &it.action) else {
+            return false;
+        };
+        let request = admin_requests::request(*number, &Configuration::default());
+        matches!(request, Request::Hash | Request::HashKv(_))
+    }
+
+    fn proceed(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
+        loop {
+            let Some(planned) = self.present().cloned() else { return };
+            let begins = LocalTime::EPOCH + planned.not_before;
+            if begins > io.now() {
+                return io.set_timer(NEXT, begins.since(io.now()));
+            }
+            if self.has_happened(run.committed) {
+                self.finish(run, io);
+                continue;
+            }
+            match self.step(&planned.action, run, io.now()) {
+                Step::Wait(time) => {
+                    return io.set_timer(NEXT, time);
+                }
+                Step::Ask(request) => {
+                    if self.attempts == 0 {
+                        record(run, io, &planned, "begins", None);
+                    }
+                    return self.ask(request, io);
+                }
+                Step::ReplaceMachine(node) => {
+                    // The new machine would take messages to the member's earlier life for its own.
+                    let drained = self.schedule.longest_message().unwrap_or(Nanos::ZERO);
+                    let takes = REPLACEMENT_TIME.saturating_add(drained);
+                    io.replace_machine(node, takes);
+                    self.clean_from.insert(node, io.now().saturating_add(takes));
+                    self.finish(run, io);
+                }
+                Step::Skip(why) => self.skip(&why, run, io),
+            }
+        }
+    }
+
+    fn step(&mut self, action: &OperatorAction, run: &OperatorContext<'_>, now: LocalTime) -> Step {
+        let committed = run.committed;
+        match action {
+            OperatorAction::Transfer(node) => {
+                let to = to_raft_id(*node);
+                if committed.is_voter(to) {
+                    self.transfer(to, run)
+                } else {
+                    Step::Skip(format!("{node} does not vote"))
+                }
+            }
+            OperatorAction::TransferAny(number) => {
+                let leader = to_raft_id(self.target);
+                let mut others = committed.voters.clone();
+                others.retain(|voter| *voter != leader);
+                match others.get(*number as usize % others.len().max(1)) {
+                    Some(to) => self.transfer(*to, run),
+                    None => Step::Skip("nobody else votes".to_owned()),
+                }
+            }
+            OperatorAction::ReplaceDisk(node) => self.replacement(*node, run, now),
+            OperatorAction::FalseAlarm => {
+                Step::Ask(Request::Alarm(AlarmRequest::Activate(FALSE_ALARM)))
+            }
+            OperatorAction::Administer(number) => {
+                Step::Ask(admin_requests::request(*number, committed))
+            }
+            _ => self.change(action, run, now),
+        }
+    }
+
+    /// The operator asks only once for a transfer to a member that stays down, which the leader has to give
+    /// up. Each further attempt would take from the time in which the cluster has to become live.
+    fn transfer(&self, to: RaftId, run: &OperatorContext<'_>) -> Step {
+        if self.attempts > 0 && (run.stays_down)(to_node(to)) {
+            return Step::Skip(format!("{} does not come back", to_node(to)));
+        }
+        Step::Ask(Request::TransferLeadership(to))
+    }
+
+    fn replacement(&mut self, node: NodeId, run: &OperatorContext<'_>, now: LocalTime) -> Step {
+        let committed = run.committed;
+        let leaving = committed.is_joint() && committed.auto_leave;
+        if after_leaving(committed).contains(to_raft_id(node)) || committed.is_joint() && !leaving {
+            return Step::Skip(format!("{node} belongs to the cluster"));
+        }
+        if leaving {
+            return Step::Wait(BACKOFF);
+        }
+        match self.clean_from.get(&node) {
+            Some(clean) if *clean > now => Step::Wait(clean.since(now)),
+            _ if (run.may_replace)(node) => Step::ReplaceMachine(node),
+            _ if self.waits < MAX_WAITS => {
+                self.waits += 1;
+                Step::Wait(BACKOFF)
+            }
+            _ => Step::Skip(format!("others still go by a group with {node}")),
+        }
+    }
+
+    fn change(
+        &mut self,
+        action: &OperatorAction,
+        run: &OperatorContext<'_>,
+        now: LocalTime,
+    ) -> Step {
+        let committed = run.committed;
+        let change = to_change(action);
+        let present = after_leaving(committed);
+        let request = as_administrator(action, &present);
+        // A late copy of an earlier request may have changed the group meanwhile.
+        self.expected.take_if(|expected| expected.from != present);
+        if self.expected.is_none() {
+            let leaving = committed.is_joint() && committed.auto_leave;
+            if leaving && matches!(action, OperatorAction::ChangeExplicit(_)) {
+                // Otherwise a refusal would not say which change's joint configuration is in the way.
+                return Step::Wait(BACKOFF);
+            }
+            if let OperatorAction::Promote(node) = action
+                && !present.learners.contains(&to_raft_id(*node))
+            {
+                return Step::Skip(format!("{node} is no learner"));
+            }
+            let next = match present.changed_by(&change) {
+                Ok(next) => next,
+                Err(error) => return Step::Skip(error.to_string()),
+            };
+            if !(run.may_change_to)(&next) {
+                return Step::Skip("the group would depend on a damaged disk".to_owned());
+            }
+            let joining = next.members().into_iter().filter(|member| !present.contains(*member));
+            let clean = joining.filter_map(|member| self.clean_from.get(&to_node(member))).max();
+            if let Some(clean) = clean.filter(|clean| **clean > now) {
+                return Step::Wait(clean.since(now));
+            }
+            self.expected = Some(Expected { from: present, to: next });
+        }
+        Step::Ask(request.unwrap_or(Request::ChangeMembers(change)))
+    }
+
+    /// Whether the present change was asked for, and is committed.
+    fn has_happened(&self, committed: &Configuration) -> bool {
+        let Some(expected) = self.expected() else { return false };
+        committed == expected || *committed == after_leaving(expected)
+    }
+
+    /// Sends the request. If a login is due, the operator logs in first and comes back to the request.
+    fn ask(&mut self, request: Request, io: &mut Io<'_, Message>) {
+        self.attempts += 1;
+        let request = self.login.begin().unwrap_or(request);
+        self.send(request, io);
+    }
+
+    fn continue_login(
+        &mut self,
+        id: u32,
+        result: Result<Response, Error>,
+        io: &mut Io<'_, Message>,
+    ) {
+        match self.login.take_answer(self.target, result, format!("o{id}"), io) {
+            login::Step::Ask(request) => self.send(request, io),
+            login::Step::In(_) => io.set_timer(NEXT, Nanos::ZERO),
+            login::Step::Out(_) => self.ask_another(io),
+        }
+    }
+
+    fn send(&mut self, request: Request, io: &mut Io<'_, Message>) {
+        let id = self.requests;
+        self.requests += 1;
+        self.open = Some(id);
+        self.is_logging_in = login::is_login(&request);
+        let credential = self.login.token.clone().filter(|_| !self.is_logging_in);
+        io.send(self.target, Message::Request { id, credential, request: Box::new(request) });
+        io.set_timer(TIMEOUT, self.schedule.cluster.client_timeout);
+    }
+
+    fn ask_another(&mut self, io: &mut Io<'_, Message>) {
+        self.target = NodeId((self.target.0 + 1) % self.schedule.cluster.member_nodes());
+        io.set_timer(NEXT, BACKOFF);
+    }
+
+    fn succeed(
+        &mut self,
+        response: &Response,
+        run: &mut OperatorContext<'_>,
+        io: &mut Io<'_, Message>,
+    ) {
+        match &response.body {
+            ResponseBody::Transferred { .. } => io.mark("transfer-done"),
+            ResponseBody::Members { .. }
+            | ResponseBody::Alarm { .. }
+            | ResponseBody::Lease(_)
+            | ResponseBody::Hash { .. }
+            | ResponseBody::HashKv { .. } => {}
+            other => unreachable!("{other:?} answers nothing that an operator asks"),
+        }
+        self.finish(run, io);
+        io.set_timer(NEXT, Nanos::ZERO);
+    }
+
+    fn fail(&mut self, error: Error, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
+        if self.login.is_demanded(error) {
+            return io.set_timer(NEXT, Nanos::ZERO);
+        }
+        let action = self.present().map(|planned| &planned.action);
+        let transfers =
+            matches!(action, Some(OperatorAction::Transfer(_) | OperatorAction::TransferAny(_)));
+        let administers = matches!(action, Some(OperatorAction::Administer(_)));
+        if administers && admin_requests::is_final(error) {
+            self.finish(run, io);
+            return io.set_timer(NEXT, Nanos::ZERO);
+        }
+        if transfers && (error == Error::BadTransferee || self.attempts >= MAX_TRANSFERS) {
+            self.skip(&error.to_string(), run, io);
+            return io.set_timer(NEXT, Nanos::ZERO);
+        }
+        let awaited: &[RaftId] = match error {
+            Error::Unhealthy => {
+                io.mark("refused-as-unhealthy");
+                &run.committed.voters
+            }
+            Error::LearnerNotReady => &run.committed.learners,
+            _ => &[],
+        };
+        if let Some(down) =
+            awaited.iter().map(|id| to_node(*id)).find(|node| (run.stays_down)(*node))
+        {
+            // The operator would wait for this member for ever.
+            self.skip(&format!("{down} does not come back"), run, io);
+            return io.set_timer(NEXT, Nanos::ZERO);
+        }
+        let may_stay = matches!(error, Error::NotEnoughStarted | Error::TooManyLearners);
+        if may_stay && self.attempts >= MAX_REFUSALS {
+            self.skip(&error.to_string(), run, io);
+            return io.set_timer(NEXT, Nanos::ZERO);
+        }
+        match error {
+            // The leader has answered, and may take the request later. Another member may be down, and
+            // asking it would cost a timeout.
+            Error::Change(
+                ChangeError::Pending(_)
+                | ChangeError::NothingCommittedInTerm(_)
+                | ChangeError::Joint,
+            )
+            | Error::Unhealthy
+            | Error::NotEnoughStarted
+            | Error::TooManyLearners
+            | Error::TooManyRequests => io.set_timer(NEXT, BACKOFF),
+            // Another member leads, or will; the answer's view of the membership is outdated.
+            _ => self.ask_another(io),
+        }
+    }
+
+    fn skip(&mut self, why: &str, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
+        io.mark("operator-skipped");
+        io.mark(Exception::OperatorSkipped.mark());
+        if let Some(planned) = self.present() {
+            record(run, io, planned, "skipped", Some(why));
+        }
+        self.advance();
+    }
+
+    fn finish(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
+        if let Some(planned) = self.present() {
+            let members = run.committed.to_string();
+            record(run, io, planned, "done", Some(&members));
+        }
+        if let Some(expected) = self.expected() {
+            let voters = &after_leaving(expected).voters;
+            let founded = self.schedule.cluster.members;
+            let stayed = voters.iter().filter(|voter| to_node(**voter).0 < founded).count();
+            if stayed * 2 < founded as usize {
+                io.mark("majority-replaced");
+            }
+            if voters.iter().any(|voter| self.clean_from.contains_key(&to_node(*voter))) {
+                io.mark("replaced-member-returned");
+            }
+        }
+        self.advance();
+    }
+
+    fn advance(&mut self) {
+        self.position += 1;
+        self.attempts = 0;
+        self.waits = 0;
+        self.expected = None;
+    }
+
+    pub(crate) fn describe(&self) -> Json {
+        json!({
+            "operator": self.present().map(ToString::to_string),
+            "attempts": self.attempts,
+        })
+    }
+}
+
+/// The configuration that this one becomes by itself, or this one if it stays as it is.
+fn after_leaving(configuration: &Configuration) -> Configuration {
+    let left = configuration.changed_by(&MembershipChange::leave());
+    let by_itself = left.ok().filter(|_| configuration.auto_leave);
+    by_itself.unwrap_or_else(|| configuration.clone())
+}
+
+/// Records an act of the operator among the faults, for people and the viewer.
+fn record(
+    run: &mut OperatorContext<'_>,
+    io: &Io<'_, Message>,
+    planned: &PlannedChange,
+    outcome: &str,
+    detail: Option<&str>,
+) {
+    let mut event = json!({
+        "kind": "operator", "action": planned.action.to_string(), "outcome": outcome,
+    });
+    if let Some(detail) = detail {
+        let name = if outcome == "skipped" { "reason" } else { "members" };
+        event[name] = detail.into();
+    }
+    run.recorder.fault(world_time(io.now()), event);
+}
+
+/// The request of an administrator of etcd for an action; `None` where only consensus has such a change.
+fn as_administrator(action: &OperatorAction, present: &Configuration) -> Option<Request> {
+    let add = |node: NodeId, is_learner| MembersRequest::Add {
+        id: to_raft_id(node),
+        peer_urls: vec![peer_url(node)],
+        is_learner,
+    };
+    let is_learner = |node: NodeId| present.learners.contains(&to_raft_id(node));
+    Some(Request::Members(match action {
+        OperatorAction::AddVoter(node) | OperatorAction::Promote(node) if is_learner(*node) => {
+            MembersRequest::Promote(to_raft_id(*node))
+        }
+        OperatorAction::AddVoter(node) => add(*node, false),
+        OperatorAction::AddLearner(node) if !present.contains(to_raft_id(*node)) => {
+            add(*node, true)
+        }
+        OperatorAction::Remove(node) => MembersRequest::Remove(to_raft_id(*node)),
+        _ => return None,
+    }))
+}
+
+/// # Panics
+/// If the action changes no membership.
+fn to_change(action: &OperatorAction) -> MembershipChange {
+    let single = MembershipChange::single;
+    let several = |changes: &[MemberChange], transition| {
+        let change = |change: &MemberChange| match change {
+            MemberChange::Voter(node) => Change::AddVoter(to_raft_id(*node)),
+            MemberChange::Learner(node) => Change::AddLearner(to_raft_id(*node)),
+            MemberChange::Remove(node) => Change::Remove(to_raft_id(*node)),
+        };
+        MembershipChange { changes: changes.iter().map(change).collect(), transition }
+    };
+    match action {
+        OperatorAction::AddVoter(node) | OperatorAction::Promote(node) => {
+            single(Change::AddVoter(to_raft_id(*node)))
+        }
+        OperatorAction::AddLearner(node) | OperatorAction::Demote(node) => {
+            single(Change::AddLearner(to_raft_id(*node)))
+        }
+        OperatorAction::Remove(node) => single(Change::Remove(to_raft_id(*node))),
+        OperatorAction::Change(changes) => several(changes, Transition::Auto),
+        OperatorAction::ChangeExplicit(changes) => several(changes, Transition::JointExplicit),
+        OperatorAction::Leave => MembershipChange::leave(),
+        OperatorAction::Transfer(_)
+        | OperatorAction::TransferAny(_)
+        | OperatorAction::ReplaceDisk(_)
+        | OperatorAction::FalseAlarm
+        | OperatorAction::Administer(_) => unreachable!("{action} changes no membership"),
+    }
+}

@@ -1,0 +1,468 @@
+//! A watcher in the world: it follows its keys from member to member, whatever happens.
+//!
+//! When it hears nothing any more, is canceled, or has stayed for long enough, it goes on where it
+//! was: behind the last revision of which it was told. It gives room back as fast as it reads, and
+//! records each response for each of its watches.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use quorate_auth::Error as AuthError;
+use quorate_history::{ClientId, EtcdResponse, EtcdResult, MemberId, OperationId, Term};
+use quorate_member::{Error, StreamRequest, StreamResponse};
+use quorate_mvcc::{CancelReason, Revision, WatchId, WatchNews, WatchRequest};
+use serde_json::{Value as Json, json};
+
+use crate::engine::{Input, Nanos, TimerId};
+use crate::nodes::message::{Io, Message};
+use crate::nodes::session::ClientSession;
+use crate::nodes::translate::{key_range, revision, to_watch, to_watch_response};
+use crate::nodes::watch_streams::{ClientStream, Connection, Frame};
+use crate::nodes::{ClientContext, world_time};
+use crate::schedule::{PlannedWatch, Schedule, WatchStart, WatcherPlan};
+
+const CONNECT: TimerId = TimerId(0);
+const CHECK_CONNECTION: TimerId = TimerId(1);
+const READ: TimerId = TimerId(2);
+const LEAVE: TimerId = TimerId(3);
+const TIMEOUT: TimerId = TimerId(4);
+
+/// How long it waits before it tries another member.
+const BACKOFF: Nanos = Nanos::from_millis(20);
+/// The lowest client number of a watch in the history, behind the numbers of the ordinary clients.
+const FIRST_CLIENT: u64 = 10_000;
+/// More watches than one watcher has.
+const MAX_WATCHES: u64 = 100;
+/// The number of the watcher's client that logs in.
+const LOGIN_CLIENT: u64 = MAX_WATCHES - 1;
+
+/// A watcher.
+#[derive(Debug)]
+pub(crate) struct WatcherNode {
+    schedule: Arc<Schedule>,
+    index: usize,
+    /// Whether the watcher [relies on asking](relies_on_asking) how far it is.
+    asks: bool,
+    session: Option<Session>,
+    /// How many connections it had.
+    connections: u32,
+    watches: Vec<Watching>,
+    /// The client that logs in when a member demands it.
+    pub(super) asking: ClientSession,
+}
+
+/// A connection, as the watcher sees it.
+#[derive(Debug)]
+struct Session {
+    stream: ClientStream,
+    pings: u32,
+    /// How many bytes have arrived and were not read.
+    unread: u64,
+    /// The watches that the member was asked for and has not confirmed, in order.
+    asked: VecDeque<usize>,
+    names: BTreeMap<WatchId, usize>,
+    /// Whether the watcher ends its watches, to go on at another member.
+    is_leaving: bool,
+}
+
+/// One watch, over all its connections.
+#[derive(Debug)]
+struct Watching {
+    request: WatchRequest,
+    start: WatchStart,
+    /// Whether the watcher cancels the watch as soon as it is created.
+    passing: bool,
+    operation: Option<OperationId>,
+    /// The next revision that the watch needs. It was told everything before, or does not need it.
+    next: Option<Revision>,
+}
+
+impl Watching {
+    /// Whether it was not told all that happened up to a revision.
+    fn is_behind(&self, through: Revision) -> bool {
+        !self.passing && self.next.is_none_or(|next| next <= through)
+    }
+
+    fn wants_no_changes(&self) -> bool {
+        self.request.no_put && self.request.no_delete
+    }
+}
+
+/// Whether a watcher relies on asking how far it is. Other watchers wait until a member tells them. Members
+/// do not answer while one of the watches is to begin later, unless the watcher cancels that one.
+fn relies_on_asking(plan: &WatcherPlan, index: usize) -> bool {
+    let may_begin_later =
+        |watch: &PlannedWatch| matches!(watch.start, WatchStart::Ahead(_)) && !watch.passing;
+    !index.is_multiple_of(2) && !plan.watches.iter().any(may_begin_later)
+}
+
+/// One of a watcher's clients in the history. Each of its watches is a client of its own.
+fn client(watcher: usize, number: u64) -> ClientId {
+    ClientId(FIRST_CLIENT + watcher as u64 * MAX_WATCHES + number)
+}
+
+impl Watching {
+    /// `progress`: the member tells how far it is without being asked.
+    fn new(planned: &PlannedWatch, progress: bool) -> Watching {
+        let (key, range_end) = key_range(planned.keys);
+        let request = WatchRequest {
+            key,
+            range_end,
+            prev_kv: planned.prev_kv,
+            progress,
+            fragment: planned.fragment,
+            no_put: planned.no_put,
+            no_delete: planned.no_delete,
+            ..WatchRequest::default()
+        };
+        let PlannedWatch { start, passing, .. } = *planned;
+        Watching { request, start, passing, operation: None, next: None }
+    }
+}
+
+impl WatcherNode {
+    pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> WatcherNode {
+        let plan = &schedule.watchers[index];
+        let asks = relies_on_asking(plan, index);
+        io.set_timer(CONNECT, plan.begin_at);
+        WatcherNode {
+            schedule: Arc::clone(schedule),
+            index,
+            asks,
+            session: None,
+            connections: 0,
+            watches: plan.watches.iter().map(|watch| Watching::new(watch, !asks)).collect(),
+            asking: ClientSession::new(client(index, LOGIN_CLIENT), TIMEOUT, 0, schedule)
+                .by(plan.user.clone()),
+        }
+    }
+
+    fn plan(&self) -> &WatcherPlan {
+        &self.schedule.watchers[self.index]
+    }
+
+    /// How far its watches have come on their way to a revision, all together.
+    pub(crate) fn position(&self, through: Revision) -> i64 {
+        let next = self.watches.iter().filter_map(|watch| watch.next);
+        next.map(|next| next.0.min(through.0.saturating_add(1))).sum()
+    }
+
+    /// Says which news up to a revision the watcher lacks, if any. `quiet`: nothing has happened since.
+    pub(crate) fn lacks(&self, through: Revision, quiet: bool) -> Option<String> {
+        // A user may lack a permission, so only the watches that a member has confirmed count.
+        let is_confirmed = |at| self.session.iter().any(|it| it.names.values().any(|of| *of == at));
+        // A watch that wants no changes hears only how far it is. A member does not tell that on a stream
+        // whose client reads more slowly than changes happen. The news of the stream's other watches then
+        // shows that the stream works.
+        let is_up_to_date = |watch: &Watching| !watch.passing && !watch.is_behind(through);
+        let may_wait = !quiet && self.watches.iter().any(is_up_to_date);
+        let lacks = self.watches.iter().enumerate().position(|(at, watch)| {
+            (self.plan().user.is_none() || is_confirmed(at))
+                && watch.is_behind(through)
+                && !(may_wait && (self.asks || watch.wants_no_changes()))
+        });
+        lacks.map(|at| {
+            let next = self.watches[at].next.map_or("nothing".to_owned(), |next| {
+                format!("only what is before revision {next}")
+            });
+            format!("watch {at} of watcher {} was told {next}, not all up to {through}", self.index)
+        })
+    }
+
+    pub(crate) fn handle(
+        &mut self,
+        input: Input<Message>,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        match input {
+            Input::Timer(CONNECT) => self.connect(run, io),
+            Input::Timer(CHECK_CONNECTION) => self.check_connection(run, io),
+            Input::Timer(READ) => self.read(io),
+            Input::Timer(LEAVE) => self.leave(run, io),
+            Input::Timer(_) => {
+                self.asking.give_up(run.recorder, io);
+                io.set_timer(CONNECT, BACKOFF);
+            }
+            Input::Message { message: Message::Reply { id, result }, .. } => {
+                if self.asking.waits_for(id)
+                    && self.asking.answered(*result, run.recorder, io).is_some()
+                {
+                    io.set_timer(CONNECT, BACKOFF);
+                }
+            }
+            Input::Message { message: Message::Stream { connection, number, frame }, .. } => {
+                self.receive(connection, number, frame, run, io);
+            }
+            Input::Message { .. } | Input::Disk { .. } => unreachable!("watchers get answers only"),
+        }
+    }
+
+    fn connect(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let (first, room, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
+        let next = run.members[(first + self.connections) as usize % run.members.len()];
+        let member = self.asking.login.next_member(next, run.phase.is_healed());
+        self.connections += 1;
+        self.session = Some(Session {
+            stream: ClientStream::open(member, self.connections),
+            pings: 0,
+            unread: 0,
+            asked: VecDeque::new(),
+            names: BTreeMap::new(),
+            is_leaving: false,
+        });
+        if let Some(token) = self.asking.token() {
+            let identify = StreamRequest::Identify(token.to_owned());
+            self.send(Frame::Ask(identify), io);
+        }
+        self.send(Frame::Ask(StreamRequest::Room(u64::from(room))), io);
+        for at in 0..self.watches.len() {
+            self.open(at, run, io);
+        }
+        io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
+        io.set_timer(LEAVE, stays);
+    }
+
+    /// Asks for a watch from the revision that it needs next.
+    fn open(&mut self, at: usize, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let names = self.index.is_multiple_of(2);
+        let watch = &mut self.watches[at];
+        watch.request.id = names.then_some(WatchId(at as i64 + 1));
+        let first = |revision: i64| Some(Revision(revision.max(1)));
+        watch.request.start = match (watch.next, watch.start) {
+            // A watch that begins with the next change would keep the others waiting for their answer.
+            (Some(next), _) if self.asks => first(next.0.min(run.counts.newest)),
+            (Some(next), _) => Some(next),
+            (None, WatchStart::Now) => None,
+            (None, WatchStart::Back(back)) => first(run.counts.newest - i64::from(back)),
+            (None, WatchStart::Ahead(ahead)) => first(run.counts.newest + i64::from(ahead)),
+        };
+        if watch.next.is_some() {
+            io.mark("watch-resumed");
+        }
+        let client = client(self.index, at as u64);
+        let now = world_time(io.now());
+        watch.operation = Some(run.recorder.invoke(now, client, to_watch(&watch.request)));
+        watch.next = watch.request.start;
+        let create = StreamRequest::Create(watch.request.clone());
+        self.session.as_mut().expect("it is connected").asked.push_back(at);
+        self.send(Frame::Ask(create), io);
+    }
+
+    fn send(&mut self, frame: Frame, io: &mut Io<'_>) {
+        self.session.as_mut().expect("it is connected").stream.send(frame, io);
+    }
+
+    /// Looks whether the member is still there.
+    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let Some(session) = &mut self.session else { return };
+        if session.stream.is_silent() {
+            return self.reconnect("the watcher heard nothing any more", run, io);
+        }
+        if !run.members.contains(&session.stream.member()) {
+            return self.reconnect("the member has left the cluster", run, io);
+        }
+        session.pings += 1;
+        let asks_now = self.asks || (session.pings.is_multiple_of(2) && !run.phase.is_quiet());
+        self.send(Frame::Ping, io);
+        if asks_now {
+            self.send(Frame::Ask(StreamRequest::Progress), io);
+        }
+        io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
+    }
+
+    fn read(&mut self, io: &mut Io<'_>) {
+        let Some(session) = &mut self.session else { return };
+        let read = std::mem::take(&mut session.unread);
+        self.send(Frame::Ask(StreamRequest::Room(read)), io);
+    }
+
+    /// Ends its watches, and goes on elsewhere when that is confirmed.
+    fn leave(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let Some(session) = &mut self.session else { return };
+        if !session.asked.is_empty() {
+            return self.reconnect("a watch was not confirmed in time", run, io);
+        }
+        // Once the faults are over the watcher stays, and its member has to tell it everything.
+        if run.phase.is_healed() {
+            return;
+        }
+        if session.names.is_empty() {
+            return self.reconnect("it left", run, io);
+        }
+        session.is_leaving = true;
+        for watch in session.names.keys().copied().collect::<Vec<_>>() {
+            self.send(Frame::Ask(StreamRequest::Cancel(watch)), io);
+        }
+    }
+
+    fn reconnect(&mut self, why: &'static str, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        for watch in &mut self.watches {
+            if let Some(operation) = watch.operation.take() {
+                run.recorder.info(world_time(io.now()), operation, why);
+            }
+        }
+        self.session = None;
+        io.cancel_timer(READ);
+        io.cancel_timer(LEAVE);
+        io.set_timer(CONNECT, BACKOFF);
+    }
+
+    fn receive(
+        &mut self,
+        connection: Connection,
+        number: u32,
+        frame: Frame,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        let Some(session) = &mut self.session else { return };
+        for frame in session.stream.receive(connection, number, frame) {
+            if self.session.is_none() {
+                return;
+            }
+            match frame {
+                Frame::Tell(result) => match *result {
+                    Ok(response) => self.handle_response(&response, run, io),
+                    Err(error) => self.handle_error(error, run, io),
+                },
+                Frame::Pong => {}
+                Frame::Ask(_) | Frame::Ping => unreachable!("only watchers send these"),
+            }
+        }
+    }
+
+    fn handle_error(&mut self, error: Error, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let member = self.session.as_ref().expect("it is connected").stream.member();
+        self.reconnect("the member ended the stream", run, io);
+        if self.asking.log_in(member, error, run.recorder, io) {
+            io.cancel_timer(CONNECT);
+        }
+    }
+
+    fn handle_response(
+        &mut self,
+        told: &StreamResponse,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        let response = &told.response;
+        if let WatchNews::Canceled(CancelReason::InvalidToken | CancelReason::NoToken) =
+            response.news
+        {
+            return self.handle_error(Error::Auth(AuthError::InvalidToken), run, io);
+        }
+        let session = self.session.as_mut().expect("it is connected");
+        let plan = &self.schedule.watchers[self.index];
+        let (piece, before) = (u64::from(plan.piece.min(plan.room).max(1)), session.unread);
+        session.unread += response.size() as u64;
+        if before < piece && piece <= session.unread {
+            io.set_timer(READ, plan.reading);
+        }
+        if response.news == WatchNews::Created {
+            let at = session.asked.pop_front().expect("it was asked for");
+            session.names.insert(response.watch, at);
+        }
+        if let (WatchId::ALL, WatchNews::Canceled(reason)) = (response.watch, &response.news) {
+            let at = session.asked.pop_front().expect("it was asked for");
+            return self.refuse_watch(at, *reason, run, io);
+        }
+        let concerned: Vec<usize> = match response.watch {
+            WatchId::ALL => session.names.values().copied().collect(),
+            watch => session.names.get(&watch).copied().into_iter().collect(),
+        };
+        let now = world_time(io.now());
+        for at in concerned {
+            let watch = &mut self.watches[at];
+            let operation = watch.operation.expect("it is open");
+            run.recorder.watch(now, operation, to_watch_response(&watch.request, response));
+            match &response.news {
+                WatchNews::Created => {
+                    watch.next.get_or_insert(response.revision.next());
+                    if watch.passing {
+                        io.mark("watch-canceled");
+                        self.send(Frame::Ask(StreamRequest::Cancel(response.watch)), io);
+                    }
+                }
+                WatchNews::Events { events, is_fragment: false } => {
+                    let last = events.last().expect("there is one").kv.mod_revision;
+                    watch.next = Some(last.next());
+                }
+                WatchNews::Events { .. } => io.mark("watch-fragment"),
+                WatchNews::Progress => {
+                    io.mark("watch-progress");
+                    watch.next = watch.next.max(Some(response.revision.next()));
+                }
+                WatchNews::Canceled(reason) => {
+                    self.take_cancellation(at, *reason, told, run, io);
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Notes that a member refused to create a watch.
+    fn refuse_watch(
+        &mut self,
+        at: usize,
+        reason: CancelReason,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        assert_eq!(reason, CancelReason::NotPermitted, "a planned watch is a possible one");
+        io.mark("watch-not-permitted");
+        let operation = self.watches[at].operation.take().expect("it was asked for");
+        run.recorder.info(world_time(io.now()), operation, "the watch was refused");
+    }
+
+    fn take_cancellation(
+        &mut self,
+        at: usize,
+        reason: CancelReason,
+        told: &StreamResponse,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        let session = self.session.as_mut().expect("it is connected");
+        session.names.remove(&told.response.watch);
+        let is_leaving = session.is_leaving;
+        let watch = &mut self.watches[at];
+        let operation = watch.operation.take().expect("it is open");
+        let result = EtcdResult {
+            revision: Some(revision(told.response.revision)),
+            member: Some(MemberId(told.member.0)),
+            term: Some(Term(told.term.0)),
+            response: EtcdResponse::Done {},
+        };
+        run.recorder.ok(world_time(io.now()), operation, result);
+        match reason {
+            CancelReason::Compacted(oldest) => {
+                io.mark("watch-compacted");
+                watch.next = Some(oldest);
+                // Members that compact by themselves may get ahead of what any client was told.
+                run.counts.newest = run.counts.newest.max(oldest.0);
+                // A watch that is opened anew while the others end would keep the watcher from leaving for
+                // ever.
+                if !is_leaving {
+                    self.open(at, run, io);
+                }
+            }
+            CancelReason::Asked if watch.passing => watch.next = None,
+            CancelReason::Asked => {}
+            CancelReason::NotPermitted => io.mark("watch-not-permitted"),
+            other => panic!("a planned watch is a possible one, but: {other:?}"),
+        }
+        if is_leaving && self.watches.iter().all(|watch| watch.operation.is_none()) {
+            self.reconnect("it left", run, io);
+        }
+    }
+
+    pub(crate) fn describe(&self) -> Json {
+        let next = self.watches.iter().map(|watch| watch.next.map(|next| next.0));
+        json!({
+            "watcher": self.index,
+            "member": self.session.as_ref().map(|session| session.stream.member().0),
+            "next": next.collect::<Vec<_>>(),
+        })
+    }
+}

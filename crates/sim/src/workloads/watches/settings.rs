@@ -1,0 +1,68 @@
+//! The part of a scenario file about watchers.
+
+use serde::Deserialize;
+
+use crate::engine::Nanos;
+use crate::engine::document::{Misfit, misfit, mismatch};
+use crate::engine::quantity::{Bytes, Within};
+use crate::scenario::spec::Spec;
+
+/// The history of a run with more watchers or watches than these cannot be judged.
+const MOST_WATCHERS: u32 = 20;
+const MOST_WATCHES: u32 = 20;
+/// A watcher needs room for at least this many bytes, or it would learn nothing.
+const LEAST_ROOM: u64 = 64;
+
+/// `[watchers]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct WatchersSpec {
+    /// The number of watchers.
+    pub(crate) count: Within<u32>,
+    /// How many watches each has, on one stream.
+    pub(crate) watches: Within<u32>,
+    /// How many bytes each can take at once.
+    pub(crate) room: Within<Bytes>,
+    /// How long each takes to read a response.
+    pub(crate) reading: Within<Nanos>,
+    /// How long each stays at one member.
+    pub(crate) stays: Within<Nanos>,
+}
+
+impl Default for WatchersSpec {
+    fn default() -> WatchersSpec {
+        WatchersSpec {
+            count: Within::new(1, 3),
+            watches: Within::new(1, 3),
+            room: Within::new(Bytes(200), Bytes(8_000)),
+            reading: Within::new(Nanos::ZERO, Nanos::from_millis(100)),
+            stays: Within::new(Nanos::from_millis(800), Nanos::from_secs(5)),
+        }
+    }
+}
+
+pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
+    let Some(watchers) = &spec.watchers else { return Ok(()) };
+    for (name, number, most) in
+        [("count", watchers.count, MOST_WATCHERS), ("watches", watchers.watches, MOST_WATCHES)]
+    {
+        if number.least == 0 || number.most > most {
+            let what = format!("{name} is {}..{}", number.least, number.most);
+            return misfit(&format!("watchers.{name}"), what, format!("give 1 to {most}"));
+        }
+    }
+    if watchers.room.least.0 < LEAST_ROOM {
+        let what = "a watcher that can take next to nothing is told nothing";
+        return misfit("watchers.room", what, format!("give at least {LEAST_ROOM}B"));
+    }
+    if watchers.stays.least < spec.cluster.client_timeout {
+        let what = "watchers that leave at once are told nothing";
+        return mismatch(
+            "watchers.stays",
+            &["cluster.client_timeout"],
+            what,
+            "make it longer than cluster.client_timeout",
+        );
+    }
+    Ok(())
+}

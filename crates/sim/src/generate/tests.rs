@@ -387,14 +387,14 @@ fn in_some_runs_clients_look_after_alarms_only_now_and_then() {
         alarms_seen_every: Some(Nanos::from_secs(3)),
         ..lasting[0].clone()
     };
-    let sees = |millis, quiet| phases.sees_to_alarms(Nanos::from_millis(millis), quiet);
+    let sees = |millis, quiet| phases.handles_alarms(Nanos::from_millis(millis), quiet);
     assert_eq!(
         [0, 199, 200, 2_999, 3_000].map(|at| sees(at, false)),
         [true, true, false, false, true]
     );
     assert!(sees(10_500, false) && !sees(10_500, true), "afterwards only where nobody writes");
     let phases = crate::schedule::Phases { alarms_seen_every: None, ..phases };
-    assert!(phases.sees_to_alarms(Nanos::from_millis(200), true));
+    assert!(phases.handles_alarms(Nanos::from_millis(200), true));
 }
 
 #[test]

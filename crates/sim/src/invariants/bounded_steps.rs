@@ -47,7 +47,8 @@ impl Invariant for BoundedSteps {
             self.largest = sizes.fold(self.largest, u64::max);
         }
         // Watchers that are behind get a turn, in which they read whole revisions.
-        let catches_up = activity.timer == Some(Timer::Watches) || !activity.watched.is_empty();
+        let catches_up =
+            activity.timer == Some(Timer::Watches) || !activity.watch_requests.is_empty();
 
         // Only the last entry of a step exceeds its budget: it was applied, or damage holds it up.
         let last = || {
@@ -57,7 +58,7 @@ impl Invariant for BoundedSteps {
             )
         };
         self.judge(run.member(), activity.work, activity.timer, || {
-            let operations = last().filter(|_| !catches_up && !activity.asked_for_deleted);
+            let operations = last().filter(|_| !catches_up && !activity.wants_deleted_keys);
             run.shadow.exceptions.allow(Exception::IndivisibleWork, operations != Some(0));
             operations
         })

@@ -32,7 +32,7 @@ impl Invariant for FreshIds {
                 used.earlier.extend(used.now.take());
             }
         }
-        for &(kind, id) in &change.activity.questions {
+        for &(kind, id) in &change.activity.peer_requests {
             let Used { earlier, now } = self.0.entry((member, kind)).or_default();
             ensure(!earlier.iter().any(|ids| ids.contains(&id)), NAME, || {
                 format!(

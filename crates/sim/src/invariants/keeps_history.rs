@@ -39,7 +39,7 @@ impl KeepsHistory {
     }
 
     pub(super) fn check(&mut self, now: WorldTime, change: &Change<'_>) -> Checked {
-        self.asked.extend(change.activity.asked_to_compact);
+        self.asked.extend(change.activity.compact_request);
         let newest = change.store.revision.0 as usize;
         if newest >= self.made.len() {
             self.made.resize(newest + 1, now);

@@ -9,7 +9,7 @@ use quorate_raft::{Log, LogIndex};
 use super::shadow::Change;
 use super::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
 use crate::engine::Cause;
-use crate::nodes::Parcel;
+use crate::nodes::SentAppend;
 use crate::schedule::LimitsPlan;
 
 pub(super) const NAME: &str = "WithinLimits";
@@ -54,11 +54,11 @@ impl WithinLimits {
         {
             *heard = UnderWay::default();
         }
-        for parcel in &change.activity.parcels {
-            check_parcel(change.member, parcel, under_way[parcel.to], &self.limits)?;
-            let under_way = &mut under_way[parcel.to];
+        for append in &change.activity.sent_appends {
+            check_append(change.member, append, under_way[append.to], &self.limits)?;
+            let under_way = &mut under_way[append.to];
             under_way.messages += 1;
-            under_way.bytes += parcel.bytes;
+            under_way.bytes += append.bytes;
         }
         match change.first_changed {
             Some(first) if change.leads_on() => {
@@ -69,13 +69,13 @@ impl WithinLimits {
     }
 }
 
-fn check_parcel(
+fn check_append(
     leader: usize,
-    parcel: &Parcel,
+    append: &SentAppend,
     under_way: UnderWay,
     limits: &LimitsPlan,
 ) -> Checked {
-    let Parcel { to, entries, bytes } = *parcel;
+    let SentAppend { to, entries, bytes } = *append;
     let fits = entries <= limits.entries_per_message as usize
         && (bytes <= limits.bytes_per_message || entries == 1);
     ensure(fits, NAME, || {

@@ -105,11 +105,11 @@ pub(crate) struct Activity {
     /// The messages of consensus that the member sent, and their receivers.
     pub(crate) sent: Vec<(ServerId, trace::Message)>,
     /// The messages with entries among them.
-    pub(crate) parcels: Vec<Parcel>,
+    pub(crate) sent_appends: Vec<SentAppend>,
     /// The messages about reads that it received and sent, in order, each with its term and the other member.
     pub(crate) confirmations: Vec<(Term, usize, Confirmation)>,
     /// The questions that it sent to other members, and their numbers.
-    pub(crate) questions: Vec<(MessageKind, u64)>,
+    pub(crate) peer_requests: Vec<(MessageKind, u64)>,
     /// The highest term of a message that it sent.
     pub(crate) sent_term: Term,
     /// Votes that it granted: the term, and the candidate.
@@ -123,17 +123,17 @@ pub(crate) struct Activity {
     /// All its answers to clients.
     pub(crate) replies: Vec<Reply>,
     /// The request about a lease with which the step began.
-    pub(crate) asked_of_lease: Option<(RequestToken, LeaseRequest)>,
+    pub(crate) lease_request: Option<(RequestToken, LeaseRequest)>,
     /// The revision up to which the request was to compact with which the step began.
-    pub(crate) asked_to_compact: Option<Revision>,
+    pub(crate) compact_request: Option<Revision>,
     /// Whether the step began with a delete that is to be answered with the deleted keys.
-    pub(crate) asked_for_deleted: bool,
+    pub(crate) wants_deleted_keys: bool,
     /// Renewals that it said had succeeded, and for how long.
     pub(crate) renewed: Vec<(RequestToken, LeaseId, Ttl)>,
     /// Its responses to watchers.
     pub(crate) watch_responses: Vec<(StreamId, WatchResponse)>,
     /// The requests of its watchers.
-    pub(crate) watched: Vec<(StreamId, StreamRequest)>,
+    pub(crate) watch_requests: Vec<(StreamId, StreamRequest)>,
     /// The batch that it handed to its disk.
     pub(crate) submitted: Option<BatchId>,
     /// The first entry of its log that changed.
@@ -150,7 +150,7 @@ pub(crate) struct Activity {
 
 /// A message with entries.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Parcel {
+pub(crate) struct SentAppend {
     /// The number of the member that it goes to.
     pub(crate) to: usize,
     pub(crate) entries: usize,
@@ -211,8 +211,8 @@ impl Activity {
         self.call = None;
         self.received = None;
         self.sent.clear();
-        self.parcels.clear();
-        self.questions.clear();
+        self.sent_appends.clear();
+        self.peer_requests.clear();
         self.confirmations.clear();
         self.repaired_log = false;
         self.sent_term = Term(0);
@@ -221,12 +221,12 @@ impl Activity {
         self.answers.clear();
         self.scans_begun.clear();
         self.replies.clear();
-        self.asked_of_lease = None;
-        self.asked_to_compact = None;
-        self.asked_for_deleted = false;
+        self.lease_request = None;
+        self.compact_request = None;
+        self.wants_deleted_keys = false;
         self.renewed.clear();
         self.watch_responses.clear();
-        self.watched.clear();
+        self.watch_requests.clear();
         self.submitted = None;
         self.changed_from = None;
         self.batch_failed = false;
@@ -364,7 +364,7 @@ impl MemberNode {
             Input::Message { from, message: Message::Stream { connection, number, frame } } => {
                 let asked = self.streams.receive(from, connection.number, number, frame, io);
                 for (stream, request) in asked {
-                    self.activity.watched.push((stream, request.clone()));
+                    self.activity.watch_requests.push((stream, request.clone()));
                     let input = MemberInput::Watch { stream, request };
                     self.step(now, input, io);
                 }
@@ -430,12 +430,12 @@ impl MemberNode {
         self.next_token += 1;
         self.opened = Some(token);
         if let Request::Lease(lease) = &request {
-            self.activity.asked_of_lease = Some((token, lease.clone()));
+            self.activity.lease_request = Some((token, lease.clone()));
         }
         if let Request::Compact(compact) = &request {
-            self.activity.asked_to_compact = Some(compact.revision);
+            self.activity.compact_request = Some(compact.revision);
         }
-        self.activity.asked_for_deleted =
+        self.activity.wants_deleted_keys =
             matches!(request, Request::DeleteRange(delete) if delete.prev_kv);
         let credential = credential.filter(|_| !super::login::is_login(request));
         // Only a credential that a server vouches for can be looked up without renewing it.
@@ -468,7 +468,7 @@ impl MemberNode {
                     let to = self.note_message(&message);
                     let message = Message::Peer(message);
                     if let Some(id) = message.question() {
-                        self.activity.questions.push((message.kind(), id));
+                        self.activity.peer_requests.push((message.kind(), id));
                     }
                     io.send(to, message);
                 }
@@ -559,7 +559,7 @@ impl MemberNode {
                 }
                 match &message.body {
                     Body::Append { entries, .. } if !entries.is_empty() => {
-                        activity.parcels.push(Parcel {
+                        activity.sent_appends.push(SentAppend {
                             to: to_node(message.to).index(),
                             entries: entries.len(),
                             bytes: entries.iter().map(|entry| u64::from(entry.size)).sum(),

@@ -51,11 +51,11 @@ pub(crate) use client::{ClientNode, FIRST_PROBE_KEY};
 pub(crate) use disk_layout::{
     directory, doubtful, exposed, harmful_rot, is_set_aside, log_is_durable, rot_to_repair,
 };
-pub(crate) use locker::{LockerNode, Loss};
+pub(crate) use locker::{LockerNode, LostKey};
 #[cfg(test)]
 pub(crate) use member::Answer;
 pub(crate) use member::{
-    Activity, Call, MemberNode, Parcel, Reply, RequestKind, from_timer_id, to_node, to_raft_id,
+    Activity, Call, MemberNode, Reply, RequestKind, SentAppend, from_timer_id, to_node, to_raft_id,
     to_time,
 };
 pub use message::Message;

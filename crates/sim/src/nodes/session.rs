@@ -166,7 +166,7 @@ impl ClientSession {
         let (open, result) = self.complete(result, recorder, io)?;
         let is_login = is_login(&open.asked);
         if let Err(Error::Corrupt) = result {
-            if !self.schedule.phases.sees_to_alarms(io.now().since(LocalTime::EPOCH), false) {
+            if !self.schedule.phases.handles_alarms(io.now().since(LocalTime::EPOCH), false) {
                 // The client tries again at the time when it would have given up.
                 io.set_timer(self.timeout, self.patience);
                 return None;

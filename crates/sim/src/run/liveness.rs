@@ -119,7 +119,7 @@ pub(super) fn wait_for_watchers(
 
 fn missing_at_lockers(world: &World<Cluster>) -> Option<String> {
     world.view().running().find_map(|(_, node)| match node {
-        ClusterNode::Locker(locker) => locker.lacks(),
+        ClusterNode::Locker(locker) => locker.missing_progress(),
         _ => None,
     })
 }
@@ -127,7 +127,7 @@ fn missing_at_lockers(world: &World<Cluster>) -> Option<String> {
 fn missing_at_watchers(world: &World<Cluster>) -> Option<String> {
     let newest = Revision(world.system().counts.newest_after_heal);
     world.view().running().find_map(|(_, node)| match node {
-        ClusterNode::Watcher(watcher) => watcher.lacks(newest, false),
+        ClusterNode::Watcher(watcher) => watcher.missing_progress(newest, false),
         _ => None,
     })
 }

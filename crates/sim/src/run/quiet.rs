@@ -168,8 +168,8 @@ fn pending_work(world: &World<Cluster>, newest: Revision, within: Nanos) -> Opti
     });
     let busy = busy.or_else(|| {
         world.view().running().find_map(|(node, state)| match state {
-            ClusterNode::Watcher(watcher) => watcher.lacks(newest, true),
-            ClusterNode::Locker(locker) => locker.is_busy(),
+            ClusterNode::Watcher(watcher) => watcher.missing_progress(newest, true),
+            ClusterNode::Locker(locker) => locker.unfinished_turn(),
             ClusterNode::Member(member) if belongs(world, node) => pending_work_of(node, member),
             _ => None,
         })

@@ -296,7 +296,7 @@ impl System for Cluster {
             ClusterNode::Watcher(watcher) => watcher.handle(input, &mut self.client_context(), io),
             ClusterNode::Locker(locker) => locker.handle(input, &mut self.client_context(), io),
             ClusterNode::Operator(operator) => {
-                let (before, shadow) = (operator.open(), &self.invariants.shadow);
+                let (before, shadow) = (operator.pending_id(), &self.invariants.shadow);
                 let stays_down =
                     |node| self.refusals.contains_key(&node) || self.absent.contains(&node);
                 let mut context = OperatorContext {
@@ -307,8 +307,8 @@ impl System for Cluster {
                     recorder: &mut self.recorder,
                 };
                 operator.handle(input, &mut context, io);
-                if operator.open() != before {
-                    self.operator_asks = operator.open();
+                if operator.pending_id() != before {
+                    self.operator_asks = operator.pending_id();
                 }
             }
         }

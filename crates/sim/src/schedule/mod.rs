@@ -379,7 +379,7 @@ const ATTENTION: Nanos = Nanos::from_millis(200);
 
 impl Phases {
     /// Whether clients see to an alarm at this time of the run. `quiet`: nobody may write.
-    pub(crate) fn sees_to_alarms(&self, at: Nanos, quiet: bool) -> bool {
+    pub(crate) fn handles_alarms(&self, at: Nanos, quiet: bool) -> bool {
         let is_rare = at < self.heal_at || quiet;
         let every = self.alarms_seen_every.filter(|_| is_rare);
         every.is_none_or(|every| at.as_nanos() % every.as_nanos().max(1) < ATTENTION.as_nanos())

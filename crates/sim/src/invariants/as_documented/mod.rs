@@ -133,7 +133,7 @@ impl AsDocumented {
         for reply in &activity.replies {
             self.check_reply(reply, &Answering::of(change, member, reply, &run.shadow.exceptions))?;
         }
-        if has_applied || !activity.watched.is_empty() {
+        if has_applied || !activity.watch_requests.is_empty() {
             self.members[change.member].logged.retain(|entry| entry.index > applied);
             self.check_watches(change, member)?;
         }

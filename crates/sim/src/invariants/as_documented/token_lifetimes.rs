@@ -48,7 +48,7 @@ impl TokenLifetimes {
         if let Some(token) = activity.call.as_ref().and_then(|call| call.credential.clone()) {
             *self.open.entry(token).or_default() += 1;
         }
-        for (_, request) in &activity.watched {
+        for (_, request) in &activity.watch_requests {
             if let StreamRequest::Identify(token) = request {
                 *self.open.entry(token.clone()).or_default() += 1;
             }

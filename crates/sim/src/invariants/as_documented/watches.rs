@@ -18,7 +18,7 @@ impl AsDocumented {
         let at = change.after.applied;
         let (before, state) = (model.state(change.before.applied), model.state(at));
         let mut is_due = !Arc::ptr_eq(&before.auth, &state.auth) || before.alarms != state.alarms;
-        for (stream, request) in &change.activity.watched {
+        for (stream, request) in &change.activity.watch_requests {
             match request {
                 StreamRequest::Identify(token) => drop(streams.insert(*stream, token.clone())),
                 StreamRequest::Close => drop(streams.remove(stream)),

@@ -141,7 +141,7 @@ fn fresh_ids_reports_a_number_of_an_earlier_life_of_the_same_member() {
     let (shadow, mut ids) = (shadow(&[&[1], &[1]]), FreshIds::default());
     let mut ask = |member, booted, id| {
         let mut made = Made { booted, ..Made::idle(&shadow, member) };
-        made.activity.questions.push((MessageKind::ReadIndex, id));
+        made.activity.peer_requests.push((MessageKind::ReadIndex, id));
         ids.check(&made.change(), &shadow)
     };
     for (member, booted, id) in

@@ -13,7 +13,7 @@ fn only_old_history_is_compacted_unasked() {
             let mut made = Made::idle(&shadow, 0);
             made.store.revision = Revision(revision);
             made.store.compacted = Revision(compacted);
-            made.activity.asked_to_compact = asked.map(Revision);
+            made.activity.compact_request = asked.map(Revision);
             invariant.check(WorldTime::from_millis(at_ms), &made.change())
         };
         step(100, 4, 0, asked).and_then(|()| step(200, 9, 0, None)).expect("nothing is compacted");

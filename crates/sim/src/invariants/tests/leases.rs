@@ -63,7 +63,7 @@ impl Seen {
 
     fn is_asked(&mut self, at_ms: u64, request: LeaseRequest) {
         let asked = Some((RequestToken(1), request));
-        let step = self.step(at_ms, &[], |activity| activity.asked_of_lease = asked);
+        let step = self.step(at_ms, &[], |activity| activity.lease_request = asked);
         assert_eq!(step, Ok(()));
     }
 

@@ -5,7 +5,7 @@ use quorate_raft::{EntryMeta, Log};
 use super::super::within_limits::{NAME, WithinLimits};
 use super::*;
 use crate::engine::Cause;
-use crate::nodes::Parcel;
+use crate::nodes::SentAppend;
 use crate::schedule::LimitsPlan;
 
 const NOTHING_HEARD: Cause = Cause::Timer(crate::engine::TimerId(1));
@@ -24,8 +24,9 @@ fn limits() -> LimitsPlan {
 fn sends(shadow: &ShadowCluster, messages: &[(usize, u64)]) -> Made {
     let mut made = Made::into_role(shadow, 0, Role::Leader, 1);
     (made.before.role, made.before.term) = (made.after.role, made.after.term);
-    let parcels = messages.iter().map(|&(entries, bytes)| Parcel { to: 1, entries, bytes });
-    made.activity.parcels.extend(parcels);
+    let sent_appends =
+        messages.iter().map(|&(entries, bytes)| SentAppend { to: 1, entries, bytes });
+    made.activity.sent_appends.extend(sent_appends);
     made
 }
 

@@ -267,7 +267,7 @@ impl ClientNode {
                 self.recovery = AlarmRecovery::new(true);
                 return false;
             }
-            if *run.alarm_is_active && self.sees_to_alarms(run, io) {
+            if *run.alarm_is_active && self.handles_alarms(run, io) {
                 *run.alarm_is_active = false;
                 self.recovery.look();
             }
@@ -372,7 +372,7 @@ impl ClientNode {
                 Attempt::Answered
             }
             Err(error) if error.is_definite() => {
-                self.refused(error, self.sees_to_alarms(run, io), io)
+                self.refused(error, self.handles_alarms(run, io), io)
             }
             Err(_) => {
                 self.note_unknown(&open.asked, io);
@@ -417,8 +417,8 @@ impl ClientNode {
     }
 
     /// Whether clients see to alarms at this time.
-    fn sees_to_alarms(&self, run: &ClientContext<'_>, io: &Io<'_, Message>) -> bool {
-        self.schedule.phases.sees_to_alarms(io.now().since(LocalTime::EPOCH), run.phase.is_quiet())
+    fn handles_alarms(&self, run: &ClientContext<'_>, io: &Io<'_, Message>) -> bool {
+        self.schedule.phases.handles_alarms(io.now().since(LocalTime::EPOCH), run.phase.is_quiet())
     }
 
     fn note_unknown(&mut self, request: &Request, io: &mut Io<'_, Message>) {

@@ -71,7 +71,7 @@ impl NoEarlyExpiry {
         payload: impl Fn(LogIndex) -> Option<&'a [u8]>,
         lease: impl Fn(LeaseId) -> Option<Lease>,
     ) -> Result<(), Violation> {
-        match &change.activity.asked_of_lease {
+        match &change.activity.lease_request {
             Some((_, LeaseRequest::Revoke(revoke))) => {
                 *self.under_way.entry(revoke.id).or_default() += 1;
             }

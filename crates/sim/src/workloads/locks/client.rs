@@ -84,20 +84,20 @@ pub(crate) struct LockerNode {
     /// The revision at which the observed leader joined the queue, and that of its last proclamation.
     observed: Option<(Revision, Revision)>,
     /// When the locker first asked for the name in this turn.
-    asked_at: Time,
+    requested_at: Time,
     /// The place that the locker held when it asked for the name once more in this turn.
     asked_again_from: Option<Revision>,
     /// The place that the locker has found gone in its last step, if any.
-    pub(crate) loss: Option<Loss>,
+    pub(crate) loss: Option<LostKey>,
 }
 
 /// A locker's place is gone, and the locker has not given it up.
 #[derive(Debug)]
-pub(crate) struct Loss {
+pub(crate) struct LostKey {
     pub(crate) key: Bytes,
     pub(crate) lease: LeaseId,
     /// When the locker first asked for the place.
-    pub(crate) asked_at: Time,
+    pub(crate) requested_at: Time,
     /// A revision by which it was gone.
     pub(crate) revision: Revision,
 }
@@ -161,7 +161,7 @@ impl LockerNode {
             held_since_heal: false,
             has_session: false,
             observed: None,
-            asked_at: Time(0),
+            requested_at: Time(0),
             asked_again_from: None,
             loss: None,
         }
@@ -197,7 +197,7 @@ impl LockerNode {
 
     /// Says why the locker is not at rest, if it is not. While no locker begins a turn, the turns under way
     /// have to come to their end.
-    pub(crate) fn is_busy(&self) -> Option<String> {
+    pub(crate) fn unfinished_turn(&self) -> Option<String> {
         let what = match self.state {
             State::Idle => return None,
             State::Acquiring(_) => "still waits for",
@@ -208,9 +208,9 @@ impl LockerNode {
 
     /// Says what the locker lacks, if anything. Once the faults are over, every locker has to acquire
     /// its lock, to write under it, and to release it.
-    pub(crate) fn lacks(&self) -> Option<String> {
+    pub(crate) fn missing_progress(&self) -> Option<String> {
         let never = || format!("locker {} has not acquired lock{}", self.index, self.plan().name);
-        self.is_busy().or_else(|| (!self.held_since_heal).then(never))
+        self.unfinished_turn().or_else(|| (!self.held_since_heal).then(never))
     }
 
     pub(crate) fn handle(
@@ -362,9 +362,9 @@ impl LockerNode {
         }
         let failed = result.is_err();
         let answered_at = result.as_ref().ok().map(|response| response.body.revision());
-        let (lease, asked_at) = (self.lease(), self.asked_at);
+        let (lease, requested_at) = (self.lease(), self.requested_at);
         let loss = |key: &Bytes| {
-            answered_at.map(|revision| Loss { key: key.clone(), lease, asked_at, revision })
+            answered_at.map(|revision| LostKey { key: key.clone(), lease, requested_at, revision })
         };
         let mut pause = if failed { BACKOFF } else { Nanos::ZERO };
         match &mut self.state {
@@ -416,7 +416,7 @@ impl LockerNode {
         let asked = EtcdOp::Lock { name: wanted, lease: with };
         let now = world_time(io.now());
         if self.asked_again_from.is_none() {
-            self.asked_at = now;
+            self.requested_at = now;
         }
         self.operation = Some(run.recorder.invoke(now, client(self.index, 0), asked));
         self.state = State::Acquiring(match self.turn().wants {
@@ -434,8 +434,9 @@ impl LockerNode {
     fn hold(&mut self, place: Place, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         io.mark("lock-held");
         if self.asked_again_from.is_some_and(|before| before != place.revision) {
-            let (key, asked_at) = (place.key.clone(), self.asked_at);
-            self.loss = Some(Loss { key, lease: place.lease, asked_at, revision: place.revision });
+            let (key, requested_at) = (place.key.clone(), self.requested_at);
+            self.loss =
+                Some(LostKey { key, lease: place.lease, requested_at, revision: place.revision });
         }
         if self.waited_for.take().is_some_and(|key| run.left_behind.contains(&key)) {
             io.mark("lock-taken-over");

@@ -13,7 +13,7 @@ use quorate_mvcc::{LeaseId, Revision};
 use crate::engine::NodeId;
 use crate::exceptions::{Exception, Exceptions};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
-use crate::nodes::{ClusterNode, Loss};
+use crate::nodes::{ClusterNode, LostKey};
 
 pub(super) const NAME: &str = "PlaceKept";
 pub(super) const STATEMENT: &str = "a client keeps its lock or its place in the queue unless \
@@ -34,7 +34,7 @@ impl Invariant for PlaceKept {
 
 /// `members` has each member's revision, and whether the member has the lease.
 fn compare(
-    loss: &Loss,
+    loss: &LostKey,
     members: impl IntoIterator<Item = (NodeId, Revision, bool)>,
     history: &[history::Event],
     exceptions: &Exceptions,
@@ -51,13 +51,13 @@ fn compare(
 }
 
 /// Whether a range with the key may have been deleted since the locker asked for its place.
-fn may_be_deleted(loss: &Loss, history: &[history::Event]) -> bool {
+fn may_be_deleted(loss: &LostKey, history: &[history::Event]) -> bool {
     let mut deletes = BTreeSet::new();
     for event in history {
         let EventKind::Operation { id, step, .. } = &event.kind else { continue };
         match step {
             Step::Invoke(Op::Etcd(op)) if deletes_range_with(op, &loss.key) => deletes.insert(id),
-            Step::Ok(_) if event.time < loss.asked_at => deletes.remove(id),
+            Step::Ok(_) if event.time < loss.requested_at => deletes.remove(id),
             Step::Fail(_) => deletes.remove(id),
             _ => continue,
         };
@@ -86,7 +86,8 @@ mod tests {
 
     fn at(revision: i64, has_lease: bool, history: &[history::Event]) -> Checked {
         let lease = LeaseId::from_wire(7).expect("it is not 0");
-        let loss = Loss { key: "lock/7".into(), lease, asked_at: Time(0), revision: Revision(5) };
+        let loss =
+            LostKey { key: "lock/7".into(), lease, requested_at: Time(0), revision: Revision(5) };
         compare(
             &loss,
             [(NodeId(1), Revision(revision), has_lease)],

@@ -114,7 +114,7 @@ impl OperatorNode {
     }
 
     /// The request whose answer the operator waits for. It has closed the connections of all others.
-    pub(crate) fn open(&self) -> Option<u32> {
+    pub(crate) fn pending_id(&self) -> Option<u32> {
         self.open
     }
 

@@ -148,7 +148,7 @@ impl WatcherNode {
     }
 
     /// Says which news up to a revision the watcher lacks, if any. `quiet`: nothing has happened since.
-    pub(crate) fn lacks(&self, through: Revision, quiet: bool) -> Option<String> {
+    pub(crate) fn missing_progress(&self, through: Revision, quiet: bool) -> Option<String> {
         // A user may lack a permission, so only the watches that a member has confirmed count.
         let is_confirmed = |at| self.session.iter().any(|it| it.names.values().any(|of| *of == at));
         // A watch that wants no changes hears only how far it is. A member does not tell that on a stream

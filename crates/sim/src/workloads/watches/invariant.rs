@@ -48,7 +48,7 @@ impl WatchPrefix {
             self.watches.retain(|(of, ..), _| *of != member);
         }
         let activity = &node.activity;
-        for (stream, request) in &activity.watched {
+        for (stream, request) in &activity.watch_requests {
             match request {
                 StreamRequest::Create(watch) => {
                     self.asked.entry((member, *stream)).or_default().push_back(watch.clone());

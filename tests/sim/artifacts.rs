@@ -1,4 +1,4 @@
-//! What is written of a failure, and in which order it is told.
+//! Tests the files of a failure, and the order of its report.
 
 use std::fs;
 use std::sync::Arc;

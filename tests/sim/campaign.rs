@@ -1,4 +1,4 @@
-//! What a campaign promises whatever its threads do, and however often it is interrupted or divided.
+//! Tests that a campaign's results do not depend on threads, interruptions or shards.
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ fn run_quietly(options: &CampaignOptions) -> Report {
     run(options, &AtomicBool::new(false), &mut |_, _| {})
 }
 
-/// A report without what the machine decides.
+/// A report without its machine-dependent fields.
 fn comparable(mut report: Report) -> Report {
     report.wall_ns = 0;
     report.pace.clear();

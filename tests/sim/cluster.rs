@@ -91,7 +91,7 @@ fn lived(schedule: Schedule) -> Outcome {
     run(&Arc::new(schedule), RunOptions::default()).expect("the schedule describes a world")
 }
 
-/// Gives the operator this to do.
+/// Sets the operator's plan.
 fn operate(schedule: &mut Schedule, operations: &[&str]) {
     let planned = operations.iter().map(|text| text.parse().expect("it is an operation"));
     schedule.operator.operations = planned.collect();
@@ -222,7 +222,7 @@ fn a_quorum_is_live_before_the_others_return() {
     assert_eq!(outcome.failure, None);
     assert!(outcome.marks.contains_key("live-without-some"), "{:?}", outcome.marks);
     assert!(!outcome.marks.contains_key("absent-needed"), "{:?}", outcome.marks);
-    // Of three only one can be spared, and somebody has to be told so.
+    // Three members can spare only one, and the run has to report that.
     let outcome = without(&[2, 0]);
     assert_eq!(outcome.failure, None);
     for mark in ["live-without-some", "absent-needed"] {
@@ -307,7 +307,7 @@ fn an_impossible_schedule_does_not_run() {
 #[test]
 fn operations_whose_answer_is_lost_have_an_unknown_outcome() {
     let mut schedule = quiet();
-    // Clients hear nothing from anybody for a while, though what they ask is done.
+    // Clients get no answers for a while, although their requests take effect.
     let clients: Vec<NodeId> = (3..8).map(NodeId).collect();
     let deaf = Fault::OneWay {
         from: vec![NodeId(0), NodeId(1), NodeId(2)],
@@ -384,7 +384,7 @@ fn a_lease_that_a_small_clock_jump_shortens_is_counted_and_not_reported() {
     {
         schedule.faults.push(at(millis, Fault::ClockJump { node: NodeId(node), by }));
     }
-    // No election may give the lease its time again.
+    // No election may renew the lease.
     schedule.cluster.election_timeout = Nanos::from_millis(400);
     let outcome = lived(schedule);
     assert_eq!((outcome.failure, outcome.marks.get(mark)), (None, Some(&1)));

@@ -1,4 +1,4 @@
-//! Whole runs of the simulated cluster, and what is made of them.
+//! Tests whole runs of the simulated cluster, campaigns, shrinking and repro files.
 #![expect(clippy::disallowed_methods, reason = "tests of what is written to files")]
 
 mod artifacts;

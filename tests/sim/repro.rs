@@ -1,4 +1,4 @@
-//! What a repro file keeps, and which ones are refused.
+//! Tests that repro files keep a run, and that invalid ones are refused.
 
 use std::path::Path;
 use std::sync::Arc;

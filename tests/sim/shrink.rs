@@ -1,4 +1,4 @@
-//! What shrinking keeps, and what it takes away.
+//! Tests that shrinking keeps the failure and removes the rest.
 
 use std::sync::Arc;
 

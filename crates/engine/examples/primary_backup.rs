@@ -1,5 +1,6 @@
-//! A system that is not quorate's, in quorate's world: a register with a primary and a backup, and the
-//! mistake that such pairs make. `docs/testing/your-own-system.md` goes through it step by step.
+//! A system that is not quorate's, in quorate's world: a register with a primary and a backup, and
+//! the mistake that such pairs make. `docs/testing/your-own-system.md` goes through it step by
+//! step.
 //!
 //! ```sh
 //! cargo run --release -p quorate-engine --example primary_backup

@@ -2,7 +2,7 @@
 //!
 //! Between two changes a clock is a straight line: a reading at an anchor, and a rate that differs
 //! from the world's by a drift in parts per million. Jumps and drift changes set a new anchor. The
-//! clock owns nothing else; which timers become due by a change is the caller's business.
+//! caller requeues the timers that a change makes due.
 
 use super::time::{LocalTime, Nanos, SignedNanos, WorldTime};
 
@@ -61,7 +61,7 @@ impl Clock {
         }
     }
 
-    /// What the clock shows at `now`, which must not lie before the last change.
+    /// The clock's reading at `now`, which must not lie before the last change.
     pub fn local(&self, now: WorldTime) -> LocalTime {
         debug_assert!(now >= self.anchor_world, "a clock was read before its last change");
         self.anchor_local.saturating_add(self.elapsed(now.since(self.anchor_world)))
@@ -112,7 +112,7 @@ impl Clock {
     }
 }
 
-/// `(time * factor + rounding) / divisor`, or the largest number. Only worlds that live for hours need the
+/// `(time * factor + rounding) / divisor`, saturating. Only worlds that live for hours need the
 /// slow division of 128 bits.
 #[inline]
 fn times(time: u64, factor: u64, rounding: u64, divisor: u64) -> u64 {

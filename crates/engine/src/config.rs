@@ -69,7 +69,7 @@ pub enum ConfigError {
         /// The clock's drift.
         drift: DriftPpm,
     },
-    /// A clock's offset that is too large to be told from an error of units.
+    /// A clock offset so large that its unit is probably wrong.
     #[error("the clock of {node} is off by {offset}; at most 500 s in either direction make sense")]
     Offset {
         /// The node whose clock it is.

@@ -1,11 +1,11 @@
-//! Tells processes that ask for it when a connection to another node breaks, or is back.
+//! Notifies interested processes when a connection to another node breaks or returns.
 //!
 //! Two nodes are connected while both processes run, and no fault blocks either direction.
 
 use crate::core::Core;
 use crate::{Nanos, NodeId, TimerId};
 
-/// What a process that watches its connections knows of them.
+/// The state of the connections that a process watches.
 #[derive(Debug)]
 pub(crate) struct ConnectionWatch {
     timer: TimerId,

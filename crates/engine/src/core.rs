@@ -1,7 +1,7 @@
-//! All of the world but the processes themselves: time, queue, links, clocks, timers, disks.
+//! The world's state without the processes: time, event queue, links, clocks, timers and disks.
 //!
-//! It does what needs no process: sending, arming, submitting, counting. It never runs a process;
-//! the world does, so that a process can be handed the core while it runs.
+//! The core sends messages, arms timers, submits disk batches and counts. Only the world runs
+//! processes, so that a running process can borrow the core.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -31,7 +31,7 @@ pub(crate) enum Copy {
     Replay,
 }
 
-/// A message under way.
+/// A message in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Envelope<M> {
     pub(crate) from: NodeId,
@@ -61,7 +61,7 @@ pub(crate) enum Event<M> {
     },
     FaultBegins(u32),
     FaultEnds(u32),
-    /// A process that stopped by itself is started again.
+    /// The restart delay of a halted process is over.
     Rested {
         node: NodeId,
     },
@@ -84,7 +84,7 @@ pub(crate) enum Pending<M> {
     Disk { token: u64, result: Result<(), DiskError> },
 }
 
-/// A node without its process.
+/// The engine's state for one node. The system's own state is in the world.
 #[derive(Debug)]
 pub(crate) struct Process<M> {
     pub(crate) clock: Clock,
@@ -94,30 +94,30 @@ pub(crate) struct Process<M> {
     pub(crate) streams: NameTable<Stream>,
     /// Boxed, since it is large and few steps need it.
     pub(crate) disk: Option<Box<NodeDisk>>,
-    /// What slow-disk faults multiply the disk's time by, less one.
+    /// The factor by which slow-disk faults multiply the disk's latency, minus one.
     pub(crate) slowness: u64,
     pub(crate) incarnation: u32,
     pub(crate) running: bool,
     /// Whether its machine is being replaced. Not even healing starts the process before the new
     /// machine is ready.
     pub(crate) between_machines: bool,
-    /// It has asked to be stopped after this step.
+    /// The process has asked to halt after this step.
     pub(crate) halting: bool,
-    /// It has stopped by itself, and is started again later.
+    /// The process has halted, and waits for its restart.
     pub(crate) resting: bool,
-    /// It refused what its disk holds.
+    /// The process refused to start from its disk.
     pub(crate) refused: bool,
-    /// How many active faults fill its disk.
+    /// The number of active faults that fill the disk.
     pub(crate) full: u32,
-    /// How many active faults hold it down, and make it stand still.
+    /// The numbers of active faults that keep the process down, and paused.
     pub(crate) down: u32,
     pub(crate) paused: u32,
-    /// It is at work on its last input until then.
+    /// The process is busy with its last input until this time.
     pub(crate) busy_until: WorldTime,
-    /// Healed for good: faults no longer touch it.
+    /// Whether the node is healed, so that faults no longer affect it.
     pub(crate) healed: bool,
-    /// [`World::keep_down`](super::World::keep_down) keeps it down, which is no fault of the
-    /// schedule.
+    /// Set by [`World::keep_down`](super::World::keep_down), independently of the schedule's
+    /// faults.
     pub(crate) kept_down: bool,
     pub(crate) waiting: VecDeque<Pending<M>>,
     /// Present while the running process watches its connections.
@@ -139,13 +139,13 @@ impl<M> Process<M> {
     }
 }
 
-/// A fault of the schedule and what became of it.
+/// A scheduled fault and its state.
 #[derive(Clone, Debug)]
 pub(crate) struct FaultEntry {
     pub(crate) scheduled: ScheduledFault,
     pub(crate) active: bool,
     pub(crate) took_effect: bool,
-    /// It has begun to wait for the moment that it names, if any.
+    /// Whether the fault has begun to wait for its trigger.
     pub(crate) has_waited: bool,
 }
 
@@ -160,7 +160,7 @@ pub(crate) struct Core<M> {
     /// The sum of all noise that is active.
     noise: Noise,
     pub(crate) faults: Vec<FaultEntry>,
-    /// Active faults that have not taken effect yet; mostly empty, so a look at it is cheap.
+    /// Active faults that have not taken effect yet. The list is mostly empty, so checks are cheap.
     pub(crate) without_effect: Vec<u32>,
     /// Faults that wait for a moment.
     pub(super) waiting: Vec<Waiting>,
@@ -233,8 +233,8 @@ impl<M: Clone> Core<M> {
         (0..count).flat_map(move |from| (0..count).map(move |to| (NodeId(from), NodeId(to))))
     }
 
-    /// Decides a message's fate. It takes the link's draw in any case, so that a block changes
-    /// nothing for the messages after it. A block counts here and again at the arrival.
+    /// Sends a message. It draws from the link's stream even if the link is blocked, so that a
+    /// block does not affect later messages. Blocks apply here and again on arrival.
     pub(crate) fn send(&mut self, from: NodeId, to: NodeId, message: M) {
         let (seed, count) = (self.seed, self.processes.len());
         assert!(to.index() < count, "{from} sent a message to {to}, but there are {count} nodes");
@@ -301,8 +301,8 @@ impl<M: Clone> Core<M> {
         self.record(|| Kind::Dropped { why: why.name().to_owned(), from, to, number });
     }
 
-    /// Whether a running process may handle an input at once: it does not stand still, is not busy, and
-    /// nothing waits before.
+    /// Whether a running process can handle an input now: it is neither paused nor busy, and no
+    /// earlier input waits.
     pub(crate) fn is_ready(&self, node: NodeId) -> bool {
         let process = &self.processes[node.index()];
         !process.is_paused() && process.waiting.is_empty() && process.busy_until <= self.now
@@ -315,8 +315,7 @@ impl<M: Clone> Core<M> {
         let overtaken = envelope.number + 1 < link.arrived;
         link.arrived = link.arrived.max(envelope.number + 1);
         match envelope.copy {
-            // An addition of zero avoids a branch: no processor foresees which message is
-            // overtaken.
+            // Adding zero avoids an unpredictable branch.
             Copy::Original => self.counters.add(Count::MessageReordered, u64::from(overtaken)),
             Copy::Duplicate => self.counters.one(Count::MessageDuplicated),
             Copy::Replay => self.counters.one(Count::MessageReplayed),
@@ -403,8 +402,8 @@ impl<M: Clone> Core<M> {
         }
     }
 
-    /// Lets `change` work on a node's disk outside of a batch. A trace shows the difference, as the
-    /// work of a fault if there is a `fate`.
+    /// Runs `change` on a node's disk outside of a batch. The trace records the difference, and
+    /// attributes it to a fault if `outcome` is set.
     pub(crate) fn change_disk<T>(
         &mut self,
         node: NodeId,
@@ -526,7 +525,7 @@ impl<M: Clone> Core<M> {
         });
     }
 
-    /// Counts the network faults that one message's fate shows.
+    /// Counts the network faults that affected one message.
     fn count_network_effects(
         &mut self,
         from: NodeId,

@@ -40,7 +40,7 @@ counts! {
     OneWay => "one_way",
     /// Faults: a slow link really delayed a message.
     SlowLink => "slow_link",
-    /// Faults: a window of noise really changed a message's fate.
+    /// Faults: a window of noise really changed a message's delivery.
     Noise => "noise",
     /// Faults: a running process's clock jumped.
     ClockJump => "clock_jump",
@@ -76,7 +76,7 @@ counts! {
     MachineReplaced => "machine_replaced",
     /// Effects: a process started again.
     Restart => "restart",
-    /// Effects: chance lost a message.
+    /// Effects: the network lost a message at random.
     MessageLost => "message_lost",
     /// Effects: a blocked link swallowed a message, when it was sent or when it would have arrived.
     MessageBlocked => "message_blocked",

@@ -56,7 +56,7 @@ impl Hasher for DigestHasher {
     }
 }
 
-/// The digest of a value's `{:?}`, without a text in between.
+/// The digest of a value's `{:?}`, without allocating a string.
 pub(crate) fn digest_of_text(value: &impl fmt::Debug) -> u64 {
     struct Text(DigestHasher);
     impl fmt::Write for Text {

@@ -3,8 +3,8 @@
 //! Batches are carried out one after the other, their operations in order and spread over the
 //! batch's latency. Nothing inside the world can see the contents between two operations, so the
 //! operations are carried out lazily: all of them when the batch completes, or, when a crash cuts
-//! in, those whose time had come. What a disk stores and what it loses at a power cut is the
-//! business of [`MemDisk`].
+//! in, those whose time had come. [`MemDisk`] decides what a disk stores, and what a power loss
+//! takes.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -22,7 +22,7 @@ use super::time::{Nanos, WorldTime};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DiskConfig {
-    /// The time of an operation that is no sync.
+    /// The latency of any operation other than a sync.
     #[serde(rename = "write_ns")]
     pub write: Nanos,
     /// The time of a sync.
@@ -83,11 +83,11 @@ pub(crate) struct Cut {
 pub(crate) struct Completion {
     pub(crate) token: u64,
     pub(crate) result: Result<(), DiskError>,
-    /// The operation that failed, and all behind it in the queue.
+    /// The number of operations not executed: the failed one, and all that were queued after it.
     pub(crate) undone: u64,
 }
 
-/// Tells completions of the present queue from those of a queue that a crash has emptied.
+/// Distinguishes completions of the current queue from those of a queue that a crash has emptied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DiskEpoch(u32);
 
@@ -184,9 +184,9 @@ impl NodeDisk {
         })
     }
 
-    /// Makes one of the running batch's writes in a directory land elsewhere: at a random exposed
-    /// place, and no further than to the end of that exposed part. Returns whether there is such a
-    /// place. The bytes reach the medium at once, since no process will sync them there.
+    /// Redirects one of the running batch's writes in `dir` to a random exposed offset, truncated
+    /// at the end of that exposed part. Returns whether it did. The bytes are durable at once,
+    /// since no process will sync them there.
     pub(crate) fn misdirect_write(&mut self, dir: &DiskPath, exposed: &[Exposed]) -> bool {
         let (which, place) = (self.damage.next_u64(), self.damage.next_u64());
         let batch = self.queue.front_mut().expect("a batch is running");
@@ -263,7 +263,8 @@ impl NodeDisk {
             let takes = u128::from(running.takes.as_nanos());
             let mut before = 0;
             for (operation, cost) in batch.operations.iter().zip(costs()) {
-                // The operation's share of the batch's time begins and ends here; times `total`.
+                // The operation's start and end within the batch's time, both multiplied by
+                // `total`.
                 let begins = before * takes;
                 before += u128::from(cost.as_nanos());
                 let done = before * takes <= passed * total;
@@ -284,8 +285,8 @@ impl NodeDisk {
         Cut { operations }
     }
 
-    /// Cuts the machine's power: chance keeps some of what was not synced. Each power loss has its
-    /// own random stream, since the number of draws depends on what was not synced.
+    /// Cuts the machine's power: a random part of the unsynced data survives. Each power loss has
+    /// its own random stream, since the number of draws depends on what was not synced.
     pub(crate) fn power_loss(&mut self) -> PowerLoss {
         let node = u64::from(self.node.0);
         let mut chance = Stream::new(self.seed, "power loss", node, self.power_losses);
@@ -305,8 +306,8 @@ impl NodeDisk {
         self.contents.arm(DiskFailure::Sync { spared });
     }
 
-    /// Misdirects the process's next read in a directory. A second call before that read changes nothing: such a
-    /// disk does not go wrong twice in a row.
+    /// Misdirects the process's next read in a directory. A second call before that read changes
+    /// nothing: such a disk does not go wrong twice in a row.
     pub(crate) fn misdirect_read(&mut self, dir: DiskPath) {
         let place = self.failure.next_u64();
         let is_armed = self.misreads.iter().any(|failure| {
@@ -378,7 +379,7 @@ impl DiskConfig {
         let pick = (bits >> 32) as u32;
         let threshold = (u64::from(self.tail_ppm) << 32) / 1_000_000;
         let in_tail = u64::from(pick) < threshold;
-        // Below its threshold the pick is uniform again, and tells how far out it lies.
+        // Below the threshold `pick` is still uniform, so it also gives the tail's length.
         let tail = if in_tail { self.tail.as_nanos() * u64::from(pick) / threshold } else { 0 };
         Nanos::from_nanos(jitter).saturating_add(Nanos::from_nanos(tail))
     }

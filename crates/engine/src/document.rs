@@ -1,5 +1,4 @@
-//! TOML documents that people write: this module reads them, and its errors name the place and the
-//! remedy.
+//! Reads TOML documents, with errors that name the location and the remedy.
 //!
 //! Scenarios, repro files and the files of other subjects share this module. It knows none of them.
 
@@ -14,11 +13,11 @@ use toml::de::{DeTable, DeValue};
 
 pub use mistakes::{Misfit, misfit, mismatch, read_all};
 
-/// A mistake in a document, with its place and its remedy.
+/// A mistake in a document, with its location and its remedy.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{place}: {what}; {remedy}")]
 pub struct DocumentError {
-    /// The place of the mistake.
+    /// The location of the mistake.
     pub place: Place,
     /// The mistake.
     pub what: String,
@@ -28,7 +27,7 @@ pub struct DocumentError {
     pub others: Vec<DocumentError>,
 }
 
-/// A place in a text file.
+/// A location in a text file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     /// The file, by the name that the caller gave.
@@ -46,7 +45,7 @@ impl fmt::Display for Place {
 }
 
 impl Place {
-    /// The place of the byte `offset` in `text`.
+    /// The location of the byte `offset` in `text`.
     fn of_offset(file: &str, text: &str, offset: usize) -> Place {
         let before = text.get(..offset).unwrap_or(text);
         let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
@@ -76,8 +75,8 @@ pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentEr
 
 /// An error about the value at `path` (its tables' names and its own, joined by dots).
 ///
-/// The error points at the innermost part of the path that is written down, since the wrong value may
-/// be a default.
+/// The error points at the innermost part of the path that is written down, since the wrong value
+/// may be a default.
 pub fn error_at(file: &str, text: &str, path: &str, what: String, remedy: String) -> DocumentError {
     let offset = offset_of(text, path);
     DocumentError { place: Place::of_offset(file, text, offset), what, remedy, others: Vec::new() }
@@ -102,7 +101,7 @@ fn offset_of(text: &str, path: &str) -> usize {
 
 const MISSING: &str = "the field '";
 
-/// The name in the message that a field is missing.
+/// Extracts the field's name from a message about a missing field.
 fn missing_field(what: &str) -> Option<&str> {
     what.strip_prefix(MISSING)?.strip_suffix("' is missing")
 }
@@ -132,7 +131,7 @@ fn explain(message: &str) -> (String, String) {
     (what, "correct the TOML at this place".to_owned())
 }
 
-/// What to do about a name that is none of the known ones.
+/// The remedy for an unknown name.
 pub(crate) fn remedy_for_unknown(unknown: &str, known: &[&str]) -> String {
     let list = known.join(", ");
     match quorate_history::closest(unknown, known.iter().copied()) {

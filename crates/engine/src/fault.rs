@@ -1,8 +1,7 @@
-//! Faults as data: what a schedule consists of.
+//! Faults as entries of a schedule.
 //!
-//! A fault is one entry with a beginning and mostly a duration, so that removing the entry removes
-//! the whole fault. This module owns their meaning in words, their text form and the check that one
-//! fits a world; the world carries them out.
+//! A fault is one entry with a start and mostly a duration, so removing the entry removes the whole
+//! fault. This module defines, describes and validates faults; the world executes them.
 
 use std::fmt;
 
@@ -15,7 +14,7 @@ use super::system::NodeId;
 use super::time::{Nanos, SignedNanos, WorldTime};
 use super::trigger::Trigger;
 
-/// Something bad that happens to the world.
+/// A fault of a process, the network, a clock or a disk.
 ///
 /// Faults may overlap: a node is down while any fault holds it down, a link is blocked while any
 /// fault blocks it, and delays, rates and drifts add up.
@@ -31,8 +30,8 @@ pub enum Fault {
         #[serde(rename = "down_for_ns")]
         down_for: Nanos,
     },
-    /// Machines lose power at once: processes die, and of what was not synced each sector is kept
-    /// or lost by chance.
+    /// Machines lose power together: their processes die, and each unsynced sector is kept or lost
+    /// at random.
     PowerLoss {
         /// The nodes whose machines lose power.
         nodes: Vec<NodeId>,
@@ -40,12 +39,12 @@ pub enum Fault {
         #[serde(rename = "down_for_ns")]
         down_for: Nanos,
     },
-    /// The process stands still (SIGSTOP, a long collection of garbage, a stalled virtual machine)
+    /// The process stands still (SIGSTOP, a long garbage collection, a stalled virtual machine)
     /// while its clock runs on; its inputs wait and are handled one after the other at the end.
     Pause {
         /// The node whose process stands still.
         node: NodeId,
-        /// For how long.
+        /// The fault's duration.
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
@@ -54,7 +53,7 @@ pub enum Fault {
     Partition {
         /// The groups; no node may be in two.
         groups: Vec<Vec<NodeId>>,
-        /// For how long.
+        /// The fault's duration.
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
@@ -64,7 +63,7 @@ pub enum Fault {
         from: Vec<NodeId>,
         /// The receivers that do not get them.
         to: Vec<NodeId>,
-        /// For how long.
+        /// The fault's duration.
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
@@ -77,22 +76,21 @@ pub enum Fault {
         /// By how much longer each message takes.
         #[serde(rename = "extra_ns")]
         extra: Nanos,
-        /// For how long.
+        /// The fault's duration.
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
-    /// The whole network gets worse for a while, on top of what it does anyway.
+    /// The whole network has higher rates of loss and delay for a while.
     Noise {
         /// What is added to the network's own rates and delays.
         #[serde(default, skip_serializing_if = "Noise::is_none")]
         noise: Noise,
-        /// For how long.
+        /// The fault's duration.
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
-    /// A clock is set to another time. Set forward, it makes timers due at once that it passes, as
-    /// when a machine wakes from a suspension; set back, it puts none off, since timers count
-    /// elapsed time.
+    /// A clock is set to another time. A jump forward fires the timers that it passes, as after a
+    /// suspend. A jump back delays none, since timers count elapsed time.
     ClockJump {
         /// The node whose clock is set.
         node: NodeId,
@@ -106,7 +104,7 @@ pub enum Fault {
         node: NodeId,
         /// By how much faster (slower when negative).
         ppm: DriftPpm,
-        /// For how long.
+        /// The fault's duration.
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
@@ -116,8 +114,8 @@ pub enum Fault {
         /// The node whose disk fails.
         node: NodeId,
     },
-    /// The next sync of a disk fails, and what it should have made durable is gone by chance, from
-    /// the page cache as well: a second sync would succeed and prove nothing.
+    /// The next sync of a disk fails, and a random part of the unsynced data is lost, also from the
+    /// page cache. A second sync would succeed and prove nothing.
     SyncError {
         /// The node whose disk fails.
         node: NodeId,
@@ -126,7 +124,7 @@ pub enum Fault {
     DiskFull {
         /// The node whose disk is full.
         node: NodeId,
-        /// For how long.
+        /// The fault's duration.
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
@@ -165,12 +163,13 @@ pub enum Fault {
         node: NodeId,
         /// How many times as long, at least two.
         factor: u32,
-        /// For how long.
+        /// The fault's duration.
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
-    /// Messages of one [kind](super::System::message_kind) do not arrive, while all others do. Chance
-    /// mostly loses heartbeats; this fault is as likely to strike a message that is sent once in a run.
+    /// Messages of one [kind](super::System::message_kind) do not arrive, while all others do.
+    /// Random loss mostly hits heartbeats; this fault is as likely to strike a message that is sent
+    /// once in a run.
     Intercept {
         /// The kind of the messages.
         messages: String,
@@ -179,13 +178,13 @@ pub enum Fault {
         /// Whether the messages arrive when the fault is over. Otherwise they are lost.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         holds: bool,
-        /// For how long.
+        /// The fault's duration.
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
 }
 
-/// What files on a disk are for. The system says where they are.
+/// The purpose of files on a disk. The system says where they are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FileKind {
@@ -217,7 +216,7 @@ impl fmt::Display for FileKind {
 /// overflow.
 const LONGEST_DELAY: Nanos = Nanos::from_secs(3_600);
 
-/// A sector has this many bits. Damage beyond that is another fault than rot.
+/// The bits of a sector. Larger damage does not count as rot.
 const MOST_ROTTEN_BITS: u32 = 4_096;
 /// At the end of a log, more flipped bits could turn a sector into zeros, which recovery takes for
 /// the end.
@@ -232,7 +231,7 @@ pub struct ScheduledFault {
     /// The moment for which the fault waits, from then on, before it strikes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<Trigger>,
-    /// What happens.
+    /// The fault itself.
     #[serde(flatten)]
     pub fault: Fault,
 }
@@ -241,7 +240,7 @@ pub struct ScheduledFault {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum FaultError {
-    /// It names a node that there is not.
+    /// The fault names a node that does not exist.
     #[error("fault '{fault}': there is no node {node}; this world has n0 to n{}", nodes - 1)]
     UnknownNode {
         /// The fault.
@@ -251,7 +250,7 @@ pub enum FaultError {
         /// How many nodes there are.
         nodes: usize,
     },
-    /// It begins before the world's present.
+    /// The fault begins before the world's current time.
     #[error("fault '{fault}' lies in the past: it is already {now}; schedule it at {now} or later")]
     InThePast {
         /// The fault.
@@ -259,7 +258,7 @@ pub enum FaultError {
         /// The world's time.
         now: WorldTime,
     },
-    /// It needs a disk, and the node has none.
+    /// The fault needs a disk, and the node has none.
     #[error("fault '{fault}': {node} has no disk; name a node that has one")]
     NoDisk {
         /// The fault.
@@ -267,7 +266,7 @@ pub enum FaultError {
         /// The node without a disk.
         node: NodeId,
     },
-    /// Its values make no sense by themselves.
+    /// The fault's values are invalid in any world.
     #[error("fault '{fault}': {reason}")]
     Senseless {
         /// The fault.
@@ -278,7 +277,7 @@ pub enum FaultError {
 }
 
 impl Fault {
-    /// The name of its kind, as in the text form.
+    /// The name of the fault's kind, as in schedule files.
     pub fn kind(&self) -> &'static str {
         match self {
             Fault::Crash { .. } => "crash",
@@ -301,12 +300,12 @@ impl Fault {
         }
     }
 
-    /// How long it lasts; `None` for what happens at one instant.
+    /// The fault's duration; `None` for an instantaneous fault.
     pub fn duration(&self) -> Option<Nanos> {
         self.clone().duration_mut().copied()
     }
 
-    /// How long it lasts, to be changed.
+    /// Like [`Fault::duration`], but mutable.
     pub fn duration_mut(&mut self) -> Option<&mut Nanos> {
         match self {
             Fault::Crash { down_for, .. } | Fault::PowerLoss { down_for, .. } => Some(down_for),
@@ -328,7 +327,7 @@ impl Fault {
         }
     }
 
-    /// The node whose disk it strikes; `None` for other faults.
+    /// The node whose disk the fault strikes; `None` for other faults.
     pub fn disk(&self) -> Option<NodeId> {
         match self {
             Fault::WriteError { node }
@@ -342,12 +341,12 @@ impl Fault {
         }
     }
 
-    /// Whether it destroys durable data, which other members then have to restore.
+    /// Whether the fault destroys durable data, which other members then have to restore.
     pub fn destroys(&self) -> bool {
         matches!(self, Fault::BitRot { .. } | Fault::MisdirectedWrite { .. })
     }
 
-    /// Whether it can strike a cluster at rest: at once, and without waiting for a write.
+    /// Whether the fault can strike a cluster at rest: at once, and without waiting for a write.
     pub fn strikes_at_rest(&self) -> bool {
         matches!(
             self,
@@ -358,7 +357,7 @@ impl Fault {
         )
     }
 
-    /// Whether it blocks messages from `from` to `to`.
+    /// Whether the fault blocks messages from `from` to `to`.
     pub fn blocks(&self, from: NodeId, to: NodeId) -> bool {
         match self {
             Fault::Partition { groups, .. } => {
@@ -375,12 +374,12 @@ impl Fault {
         }
     }
 
-    /// The nodes it names.
+    /// The nodes that the fault names.
     pub fn nodes(&self) -> Vec<NodeId> {
         self.clone().nodes_mut().into_iter().map(|node| *node).collect()
     }
 
-    /// Swaps two nodes in it.
+    /// Swaps two nodes in the fault.
     pub fn exchange(&mut self, one: NodeId, other: NodeId) {
         for node in self.nodes_mut() {
             *node = match *node {
@@ -391,7 +390,7 @@ impl Fault {
         }
     }
 
-    /// The nodes that it strikes.
+    /// Like [`Fault::nodes`], but mutable.
     pub fn nodes_mut(&mut self) -> Vec<&mut NodeId> {
         match self {
             Fault::Crash { node, .. }
@@ -414,7 +413,7 @@ impl Fault {
         }
     }
 
-    /// The reason why its values make no sense in any world, if they do not.
+    /// Why the fault's values are invalid in any world, if they are.
     fn nonsense(&self) -> Option<&'static str> {
         match self {
             Fault::PowerLoss { nodes, .. } if has_duplicates(nodes) => {

@@ -21,7 +21,7 @@ pub fn write(path: &Path, contents: &[u8]) -> io::Result<()> {
     std::fs::write(path, contents)
 }
 
-/// Replaces a whole file in one step.
+/// Replaces a whole file atomically.
 pub fn replace(path: &Path, contents: &[u8]) -> io::Result<()> {
     create_directory_of(path)?;
     let mut new = path.as_os_str().to_owned();
@@ -55,7 +55,8 @@ pub fn try_directory(path: &Path) -> io::Result<()> {
     File::create(&trial)?;
     std::fs::remove_file(&trial)?;
     if is_new {
-        // This fails, as it should, if another process has written there, or for the current directory "".
+        // This fails, as it should, if another process has written there, or for the current
+        // directory "".
         std::fs::remove_dir(path).ok();
     }
     Ok(())
@@ -65,7 +66,7 @@ fn create_directory_of(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), std::fs::create_dir_all)
 }
 
-/// The names in a directory, as far as they are text.
+/// The names in a directory that are valid UTF-8.
 pub fn names(directory: &Path) -> io::Result<Vec<String>> {
     let entries: Vec<_> = std::fs::read_dir(directory)?.collect::<io::Result<_>>()?;
     Ok(entries.into_iter().filter_map(|entry| entry.file_name().into_string().ok()).collect())

@@ -1,7 +1,7 @@
 //! Faults that lose or hold back the messages of one kind.
 //!
-//! A message is intercepted when it arrives. One that was held back arrives once more when its fault is over or
-//! its link is healed, and then meets the faults of that time.
+//! A message is intercepted when it arrives. One that was held back arrives once more when its
+//! fault is over or its link is healed, and then meets the faults of that time.
 
 use super::core::{Core, Envelope, Event};
 use super::counters::Count;
@@ -30,7 +30,7 @@ impl<M: Clone> Core<M> {
         }
     }
 
-    /// The place of the first intercept that applies to an arriving message of this kind.
+    /// The index of the first intercept that applies to an arriving message of this kind.
     pub(super) fn intercept_for(&self, envelope: &Envelope<M>, kind: &str) -> Option<usize> {
         let applies = |intercept: &Intercept<M>| {
             let fault = &self.faults[intercept.fault as usize].scheduled.fault;
@@ -40,7 +40,7 @@ impl<M: Clone> Core<M> {
         (!self.link(envelope.from, envelope.to).healed).then_some(place)
     }
 
-    /// Hands a message to the intercept at this place.
+    /// Hands a message to the intercept at this index.
     pub(super) fn intercept(&mut self, place: usize, envelope: Envelope<M>) {
         let fault = self.intercepts[place].fault;
         if !self.faults[fault as usize].took_effect {

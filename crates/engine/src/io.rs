@@ -1,4 +1,4 @@
-//! What one process may do while it handles an input.
+//! A process's interface to the world while it handles an input.
 //!
 //! An [`Io`] lives for one call. Through it a process sends, sets timers, writes to its disk, draws
 //! from its own streams and reads its own clock; of the world it sees nothing else.
@@ -33,18 +33,18 @@ impl<'a, M: Clone> Io<'a, M> {
         self.core.processes[self.node.index()].incarnation
     }
 
-    /// What the node's clock shows. It may show less than before, after a jump.
+    /// The reading of the node's clock, which a jump may set back.
     pub fn now(&self) -> LocalTime {
         self.core.processes[self.node.index()].clock.local(self.core.now)
     }
 
-    /// The world's time, for a client's [`Recorder`](quorate_history::Recorder). No process may go by it: a history is
-    /// on one clock, and machines are not.
+    /// The world's time, for a client's [`Recorder`](quorate_history::Recorder). A process must not
+    /// base decisions on it: a history has one clock, but real machines do not.
     pub fn recorded_at(&self) -> Time {
         Time(self.core.now.as_nanos())
     }
 
-    /// Sends a message, to itself as well if it likes. The network may lose, delay, reorder or
+    /// Sends a message to any node, this one included. The network may lose, delay, reorder or
     /// duplicate it.
     ///
     /// # Panics
@@ -62,8 +62,8 @@ impl<'a, M: Clone> Io<'a, M> {
         self.core.set_timer(self.node, timer, after);
     }
 
-    /// Lets this step take time: inputs that come within it wait, in their order. What the step sends
-    /// leaves at its beginning.
+    /// Makes this step take time. Inputs that arrive meanwhile wait in order. The step's messages
+    /// leave at its start.
     pub fn work_for(&mut self, duration: Nanos) {
         self.core.processes[self.node.index()].busy_until = self.core.now.saturating_add(duration);
     }
@@ -74,8 +74,9 @@ impl<'a, M: Clone> Io<'a, M> {
     }
 
     /// From now on, `timer` fires whenever a connection to another node breaks or is back, and
-    /// [`Io::take_connection_changes`] says which. Two nodes are connected while both run and no fault
-    /// blocks either direction. The process begins without connections, so it hears of each at once.
+    /// [`Io::take_connection_changes`] says which. Two nodes are connected while both run and no
+    /// fault blocks either direction. The process begins without connections, so it hears of each
+    /// at once.
     pub fn watch_connections(&mut self, timer: TimerId) {
         self.core.watch_connections(self.node, timer);
     }
@@ -96,8 +97,8 @@ impl<'a, M: Clone> Io<'a, M> {
         self.core.disk(self.node).contents_mut()
     }
 
-    /// What the node's disk holds, to read. It takes no time; what a batch under way will change
-    /// does not show before it is done.
+    /// The node's disk, for reads, which take no time. A batch's changes appear only when it
+    /// completes.
     ///
     /// # Panics
     /// On a node without a disk.
@@ -106,9 +107,9 @@ impl<'a, M: Clone> Io<'a, M> {
     }
 
     /// Hands operations to the disk. They are carried out in order, after all that was submitted
-    /// before, and [`Input::Disk`](super::Input::Disk) with `token` reports when all are done. One that
-    /// fails is the last: nothing behind it is carried out, of this batch or another. A crash
-    /// in between leaves the first few of them carried out, and the process is not notified.
+    /// before, and [`Input::Disk`](super::Input::Disk) with `token` reports when all are done. A
+    /// failed operation cancels all later ones, also those of other batches. A crash in between
+    /// leaves the first few of them carried out, and the process is not notified.
     ///
     /// # Panics
     /// On a node without a disk.
@@ -122,9 +123,9 @@ impl<'a, M: Clone> Io<'a, M> {
         self.core.processes[self.node.index()].halting = true;
     }
 
-    /// Has a machine replaced, as an operator does it: right after this step the node's process is
-    /// gone, and with it the disk; after `takes` it starts on a machine with an empty one. The clock
-    /// runs on. This is no fault, and healing the node does not prevent it.
+    /// Replaces a node's machine, as an operator would. The process and the disk are gone right
+    /// after this step, and after `takes` the node starts with an empty disk. The clock runs on.
+    /// This is not a fault, so healing does not prevent it.
     ///
     /// # Panics
     /// When there is no such node, or its machine is being replaced already.
@@ -165,8 +166,9 @@ impl<'a, M: Clone> Io<'a, M> {
         self.core.recorder.is_some()
     }
 
-    /// Adds something to the step's trace line. `describe` is called only while a trace is recorded.
-    /// The explanation of a failure quotes a text such as `applies entry 7` after the node's name.
+    /// Adds something to the step's trace line. `describe` is called only while a trace is
+    /// recorded. The explanation of a failure quotes a text such as `applies entry 7` after the
+    /// node's name.
     pub fn note(&mut self, describe: impl FnOnce() -> serde_json::Value) {
         if let Some(recorder) = &mut self.core.recorder {
             recorder.current().notes.push(describe());

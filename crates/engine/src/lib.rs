@@ -2,12 +2,12 @@
 //!
 //! The engine knows no Raft and no etcd: any [`System`] can live in its [`World`]. A run is a
 //! function of the [`WorldConfig`], the system and the list of [`ScheduledFault`]s. It owns time,
-//! chance and every fault; a run never reads a clock, starts a thread or touches a file, and it decides
-//! nothing that depends on an address or on the order of a hash.
+//! chance and every fault; a run never reads a clock, starts a thread or touches a file, and it
+//! decides nothing that depends on an address or on the order of a hash.
 //!
-//! Around the world, the [`nemesis`] draws faults and a [`workload`] draws operations. A [`campaign`]
-//! runs many seeds of any subject, and reports a failure. [`fuzz`] does that for a system in one call,
-//! and [`service`] for a replicated store of which you write only the server.
+//! Around the world, the [`nemesis`] draws faults and a [`workload`] draws operations. A
+//! [`campaign`] runs many seeds of any subject, and reports a failure. [`fuzz`] does that for a
+//! system in one call, and [`service`] for a replicated store of which you write only the server.
 
 pub mod campaign;
 mod clock;

@@ -1,4 +1,4 @@
-//! Delta debugging: a smallest list that still fails, in the sense that no single part of it can go.
+//! Delta debugging: reduces a failing list until no single item can be removed.
 
 use std::ops::Range;
 
@@ -7,7 +7,7 @@ use std::ops::Range;
 /// It first tries to remove everything at once, then one half and then the other, each in the same
 /// way. Where few items of many matter, that takes about two tests for each halving that leads to
 /// one of them. At last it tries single items again, since one may have been needed only beside
-/// others that went.
+/// others that are now removed.
 pub fn minimize<T: Clone>(items: &[T], mut fails: impl FnMut(&[T]) -> bool) -> Vec<T> {
     let mut kept = items.to_vec();
     remove(&mut kept, 0..items.len(), false, &mut fails);
@@ -21,8 +21,9 @@ pub fn minimize<T: Clone>(items: &[T], mut fails: impl FnMut(&[T]) -> bool) -> V
     kept
 }
 
-/// Removes as much as it can from a part of the kept items, and returns whether the whole part
-/// went. If some of the part is known to be `needed`, it does not try to remove all of it again.
+/// Removes as much as it can from a part of the kept items, and returns whether it removed the
+/// whole part. If some of the part is known to be `needed`, it does not try to remove all of it
+/// again.
 fn remove<T: Clone>(
     kept: &mut Vec<T>,
     part: Range<usize>,
@@ -41,8 +42,8 @@ fn remove<T: Clone>(
     }
     if part.len() > 1 {
         let middle = part.start + part.len() / 2;
-        // The second half first, so that the first one stays in its place. If it goes, the first one
-        // cannot as well: that was tried just now.
+        // The second half comes first, so that the first half keeps its indexes. If all of it is
+        // removed, some of the first half is needed: removing both has just failed.
         let went = remove(kept, middle..part.end, false, fails);
         remove(kept, part.start..middle, went, fails);
     }

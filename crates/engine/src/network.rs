@@ -1,7 +1,7 @@
-//! Decides by chance what happens to one message.
+//! Draws the delay, loss and duplication of each message.
 //!
 //! Every message of a link takes four words of that link's own stream, whatever happens to it, so
-//! the n-th message of a link always draws the same. This module decides a message's fate from
+//! the n-th message of a link always draws the same. This module decides a message's delivery from
 //! those words and the rates in force. It never reads the message, and it does not know blocked
 //! links: the world drops such messages after their draw.
 
@@ -21,7 +21,7 @@ use super::time::{Nanos, WorldTime};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct NetworkConfig {
-    /// The least time that a message takes.
+    /// The minimum latency of a message.
     #[serde(rename = "base_ns")]
     pub base: Nanos,
     /// The width of the usual variation on top of it.
@@ -47,15 +47,15 @@ pub struct NetworkConfig {
     /// election timeout.
     #[serde(rename = "replay_ns")]
     pub replay: Nanos,
-    /// Messages are sent on connections, as TCP has them: those of a link arrive in the order in which they were
-    /// sent, and none reaches a process that was started after it was sent.
+    /// Messages are sent on connections, as TCP has them: those of a link arrive in the order in
+    /// which they were sent, and none reaches a process that was started after it was sent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub connections: bool,
 }
 
 impl NetworkConfig {
-    /// The default network as it is seen through TCP: nothing is lost, or comes twice, or long after, or overtakes
-    /// anything, while both sides run and reach each other.
+    /// The default network as it is seen through TCP: nothing is lost, or comes twice, or long
+    /// after, or overtakes anything, while both sides run and reach each other.
     #[must_use]
     pub fn connections() -> NetworkConfig {
         NetworkConfig {
@@ -70,7 +70,7 @@ impl NetworkConfig {
 }
 
 impl Default for NetworkConfig {
-    /// A data centre on a usual day: half a millisecond, rare losses, no mischief.
+    /// A data centre on a usual day: half a millisecond, rare losses, no faults.
     fn default() -> NetworkConfig {
         NetworkConfig {
             base: Nanos::from_micros(200),
@@ -144,22 +144,22 @@ impl fmt::Display for Noise {
     }
 }
 
-/// The fate of one message.
+/// How the network delivers one message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Fate {
-    /// The delay after which it arrives; `None` when it is lost.
+    /// The delay after which the message arrives; `None` when it is lost.
     pub arrives: Option<Nanos>,
     /// The delay of a second copy.
     pub duplicate: Option<Nanos>,
     /// The delay of a copy that comes long after.
     pub replay: Option<Nanos>,
-    /// Whether it was held back.
+    /// Whether the message is held back, so that later ones overtake it.
     pub held_back: bool,
 }
 
 impl NetworkConfig {
-    /// The fate that the drawn bits give a message under `noise`.
+    /// The delivery that the drawn bits give a message under `noise`.
     ///
     /// The four words decide loss, copies, jitter and delays. The delays of rare cases (a message
     /// that is held back, a late copy) are mixed out of the same words instead of being drawn, so
@@ -215,27 +215,26 @@ fn rare(bits: u128, case: u64, least: Nanos, most: Nanos) -> Nanos {
 pub(crate) struct Link {
     /// Made at the first message: most pairs of nodes never talk.
     stream: Option<Box<Stream>>,
-    /// Messages ever sent on it.
+    /// The number of messages sent on the link.
     pub(crate) sent: u64,
     /// One more than the highest number of a message that arrived.
     pub(crate) arrived: u64,
     /// When the last message of a connection arrives.
     pub(crate) latest: WorldTime,
-    /// What slow links add to each message's delay.
+    /// The delay that slow-link faults add to each message.
     pub(crate) extra: Nanos,
-    /// How many active faults block it.
+    /// The number of active faults that block the link.
     pub(crate) blocks: u32,
-    /// Healed for good: faults no longer touch it.
+    /// Whether the link is healed, so that faults no longer affect it.
     pub(crate) healed: bool,
 }
 
 impl Link {
-    /// Whether messages on it are swallowed.
     pub(crate) fn is_blocked(&self) -> bool {
         self.blocks > 0 && !self.healed
     }
 
-    /// What slow links add to the next message's delay.
+    /// The delay that slow-link faults add to the next message.
     pub(crate) fn extra_delay(&self) -> Nanos {
         if self.healed { Nanos::ZERO } else { self.extra }
     }

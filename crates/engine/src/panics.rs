@@ -7,14 +7,14 @@ use std::sync::Once;
 thread_local! {
     /// Whether this thread is in [`catch`], where a panic is a result and not an accident.
     static CATCHING: Cell<bool> = const { Cell::new(false) };
-    /// The text and the place of the last panic that was caught.
+    /// The message and the location of the last panic that was caught.
     static MESSAGE: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Runs `body`. If it panics, the panic's text and place are returned, and nothing is printed.
+/// Runs `body`, and catches a panic without printing it.
 ///
 /// # Errors
-/// The panic's text, and its place in the code.
+/// The panic's message and its source location.
 pub fn catch<T>(body: impl FnOnce() -> T) -> Result<T, String> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {

@@ -1,4 +1,5 @@
-//! The event queue: what happens next, by world time, and first come first served within an instant.
+//! The event queue: what happens next, by world time, and first come first served within an
+//! instant.
 //!
 //! Keys and payloads live apart. The heap sifts 16-byte keys only; payloads stay put in a slab, so
 //! that large messages are moved twice (in and out) and nothing is allocated once the slab has
@@ -23,7 +24,7 @@ type Key = u128;
 pub struct EventQueue<E> {
     heap: BinaryHeap<Reverse<Key>>,
     slots: Vec<Option<E>>,
-    /// Those that are empty.
+    /// The indexes of the empty slots.
     free: Vec<u32>,
     pushed: u64,
 }

@@ -31,7 +31,7 @@ impl FromStr for Seed {
 
 impl fmt::Display for Seed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Seeds counted up from a small number are read, fresh ones are copied.
+        // People read small, counted seeds, and only copy large, random ones.
         if self.0 < 1 << 32 { write!(f, "{}", self.0) } else { write!(f, "{:#x}", self.0) }
     }
 }

@@ -39,7 +39,7 @@ thread_local! {
     static CHARGED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
-/// Counts processor time as this thread's, which other threads or processes have spent for it.
+/// Charges this thread with processor time that other threads or processes have spent for it.
 pub fn charge(time: Duration) {
     CHARGED.set(CHARGED.get() + time);
 }

@@ -59,7 +59,7 @@ impl Stream {
         scale(self.next_u64(), bound)
     }
 
-    /// A duration from `least` to `most`, both included; `least` where `most` is shorter.
+    /// A duration from `min` to `max`, both included; `min` if `max` is shorter.
     pub fn between(&mut self, least: Nanos, most: Nanos) -> Nanos {
         let width = most.saturating_sub(least).as_nanos().saturating_add(1);
         least + Nanos::from_nanos(self.below(width))

@@ -23,7 +23,7 @@ use super::time::{LocalTime, WorldTime};
 pub struct NodeId(pub u32);
 
 impl NodeId {
-    /// The node's place in tables.
+    /// The node's index in tables.
     pub const fn index(self) -> usize {
         self.0 as usize
     }
@@ -118,7 +118,8 @@ pub trait System: Sized {
         None
     }
 
-    /// The kind of a message, by which [`Fault::Intercept`](super::Fault::Intercept) chooses its victims.
+    /// The kind of a message, by which [`Fault::Intercept`](super::Fault::Intercept) chooses its
+    /// victims.
     fn message_kind(&self, _message: &Self::Message) -> &'static str {
         "message"
     }
@@ -168,7 +169,7 @@ pub enum NoStart {
     Refused,
 }
 
-/// A part of a file.
+/// A part of a file that a fault may damage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exposed {
     /// The file.
@@ -204,27 +205,27 @@ pub enum Cause {
         /// The number of this start, from 1.
         incarnation: u32,
     },
-    /// It handled a message.
+    /// The process handled a message.
     Message {
         /// The sender.
         from: NodeId,
         /// The number of the message on its link, from 0; copies share it.
         number: u64,
     },
-    /// It handled a timer.
+    /// The process handled a timer.
     Timer(TimerId),
-    /// It handled a completion of its disk.
+    /// The process handled a completion of its disk.
     Disk {
         /// The batch's token.
         token: u64,
     },
-    /// It was killed; the operating system lives on.
+    /// The process was killed; the operating system lives on.
     Crash,
-    /// Its machine lost power.
+    /// The node's machine lost power.
     PowerLoss,
-    /// Its machine was replaced by another one with an empty disk.
+    /// The node's machine was replaced by another one with an empty disk.
     Replaced,
-    /// It stopped by itself, because its disk had failed.
+    /// The process stopped by itself, because its disk had failed.
     Halt,
     /// Durable data in files of this kind on its disk was destroyed; the process is not notified.
     Damage(FileKind),
@@ -280,7 +281,7 @@ impl<'a, S: System> View<'a, S> {
         self.core.processes[node.index()].incarnation
     }
 
-    /// What a node's clock shows.
+    /// The reading of a node's clock.
     pub fn local_time(&self, node: NodeId) -> LocalTime {
         self.core.processes[node.index()].clock.local(self.core.now)
     }

@@ -2,7 +2,7 @@
 //!
 //! Heartbeats re-arm election timers all the time, so re-arming to a later deadline touches a table
 //! cell only: the queue entry stays where it is and checks the deadline again when its time comes.
-//! At most one entry a timer counts; the others are known by their outdated generation.
+//! Only one entry per timer is valid; the others have an outdated generation.
 
 use super::clock::Clock;
 use super::system::TimerId;
@@ -15,7 +15,7 @@ pub(crate) struct Wanted {
     pub(crate) entry: TimerEntry,
 }
 
-/// What a queue entry knows of its timer.
+/// Identifies the timer of a queue entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TimerEntry {
     pub(crate) timer: TimerId,
@@ -27,7 +27,7 @@ pub(crate) struct TimerEntry {
 pub(crate) enum Checked {
     /// The deadline has passed.
     Due,
-    /// It was moved; the entry is needed again.
+    /// The deadline has moved, so the entry has to be queued again.
     Later(Wanted),
     /// The entry is outdated, or the timer was cancelled.
     Stale,
@@ -36,7 +36,7 @@ pub(crate) enum Checked {
 #[derive(Clone, Copy, Debug, Default)]
 struct Slot {
     deadline: Option<LocalTime>,
-    /// When the entry that counts is due; `None` when there is none.
+    /// When the valid entry is due; `None` if there is none.
     queued: Option<WorldTime>,
     generation: u32,
 }

@@ -59,7 +59,7 @@ impl TraceHash {
         value.0
     }
 
-    /// Takes in a step. `digest` stands for what the words of the step itself do not say.
+    /// Mixes in a step. `digest` covers its payload, such as a message.
     pub(crate) fn mix_step(&mut self, step: &Step, digest: u64) {
         let (kind, detail) = match step.cause {
             Cause::Boot { incarnation } => (1, incarnation),

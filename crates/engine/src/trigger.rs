@@ -2,9 +2,9 @@
 //!
 //! A system reports *moments* by names of its own ([`Io::moment`](super::Io::moment)). A fault with
 //! a trigger waits from its time on for such a moment, and strikes right after the step that
-//! reaches it, at the node that reaches it: that node and the first node that the fault names swap
-//! places in the fault. So a schedule can say 'cut the power of the next node that has appended and
-//! not synced' before it is known which node that will be.
+//! reaches it, at the node that reaches it: that node and the first node that the fault names are
+//! swapped in the fault. So a schedule can say 'cut the power of the next node that has appended
+//! and not synced' before it is known which node that will be.
 
 use std::fmt;
 
@@ -20,7 +20,7 @@ use super::system::NodeId;
 pub struct Trigger {
     /// The moment's name.
     pub moment: String,
-    /// Which such moment it is since the fault's time has come, from 1.
+    /// The fault strikes at this occurrence of the moment after its start, counted from 1.
     #[serde(default = "first", skip_serializing_if = "is_first")]
     pub times: u32,
 }

@@ -1,5 +1,5 @@
-//! Draws the operations of clients, for the models `register` and `kv`, and answers them as a single
-//! store does. It knows no world and no system.
+//! Draws the operations of clients, for the models `register` and `kv`, and answers them as a
+//! single store does. It knows no world and no system.
 
 mod transactions;
 
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub use self::transactions::{TransactionKind, Transactions};
 use crate::Stream;
 
-/// The most operations in a transaction.
+/// The maximum number of operations in a transaction.
 const MAX_TRANSACTION: u64 = 4;
 
 /// A kind of operations, named as the field `f` of a history names it.
@@ -40,7 +40,7 @@ pub enum OperationKind {
 }
 
 impl OperationKind {
-    /// The model that has it.
+    /// The model to which this kind belongs.
     #[must_use]
     pub fn model(self) -> Model {
         match self {
@@ -50,8 +50,8 @@ impl OperationKind {
     }
 }
 
-/// The source of the operations of all clients in one run. It writes each value once, so that a read
-/// tells which write it saw.
+/// The source of the operations of all clients in one run. It writes each value once, so that a
+/// read tells which write it saw.
 #[derive(Clone, Debug)]
 pub struct Workload {
     kinds: Vec<OperationKind>,
@@ -59,7 +59,7 @@ pub struct Workload {
     last_value: i64,
     /// What each register probably holds, so that compare-and-set often succeeds.
     likely: BTreeMap<Data, Value>,
-    /// If it is there, it draws all operations.
+    /// If set, this draws all operations.
     transactions: Option<Transactions>,
 }
 
@@ -68,7 +68,7 @@ impl Workload {
     /// twice as likely.
     ///
     /// # Errors
-    /// What is wrong, and after `; ` what to do.
+    /// The problem and its remedy, separated by `; `.
     pub fn new(kinds: &[OperationKind], keys: u32) -> Result<Workload, String> {
         match kinds.first().map(|kind| kind.model()) {
             None => Err("clients have nothing to do; give at least one kind of operations".into()),
@@ -100,10 +100,10 @@ impl Workload {
         Workload::new(&[Get, Get, Put, Append], 3).expect("they are of one model")
     }
 
-    /// Elle's transactions on so many active keys. `Fuzz::consistency` chooses their level.
+    /// Elle's transactions on `keys` active keys. `Fuzz::consistency` chooses their level.
     ///
     /// # Errors
-    /// What is wrong, and after `; ` what to do.
+    /// The problem and its remedy, separated by `; `.
     pub fn transactions(kind: TransactionKind, keys: u32) -> Result<Workload, String> {
         let transactions = Some(Transactions::new(kind, keys));
         Ok(Workload { transactions, ..Workload::new(&[OperationKind::Txn], keys)? })
@@ -255,7 +255,8 @@ mod tests {
     use crate::NoiseSeed;
     use crate::campaign::Failure;
 
-    /// Whether the checker accepts a store that forgets all after so many of 300 operations.
+    /// Whether the checker accepts a store that forgets all after `forgets_after` of 300
+    /// operations.
     fn is_valid(kinds: &[OperationKind], forgets_after: u64) -> bool {
         let (mut workload, mut store) = (Workload::new(kinds, 2).unwrap(), Store::default());
         let mut seen = Recorder::new(workload.model(), Default::default());

@@ -96,7 +96,8 @@ impl<S: System> World<S> {
         })
     }
 
-    /// A [new](World::new) world with these faults, which may [record a trace](World::record_trace).
+    /// A [new](World::new) world with these faults, which may [record a
+    /// trace](World::record_trace).
     ///
     /// # Errors
     /// The text of a [`ConfigError`] or a [`FaultError`].
@@ -172,7 +173,7 @@ impl<S: System> World<S> {
         self.core.mark(mark);
     }
 
-    /// The present.
+    /// The world's current time.
     pub fn now(&self) -> WorldTime {
         self.core.now
     }

@@ -1,4 +1,4 @@
-//! The files and the report that a campaign of scenarios leaves of a failure.
+//! The files and the report that a campaign writes for a failing scenario.
 
 use std::io;
 use std::path::Path;
@@ -9,10 +9,10 @@ pub use crate::engine::campaign::{Artifacts, Size, investigate};
 use crate::run::Outcome;
 use crate::schedule::Schedule;
 
-/// A failure, shrunk and written down.
+/// The report of a shrunk failure.
 pub type FailureReport = campaign::FailureReport<Schedule>;
 
-/// Writes a run into a directory: its schedule, its history, and its trace if it was asked for.
+/// Writes a run's schedule, history and trace (if one was recorded) into a directory.
 ///
 /// # Errors
 /// The operating system's error when a file cannot be written.

@@ -1,5 +1,4 @@
-//! Campaigns of scenarios. The [engine](campaign) runs them; this module makes a [`Scenario`] its
-//! subject, and names its types for scenarios.
+//! Makes a [`Scenario`] a subject of the engine's [campaign], and names its types for scenarios.
 
 use std::cell::LazyCell;
 use std::ops::RangeInclusive;
@@ -30,7 +29,7 @@ const MAX_OPERATIONS_LISTED: usize = 10;
 pub type Batch = campaign::Batch<Scenario>;
 /// The runs of a campaign, and its limits.
 pub type CampaignOptions = campaign::CampaignOptions<Scenario>;
-/// A failing run, to be looked into.
+/// A failing run that has not been shrunk yet.
 pub type Found = campaign::Found<Schedule>;
 /// How the run that was just counted failed.
 pub type Failed = campaign::Failed<Schedule>;
@@ -67,11 +66,11 @@ impl campaign::Subject for Scenario {
         self.must_reach().map(str::to_owned).collect()
     }
 
-    /// A run has the usual time for each million steps of its budget: some thirty times what they need.
+    /// Allows the default time per million steps of the budget, about 30 times what they need.
     fn limits(&self) -> Limits {
         let millions = self.spec().phases.event_budget.div_ceil(1_000_000);
         let mut limits = Limits::default();
-        // The limit of steps ends the search in large runs long before.
+        // In large runs the limit on steps ends the search long before this one.
         limits.shrink.reruns = 1_000;
         limits.hang_after *= u32::try_from(millions).unwrap_or(u32::MAX);
         limits
@@ -164,7 +163,7 @@ impl campaign::Schedule for Schedule {
     }
 }
 
-/// The nodes of a cluster, and its special settings.
+/// Describes a cluster's nodes and its non-default settings.
 fn settings(cluster: &ClusterPlan) -> String {
     let ClusterPlan { members, spares, snapshots, limits, quota, lease, priorities, .. } = cluster;
     let SnapshotPlan { every, keep } = snapshots;

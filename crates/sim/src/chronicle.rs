@@ -1,7 +1,6 @@
-//! The events that matter in a trace: elections, commits, lost entries, and members that were down.
+//! Summarises a trace: elections, commits, lost entries, and members that were down.
 //!
-//! A trace has a line for each step, and a run has about ten thousand steps. The chronicle is the
-//! handful of events that a person wants to read first, each with its time.
+//! A trace has about ten thousand steps. The chronicle lists the few events to read first.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +34,7 @@ pub(crate) fn of_events(trace: &[TraceEvent]) -> Vec<Happening> {
     writer.happenings
 }
 
-/// A member as its last step left it.
+/// A member's state after its last step.
 #[derive(Clone, Debug, Default)]
 struct Known {
     term: u64,
@@ -50,8 +49,7 @@ struct Known {
 struct Writer {
     happenings: Vec<Happening>,
     members: BTreeMap<u64, Known>,
-    /// The leader that committed last, its first entry, and the line of the chronicle that names them.
-    /// Further commits of that leader continue this line.
+    /// The latest line about commits: its leader, its first entry, and its index in `happenings`.
     committing: Option<(u64, u64, usize)>,
 }
 
@@ -59,7 +57,7 @@ impl Writer {
     fn read(&mut self, event: &TraceEvent) {
         let time = WorldTime::from_nanos(event.time);
         let name = NodeId(event.node.unwrap_or_default());
-        // The member's own start tells that it is back.
+        // The end of a crash needs no line, since the member's restart has one.
         let kills = |fault: &Value| matches!(fault["kind"].as_str(), Some("crash" | "power_loss"));
         match &event.kind {
             Kind::Fault { text, .. } => self.write(time, format!("fault: {text}")),
@@ -113,7 +111,7 @@ impl Writer {
         }
     }
 
-    /// Continues the line before, if that line tells of commits by the same leader.
+    /// Extends the previous line if it reports commits by the same leader.
     fn commit(&mut self, time: WorldTime, leader: u64, before: &Known, now: &Known) {
         let line = self.happenings.len();
         let (first, at) = match self.committing {
@@ -135,7 +133,7 @@ pub(crate) fn entries(first: u64, last: u64) -> String {
     if first == last { format!("entry {last}") } else { format!("entries {first} to {last}") }
 }
 
-/// A configuration as raft writes it, `1 2 | 2 3`, with the names that members have here.
+/// Replaces the Raft ids in a configuration such as `1 2 | 2 3` by node names.
 pub(crate) fn with_names(configuration: &str) -> String {
     let name = |word: &str| {
         let id = word.parse::<u32>().ok().and_then(|id| id.checked_sub(1));

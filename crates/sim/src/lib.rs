@@ -1,12 +1,13 @@
 //! The seeded discrete-event simulator: clocks, network, disks, faults, workloads, invariants.
 //!
 //! The [`engine`] is a world in which any system of processes can live: it owns virtual time, keyed
-//! chance, the network, the disks and every fault, and knows neither Raft nor etcd. This crate runs our
-//! members and their clients in such a world, records the clients' history and checks the invariants.
+//! chance, the network, the disks and every fault, and knows neither Raft nor etcd. This crate runs
+//! our members and their clients in such a world, records the clients' history and checks the
+//! invariants.
 //!
-//! Around the cluster, a [`scenario`] and a seed give a [`schedule`] ([`generate`]), and the engine's
-//! [`campaign`] runs many schedules. A failing schedule is made smaller ([`shrink`]) and written down
-//! ([`repro`], [`artifacts`]).
+//! Around the cluster, a [`scenario`] and a seed give a [`schedule`] ([`generate`]), and the
+//! engine's [`campaign`] runs many schedules. A failing schedule is made smaller ([`shrink`]) and
+//! written down ([`repro`], [`artifacts`]).
 //!
 //! A run is a function of its schedule: nothing inside reads a clock, starts a thread or touches a
 //! file.

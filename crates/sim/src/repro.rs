@@ -1,4 +1,4 @@
-//! Repro files of scenarios, with the cluster's own [`Outcome`]. The [engine](repro) owns their form.
+//! Repro files of scenarios, with the cluster's [`Outcome`]. The [engine](repro) owns the format.
 
 use std::io;
 use std::path::Path;
@@ -45,7 +45,7 @@ impl Repro {
     /// Reads a repro file.
     ///
     /// # Errors
-    /// If the file cannot be read, or is no repro; the text names file, line and remedy.
+    /// If the file is unreadable or invalid; the error names file, line and remedy.
     pub fn read(path: &Path) -> Result<Repro, ReproError> {
         repro::read(path).map(Repro::of)
     }
@@ -53,7 +53,7 @@ impl Repro {
     /// Reads a repro from the text of `file`.
     ///
     /// # Errors
-    /// If the text is no repro; the error names file, line and remedy.
+    /// If the text is not a repro file; the error names file, line and remedy.
     pub fn parse(file: &str, text: &str) -> Result<Repro, DocumentError> {
         repro::parse(file, text).map(Repro::of)
     }
@@ -81,7 +81,7 @@ impl Repro {
     /// Runs the schedule again. Errors name `file`.
     ///
     /// # Errors
-    /// If the schedule describes no world.
+    /// If the schedule is invalid.
     pub fn replay(&self, file: &str, options: RunOptions) -> Result<Replay, ReproError> {
         let outcome = run::run(&self.schedule, options)
             .map_err(|reason| ReproError::Impossible { file: file.to_owned(), reason })?;

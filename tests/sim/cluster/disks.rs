@@ -1,4 +1,4 @@
-//! What becomes of members whose disks fail.
+//! Tests members whose disks fail.
 
 use super::*;
 use quorate_sim::engine::{Count, FileKind};
@@ -36,8 +36,7 @@ fn a_cluster_whose_disks_are_all_full_resumes_when_there_is_space_again() {
     assert!(outcome.counters.get(Count::Halt) >= 3, "{:?}", outcome.counters.faults());
 }
 
-/// What two members and their clients do while a third one's disk rots, at a time, in files of a
-/// kind; it is started anew soon after, and once more.
+/// Runs three members. One member's files of this kind rot, and it is then restarted twice.
 fn rotten(files: FileKind) -> Outcome {
     let rot = |millis| at(millis, Fault::BitRot { node: NodeId(1), files, bits: 2 });
     let crash = |node, millis| {

@@ -1,11 +1,11 @@
-//! Members come to the moments that faults wait for.
+//! Tests that members report the moments that trigger faults.
 
 use super::*;
 use quorate_sim::engine::{Count, Trigger};
 use quorate_sim::schedule::Moment;
 
-/// Somebody falls so far behind that the log does not help any more, leadership is handed over, and a
-/// member loses its vote for a while, and an alarm is raised; meanwhile whoever comes to the moment crashes.
+/// Runs a schedule with a snapshot transfer, a leadership transfer, a demotion and an alarm. The
+/// member that reports `moment` crashes.
 fn lived_with(moment: Moment) -> Outcome {
     let mut schedule = quiet();
     schedule.cluster.wal_segment_bytes = 4 << 10;

@@ -1,10 +1,10 @@
-//! What becomes of an operator's list, and of a cluster that changes.
+//! Tests the operator's membership changes.
 
 use super::*;
 use quorate_sim::engine::Count;
 use quorate_sim::scenario::Scenario;
 
-/// Three members, three spares, no replays, and this for the operator to do.
+/// Three members, three spares, no replays, and this plan for the operator.
 fn changing(operations: &[&str]) -> Schedule {
     let mut schedule = quiet();
     schedule.cluster.spares = 3;
@@ -13,7 +13,7 @@ fn changing(operations: &[&str]) -> Schedule {
     schedule
 }
 
-/// What the history tells of the operator's operations with this outcome.
+/// The operator's actions that the history records with this outcome.
 fn told(outcome: &Outcome, what: &str) -> Vec<String> {
     let faults = outcome.history.events().iter().filter_map(|event| match &event.kind {
         EventKind::Fault(fault) if fault["kind"] == "operator" && fault["outcome"] == what => {

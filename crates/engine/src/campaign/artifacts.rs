@@ -1,4 +1,4 @@
-//! The folder that a campaign leaves of a failure.
+//! Writes the folder of a failure: schedules, history, trace and page.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -67,8 +67,7 @@ pub fn investigate<S: Schedule>(
     let full = found.schedule.run(RunOptions::default()).map_err(io::Error::other)?;
     let expected = Expected::new(full.failure.as_ref(), full.trace_hash, program);
     files::write(&artifacts.repro_full, found.schedule.to_text(&expected).as_bytes())?;
-    // A search that took too long says nothing about the schedule. So there is nothing to shrink it
-    // for.
+    // An undecided history shows no bug in the schedule, so it is not worth shrinking.
     let undecided = found.failure.kind == FailureKind::Undecided;
     let limits = if undecided { ShrinkLimits { reruns: 1, ..limits } } else { limits };
     let Shrunk { schedule, outcome, failure, reruns, passing } =
@@ -96,8 +95,8 @@ pub fn investigate<S: Schedule>(
 }
 
 /// Writes a run into a directory: its schedule, its history, its trace, its page, and the subject's
-/// own files. Returns the steps that explain its failure, on which the page opens, and as the last one
-/// what `quorate check` says of an invalid history.
+/// own files. Returns the steps that explain its failure, on which the page opens, followed by the
+/// explanation that `quorate check` gives for an invalid history.
 ///
 /// # Errors
 /// The operating system's error when a file cannot be written.
@@ -148,8 +147,8 @@ pub fn write<S: Schedule>(
     Ok(steps.into_iter().map(step).chain(verdict).collect())
 }
 
-/// Explains the history of a run that failed by it. It is read from its file, so that the explanation
-/// names lines. `None` if only a judge of the user's rejects it.
+/// Explains an invalid history. It reads the history's file, so that the explanation has line
+/// numbers. `None` if only a user's judge rejects the history.
 fn judge_again(outcome: &Outcome, file: &Path) -> Option<Judgement> {
     outcome.failure.as_ref().filter(|failure| failure.kind == FailureKind::History)?;
     let judgement = Judge::new().file(file).ok()?;

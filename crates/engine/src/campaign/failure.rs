@@ -1,5 +1,5 @@
-//! The failure of a run, and the signatures by which failures are grouped: a bug that a thousand seeds
-//! meet is one line of a report.
+//! The failure of a run, and the signatures by which failures are grouped: a bug that a thousand
+//! seeds meet is one line of a report.
 
 use std::fmt;
 use std::time::Duration;
@@ -34,13 +34,13 @@ pub struct Failure {
 pub enum FailureKind {
     /// An invariant did not hold after a step.
     Invariant,
-    /// The history is not one that the store may give its clients.
+    /// The clients' history is invalid.
     History,
     /// The code panicked, or a process ended by itself.
     Panic,
     /// The event budget was used up.
     Storm,
-    /// The cluster did not become whole again.
+    /// The cluster did not recover after the faults.
     Liveness,
     /// The history could not be judged within the checker's limits.
     Undecided,
@@ -89,8 +89,8 @@ impl Failure {
         )
     }
 
-    /// Runs `phase` in a world, and returns its failure: its own, a panic, a storm, or what `name`
-    /// makes of a violation.
+    /// Runs `phase` in a world. Returns the phase's own failure, a panic, a storm, or a violation
+    /// as converted by `name`.
     pub fn of_phase<S: System>(
         world: &mut World<S>,
         name: impl FnOnce(S::Violation) -> Failure,
@@ -117,7 +117,7 @@ impl Failure {
         Failure::new(FailureKind::Storm, HANG, "each step of a run ends", message)
     }
 
-    /// Whether the run never ended. It can be neither shrunk nor written down, since that would run it again.
+    /// Whether the run never ended. Shrinking it or writing its files would hang again.
     #[must_use]
     pub fn is_hang(&self) -> bool {
         self.violation == HANG
@@ -129,8 +129,8 @@ impl Failure {
         self.violation == NONDETERMINISM
     }
 
-    /// The part that failures of one bug have in common, as far as a campaign can tell: the violation,
-    /// and the message without its numbers.
+    /// The part that failures of one bug have in common, as far as a campaign can tell: the
+    /// violation, and the message without its numbers.
     #[must_use]
     pub fn signature(&self) -> String {
         let Failure { kind, violation, message, .. } = self;
@@ -140,14 +140,14 @@ impl Failure {
             (FailureKind::History | FailureKind::Undecided | FailureKind::Storm, _) => {
                 violation.clone()
             }
-            // The message of a panic ends with the place in the code.
+            // A panic's message ends with its source location.
             (FailureKind::Panic, Some((_, place))) => format!("{violation}: {place}"),
             _ => format!("{violation}: {}", without_numbers(message)),
         }
     }
 }
 
-/// A text in which each number is a `#`.
+/// Replaces each number by `#`.
 fn without_numbers(text: &str) -> String {
     let mut blanked = String::with_capacity(text.len());
     for letter in text.chars() {

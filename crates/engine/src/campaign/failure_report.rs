@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use super::{Artifacts, Failure, FailureKind, Program, Schedule};
 use crate::WorldTime;
 
-/// A report lists at most this many events of the run that passes: the first ones.
+/// A report lists only this many events of the passing run.
 const MAX_INSTEAD: usize = 6;
 
-/// A failing run, to be looked into.
+/// A failing run that has not been shrunk yet.
 #[derive(Clone, Debug)]
 pub struct Found<S> {
     /// The schedule of the run.
@@ -32,14 +32,14 @@ impl<S> Found<S> {
 pub enum Failed<S> {
     /// A failure that no run had before. It is the last of the report's failures.
     Anew(Found<S>),
-    /// A failure like the one at this place among the report's failures.
+    /// A failure like the one at this index of [`Report::failures`](super::Report::failures).
     Again(usize),
 }
 
-/// A failure, shrunk and written down.
+/// The report of a shrunk failure.
 ///
-/// Its text names, in this order: the violation and its place; the shrunk schedule; the paths; the
-/// command that replays it; the commit.
+/// Its text names, in this order: the violation and where it happened; the shrunk schedule; the
+/// paths; the command that replays it; the commit.
 #[derive(Debug)]
 pub struct FailureReport<S> {
     /// How the shrunk schedule fails.
@@ -54,11 +54,10 @@ pub struct FailureReport<S> {
     pub reruns: u32,
     /// Why the schedule could not be shrunk, if it could not.
     pub not_shrunk: Option<String>,
-    /// The steps of the shrunk run that the failure rests on, in the order of time. For an invalid history
-    /// the last one is the explanation that `quorate check` gives.
+    /// The steps of the shrunk run that caused the failure, in the order of time. For an invalid
+    /// history the last one is the explanation that `quorate check` gives.
     pub happened: Vec<Happening>,
-    /// The entry without which the run passes, and the events that matter in that run from where the
-    /// two runs part.
+    /// The entry without which the run passes, and that run's main events after the two diverge.
     pub without: Option<(String, Vec<Happening>)>,
     /// The files of the failure.
     pub artifacts: Artifacts,
@@ -77,7 +76,7 @@ pub struct Size {
     pub operations: usize,
 }
 
-/// Something that happened in a run.
+/// An event of a run, in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Happening {
     /// The time of the event; if it went on for a while, the time of its end.
@@ -171,7 +170,7 @@ impl<S: Schedule> FailureReport<S> {
     }
 }
 
-/// The violation and its place, in three lines.
+/// Writes the violation and where it happened, in three lines.
 fn write_heading(
     f: &mut fmt::Formatter<'_>,
     failure: &Failure,

@@ -1,4 +1,4 @@
-//! Several campaigns as one: the shards of one that several machines ran, or any others.
+//! Merges the reports of several campaigns, such as shards that ran on different machines.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +12,7 @@ use crate::Seed;
 /// A merge names at most this many missing shards.
 const MOST_MISSING_NAMED: usize = 10;
 
-/// The sum of several campaigns. Numbers of campaigns are their places in the list that was given.
+/// The sum of several campaigns, which it identifies by their indexes in the input.
 #[derive(Debug)]
 pub struct Merged {
     /// The sum.
@@ -25,7 +25,7 @@ pub struct Merged {
     pub stopped: Vec<usize>,
 }
 
-/// Runs that are left out of a sum. Their failures are not.
+/// Runs that are left out of a sum. Their failures still count.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overlap {
     /// The campaign whose runs are left out.
@@ -50,8 +50,8 @@ pub struct MergeError {
 
 /// Adds campaigns up.
 ///
-/// Where two campaigns have run some of the same seeds of a scenario, only the runs of the larger one
-/// count: a report no longer knows the results of single runs.
+/// Where two campaigns have run some of the same seeds of a scenario, only the runs of the larger
+/// one count: a report no longer knows the results of single runs.
 ///
 /// # Errors
 /// If a scenario is not the same in all of them.
@@ -111,9 +111,9 @@ impl Part<'_> {
         self.first_common_seed(other).or_else(|| other.first_common_seed(self))
     }
 
-    /// The first seed of the other part that this part has run as well, if the other part begins later.
-    /// The remainders by which shards divide the seeds repeat, so only a few seeds have to be looked
-    /// at.
+    /// The first seed of the other part that this part has run as well, if the other part begins
+    /// later. The remainders by which shards divide the seeds repeat, so only a few seeds have to
+    /// be looked at.
     fn first_common_seed(&self, other: &Part<'_>) -> Option<Seed> {
         let (report, theirs) = (self.report, other.report);
         let has_run = |seed: &Seed| {
@@ -125,8 +125,8 @@ impl Part<'_> {
     }
 }
 
-/// Puts the largest parts first. The shards of one campaign are as large as all of them together, without
-/// the copies of any.
+/// Puts the largest parts first. The shards of one campaign are as large as all of them together,
+/// without the copies of any.
 fn sort_by_size<'a>(parts: &mut [Part<'a>]) {
     let whole = |part: &Part<'a>| (whole_of(part.report), &part.scenario.name);
     parts.sort_by_key(|part| Reverse(part.scenario.runs.seeds));
@@ -171,13 +171,14 @@ fn counts(campaign: usize, reports: &[Report], overlaps: &[Overlap]) -> bool {
     own.map(|overlap| overlap.scenarios.len()).sum::<usize>() < reports[campaign].scenarios.len()
 }
 
-/// What the shards of one campaign have in common.
+/// The key that all shards of one campaign share.
 fn whole_of(report: &Report) -> impl Ord {
     let names: Vec<&String> = report.scenarios.iter().map(|scenario| &scenario.name).collect();
     (report.from, report.shard.count(), names)
 }
 
-/// Two shards of one campaign that were given different numbers of seeds, so that one ends too early.
+/// Two shards of one campaign that were given different numbers of seeds, so that one ends too
+/// early.
 #[must_use]
 pub fn uneven_shards(records: &[Record], overlaps: &[Overlap]) -> Option<[usize; 2]> {
     let mut first = BTreeMap::new();
@@ -191,8 +192,7 @@ pub fn uneven_shards(records: &[Record], overlaps: &[Overlap]) -> Option<[usize;
     })
 }
 
-/// The shards that are missing for the given campaigns to be whole. A campaign of which no run counts
-/// needs none.
+/// The shards that the given campaigns lack. A campaign without counted runs lacks none.
 fn missing_shards(reports: &[Report], overlaps: &[Overlap]) -> Vec<Shard> {
     let mut missing = Vec::new();
     let mut known: BTreeMap<_, (BTreeSet<Shard>, bool)> = BTreeMap::new();
@@ -209,7 +209,8 @@ fn missing_shards(reports: &[Report], overlaps: &[Overlap]) -> Vec<Shard> {
     missing
 }
 
-/// The failures of all campaigns, in the order of the sum. Failures that are alike are joined into one.
+/// The failures of all campaigns, in the order of the sum. Failures that are alike are joined into
+/// one.
 fn merge_failures(reports: &[Report], sum: &Report) -> Vec<Finding> {
     let mut alike: BTreeMap<&str, Vec<&Finding>> = BTreeMap::new();
     for finding in reports.iter().flat_map(|report| &report.failures) {

@@ -1,10 +1,11 @@
-//! Campaigns: the one way from seeds to a report, for any [`Subject`].
+//! Campaigns: run many seeds of any [`Subject`], and report the results.
 //!
-//! A subject turns seeds into [`Schedule`]s. One thread runs one seed at a time. The thread that began
-//! the campaign counts the [`Outcome`]s in the order of the seeds, so a report does not depend on the
-//! number of threads. A [`Report`] is all that is known of a campaign: a campaign can be [resumed](resume)
-//! from its [`Record`], and several reports can be [merged](merge()). [`investigate`] shrinks a failure
-//! and writes its folder. [`until_failure`] is the short way for a test.
+//! A subject turns seeds into [`Schedule`]s. One thread runs one seed at a time. The thread that
+//! began the campaign counts the [`Outcome`]s in the order of the seeds, so a report does not
+//! depend on the number of threads. A [`Report`] holds a campaign's whole state: a campaign can be
+//! [resumed](resume) from its [`Record`], and several reports can be [merged](merge()).
+//! [`investigate`] shrinks a failure and writes its folder. [`until_failure`] is the shortcut for
+//! tests.
 
 mod artifacts;
 mod failure;
@@ -55,8 +56,9 @@ const PROGRESS_INTERVAL_S: u64 = 30;
 pub struct Batch<S> {
     /// The scenario.
     pub scenario: Arc<S>,
-    /// How many seeds; `u64::MAX` for no end. From [`Limits::extend_from`] on, more are run while the scenario misses a mark that
-    /// it has to reach or has too many empty runs, up to [`MAX_RUNS_FOR_MARKS`].
+    /// How many seeds; `u64::MAX` for no end. From [`Limits::extend_from`] on, more are run while
+    /// the scenario misses a mark that it has to reach or has too many empty runs, up to
+    /// [`MAX_RUNS_FOR_MARKS`].
     pub seeds: u64,
 }
 
@@ -65,7 +67,7 @@ pub struct Batch<S> {
 pub struct CampaignOptions<S> {
     /// The scenarios, which take turns.
     pub batches: Vec<Batch<S>>,
-    /// The first seed of each; the others follow by ones.
+    /// The first seed of each batch; the others are consecutive.
     pub from: Seed,
     /// Which part of the seeds to run.
     pub shard: Shard,
@@ -88,12 +90,13 @@ impl<S: Subject> CampaignOptions<S> {
         self.shard.share(self.batches[scenario].seeds)
     }
 
-    /// The runs that come next: those of the batches, and then further ones of the first scenario that falls
-    /// short.
+    /// The runs that come next: those of the batches, and then further ones of the first scenario
+    /// that falls short.
     fn queue(&self, report: &Report) -> Queue {
         let done = || report.scenarios.iter().map(|scenario| scenario.runs.seeds);
         let is_endless = self.batches.iter().any(|batch| batch.seeds == u64::MAX);
-        // A campaign that ends with its first failure should find one soon, in any of the scenarios.
+        // A campaign that ends with its first failure should find one soon, in any of the
+        // scenarios.
         let is_urgent = self.max_failures == NonZeroUsize::MIN;
         let order = match self.time_limit {
             None if !is_endless && !is_urgent => Order::OneByOne,
@@ -109,8 +112,8 @@ impl<S: Subject> CampaignOptions<S> {
         queue(&seeds)
     }
 
-    /// Whether a campaign that has not failed falls short, perhaps by chance. A shard does not know what the
-    /// others have reached, so it runs its part of the further seeds until it has reached the mark itself.
+    /// Whether a batch needs extra seeds: it has not failed, but falls short, perhaps by chance. A
+    /// shard cannot see the others' marks, so it continues until it has reached each mark itself.
     fn goes_on(&self, batch: usize, report: &Report) -> bool {
         let scenario = &report.scenarios[batch];
         scenario.falls_short()
@@ -120,13 +123,13 @@ impl<S: Subject> CampaignOptions<S> {
     }
 }
 
-/// The function that a campaign calls after each counted run. It gets the report up to that run, and
-/// how the run failed, if it did. The campaign goes on meanwhile. The function may add to the report's
-/// entry of a failure.
+/// The function that a campaign calls after each counted run. It gets the report up to that run,
+/// and how the run failed, if it did. The campaign goes on meanwhile. The function may add to the
+/// report's entry of a failure.
 pub type Observer<'a, S> = &'a mut dyn FnMut(&mut Report, Option<Failed<S>>);
 
-/// Runs a campaign until all is done, the time is over, there are enough failures, `stop` is set, or a run
-/// [hangs](Failure::is_hang).
+/// Runs a campaign until all is done, the time is over, there are enough failures, `stop` is set,
+/// or a run [hangs](Failure::is_hang).
 ///
 /// # Panics
 /// If a schedule cannot be run.
@@ -166,8 +169,8 @@ pub fn try_resume<S: Subject + 'static>(
     carry_out(report, options, stop, observer, &|work| drop(thread::spawn(work))).map(drop)
 }
 
-/// Runs seeds on all processors until one fails, and begins none after `within`. The subject may borrow.
-/// So the thread of a run that hangs cannot be left behind: that ends the process, with a message.
+/// Runs seeds on all processors until one fails, and begins none after `within`. A hanging run ends
+/// the process with a message: its thread may borrow from the caller, and cannot be abandoned.
 ///
 /// # Panics
 /// Like [`run`].
@@ -186,7 +189,7 @@ pub fn until_failure<S: Subject>(
         time_limit: within,
         max_failures: NonZeroUsize::MIN,
     };
-    // This goes past a test's harness, which shows what it has captured only when the test ends.
+    // This bypasses the test harness, which shows captured output only when the test ends.
     let say = |line: String| drop(writeln!(io::stderr(), "{line}"));
     let (mut report, mut found, mut due) = (Report::new(&options), None, PROGRESS_INTERVAL_S);
     let mut observer = |report: &mut Report, failed| {
@@ -226,7 +229,7 @@ fn carry_out<'a, S: Subject + 'a>(
     let hang_after = |task: Task, waited| {
         let subject = &subjects[task.batch];
         let usual = subject.limits().hang_after;
-        // The factor costs a schedule, so only a slow run asks for it.
+        // `hang_factor` generates a schedule, so it is called only for slow runs.
         if waited <= usual { usual } else { usual.saturating_mul(subject.hang_factor(task.seed)) }
     };
     let (wall, time_limit) = (Stopwatch::start(), options.time_limit);
@@ -242,7 +245,8 @@ fn carry_out<'a, S: Subject + 'a>(
         let shared = subjects.clone();
         let run = move |task: Task| (task, run_task(&*shared[task.batch], task.seed));
         let mut workers = Workers::start(options.queue(report), options.jobs, spawn, is_time, run);
-        // Runs after the last failure that counts are left out: their number depends on the threads.
+        // Runs after the last failure that counts are left out: their number depends on the
+        // threads.
         while !is_full(report)
             && !hangs
             && let Some((task, result)) = workers.next(stop, &hang_after)
@@ -292,8 +296,8 @@ fn run_task(subject: &impl Subject, seed: Seed) -> Result<(Tally, Option<Failure
     let cpu = CpuStopwatch::start();
     let schedule = Arc::new(subject.schedule(seed));
     let outcome = schedule.run(RunOptions::default())?;
-    // The choice depends on the seed, so that shards make no difference, and on the name, so that the
-    // seeds differ from subject to subject.
+    // The choice depends on the seed, so that shards make no difference, and on the name, so that
+    // the seeds differ from subject to subject.
     let mut stream =
         Stream::new(NoiseSeed(seed.0), &format!("campaign/twice/{}", subject.name()), 0, 0);
     let one_in = subject.limits().twice_in;

@@ -35,7 +35,7 @@ pub struct Outcome {
     pub trace_hash: TraceHash,
     /// Steps taken.
     pub events: u64,
-    /// World time lived through.
+    /// The simulated time that has passed.
     pub lived: Nanos,
     /// Faults that took effect, and their effects, by name.
     pub faults: BTreeMap<String, u64>,
@@ -58,7 +58,7 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// All that a world knows of its run.
+    /// The outcome as far as the world knows it, without a history.
     pub fn of_world<S: System>(world: &mut World<S>, failure: Option<Failure>) -> Outcome {
         Outcome {
             failure,
@@ -97,7 +97,8 @@ impl Outcome {
 }
 
 impl Failure {
-    /// Judges a history, at the level that its header names if it does. A failure comes with the operations that show it.
+    /// Judges a history, at the level that its header names if it does. A failure comes with the
+    /// operations that show it.
     pub fn of_history(history: &History) -> Option<(Failure, Vec<OperationId>)> {
         let level = history
             .header()
@@ -123,7 +124,7 @@ impl Failure {
     }
 }
 
-/// Counts by names that are constants, as an [`Outcome`] has them.
+/// Converts the names of counts to `String`s, as an [`Outcome`] needs them.
 pub fn owned_names(counts: BTreeMap<&str, u64>) -> BTreeMap<String, u64> {
     counts.into_iter().map(|(name, count)| (name.to_owned(), count)).collect()
 }

@@ -6,15 +6,15 @@ use crate::Seed;
 /// One seed to be run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Task {
-    /// Its place among the tasks that are handed out.
+    /// The task's position in the queue.
     pub(super) number: u64,
-    /// The place of its scenario among the batches.
+    /// The index of the task's batch.
     pub(super) batch: usize,
     pub(super) seed: Seed,
 }
 
-/// The runs that are left. The number of seeds that each scenario has had tells which seeds they were,
-/// so a campaign can be resumed from these numbers alone.
+/// The runs that are left. The number of seeds that each scenario has had tells which seeds they
+/// were, so a campaign can be resumed from these numbers alone.
 #[derive(Clone, Debug)]
 pub(super) struct Queue {
     from: Seed,
@@ -24,17 +24,16 @@ pub(super) struct Queue {
     handed_out: u64,
 }
 
-/// In which order scenarios have their seeds.
+/// The order in which scenarios get their seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
     /// One after the other: the result of a scenario can be reported as soon as it is done.
     OneByOne,
-    /// The scenario that had the fewest seeds is next, so each gets its share whenever the time is
-    /// over.
+    /// The scenario with the fewest runs is next, so each has its share when the time runs out.
     InTurns,
 }
 
-/// How far a scenario is.
+/// The progress of one batch.
 #[derive(Clone, Debug)]
 struct Turn {
     /// The number of its seeds in this shard that were handed out, now or earlier.

@@ -1,7 +1,7 @@
 //! Records of campaigns, from which campaigns are resumed and merged: `campaign.json`.
 //!
-//! This module owns the form of these files and their names. Each campaign has a file of its own; the
-//! first in a directory is `campaign.json`, the next `campaign-2.json`.
+//! This module owns the format of these files and their names. Each campaign has a file of its own;
+//! the first in a directory is `campaign.json`, the next `campaign-2.json`.
 
 use std::io;
 use std::num::NonZeroUsize;
@@ -16,7 +16,7 @@ use crate::files;
 
 /// The value of the field `format`.
 const FORMAT: &str = "quorate-campaign";
-/// The version of the form. A change of meaning raises it.
+/// The version of the format. A change of meaning raises it.
 const VERSION: u32 = 1;
 
 /// A campaign: its plan, and its results so far.
@@ -26,7 +26,7 @@ pub struct Record {
     version: u32,
     #[serde(default = "default_subject", skip_serializing_if = "is_default_subject")]
     subject: String,
-    /// The program that ran it.
+    /// The program that ran the campaign.
     pub program: Program,
     /// The plan of the campaign.
     pub plan: Plan,
@@ -39,9 +39,9 @@ pub struct Record {
 pub struct Plan {
     /// The scenarios, by the names or files that the user gave.
     pub scenarios: Vec<String>,
-    /// How many seeds of each, over all shards; none for no end.
+    /// The seeds per scenario, over all shards; `None` for no limit.
     pub seeds: Option<u64>,
-    /// The real time that it may take in all, in nanoseconds.
+    /// The campaign's total limit in real time, in nanoseconds.
     pub time_limit_ns: Option<u64>,
     /// The campaign ends after this many different failures.
     pub max_failures: NonZeroUsize,
@@ -69,7 +69,7 @@ pub enum RecordError {
         /// The directory.
         directory: String,
     },
-    /// The file is something else.
+    /// The file is not a campaign's record.
     #[error("{file}: this is no campaign; name a campaign.json, or the directory it is in")]
     Foreign {
         /// The file.
@@ -91,7 +91,7 @@ pub enum RecordError {
     Damaged {
         /// The file.
         file: String,
-        /// The mistake, and its place.
+        /// The parser's error, with its location.
         reason: String,
     },
 }
@@ -115,18 +115,20 @@ impl Record {
         }
     }
 
-    /// The same record, for another [kind of subject](super::Schedule::SUBJECT) than scenarios.
+    /// Sets the [kind of subject](super::Schedule::SUBJECT), which is quorate's scenarios by
+    /// default.
     #[must_use]
     pub fn of_subject(self, subject: &str) -> Record {
         Record { subject: subject.to_owned(), ..self }
     }
 
-    /// The kind of its subjects.
+    /// The kind of the campaign's subjects.
     pub fn subject(&self) -> &str {
         &self.subject
     }
 
-    /// The record file that a path stands for: the file itself, or the newest record in a directory.
+    /// The record file that a path stands for: the file itself, or the newest record in a
+    /// directory.
     ///
     /// # Errors
     /// If there is none.
@@ -178,8 +180,7 @@ impl Record {
         Err(RecordError::Damaged { file, reason })
     }
 
-    /// Writes the record in one step: a reader of the file, also after a crash, finds either the old
-    /// record or the new one.
+    /// Writes the record atomically: even after a crash, the file has the old or the new record.
     ///
     /// # Errors
     /// The operating system's error.
@@ -209,8 +210,8 @@ impl Record {
         files::try_directory(directory)
     }
 
-    /// Writes the record into a file of its own in a directory, and returns its path. If that fails, no
-    /// file is left: an empty one would stand in the way of resuming the campaign.
+    /// Writes the record into a file of its own in a directory, and returns its path. If that
+    /// fails, no file is left: an empty one would stand in the way of resuming the campaign.
     ///
     /// # Errors
     /// The operating system's error.
@@ -228,8 +229,8 @@ impl Record {
     /// # Errors
     /// The operating system's error.
     pub fn claim(directory: &Path) -> io::Result<PathBuf> {
-        // Without this check, a file in the directory's place would pass for an existing record, again
-        // and again.
+        // Otherwise a file at the directory's path would look like an existing record in every
+        // round of the loop.
         files::make_directory(directory)?;
         let mut number = newest(directory)?;
         loop {

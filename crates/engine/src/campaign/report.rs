@@ -1,5 +1,4 @@
-//! The results of a campaign, up to some run. They are plain data, so they can be written down, resumed
-//! and added to others.
+//! A campaign's results so far, as plain data that can be saved, resumed and merged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,8 +12,8 @@ use super::{ANSWERED, NO_ANSWER, NO_SERVER, UNDECIDED};
 use super::{CampaignOptions, Failure, FailureKind, Shard, Subject, Tally};
 use crate::{Count, Seed};
 
-/// A scenario that has not reached a mark in this many runs cannot reach it. A mark that one run in a hundred
-/// reaches stays away for so long twice in a billion campaigns.
+/// A mark that is missing after this many runs counts as unreachable. A mark that 1 % of runs reach
+/// is missed that long in two of a billion campaigns.
 pub const MAX_RUNS_FOR_MARKS: u64 = 2_000;
 /// The share of a scenario's empty runs is judged only from this many runs on.
 const ENOUGH_TO_JUDGE_EMPTY: u64 = 100;
@@ -30,18 +29,20 @@ pub struct Report {
     pub shard: Shard,
     /// Why the campaign ended.
     pub ended: Ended,
-    /// Real time it took, in nanoseconds.
+    /// The elapsed real time, in nanoseconds.
     pub wall_ns: u64,
-    /// The scenarios, in the campaign's order. Each had the first of the shard's seeds.
+    /// The scenarios, in the campaign's order. Each has run a prefix of the shard's seeds.
     pub scenarios: Vec<ScenarioReport>,
     /// The different failures, in the order in which the campaign met them.
     pub failures: Vec<Finding>,
-    /// Samples of the campaign's pace: the real time in nanoseconds, and the number of runs by then.
+    /// Samples of the campaign's pace: the real time in nanoseconds, and the number of runs by
+    /// then.
     #[serde(default)]
     pub pace: Vec<(u64, u64)>,
 }
 
-/// Why a campaign ended. For several campaigns together, the one that comes last in this list counts.
+/// Why a campaign ended. For several campaigns together, the one that comes last in this list
+/// counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ended {
@@ -60,21 +61,21 @@ pub enum Ended {
 /// One scenario's part of a campaign.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScenarioReport {
-    /// Its name.
+    /// The scenario's name.
     pub name: String,
     /// [`Subject::digest`].
     pub digest: String,
     /// The sum of its runs.
     pub runs: Tally,
-    /// The marks that it has to reach and did not.
+    /// The required marks that no run has reached.
     pub unreached: Vec<String>,
 }
 
 /// A failure of one run or of many.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
-    /// The part that the failures of these runs have in common: the violation, and the message without
-    /// its numbers.
+    /// The part that the failures of these runs have in common: the violation, and the message
+    /// without its numbers.
     pub signature: String,
     /// The scenario of the first failing run, which was investigated.
     pub scenario: String,
@@ -142,8 +143,9 @@ impl fmt::Display for Shortcoming {
     }
 }
 
-/// Whether the share of empty runs is above the limit, and not by chance: by three standard deviations.
-/// Otherwise a small campaign of a scenario that is empty in 1.5 % of its runs would fail now and then.
+/// Whether the share of empty runs is above the limit, and not by chance: by three standard
+/// deviations. Otherwise a small campaign of a scenario that is empty in 1.5 % of its runs would
+/// fail now and then.
 fn too_many_empty(empty: u64, seeds: u64) -> bool {
     let [empty, seeds, most] = [empty, seeds, MOST_EMPTY_PERCENT].map(u128::from);
     let excess = (empty * 100).saturating_sub(seeds * most);
@@ -152,7 +154,8 @@ fn too_many_empty(empty: u64, seeds: u64) -> bool {
 }
 
 impl ScenarioReport {
-    /// Whether the scenario misses a mark, or has too many empty runs. More runs tell whether that is chance.
+    /// Whether the scenario misses a mark, or has too many empty runs. More runs tell whether that
+    /// is chance.
     #[must_use]
     pub fn falls_short(&self) -> bool {
         !self.unreached.is_empty() || self.has_too_many_empty()
@@ -164,7 +167,7 @@ impl ScenarioReport {
         self.proves_nothing() || is_judged && too_many_empty(self.runs.empty_runs(), seeds)
     }
 
-    /// Whether most runs have not just tested little, but nothing. That is no chance, even in a few.
+    /// Whether most runs have tested nothing at all. That is not chance, even in a small campaign.
     fn proves_nothing(&self) -> bool {
         let runs = [NO_SERVER, NO_ANSWER, UNDECIDED].map(|why| self.runs.empty.get(why));
         runs.into_iter().flatten().map(|runs| u128::from(*runs) * 2).sum::<u128>()
@@ -220,7 +223,8 @@ impl Report {
         scenario.unreached.retain(|mark| !reached(mark));
     }
 
-    /// Notes the failure of a run. If one like it is known, it returns its place among the failures.
+    /// Records a run's failure. Returns the index of an earlier one with the same signature, if
+    /// any.
     pub(super) fn note(
         &mut self,
         task: Task,
@@ -255,7 +259,7 @@ impl Report {
         })
     }
 
-    /// Why the campaign proves too little, if it does. Small campaigns are not asked for marks.
+    /// Why the campaign proves too little, if it does. Small campaigns need not reach their marks.
     pub fn shortcomings(&self) -> Vec<Shortcoming> {
         let mut found = Vec::new();
         let nothing_run = self.scenarios.iter().all(|scenario| scenario.runs.seeds == 0);
@@ -323,7 +327,7 @@ impl Report {
         runs
     }
 
-    /// The place of a run in the campaign's order.
+    /// A run's sort key in the campaign's order.
     pub(super) fn place(&self, scenario: &str, seed: Seed) -> (u64, Option<usize>) {
         let turn = self.scenarios.iter().position(|known| known.name == scenario);
         (seed.0.wrapping_sub(self.from.0), turn)

@@ -13,7 +13,7 @@ use super::{Failure, Schedule};
 use crate::document::{self, DocumentError};
 use crate::{Seed, TraceHash, files};
 
-/// The version of a repro file's form. A change of meaning raises it.
+/// The version of the repro format. A change of meaning raises it.
 pub const FORMAT: u32 = 1;
 /// Files that name no subject are those of quorate's scenarios.
 const DEFAULT_SUBJECT: &str = "sim";
@@ -50,14 +50,14 @@ pub struct Head {
 #[non_exhaustive]
 pub struct ScheduleHead {
     format: Option<u32>,
-    /// The name of its subject.
+    /// The subject's name.
     pub scenario: String,
-    /// The seed that drew it.
+    /// The seed that generated the schedule.
     pub seed: Seed,
 }
 
 impl Head {
-    /// `None` if the file is no repro file.
+    /// Reads the head of a file; `None` if it is not a repro file.
     pub fn read(path: &Path) -> Option<Head> {
         toml::from_str(&files::read(path).ok()?).ok()
     }
@@ -119,10 +119,10 @@ pub enum ReproError {
         /// The operating system's error.
         source: io::Error,
     },
-    /// The file is no repro file.
+    /// The file is not a valid repro file.
     #[error(transparent)]
     Invalid(#[from] DocumentError),
-    /// The schedule describes no world.
+    /// The schedule cannot be run.
     #[error("{file}: the schedule is not possible: {reason}; correct it there")]
     Impossible {
         /// The file.
@@ -164,7 +164,8 @@ pub fn to_text<S: Schedule + Serialize>(schedule: &S, expected: &Expected) -> St
 /// Reads a repro file.
 ///
 /// # Errors
-/// If the file cannot be read, or is no repro of this subject; the text names file, line and remedy.
+/// If the file cannot be read, or is no repro of this subject; the text names file, line and
+/// remedy.
 pub fn read<S: Schedule + DeserializeOwned>(path: &Path) -> Result<(S, Expected), ReproError> {
     let file = path.display().to_string();
     match files::read(path) {

@@ -8,8 +8,7 @@ use thiserror::Error;
 
 use crate::Seed;
 
-/// One of several parts of a campaign: those seeds whose place, counted from 1, leaves the same
-/// remainder. Written `K/N`.
+/// Part `K/N` of a campaign: every N-th seed, starting with the K-th.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Shard {
     of: u64,
@@ -70,7 +69,7 @@ impl Shard {
         self.of == other.of && self.number != other.number
     }
 
-    /// How many of a campaign's first `seeds` this shard contains; no end stays no end.
+    /// How many of a campaign's first `seeds` this shard contains; `u64::MAX` means no limit.
     pub(super) fn share(self, seeds: u64) -> u64 {
         match seeds {
             u64::MAX => seeds,
@@ -78,12 +77,12 @@ impl Shard {
         }
     }
 
-    /// The seed at a place in this shard, in a campaign whose first seed is `from`.
+    /// The seed at an index in this shard, in a campaign whose first seed is `from`.
     pub(super) fn seed(self, from: Seed, place: u64) -> Seed {
         Seed(from.0.wrapping_add(place.wrapping_mul(self.of)).wrapping_add(self.number - 1))
     }
 
-    /// The place of a seed in this shard, if the shard contains it.
+    /// The index of a seed in this shard, if the shard contains it.
     pub(super) fn place(self, from: Seed, seed: Seed) -> Option<u64> {
         let offset = seed.0.wrapping_sub(from.0);
         (offset % self.of == self.number - 1).then_some(offset / self.of)

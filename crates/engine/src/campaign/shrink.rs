@@ -1,7 +1,7 @@
-//! From a schedule that fails to a smaller one that fails in the same way.
+//! Shrinks a failing schedule to a smaller one that fails in the same way.
 //!
-//! 'The same way' means the same invariant, or the same guarantee. Every candidate is run. A schedule's
-//! draws are keyed, so the remaining entries behave much as they did before. The
+//! 'The same way' means the same invariant, or the same guarantee. Every candidate is run. A
+//! schedule's draws are keyed, so the remaining entries behave much as they did before. The
 //! [subject](Schedule::shrink) says which candidates there are.
 
 use std::sync::Arc;
@@ -17,10 +17,10 @@ const MAX_COMPARED: usize = 4;
 /// The limits of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShrinkLimits {
-    /// Runs, at most.
+    /// The maximum number of runs.
     pub reruns: u32,
-    /// Steps of all runs after which no further run is begun. Unlike a time, it gives the same
-    /// schedule on every machine.
+    /// The limit on the steps of all runs together. Unlike a time limit, it gives the same result
+    /// on every machine.
     pub steps: u64,
     /// Real time after which no further run is begun.
     pub time: Option<Duration>,
@@ -86,11 +86,12 @@ pub fn shrink<S: Schedule>(
 /// A search for a smaller schedule, within its limits.
 #[derive(Debug)]
 pub struct Shrinker<S> {
-    /// The smallest schedule so far. Only what no run depends on may be changed here.
+    /// The smallest failing schedule so far. Callers may change only fields that do not affect a
+    /// run.
     pub best: S,
-    /// How it fails.
+    /// The failure of `best`.
     pub failure: Failure,
-    /// Whether each of its faults takes effect.
+    /// Whether each fault of `best` takes effect.
     took_effect: Vec<bool>,
     limits: ShrinkLimits,
     reruns: u32,
@@ -123,7 +124,8 @@ impl<S: Schedule> Shrinker<S> {
         true
     }
 
-    /// All panics have one name, as have the invariants of a fuzzed system. Their signatures count.
+    /// Compares violations by name. Panics and unnamed invariants share a name, so their signatures
+    /// have to match too.
     fn is_the_same(&self, other: &Failure) -> bool {
         let is_unnamed = other.kind == FailureKind::Panic || other.violation == Failure::INVARIANT;
         self.failure.violation == other.violation
@@ -178,8 +180,8 @@ impl<S: Schedule> Shrinker<S> {
     }
 }
 
-/// Looks for a schedule that passes and lacks only one entry, a fault if there are any. It tries the
-/// last entries first, as they are the nearest to the failure.
+/// Looks for a schedule that passes and lacks only one entry, a fault if there are any. It tries
+/// the last entries first, as they are the nearest to the failure.
 fn longest_passing<S: Schedule>(schedule: &S) -> Option<(String, Arc<S>)> {
     let without_fault = (0..schedule.faults().len()).rev().map(|at| {
         let mut less = schedule.clone();

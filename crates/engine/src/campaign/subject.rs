@@ -1,4 +1,4 @@
-//! What a campaign asks of the system that it tests.
+//! The traits that a system implements to be tested by a campaign.
 
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -11,16 +11,16 @@ use crate::{ScheduledFault, Seed};
 
 /// A source of schedules: a scenario, a fuzzed system, a cluster of programs.
 pub trait Subject: Send + Sync {
-    /// All that one of its runs depends on.
+    /// The complete input of one run.
     type Schedule: Schedule;
 
-    /// Its name in reports and folders.
+    /// The subject's name in reports and folders.
     fn name(&self) -> &str;
 
     /// The schedule of a seed: the same one each time.
     fn schedule(&self, seed: Seed) -> Self::Schedule;
 
-    /// Tells it from a changed subject of the same name, when campaigns are resumed or merged.
+    /// A digest of the subject's definition. Resuming and merging use it to detect changes.
     fn digest(&self) -> String {
         String::new()
     }
@@ -30,12 +30,12 @@ pub trait Subject: Send + Sync {
         Vec::new()
     }
 
-    /// How much a campaign spends on it.
+    /// The campaign's limits for this subject.
     fn limits(&self) -> Limits {
         Limits::default()
     }
 
-    /// How many times [`Limits::hang_after`] the run of a seed may take, if its schedule is unusually long.
+    /// The factor for [`Limits::hang_after`], for a seed with an unusually long schedule.
     fn hang_factor(&self, _seed: Seed) -> u32 {
         1
     }
@@ -45,11 +45,12 @@ pub trait Subject: Send + Sync {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Limits {
-    /// A run that takes longer in real time, with its repetitions, hangs.
+    /// A run counts as hanging after this much real time, its repetitions included.
     pub hang_after: Duration,
     /// One passing run in this many is run twice, and none for 0. A failing run always is.
     pub twice_in: u64,
-    /// A batch of this many seeds goes on while it [falls short](super::ScenarioReport::falls_short).
+    /// A batch of at least this many seeds is extended while it [falls
+    /// short](super::ScenarioReport::falls_short).
     pub extend_from: u64,
     /// The limits for shrinking a failure while the campaign runs.
     pub shrink: ShrinkLimits,
@@ -62,45 +63,45 @@ impl Default for Limits {
     }
 }
 
-/// One run as data, which can be run, made smaller and written down without its [`Subject`].
+/// One run as data, which can be run, shrunk and saved without its [`Subject`].
 pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// The kind of subject, by which a repro file finds the code that reads it.
     const SUBJECT: &'static str;
     /// The values of `schedule.format` that a repro file may have, if it has the field.
     const FORMATS: RangeInclusive<u32> = 1..=1;
-    /// The name of its file in a failure's folder, without `.toml`.
+    /// The name of the schedule's file in a failure's folder, without `.toml`.
     const FILE: &'static str = "repro";
     /// Those of [`Outcome::files`] that a report points to: a label and the name of each.
     const NAMED_FILES: &'static [(&'static str, &'static str)] = &[];
-    /// The usual reasons for which two of its runs differ.
+    /// The usual reasons why two runs of one schedule differ.
     const NONDETERMINISM: &'static str = "the order of a HashMap or HashSet; a real clock; random \
         numbers that do not come from the seed; threads; real files or sockets; state that outlives \
         a run, in a static or a thread_local";
 
-    /// The name of its subject, and the seed that drew it.
+    /// The subject's name, and the seed that generated the schedule.
     fn origin(&self) -> (&str, Seed);
 
-    /// Carries the run out, and judges it.
+    /// Runs the schedule, and judges the run.
     ///
     /// # Errors
-    /// Why it cannot be run at all, and after `; ` what to do. That ends a campaign.
+    /// Why the schedule cannot be run, as `problem; remedy`. An error ends the campaign.
     fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String>;
 
-    /// Its faults.
+    /// The schedule's faults.
     fn faults(&self) -> &[ScheduledFault];
 
-    /// Its faults, for the shrinker.
+    /// The schedule's faults, for the shrinker.
     fn faults_mut(&mut self) -> &mut Vec<ScheduledFault>;
 
-    /// The text of its file: usually [`repro::to_text`](super::repro::to_text).
+    /// The contents of the schedule's file: usually [`repro::to_text`](super::repro::to_text).
     fn to_text(&self, expected: &Expected) -> String;
 
-    /// The number of its entries.
+    /// The number of the schedule's entries.
     fn size(&self) -> Size {
         Size { faults: self.faults().len(), changes: 0, operations: 0 }
     }
 
-    /// Its entries for people, a line each.
+    /// Describes the schedule's entries, one per line.
     fn describe(&self) -> Vec<String> {
         self.faults().iter().map(ToString::to_string).collect()
     }
@@ -111,7 +112,8 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         shrinker.shorten_faults();
     }
 
-    /// Runs it for the shrinker, which needs no more than it takes to fail like `failure`.
+    /// Runs a candidate of the shrinker. The run may stop once it can no longer fail like
+    /// `failure`.
     ///
     /// # Errors
     /// Like [`Schedule::run`].
@@ -119,7 +121,8 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         self.run(RunOptions::default())
     }
 
-    /// Copies that each lack one entry other than a fault, with that entry in words; the last first.
+    /// Copies that each lack one entry other than a fault, with that entry in words; the last
+    /// first.
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Self)> {
         std::iter::empty()
     }
@@ -129,12 +132,12 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         Vec::new()
     }
 
-    /// What the failures of one bug have in common: a campaign investigates only the first of them.
+    /// The key that groups the failures of one bug. A campaign investigates only the first of them.
     fn signature(failure: &Failure) -> String {
         failure.signature()
     }
 
-    /// The command that runs its file again.
+    /// The command that replays the schedule's file.
     fn replay_command(&self, file: &Path) -> String {
         format!("quorate replay {}", file.display())
     }

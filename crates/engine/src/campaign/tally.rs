@@ -20,7 +20,7 @@ pub struct Tally {
     pub operations: u64,
     /// Steps taken.
     pub events: u64,
-    /// World time lived through, in nanoseconds.
+    /// The simulated time, in nanoseconds.
     pub virtual_ns: u128,
     /// Processor time taken, in nanoseconds.
     pub cpu_ns: u64,
@@ -63,7 +63,7 @@ impl Tally {
         }
     }
 
-    /// Adds other runs. Sums stop at the largest number, since the numbers may come from a file.
+    /// Adds other runs. The sums saturate, since the numbers may come from a file.
     pub(super) fn add(&mut self, other: &Tally) {
         for (sum, number) in [
             (&mut self.seeds, other.seeds),
@@ -97,7 +97,7 @@ impl Tally {
     }
 }
 
-/// A duration of real time in the form of a record: 584 years at most.
+/// A duration in nanoseconds, saturating at 584 years.
 pub(super) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

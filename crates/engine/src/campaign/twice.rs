@@ -1,4 +1,5 @@
-//! Runs a schedule twice. If the runs differ, no fault is to blame for what either of them did.
+//! Detects nondeterminism by running a schedule twice. If the runs differ, neither result can be
+//! blamed on a fault.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,7 +46,7 @@ pub(super) fn nondeterminism<S: Schedule>(
             let words = format!("first at {}: {}", name(&event), difference(one, other));
             (Some(event), words)
         }
-        // The odd run was not traced. It has gone its own way by the step at which it failed.
+        // No traced run differed. The run that did had diverged by the step at which it failed.
         None => {
             let end = ends.into_iter().flatten().map(|failure| failure.step).min();
             let event = first.iter().rfind(|event| event.step.is_some() && event.step < end);

@@ -1,8 +1,9 @@
 //! The threads that run a campaign's seeds, and their results in the order of the seeds.
 //!
-//! The event budget ends a run that takes too many steps, but not one that loops within a step. Nothing can
-//! interrupt such a thread. So a campaign counts how long it waits for a run, reports the seed when that is far
-//! too long, and ends without the thread. This is the only verdict that depends on a real clock.
+//! The event budget ends a run that takes too many steps, but not one that loops within a step.
+//! Nothing can interrupt such a thread. So a campaign counts how long it waits for a run, reports
+//! the seed when that is far too long, and ends without the thread. This is the only verdict that
+//! depends on a real clock.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -17,8 +18,8 @@ use super::queue::{Queue, Task};
 use super::{Failure, Tally};
 use crate::stopwatch::Stopwatch;
 
-/// The number of runs that may wait to be counted while the campaign looks into a failure. Each takes a
-/// few kilobytes.
+/// The number of runs that may wait to be counted while the campaign looks into a failure. Each
+/// takes a few kilobytes.
 const MAX_WAITING: usize = 10_000;
 /// How often a campaign looks at its runs when no result comes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -32,19 +33,19 @@ pub(super) type Spawn<'s, 'a> = &'s dyn Fn(Box<dyn FnOnce() + Send + 'a>);
 
 /// Once this is dropped, each thread ends with its present run.
 pub(super) struct Workers {
-    /// The threads have nothing more to do.
+    /// Tells the threads to begin no further run.
     over: Arc<AtomicBool>,
     /// How many of the threads share a processor.
     sharing: u32,
     results: Receiver<thread::Result<Done>>,
-    /// The runs that were not handed out as results yet.
+    /// The tasks whose results are still due, in order.
     expected: Queue,
-    /// Runs that wait for earlier ones.
+    /// Results that arrived before those of earlier tasks.
     waiting: BTreeMap<u64, Done>,
 }
 
 impl Workers {
-    /// Starts threads that `run` the queue's tasks for as long as there `is_time`.
+    /// Starts threads that `run` the queue's tasks while `is_time` returns true.
     pub(super) fn start<'a>(
         queue: Queue,
         jobs: NonZeroUsize,
@@ -76,11 +77,11 @@ impl Workers {
         self.over.store(true, Relaxed);
     }
 
-    /// Waits for the next run, which hangs after its time; `None` if no other one was
+    /// Waits for the next run's result, or reports it as hanging; `None` if no further run was
     /// begun.
     ///
     /// # Panics
-    /// If a thread has.
+    /// If a worker thread has panicked.
     pub(super) fn next(&mut self, stop: &AtomicBool, hang_after: HangAfter<'_>) -> Option<Done> {
         let task = self.expected.next()?;
         let mut waited = Duration::ZERO;
@@ -98,8 +99,8 @@ impl Workers {
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return None,
             }
-            // A poll that took much longer counts no more than the others: the whole process stood
-            // still. Threads that share a processor get their part of its time.
+            // An overlong poll means that the whole process was suspended, so it counts as one
+            // interval. Threads that share a processor get only a part of its time.
             waited += poll.elapsed().min(POLL_INTERVAL) / self.sharing;
         }
         Some((task, Ok((Tally::of_hang(waited), Some(Failure::of_hang(hang_after(task, waited)))))))

@@ -1,8 +1,8 @@
-//! Finds all mistakes of a document, although its reader stops at the first one.
+//! Finds all errors of a document, although the parser stops at the first one.
 //!
-//! After each mistake the document is read again without the wrong entry. An entry that has to be
-//! there gets a stand-in, so that the rest of its table is read too. What follows only from such a
-//! change is no mistake of the document, and is not reported.
+//! After each error the document is parsed again without the wrong entry. A required entry gets a
+//! stand-in, so that the rest of its table is parsed too. Errors that only these changes cause are
+//! not reported.
 
 use std::ops::Range;
 
@@ -11,7 +11,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::{DocumentError, error_at, missing_field, read};
 
-/// A value that can be read and does not fit the others.
+/// A value that parses, but is out of range or conflicts with others.
 #[derive(Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Misfit {
@@ -37,7 +37,7 @@ pub fn misfit<T>(
     mismatch(path, &[], what, remedy)
 }
 
-/// Refuses a value that is possible by itself, and does not fit these others.
+/// Refuses a value that is valid by itself, but conflicts with those at `compared`.
 ///
 /// # Errors
 /// Always.
@@ -52,9 +52,9 @@ pub fn mismatch<T>(
 
 /// The largest number of mistakes that are reported.
 const MOST_ERRORS: usize = 10;
-/// The largest number of attempts to get to them.
+/// The limit on attempts to parse the document.
 const MOST_READS: usize = 100;
-/// Values of the types that entries have.
+/// One value of each type that an entry can have.
 const STAND_INS: [&str; 4] = ["1", "'1s'", "'1%'", "''"];
 
 /// Reads a document and checks its values.
@@ -66,8 +66,8 @@ pub fn read_all<T: DeserializeOwned>(
     text: &str,
     check: impl Fn(&T) -> Result<(), Misfit>,
 ) -> Result<T, DocumentError> {
-    // A mistake of the whole document is at its beginning, and an empty first line tells it from one
-    // of the first table.
+    // Errors of the whole document point at its start. An empty first line separates them from
+    // errors of the first table.
     let text = format!("\n{text}");
     let mut draft = Draft { text, stand_ins: Vec::new(), changed: Vec::new() };
     let mut found = Vec::new();
@@ -122,9 +122,9 @@ struct StandIn {
 
 /// How to go on after a mistake.
 struct Next {
-    /// Whether it is one of the document, and not of the draft alone.
+    /// Whether the original document has the error, and not only the draft.
     is_genuine: bool,
-    /// The draft without it; `None` if nothing behind it can be read.
+    /// The draft without the error; `None` if the rest cannot be parsed.
     draft: Option<Draft>,
 }
 
@@ -190,7 +190,8 @@ impl Draft {
         Next { is_genuine, draft }
     }
 
-    /// Leaves out all lines of an entry. They are blank then, so that the others keep their numbers.
+    /// Leaves out all lines of an entry. They are blank then, so that the others keep their
+    /// numbers.
     fn without(&self, entry: &Entry) -> Option<Draft> {
         let begin = self.offset_of_line(self.line_of(entry.name.start));
         let end = match self.is_header(entry) {
@@ -265,7 +266,7 @@ impl Draft {
         here.max_by_key(|entry| entry.name.start)
     }
 
-    /// Whether a table has a header, in contrast to one within a line.
+    /// Whether a table has a `[header]`, unlike an inline table.
     fn is_header(&self, entry: &Entry) -> bool {
         entry.is_table && self.lines(self.line_of(entry.name.start)).trim_start().starts_with('[')
     }

@@ -35,7 +35,8 @@ impl FaultMix {
         self.unit.unwrap_or(Nanos::from_nanos(lasts.as_nanos() / UNITS_PER_RUN))
     }
 
-    /// Draws the faults of a seed. Clients belong to no side of a partition, so that they reach all.
+    /// Draws the faults of a seed. Clients belong to no side of a partition, so that they reach
+    /// all.
     #[must_use]
     pub fn draw(&self, seed: u64, servers: u32, lasts: Nanos) -> Vec<ScheduledFault> {
         let end = FaultMix::end(lasts);

@@ -1,4 +1,4 @@
-//! A campaign inside a test: where it begins, what it prints, and when it fails the test.
+//! Runs a campaign inside a test: chooses the first seed, prints the results, and fails the test.
 #![expect(
     clippy::disallowed_methods,
     reason = "a test talks to a person, and asks its environment which seed to begin with"
@@ -98,9 +98,9 @@ pub(super) fn replay<'a>(test: Test<'a>, file: &str) -> Option<campaign::Found<T
     failure.map(|failure| campaign::Found::new(schedule, failure))
 }
 
-/// Prints past the harness, which would hide what a passing test says.
+/// Prints past the test harness, which would hide the output of a passing test.
 fn say(test: Test<'_>, text: &str) {
-    // A reader that is gone misses nothing.
+    // A closed stdout is not an error.
     let _ = writeln!(io::stdout(), "{}: {text}", test.name);
 }
 
@@ -112,7 +112,7 @@ fn first_seed() -> Seed {
     }
 }
 
-/// The build's own folder, and the name of this program without the hash that cargo adds to a test's.
+/// Cargo's target folder, and this program's name without the hash that cargo adds for tests.
 fn program() -> (PathBuf, String) {
     let program = env::current_exe().unwrap_or_default();
     // Cargo marks its target folder with this file.

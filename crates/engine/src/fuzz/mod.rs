@@ -19,13 +19,14 @@
 //! ```
 //!
 //! Each seed has a mixture of faults of its own: crashes, losses of power, pauses, partitions, slow
-//! links and disks, clocks that jump and drift. They strike servers, and are over in the last third of
-//! a run. A seed fails by a violation of [`System::observe`], by a panic, by a history that no store
-//! could give, or because two runs of it differ. The test also fails if most runs prove nothing: no
-//! server booted, no operation was answered after the faults, or the history stayed undecided.
+//! links and disks, clocks that jump and drift. They strike servers, and are over in the last third
+//! of a run. A seed fails by a violation of [`System::observe`], by a panic, by a history that no
+//! store could give, or because two runs of it differ. The test also fails if most runs prove
+//! nothing: no server booted, no operation was answered after the faults, or the history stayed
+//! undecided.
 //!
-//! The fuzzer is a subject of the [`campaign`]. That shrinks a failing seed, writes it down with a page
-//! that shows the run, and explains it. The test ends with the command that replays it.
+//! The fuzzer is a subject of the [`campaign`]. That shrinks a failing seed, writes it down with a
+//! page that shows the run, and explains it. The test ends with the command that replays it.
 //!
 //! The first seed is fresh, and printed; `QUORATE_SEED` sets it. `QUORATE_REPLAY=FILE` runs the
 //! plan that a failure has left.
@@ -53,7 +54,7 @@ use crate::{
 
 /// Makes the system of a run.
 type Build<S> = Box<dyn Fn(&Fuzz<S>) -> S + Sync>;
-/// Takes a system apart at the end of its run.
+/// Consumes a system at the end of its run.
 type Judge<S, T> = Box<dyn Fn(S) -> T + Sync>;
 
 /// A fuzzer for one system.
@@ -133,8 +134,8 @@ impl<S: System<Violation: Display>> Fuzz<S> {
         self
     }
 
-    /// Scales the faults to the time after which the system gives a server up, such as its election
-    /// timeout. Otherwise that is taken to be a thirtieth of a run.
+    /// Scales the faults to the system's failure-detection time, such as its election timeout. The
+    /// default is a thirtieth of a run.
     #[must_use]
     pub fn time_unit(mut self, unit: Nanos) -> Fuzz<S> {
         self.faults.unit = Some(unit);
@@ -176,9 +177,11 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     }
 
     /// Judges the clients' history at this level, instead of for linearizability or strict
-    /// serializability. The history's header names the level, so `quorate check` judges its file alike.
+    /// serializability. The history's header names the level, so `quorate check` judges its file
+    /// alike.
     ///
-    /// Levels are for registers, texts, lists and their transactions; a run with another history panics.
+    /// Levels are for registers, texts, lists and their transactions; a run with another history
+    /// panics.
     #[must_use]
     pub fn consistency(self, level: Consistency) -> Fuzz<S> {
         Fuzz { consistency: Some(level), ..self }
@@ -246,7 +249,7 @@ impl<S: System<Violation: Display>> Fuzz<S> {
             for until in [WorldTime::ZERO, end, WorldTime::ZERO + self.lasts] {
                 world.run_until(until)?;
                 has_booted |= world.view().running().any(|(node, _)| node < NodeId(self.servers));
-                // Only the end of a fault that waits for a moment is not planned.
+                // Triggered faults have no planned end, so they need healing.
                 if until == end && plan.faults.iter().any(|fault| fault.on.is_some()) {
                     world.heal_all();
                 }

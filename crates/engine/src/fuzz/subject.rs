@@ -1,5 +1,5 @@
-//! A fuzzed system as a subject of the [campaign](crate::campaign), and the short forms of plans and
-//! results that its users see.
+//! A fuzzed system as a subject of the [campaign](crate::campaign), and the short forms of plans
+//! and results that its users see.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::{Nanos, ScheduledFault, Seed, WorldTime, minimize, trace};
 /// A failure that needs two messages to coincide may need another noise seed once there are fewer
 /// faults.
 const NOISE_SEEDS_PER_CANDIDATE: u64 = 8;
-/// The [`violation`](campaign::Failure::violation) of a judge of the user's.
+/// The [`violation`](campaign::Failure::violation) that a user's judge reports.
 pub(super) const JUDGE: &str = "Judge";
 
 /// A system that can be fuzzed: a [`Plan`] decides each of its runs.
@@ -48,12 +48,12 @@ pub trait Subject: Sync {
     }
 }
 
-/// A failure that a judge of the user's has found.
+/// A failure that a user's judge has found.
 pub(super) fn of_judge(message: String) -> campaign::Failure {
     campaign::Failure::new(FailureKind::History, JUDGE, "the run's judge accepts it", message)
 }
 
-/// All that a run depends on.
+/// The complete input of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
@@ -91,7 +91,8 @@ pub struct Failure {
 /// Kinds of failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// [`System::observe`](crate::System::observe) reported a violation, or two runs of the plan differed.
+    /// [`System::observe`](crate::System::observe) reported a violation, or two runs of the plan
+    /// differed.
     Invariant,
     /// The system panicked.
     Panic,
@@ -220,7 +221,8 @@ impl campaign::Schedule for TestPlan<'_> {
 
     fn run(self: &Arc<Self>, options: RunOptions) -> Result<campaign::Outcome, String> {
         let mut outcome = self.test.subject.outcome(&self.plan, options);
-        // The test goes on after an undecided history, and counts it among those that prove nothing.
+        // The test goes on after an undecided history, and counts it among those that prove
+        // nothing.
         if outcome.failure.take_if(|failure| failure.kind == FailureKind::Undecided).is_some() {
             outcome.empty = Some(campaign::UNDECIDED);
         }

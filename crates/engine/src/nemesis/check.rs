@@ -1,4 +1,4 @@
-//! Checks the values of the tables, so that everything drawn from them is possible.
+//! Validates the nemesis's tables, so that every world drawn from them can be run.
 
 use super::Nemesis;
 use crate::Nanos;
@@ -9,12 +9,12 @@ const MAX_FAULTS: u32 = 1_000;
 const MAX_DURATION: Nanos = Nanos::from_secs(3_600);
 /// No clock of the engine runs at less than half its speed.
 pub const MAX_DRIFT: Ppm = Ppm(500_000);
-/// The farthest offset that the engine takes for a clock's, rather than for an error of units.
+/// The engine refuses larger offsets, whose unit is probably wrong.
 const MAX_CLOCK_OFFSET: Nanos = Nanos::from_secs(500);
 
 impl Nemesis {
     /// Checks the tables, for [`read_all`](crate::document::read_all). The caller checks
-    /// `fault_time`, since only the caller knows its place in the file.
+    /// `fault_time`, since only the caller knows its path in the file.
     ///
     /// # Errors
     /// The first value that does not fit, with its path from the top of the file.
@@ -54,7 +54,7 @@ fn check_speeds(nemesis: &Nemesis) -> Result<(), Misfit> {
     Ok(())
 }
 
-/// A system that lists no names takes any.
+/// Checks that the given names are known. A system that lists no names accepts any.
 fn check_names(
     path: &str,
     given: Option<&Choices<String>>,
@@ -120,7 +120,7 @@ fn check_faults(nemesis: &Nemesis) -> Result<(), Misfit> {
     Ok(())
 }
 
-/// Each duration in the faults and the most that makes sense for it.
+/// Each duration in the tables, with its path and its maximum.
 fn fault_times(nemesis: &Nemesis) -> Vec<(&'static str, Within<Nanos>, Nanos)> {
     let mut faults = nemesis.faults.clone();
     let mut times = vec![("clocks.offset", nemesis.clocks.offset, MAX_CLOCK_OFFSET)];

@@ -13,14 +13,14 @@ use super::tables::TriggersSpec;
 use crate::quantity::{Choices, Within};
 use crate::{Fault, FileKind, Nanos, NodeId, Noise, ScheduledFault, Stream, Trigger, WorldTime};
 
-/// The time before the end of the faults from which on the last server may die.
+/// How long before the end of the faults the last crash begins to wait for its moment.
 const LAST_DEATH_LEAD: Within<Nanos> =
     Within::new(Nanos::from_millis(20), Nanos::from_millis(1_500));
 
 impl SeededNemesis {
     /// Draws the faults, in the order in which they begin. The first `servers` nodes are servers,
-    /// and the next `clients` are clients. `members_at` lists the servers that belong to the cluster
-    /// at about a time, in ascending order: faults strike those.
+    /// and the next `clients` are clients. `members_at` lists the servers that belong to the
+    /// cluster at about a time, in ascending order: faults strike those.
     pub fn faults(
         &self,
         servers: u32,
@@ -70,8 +70,8 @@ impl SeededNemesis {
     }
 
     /// Draws the last faults of some runs: a server dies at a moment shortly before the faults are
-    /// over, and some of the others miss its last messages. The faults name n0, whose place the
-    /// server at which the moment comes takes.
+    /// over, and some of the others miss its last messages. The faults name n0, which the trigger
+    /// replaces by the server that reports the moment.
     ///
     /// A server that returns heals whatever only it could heal, such as an entry that it had sent
     /// to some of the others. So a subject may keep this one down while the others recover.
@@ -110,7 +110,7 @@ impl SeededNemesis {
     }
 }
 
-/// One of the chosen names, or without a choice one of all.
+/// Picks one of `chosen`, or one of `all` if nothing is chosen.
 fn pick_name(
     chosen: Option<&Choices<String>>,
     all: &[String],
@@ -120,8 +120,8 @@ fn pick_name(
     (!names.is_empty()).then(|| stream.pick(names).clone())
 }
 
-/// Whether a fault may wait for a moment. Faults that destroy something do not, since they have to be
-/// apart. Faults whose sum at one node or link is bounded do not either.
+/// Whether a fault may wait for a moment. Destructive faults may not, since they must be spaced
+/// out. Nor may faults whose sum at one node or link is bounded.
 fn may_wait(fault: &Fault) -> bool {
     match fault {
         Fault::Crash { .. }
@@ -144,7 +144,7 @@ fn may_wait(fault: &Fault) -> bool {
     }
 }
 
-/// Whether a fault takes the last messages of the processes that the other fault ends.
+/// Whether `fault` drops the last messages of the processes that `death` kills.
 fn is_half_of(fault: &ScheduledFault, death: &ScheduledFault) -> bool {
     let dead = match &death.fault {
         Fault::Crash { node, .. } => std::slice::from_ref(node),
@@ -159,14 +159,14 @@ fn is_repeatable(fault: &Fault) -> bool {
     !matches!(fault, Fault::ClockJump { .. } | Fault::ClockDrift { .. })
 }
 
-/// How long messages from a process that died are lost: until those that were under way are gone.
+/// How long a dead process's messages are dropped: long enough for those in flight.
 const LAST_MESSAGES: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(100));
 
 /// The shortest planned time between damage to the disks of two members.
 const DAMAGE_APART: Nanos = Nanos::from_millis(500);
 
-/// Leaves out damage to a disk when the disk of another member was damaged only just before. Whether
-/// that member has recovered by then is checked again when the fault is due.
+/// Leaves out damage to a disk when the disk of another member was damaged only just before.
+/// Whether that member has recovered by then is checked again when the fault is due.
 fn drop_close_damage(faults: &mut Vec<ScheduledFault>) {
     let mut last: Option<(WorldTime, NodeId)> = None;
     faults.retain(|planned| {
@@ -227,8 +227,8 @@ impl Mix<'_> {
         }
     }
 
-    /// Adds series of faults, of the kinds that this run has: the second one strikes a member that has not
-    /// recovered from the first yet.
+    /// Adds series of faults, of the kinds that this run has: the second one strikes a member that
+    /// has not recovered from the first yet.
     fn series(&mut self, stream: &mut Stream) {
         let possible: Vec<Fault> = self
             .faults
@@ -279,7 +279,7 @@ impl Mix<'_> {
         (shuffled[0], shuffled[1])
     }
 
-    /// A member, and a time at which it is down: the middle of a time drawn so far.
+    /// Picks a member that an earlier fault keeps down, and the middle of that downtime.
     fn downtime(&self, stream: &mut Stream) -> Option<(NodeId, WorldTime)> {
         let downs: Vec<(NodeId, WorldTime)> = self.faults.iter().flat_map(middle_of_down).collect();
         (!downs.is_empty()).then(|| *stream.pick(&downs))
@@ -348,8 +348,8 @@ fn power_loss(kind: &DownSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix
     }
 }
 
-/// Messages that are under way from processes when they die may be lost on the way to some of the others: a
-/// process sends its messages one after the other, and what a machine has not sent is gone with its power.
+/// Drops the last messages of dying processes to some of the others. A process sends its messages
+/// one by one, and a machine loses unsent packets with its power.
 fn half_send(
     kind: &DownSpec,
     at: WorldTime,
@@ -357,7 +357,8 @@ fn half_send(
     stream: &mut Stream,
     mix: &mut Mix<'_>,
 ) {
-    // Without such losses nothing is drawn, so that the seeds of other scenarios keep their schedules.
+    // Without such losses nothing is drawn, so that the seeds of other scenarios keep their
+    // schedules.
     if kind.half_sent.0 == 0 || !stream.chance(kind.half_sent.0) {
         return;
     }
@@ -461,7 +462,8 @@ fn slow_link(kind: &SlowLinkSpec, at: WorldTime, stream: &mut Stream, mix: &mut 
     }
     let (mut from, mut to) = mix.two_members(stream);
     let (extra, lasts) = (kind.extra.draw(stream), kind.lasts.draw(stream));
-    // Without such links nothing more is drawn, so that the seeds of other scenarios keep their schedules.
+    // Without such links nothing more is drawn, so that the seeds of other scenarios keep their
+    // schedules.
     if kind.with_clients.0 > 0 && stream.chance(kind.with_clients.0) && !mix.clients.is_empty() {
         // A client's request comes late, or the answer to it.
         let end = if stream.chance(500_000) { &mut from } else { &mut to };
@@ -543,8 +545,8 @@ fn bit_rot(kind: &BitRotSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<
     mix.push(at, Fault::BitRot { node, files, bits });
 }
 
-/// A misdirected write never strikes the log. A log record that was not written, though the disk said
-/// so, looks like one that was never to be written, and a vote may be lost with it.
+/// A misdirected write never strikes the log. A log record that was not written, though the disk
+/// said so, looks like one that was never to be written, and a vote may be lost with it.
 fn misdirected_write(_: &MisdirectedSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
     let node = mix.any_member(stream);
     let files = *stream.pick(&[FileKind::Store, FileKind::Store, FileKind::Snapshot]);
@@ -553,7 +555,8 @@ fn misdirected_write(_: &MisdirectedSpec, at: WorldTime, stream: &mut Stream, mi
     mix.push(at, Fault::MisdirectedWrite { node, files, into });
 }
 
-/// A misdirected read never strikes the log: nothing else checks the bytes that are read from the log.
+/// A misdirected read never strikes the log: nothing else checks the bytes that are read from the
+/// log.
 fn misdirected_read(_: &MisdirectedSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
     let node = mix.any_member(stream);
     let files = *stream.pick(&[FileKind::Store, FileKind::Store, FileKind::Snapshot]);

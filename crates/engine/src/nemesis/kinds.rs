@@ -60,7 +60,7 @@ macro_rules! kinds {
 kinds! {
     /// Processes are killed, and start again.
     crash, Crash: DownSpec;
-    /// Machines lose power, and some of what was not synced.
+    /// Machines lose power, and some of their unsynced data.
     power_loss, PowerLoss: DownSpec;
     /// Processes stand still.
     pause, Pause: PauseSpec;
@@ -122,8 +122,8 @@ impl FaultsSpec {
         }
     }
 
-    /// The durations of the faults of each kind, and the times between those of a loop, by their place
-    /// in the file.
+    /// The durations of the faults of each kind, and the times between those of a loop, by their
+    /// path in the file.
     pub(super) fn durations_mut(
         &mut self,
     ) -> impl Iterator<Item = (&'static str, &mut Within<Nanos>)> {
@@ -169,11 +169,11 @@ pub enum Extent {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DownSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
     /// How long each server stays down.
     pub down: Within<Nanos>,
-    /// How many servers each one hits.
+    /// How many servers each fault hits.
     #[serde(default = "one_server")]
     pub victims: Choices<Extent>,
     /// How often a server goes down, one time after the other.
@@ -182,8 +182,7 @@ pub struct DownSpec {
     /// How long a server is up between two of these times.
     #[serde(default = "short_life")]
     pub up: Within<Nanos>,
-    /// How often the last messages to some of the other servers are lost with the process, so that only a part
-    /// of the cluster knows them.
+    /// The share of crashes that lose the process's last messages to some of the other servers.
     #[serde(default, deserialize_with = "single")]
     pub half_sent: Ppm,
 }
@@ -205,11 +204,11 @@ fn short_life() -> Within<Nanos> {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct PauseSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
-    /// How long each one lasts.
+    /// The duration of each fault.
     pub lasts: Within<Nanos>,
-    /// How many servers each one hits.
+    /// How many servers each fault hits.
     #[serde(default = "one_server")]
     pub victims: Choices<Extent>,
 }
@@ -240,14 +239,14 @@ pub enum PartitionShape {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct PartitionSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
-    /// How long each one lasts.
+    /// The duration of each fault.
     pub lasts: Within<Nanos>,
     /// The shapes to choose from.
     #[serde(default = "all_partitions")]
     pub shapes: Choices<PartitionShape>,
-    /// How often the clients are divided as well.
+    /// The share of partitions that divide the clients as well.
     #[serde(default = "often", deserialize_with = "single")]
     pub with_clients: Ppm,
 }
@@ -281,9 +280,9 @@ pub enum OneWayShape {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct OneWaySpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
-    /// How long each one lasts.
+    /// The duration of each fault.
     pub lasts: Within<Nanos>,
     /// The shapes to choose from.
     #[serde(default = "all_directions")]
@@ -300,13 +299,13 @@ pub(super) fn all_directions() -> Choices<OneWayShape> {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SlowLinkSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
-    /// How long each one lasts.
+    /// The duration of each fault.
     pub lasts: Within<Nanos>,
     /// How much longer each message takes.
     pub extra: Within<Nanos>,
-    /// How often the link is one between a client and a server.
+    /// The share of slow links that are between a client and a server.
     #[serde(default, deserialize_with = "single")]
     pub with_clients: Ppm,
 }
@@ -316,16 +315,16 @@ pub struct SlowLinkSpec {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct InterceptSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
-    /// How long each one lasts.
+    /// The duration of each fault.
     pub lasts: Within<Nanos>,
     /// The kinds of messages to choose from; left out: all that the system has.
     pub messages: Option<Choices<String>>,
     /// The servers that do not get them.
     #[serde(default = "one_server")]
     pub victims: Choices<Extent>,
-    /// How often the messages are held back, and not lost.
+    /// The share of these faults that delay the messages instead of dropping them.
     #[serde(default = "often", deserialize_with = "single")]
     pub holds: Ppm,
 }
@@ -335,9 +334,9 @@ pub struct InterceptSpec {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct NoiseSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
-    /// How long each one lasts.
+    /// The duration of each fault.
     pub lasts: Within<Nanos>,
     /// The added share of messages that are lost.
     #[serde(default = "never")]
@@ -369,7 +368,7 @@ fn no_time() -> Within<Nanos> {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ClockJumpSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
     /// How far a clock jumps, in either direction.
     pub by: Within<Nanos>,
@@ -380,9 +379,9 @@ pub struct ClockJumpSpec {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ClockDriftSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
-    /// How long each one lasts.
+    /// The duration of each fault.
     pub lasts: Within<Nanos>,
     /// By how much a clock runs faster or slower.
     pub drift: Within<Ppm>,
@@ -393,9 +392,9 @@ pub struct ClockDriftSpec {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SlowDiskSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
-    /// How long each one lasts.
+    /// The duration of each fault.
     pub lasts: Within<Nanos>,
     /// How many times as long the disk takes.
     pub factor: Within<u32>,
@@ -406,7 +405,7 @@ pub struct SlowDiskSpec {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DiskErrorSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
 }
 
@@ -415,11 +414,11 @@ pub struct DiskErrorSpec {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DiskFullSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
-    /// How long each one lasts.
+    /// The duration of each fault.
     pub lasts: Within<Nanos>,
-    /// How many servers each one hits.
+    /// How many servers each fault hits.
     #[serde(default = "one_server")]
     pub victims: Choices<Extent>,
 }
@@ -429,7 +428,7 @@ pub struct DiskFullSpec {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct BitRotSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
     /// The kinds of files that may rot.
     pub files: Choices<FileKind>,
@@ -447,6 +446,6 @@ fn few_bits() -> Within<u32> {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct MisdirectedSpec {
-    /// How many of them a run has.
+    /// The number of these faults in a run.
     pub count: Within<u32>,
 }

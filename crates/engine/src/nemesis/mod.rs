@@ -1,4 +1,5 @@
-//! The nemesis, as Jepsen calls it: draws the faults, the network, the disks and the clocks of a run.
+//! The nemesis, as Jepsen calls it: draws the faults, the network, the disks and the clocks of a
+//! run.
 //!
 //! A [`Nemesis`] is a distribution of worlds, and a seed draws one from it. Its tables are those of
 //! quorate's scenarios (`sim-scenarios/README.md`), and any other file can have them as fields:
@@ -28,8 +29,8 @@
 //! # Ok::<(), document::DocumentError>(())
 //! ```
 //!
-//! Every draw comes from a stream keyed by its purpose and its entity. So one more fault of one kind
-//! leaves all others as they were. This module runs nothing.
+//! Every draw comes from a stream keyed by its purpose and its entity. So one more fault of one
+//! kind leaves all others as they were. This module runs nothing.
 
 mod check;
 mod faults;
@@ -88,12 +89,12 @@ pub struct Nemesis {
     pub replies: Vec<String>,
 }
 
-/// All that a seed has drawn from a [`Nemesis`].
+/// The world that a seed has drawn from a [`Nemesis`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct WorldPlan {
-    /// The seed of the draws within the run: the fates of messages and disk operations.
+    /// The seed of the draws within the run: the delays and losses of messages and disk operations.
     pub noise_seed: Seed,
     /// All faults begin before this time. Some would last longer: [heal](crate::World::heal_all)
     /// the world then.
@@ -131,8 +132,8 @@ impl Nemesis {
         }
     }
 
-    /// The same for a system that talks over TCP: chance loses, repeats and reorders no message,
-    /// and noise only delays.
+    /// Adapts the nemesis to TCP: no message is lost, duplicated or reordered at random, and noise
+    /// only delays.
     #[must_use]
     pub fn over_connections(mut self) -> Nemesis {
         let NetworkSpec { loss, duplicate, reorder, replay, .. } = &mut self.network;
@@ -187,7 +188,7 @@ impl WorldPlan {
     /// Makes its world for a system, with the faults and a budget of a million steps.
     ///
     /// # Errors
-    /// What is impossible in a plan that was read from a file.
+    /// If the plan is invalid, which one from a file may be.
     pub fn build<S: System>(&self, system: S, records_trace: bool) -> Result<World<S>, String> {
         World::with_faults(&self.config(EVENT_BUDGET), system, &self.faults, records_trace)
     }

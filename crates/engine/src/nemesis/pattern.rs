@@ -1,25 +1,25 @@
-//! How the faults of a run hang together: in storms, in series, and at one member more than at others.
+//! Correlates the faults of a run: in storms, in series, and at one preferred target.
 
 use crate::quantity::Within;
 use crate::{Nanos, NodeId, Stream};
 
-/// How often the faults of such a world come in storms, and how often they strike one member most.
+/// The shares of random worlds whose faults come in storms, and that have a target.
 const STORMY: u32 = 500_000;
 const TARGETED: u32 = 400_000;
 const MOST_STORMS: u64 = 3;
-/// The share of the faults that strike the member that is struck most.
+/// The share of faults that strike the target.
 const TARGET_SHARE: u32 = 600_000;
-/// A storm lasts for this part of a run's faults.
+/// A storm lasts for the fault time divided by this.
 const STORM: u64 = 12;
-/// The most faults in a series, and the most rounds.
+/// The limits on the different faults in a series, and on its rounds.
 const MOST_KINDS: u64 = 3;
 const MOST_ROUNDS: u64 = 4;
-/// How often the member is cut off from all others until such a series is over.
+/// The share of series whose victim is isolated until the series ends.
 const CUT_OFF: u32 = 500_000;
 const APART: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(200));
 const REST: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(1_000));
 
-/// The times at which faults come together, and the member that they strike most.
+/// The times of a run's storms, and its target.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FaultPattern {
     storms: Vec<Nanos>,
@@ -29,7 +29,7 @@ pub(super) struct FaultPattern {
     pub(super) series: u64,
 }
 
-/// Some faults that strike one member right after each other, and then once more.
+/// A few faults that strike one member in quick succession, for several rounds.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Series {
     pub(super) begins: Nanos,
@@ -44,7 +44,7 @@ pub(super) struct Series {
 }
 
 impl FaultPattern {
-    /// Draws the storms of a time with faults, and the target among so many members.
+    /// Draws the storms within `span`, and the target among `members`.
     pub(super) fn draw_storms(&mut self, span: Nanos, members: u32, stream: &mut Stream) {
         let (is_stormy, has_target) = (stream.chance(STORMY), stream.chance(TARGETED));
         let storms = (0..=stream.below(MOST_STORMS)).map(|_| stream.between(Nanos::ZERO, span));
@@ -54,7 +54,7 @@ impl FaultPattern {
         self.target = has_target.then_some(target);
     }
 
-    /// The series of faults in a time with faults.
+    /// Draws the series that begin within `span`.
     pub(super) fn series(&self, span: Nanos, stream: &mut Stream) -> Vec<Series> {
         let one = |stream: &mut Stream| Series {
             begins: stream.between(Nanos::ZERO, span),
@@ -67,7 +67,7 @@ impl FaultPattern {
         (0..self.series).map(|_| one(stream)).collect()
     }
 
-    /// The time at which a fault begins that would have begun at `at`.
+    /// Moves a fault's start into a storm, if the run has any.
     pub(super) fn time_of_fault(&self, at: Nanos, stream: &mut Stream) -> Nanos {
         let number = stream.next_u64() as usize;
         let after = stream.between(Nanos::ZERO, self.storm_lasts);
@@ -77,7 +77,7 @@ impl FaultPattern {
         }
     }
 
-    /// Puts the member that is struck most first, if it is one of `members`.
+    /// Mostly makes the target the first victim, if it is one of `members`.
     pub(super) fn prefer_target(
         &self,
         victims: &mut [NodeId],

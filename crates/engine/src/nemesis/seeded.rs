@@ -1,10 +1,10 @@
-//! The kind of world that one run lives in: its length, the density of its faults, and the speed of
-//! its network and disks.
+//! Draws one seed's world: its length, the density of its faults, and the speed of its network and
+//! disks.
 //!
-//! Long, even runs dilute coincidences: for example, a leader is cut off while it sends a snapshot and
-//! its disk is slow. So with `[worlds]` a share of the runs draws durations, densities and speeds anew,
-//! each over orders of magnitude. The tables stay the upper bounds for the number of faults and for
-//! their duration.
+//! Long, even runs dilute coincidences: for example, a leader is cut off while it sends a snapshot
+//! and its disk is slow. So with `[worlds]` a share of the runs draws durations, densities and
+//! speeds anew, each over orders of magnitude. The tables stay the upper bounds for the number of
+//! faults and for their duration.
 
 use super::pattern::FaultPattern;
 use super::{FaultsSpec, Nemesis};
@@ -30,9 +30,9 @@ pub struct SeededNemesis {
 }
 
 impl SeededNemesis {
-    /// Draws the settings of a run. Only if the run's world is drawn anew, it calls `resize` with the
-    /// part of the fault time that is left. `resize` draws the subject's own sizes from the stream,
-    /// and returns the number of servers.
+    /// Draws the settings of a run. For a random world (`[worlds]`) it calls `resize` with the
+    /// share of the fault time that the run keeps. `resize` draws the subject's own sizes from the
+    /// stream, and returns the number of servers.
     pub fn new(
         nemesis: Nemesis,
         seed: Seed,
@@ -58,7 +58,8 @@ impl SeededNemesis {
             let least = Ppm(part.0.saturating_mul(times)).min(Ppm::ALL);
             Within::new(least, Ppm::ALL).draw_magnitude(stream)
         };
-        // The faults are at least four times as dense as in the whole time, except in the longest runs.
+        // The faults are at least four times as dense as in the whole time, except in the longest
+        // runs.
         let (density, lasting) = (factor(4), factor(1));
         thin_out(faults, density, lasting);
         let servers = resize(part, stream);
@@ -137,7 +138,7 @@ impl SeededNemesis {
         Stream::new(self.seed, &format!("generate/{purpose}"), first, second)
     }
 
-    /// Whether a table is there in this run: in a swarm by chance.
+    /// Whether this run uses a table. A swarm decides that at random.
     pub(super) fn is_present(&self, stream: &mut Stream) -> bool {
         self.nemesis.swarm.as_ref().is_none_or(|swarm| stream.chance(swarm.kinds.0))
     }

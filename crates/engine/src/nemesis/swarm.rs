@@ -1,5 +1,5 @@
-//! The default swarm: the mixture of quorate's scenario `swarm`, with failing disks, in any system's
-//! own time.
+//! The default swarm: the mixture of quorate's scenario `swarm`, with failing disks, scaled to any
+//! system's unit of time.
 
 use super::Nemesis;
 use super::kinds::{
@@ -14,7 +14,7 @@ use crate::quantity::{Choices, Ppm, Within};
 
 /// The numbers of faults below are those for a fault time of this many units.
 const USUAL_UNITS: u64 = 30;
-/// However long the fault time is, a run has no more faults of one kind.
+/// The limit on faults of one kind, however long the fault time is.
 const MAX_COUNT: u64 = 200;
 
 impl Nemesis {
@@ -22,9 +22,10 @@ impl Nemesis {
     /// before it gives a server up. Faults last from a small part of a unit to a dozen units, so a
     /// `fault_time` of 20 to 50 units suits it. A longer one gets more faults.
     ///
-    /// Each run has about half of these kinds: crashes, losses of power, pauses, partitions of every
-    /// shape, one-way and slow links, noise, jumping and drifting clocks, slow, failing and full
-    /// disks. Some faults wait for one of [`moments`](Nemesis::moments), if the caller names any.
+    /// Each run has about half of these kinds: crashes, losses of power, pauses, partitions of
+    /// every shape, one-way and slow links, noise, jumping and drifting clocks, slow, failing and
+    /// full disks. Some faults wait for one of [`moments`](Nemesis::moments), if the caller names
+    /// any.
     #[must_use]
     pub fn swarm(unit: Nanos, fault_time: Nanos) -> Nemesis {
         let scale = Scale { unit, fault_time };
@@ -80,7 +81,7 @@ struct Scale {
 }
 
 impl Scale {
-    /// This many hundredths of the unit, but no more than a clock may be off.
+    /// This percentage of the unit, capped at the largest clock offset.
     fn percent(self, percent: u64) -> Nanos {
         let nanos = self.unit.as_nanos().saturating_mul(percent) / 100;
         Nanos::from_nanos(nanos).min(Nanos::from_secs(500))

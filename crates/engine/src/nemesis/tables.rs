@@ -1,4 +1,5 @@
-//! The tables beside `[faults]`, with their defaults: what the world is like, and how runs differ.
+//! The tables other than `[faults]`, with their defaults: network, disks, clocks, and the variation
+//! between runs.
 
 use serde::Deserialize;
 
@@ -18,7 +19,7 @@ pub(super) const fn us(n: u64) -> Nanos {
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct NetworkSpec {
-    /// The least time that a message takes.
+    /// The minimum latency of a message.
     pub base: Within<Nanos>,
     /// The width of the usual variation on top of it.
     pub jitter: Within<Nanos>,
@@ -134,13 +135,14 @@ impl Default for SwarmSpec {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct WorldsSpec {
-    /// The share of the runs whose sizes, durations and densities are drawn over orders of magnitude.
+    /// The share of the runs whose sizes, durations and densities are drawn over orders of
+    /// magnitude.
     #[serde(deserialize_with = "single")]
     pub share: Ppm,
     /// The shortest time with faults in such a run.
     #[serde(default = "shortest_fault_time", deserialize_with = "single")]
     pub shortest: Nanos,
-    /// The least time that a message takes in such a run.
+    /// The minimum latency of a message in such a run.
     #[serde(default = "any_latency")]
     pub latency: Within<Nanos>,
     /// The time that a sync takes in such a run.
@@ -168,8 +170,8 @@ pub struct TriggersSpec {
     /// The share of the faults that wait for a moment.
     #[serde(deserialize_with = "single")]
     pub share: Ppm,
-    /// The share of the runs in which a server dies at a moment shortly before the faults are over, and stays
-    /// down when the others have to recover.
+    /// The share of the runs in which a server dies at a moment shortly before the faults are over,
+    /// and stays down when the others have to recover.
     #[serde(default, deserialize_with = "single")]
     pub last_death: Ppm,
     /// The moments to choose from; left out: all that the system has.

@@ -1,5 +1,5 @@
-//! A client of a service: it draws operations, records them, gives up on a server that does not answer,
-//! and turns to another one.
+//! A client of a service: it draws operations, records them, gives up on a server that does not
+//! answer, and turns to another one.
 
 use quorate_history::{ClientId, Op, OperationId, Recorder};
 
@@ -11,12 +11,12 @@ use crate::{Input, Io, Nanos, NodeId, TimerId};
 const TIMER: TimerId = TimerId(0);
 /// A client waits this many of the system's units of time for an answer.
 const TIMEOUT_UNITS: u64 = 2;
-/// It asks at least this often in a unit of time while it is answered.
+/// A client sends at least this many requests per unit of time while it gets answers.
 const MIN_REQUESTS_PER_UNIT: u64 = 3;
-/// The share of the answers after which it turns to another server anyway.
+/// The share of answers after which a client switches servers anyway.
 const SWITCH_PPM: u32 = 100_000;
 
-/// What all clients of a run share.
+/// The state that all clients of a run share.
 pub(super) struct Clients {
     pub(super) servers: u32,
     pub(super) unit: Nanos,

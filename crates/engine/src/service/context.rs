@@ -1,4 +1,4 @@
-//! What a [`Server`](super::Server) can do. A context only lists the effects, in their order.
+//! A [`Server`](super::Server)'s interface to the world. A context only queues effects, in order.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Files, Packet};
 use crate::{LocalTime, Nanos, NodeId, Stream};
 
-/// A client's request. No other one of a run is equal to it, and it may be kept in a log.
+/// Identifies a client's request. It is unique within a run, and may be stored in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Request {
     pub(super) client: NodeId,
@@ -48,7 +48,7 @@ impl<M> Context<M> {
         (0..self.servers).map(NodeId)
     }
 
-    /// What the server's clock shows. It may show less than before, after a jump.
+    /// The reading of the server's clock, which a jump may set back.
     pub fn now(&self) -> LocalTime {
         self.now
     }
@@ -72,8 +72,8 @@ impl<M> Context<M> {
         self.push(Effect::Send(to, Packet::Peer(message)));
     }
 
-    /// Answers a request. Nothing happens unless this process has received it and not answered it, so
-    /// every server may call this for every entry of a log.
+    /// Answers a request. Nothing happens unless this process has received it and not answered it,
+    /// so every server may call this for every entry of a log.
     pub fn reply(&mut self, request: Request, result: impl Into<OpResult>) {
         self.answer(request, Ok(result.into()));
     }

@@ -18,19 +18,19 @@ const CHECKSUM_LEN: usize = 17;
 ///
 /// Reads see every earlier write, as on a real system, and writes survive a crash of the process. A
 /// loss of power may take or tear contents that were not [synced](Files::sync), and new or changed
-/// names whose [directory was not](Files::sync_directory). No call returns an error: a disk that fails
-/// ends the process.
+/// names whose [directory was not](Files::sync_directory). No call returns an error: a disk that
+/// fails ends the process.
 ///
 /// # Panics
-/// For a name that is empty or has a `/`, and for a change of a file that does not exist, other than a
-/// write.
+/// For a name that is empty or has a `/`, and for a change of a file that does not exist, other
+/// than a write.
 #[derive(Clone, Debug, Default)]
 pub struct Files(Rc<RefCell<Cache>>);
 
 #[derive(Debug, Default)]
 struct Cache {
     contents: BTreeMap<String, Vec<u8>>,
-    /// The operations that `contents` shows, and the disk has not got yet.
+    /// Operations that are applied to `contents`, but not yet submitted to the disk.
     operations: Vec<DiskOp>,
 }
 
@@ -105,7 +105,7 @@ impl Files {
         self.0.borrow_mut().operations.push(DiskOp::SyncDir { dir: DiskPath::root() });
     }
 
-    /// Renames a file, in place of any other of the new name.
+    /// Renames a file, replacing any file of the new name.
     pub fn rename(&self, from: &str, to: &str) {
         self.put(to, self.take(from, |from| DiskOp::Rename { from, to: path(to) }));
     }
@@ -136,8 +136,8 @@ impl Files {
         );
     }
 
-    /// The value that was [saved](Files::save) last; `None` if there is none. It is durable from here
-    /// on, also if the process that saved it died in the middle.
+    /// The value that was [saved](Files::save) last; `None` if there is none. It is durable from
+    /// here on, also if the process that saved it died in the middle.
     ///
     /// # Panics
     /// If the file holds something else.
@@ -164,8 +164,8 @@ impl Files {
     }
 
     /// The [records](Files::append_record) of a journal, in order. Call it at the start, before the
-    /// first append: it writes the journal anew without a torn last record, so that all that it returns
-    /// is durable, also after a sync that failed.
+    /// first append: it writes the journal anew without a torn last record, so that all that it
+    /// returns is durable, also after a sync that failed.
     ///
     /// # Panics
     /// If a record is of another type.

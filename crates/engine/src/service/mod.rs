@@ -1,5 +1,5 @@
-//! The short way to fuzz a replicated store: you write the [`Server`], and get its clients, files that
-//! it writes synchronously, and news of its connections.
+//! Fuzzes a replicated store of which you write only the [`Server`]. The module supplies clients,
+//! synchronous files, and connection events.
 //!
 //! ```
 //! use quorate_engine::fuzz::Fuzz;
@@ -29,9 +29,10 @@
 //! assert!(Fuzz::of_servers(boot, Workload::register()).servers(1).find(1, 3).is_none());
 //! ```
 //!
-//! A server's code runs at once, and its effects happen in its order. A disk operation takes time, so
-//! what the server sends after it leaves only when it is done, and the server handles nothing else
-//! meanwhile. If the operation fails, the process ends there, as after an `unwrap`, and starts again.
+//! A server's code runs at once, and its effects happen in its order. A disk operation takes time,
+//! so what the server sends after it leaves only when it is done, and the server handles nothing
+//! else meanwhile. If the operation fails, the process ends there, as after an `unwrap`, and starts
+//! again.
 
 mod client;
 mod context;
@@ -58,7 +59,7 @@ pub trait Server {
     /// Reacts to one event.
     fn handle(&mut self, event: Event<Self::Message>, context: &mut Context<Self::Message>);
 
-    /// Its state for the trace. If it is an object, an explanation follows its fields.
+    /// The server's state for the trace. If it is an object, an explanation follows its fields.
     fn describe(&self) -> serde_json::Value {
         serde_json::Value::Null
     }
@@ -74,7 +75,7 @@ pub enum Event<M> {
     Message(NodeId, M),
     /// The [timer](Context::set_timer) of this name is due.
     Timer(&'static str),
-    /// A connection to this server is there: for the first time since the start, or again.
+    /// A connection to this server is up, for the first time since the start or again.
     Connected(NodeId),
     /// The connection to this server is broken. Messages may be lost until it is back.
     Disconnected(NodeId),

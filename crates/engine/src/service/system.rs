@@ -1,4 +1,5 @@
-//! Servers and their clients as a [`System`]: it carries out the effects of each server in their order.
+//! Servers and their clients as a [`System`]: it carries out the effects of each server in their
+//! order.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,7 +13,7 @@ use crate::fuzz::Fuzz;
 use crate::workload::Workload;
 use crate::{Input, Io, NoStart, NodeId, NoiseSeed, Stream, System, TimerId};
 
-/// A server's first timer tells of its connections. Those with names follow.
+/// Timer 0 reports connection changes. Named timers have the following ids.
 const CONNECTIONS: TimerId = TimerId(0);
 
 type Boot<S> = Box<dyn Fn(&mut Context<<S as Server>::Message>) -> S>;
@@ -28,7 +29,7 @@ pub struct Service<S: Server> {
     arrived: BTreeMap<NodeId, OperationId>,
 }
 
-/// What the nodes of a [`Service`] send each other.
+/// A message between the nodes of a [`Service`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Packet<M> {
@@ -52,14 +53,14 @@ struct Running<S: Server> {
     server: S,
     context: Context<S::Message>,
     waits_for_disk: bool,
-    /// The events that have come while it waits.
+    /// The events that arrived while the server waited for its disk.
     inbox: VecDeque<Event<S::Message>>,
 }
 
 impl<S: Server + 'static> Fuzz<Service<S>> {
-    /// Fuzzes servers that `boot` starts, and starts again, from their [files](Context::files). A run
-    /// has three of them, with disks that may fail, and three clients whose history is judged. A client
-    /// waits two [units of time](Fuzz::time_unit) for an answer.
+    /// Fuzzes servers that `boot` starts, and starts again, from their [files](Context::files). A
+    /// run has three of them, with disks that may fail, and three clients whose history is judged.
+    /// A client waits two [units of time](Fuzz::time_unit) for an answer.
     pub fn of_servers(
         boot: impl Fn(&mut Context<S::Message>) -> S + Clone + Sync + 'static,
         workload: Workload,
@@ -85,7 +86,7 @@ impl<S: Server + 'static> Fuzz<Service<S>> {
 }
 
 impl<S: Server> Service<S> {
-    /// What the clients saw.
+    /// The clients' history.
     pub fn into_history(self) -> History {
         self.clients.seen.into_history()
     }

@@ -22,7 +22,7 @@ pub(super) fn describe(operation: &DiskOp) -> DiskOperation {
     }
 }
 
-/// What a loss of power took, from a copy of the disk before it and the disk after it.
+/// The operations that a power loss undid, given the disk before and after it.
 #[must_use]
 pub fn lost_at_power_loss(before: &MemDisk, after: &MemDisk) -> Vec<DiskOperation> {
     let lost = disk_changes(after, before).into_iter();

@@ -23,7 +23,8 @@ pub(crate) struct Recorder<M> {
     events: Vec<TraceEvent>,
     /// The number of the last step that has begun.
     step: u64,
-    /// Whether that step has not ended. If nobody is taking it any more, the process has panicked.
+    /// Whether that step is unfinished. If it still is when the trace is taken, the process
+    /// panicked.
     is_in_step: bool,
     sent: Vec<SentMessage<M>>,
     /// The marks since the last step ended; the world itself sets some between steps.
@@ -31,7 +32,7 @@ pub(crate) struct Recorder<M> {
     nodes: BTreeMap<NodeId, NodeRecord>,
 }
 
-/// What a node's later steps refer to.
+/// A node's timers and disk batches, to which its later steps refer.
 #[derive(Default)]
 struct NodeRecord {
     /// For each timer, the step that armed it last.
@@ -39,9 +40,9 @@ struct NodeRecord {
     /// The batches in the disk's queue.
     queued: VecDeque<Batch>,
     /// The batches that are done, and that the process has not handled yet. Their operations are
-    /// those that a failure took.
+    /// those that failed or were cancelled.
     completed: VecDeque<Batch>,
-    /// The operations that a fault has taken since the node's last step.
+    /// The operations that a fault has undone or damaged since the node's last step.
     taken: Vec<DiskOperation>,
 }
 
@@ -155,7 +156,8 @@ impl<M> Recorder<M> {
         self.nodes.entry(node).or_default().queued.push_back(batch);
     }
 
-    /// A batch is done. If it failed, the queue's last `undone` operations begin with the one that did.
+    /// Records a finished batch. If it failed, the failed operation is the first of the queue's
+    /// last `undone` ones.
     #[cold]
     pub(crate) fn completed(&mut self, node: NodeId, token: u64, undone: u64) {
         let record = self.nodes.entry(node).or_default();
@@ -169,7 +171,7 @@ impl<M> Recorder<M> {
         record.completed.push_back(Batch { token, submitted_in, operations });
     }
 
-    /// The process is gone, and the last `undone` operations of its queue with it.
+    /// Records that the process has died, which cancels the last `undone` operations of its queue.
     #[cold]
     pub(crate) fn cut(&mut self, node: NodeId, undone: u64) {
         let record = self.nodes.entry(node).or_default();

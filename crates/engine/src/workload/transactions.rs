@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::MAX_TRANSACTION;
 use crate::Stream;
 
-/// A new key then takes the key's place, so that lists stay short.
+/// After this many writes a new key replaces the old one, so that lists stay short.
 const MAX_WRITES_PER_KEY: u64 = 32;
 
 /// What transactions do to their keys, by Elle's names.
@@ -14,9 +14,9 @@ const MAX_WRITES_PER_KEY: u64 = 32;
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum TransactionKind {
-    /// They get lists and append to them. A list is a text with a space after each element.
+    /// Transactions get lists and append to them. A list is a text with a space after each element.
     ListAppend,
-    /// They get and put values. A read shows less than that of a list.
+    /// Transactions get and put values. A read reveals less than the read of a list.
     RwRegister,
 }
 
@@ -30,7 +30,7 @@ pub struct Transactions {
 }
 
 impl Transactions {
-    /// Transactions on so many active keys, and at least one.
+    /// Transactions on `keys` active keys, and at least one.
     #[must_use]
     pub fn new(kind: TransactionKind, keys: u32) -> Transactions {
         Transactions { kind, writes: vec![0; keys.max(1) as usize] }

@@ -43,7 +43,7 @@ impl<S: System> World<S> {
             if let Some(disk) = &mut self.core.processes[node.index()].disk {
                 disk.heal();
             }
-            // A misdirected write that still waits for its write never comes.
+            // Cancel misdirected writes that have not struck yet.
             self.core.forget_waiting(
                 |fault| matches!(fault, Fault::MisdirectedWrite { node: n, .. } if n == node),
             );
@@ -249,7 +249,8 @@ impl<S: System> World<S> {
         misdirected.then_some((files, into))
     }
 
-    /// The parts of a node's files that a fault may destroy. Counts it if there are none.
+    /// The parts of a node's files that a fault may destroy. Counts the fault as spared if there
+    /// are none.
     pub(super) fn exposed(&mut self, node: NodeId, files: FileKind) -> Option<Vec<Exposed>> {
         let view = View { nodes: &self.nodes, core: &self.core };
         let exposed = self.system.exposed(node, files, &view);
@@ -341,7 +342,7 @@ impl<S: System> World<S> {
         true
     }
 
-    /// Lets chance take some of what was not synced from the disk of a machine that has lost power.
+    /// Drops a random part of the unsynced data of a machine that has lost power.
     pub(super) fn lose_unsynced(&mut self, node: NodeId) {
         if self.core.processes[node.index()].disk.is_some() {
             let lost = Some(DiskFate::Lost);

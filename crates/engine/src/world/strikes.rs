@@ -1,4 +1,4 @@
-//! Strikes nodes at once, healed or not, for callers that examine a world after its schedule of
+//! Applies faults at once, even to healed nodes, for callers that test a world after its scheduled
 //! faults.
 
 use super::super::counters::Count;

@@ -1,8 +1,8 @@
-//! From a scenario and a seed to a schedule.
+//! Generates a schedule from a scenario and a seed.
 //!
-//! Every draw comes from a stream keyed by its purpose and its entity, and every entity takes its draws
-//! whether it needs them or not. So a new field in a scenario, or one more fault of one kind, leaves
-//! all other entries of the schedule as they were. This module runs nothing.
+//! Every draw comes from a stream keyed by its purpose and its entity, and every entity takes its
+//! draws whether it needs them or not. So a new field in a scenario, or one more fault of one kind,
+//! leaves all other entries of the schedule as they were. This module runs nothing.
 
 mod odd_values;
 mod random_world;
@@ -33,24 +33,22 @@ use crate::schedule::{
     SnapshotPlan,
 };
 
-/// Priorities go from 0 up to this.
 const MAX_PRIORITY: u64 = 3;
-/// At most this many faults strike a cluster at rest, and most of them strike the same member.
+/// The limit on faults that strike a cluster at rest, and the share that hits the same member.
 const MAX_FAULTS_AT_REST: u64 = 4;
 const SAME_VICTIM_SHARE: u32 = 800_000;
 /// The share of runs in which disks may rot at rest, whatever faults there were.
 const ROT_AT_REST_SHARE: u32 = 250_000;
-/// Members that are down when the faults are over stay away at first in this share of the runs, if any
-/// member stays away.
+/// Of the runs with absent members, the share in which those that are already down come first.
 const STAY_DOWN_SHARE: u32 = 500_000;
-/// The share of runs in which alarms last, and the longest time that they do.
+/// The share of runs in which clients leave alarms active for a while, and the longest such time.
 const LONG_ALARMS_SHARE: u32 = 300_000;
 const MAX_ALARM_TIME: Nanos = Nanos::from_secs(4);
-/// The share of runs in which members compact what is older than a time between these two.
+/// The share of runs with automatic compaction, and the range of their retention.
 const AUTO_COMPACTION_SHARE: u32 = 150_000;
 const MIN_RETENTION: Nanos = Nanos::from_millis(300);
 const MAX_RETENTION: Nanos = Nanos::from_millis(1_500);
-/// An operator waits at most this long until no old messages are left.
+/// The longest time that the operator waits for old messages to drain.
 const MAX_DRAIN_TIME: Nanos = Nanos::from_millis(2_500);
 
 /// The schedule that `seed` draws from `scenario`: the same on every machine.
@@ -94,7 +92,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         faults,
         cluster,
     };
-    // Where old messages may live for long, a member that returns keeps its disk.
+    // If old messages may stay in flight for long, a returning member keeps its disk.
     if schedule.longest_message().is_none_or(|longest| longest > MAX_DRAIN_TIME) {
         let replaces = |action: &OperatorAction| matches!(action, OperatorAction::ReplaceDisk(_));
         schedule.operator.operations.retain(|planned| !replaces(&planned.action));
@@ -113,7 +111,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     schedule
 }
 
-/// The member that dies last comes back only when the others have shown that they can do without it.
+/// Adds a last crash, whose victim returns only after the others have recovered without it.
 fn add_last_death(nemesis: &SeededNemesis, schedule: &mut Schedule) {
     let faults = nemesis.last_death(schedule.cluster.member_nodes());
     if faults.is_empty() {
@@ -121,7 +119,7 @@ fn add_last_death(nemesis: &SeededNemesis, schedule: &mut Schedule) {
     }
     schedule.faults.extend(faults);
     schedule.faults.sort_by_key(|fault| fault.at);
-    // The members that are down when the faults end come first among those that stay down.
+    // Members that are down when the faults end are the first to stay absent.
     schedule.phases.stay_down = true;
     if schedule.phases.absent.is_empty() {
         schedule.phases.absent.push(NodeId(0));
@@ -170,16 +168,14 @@ fn cluster(spec: &Spec, draw: Draw, members: u32, spares: u32) -> ClusterPlan {
     }
 }
 
-/// How much history members keep, in the runs in which they compact by themselves. Those are some of the runs
-/// in which clients compact as well.
+/// Draws the retention of automatic compaction, for some of the runs in which clients compact.
 fn retention(spec: &Spec, draw: Draw) -> Option<Nanos> {
     let mut stream = draw.stream("retention", 0, 0);
     let compacts = stream.chance(AUTO_COMPACTION_SHARE) && spec.workload.weights.compact > 0;
     compacts.then(|| stream.between(MIN_RETENTION, MAX_RETENTION))
 }
 
-/// The quota of a run that has one. It is a few times the size of the store's files, which are that
-/// much smaller than the log's.
+/// Draws the quota, as a small multiple of the size of the store's files.
 fn quota(spec: &Spec, draw: Draw, wal_segment_bytes: u64) -> Option<u64> {
     let quota = spec.quota.as_ref()?;
     let mut stream = draw.stream("quota", 0, 0);
@@ -187,8 +183,7 @@ fn quota(spec: &Spec, draw: Draw, wal_segment_bytes: u64) -> Option<u64> {
     is_wanted.then_some(u64::from(files) * store_segment_bytes(wal_segment_bytes))
 }
 
-/// The members that stay away when the faults are over: up to half of all. A run keeps away only those
-/// that it can do without.
+/// Draws up to half of the members to stay down after the faults, as far as a quorum remains.
 fn absent(spec: &Spec, draw: Draw, nodes: u32) -> Vec<NodeId> {
     let mut stream = draw.stream("absent", 0, 0);
     if !stream.chance(spec.phases.absent.0) {
@@ -200,8 +195,7 @@ fn absent(spec: &Spec, draw: Draw, nodes: u32) -> Vec<NodeId> {
     (0..count).map(|_| pick()).collect()
 }
 
-/// The time between two moments at which clients see to alarms, in runs where they do not do so at
-/// once.
+/// Draws the interval at which clients handle alarms; `None` if they do so at once.
 fn alarms_seen_every(draw: Draw) -> Option<Nanos> {
     let mut stream = draw.stream("alarms", 0, 0);
     let (do_last, every) =
@@ -209,8 +203,8 @@ fn alarms_seen_every(draw: Draw) -> Option<Nanos> {
     do_last.then_some(every)
 }
 
-/// The member whose store is altered at the end, if there is one. There is none where disks are
-/// damaged, since members may still be busy with that damage.
+/// Draws the member whose store is corrupted at the end. Runs that damage disks have none, since
+/// members may still be repairing that damage.
 fn altered(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<NodeId> {
     let mut stream = draw.stream("altered", 0, 0);
     let is_wanted = stream.chance(spec.phases.altered.0) && !schedule.damages_disks();
@@ -218,8 +212,7 @@ fn altered(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<NodeId> {
     is_wanted.then_some(node)
 }
 
-/// The faults that strike the cluster once more when it has come to rest: some of the faults that it
-/// has had, which mostly hit one member together.
+/// Draws the faults that strike the cluster at rest: repeats of earlier ones, mostly at one member.
 fn at_rest(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<Fault> {
     let mut stream = draw.stream("at-rest", 0, 0);
     let is_wanted = stream.chance(spec.phases.at_rest.0) && schedule.phases.quiet;
@@ -246,12 +239,12 @@ fn at_rest(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<Fault> {
             **node = victim;
         }
     }
-    // A member meets rotten files when it starts, and only then does the reads that may go astray.
+    // Restarts come last, since a member meets rot and misdirected reads when it starts.
     strikes.sort_by_key(|fault| fault.duration().is_some());
     strikes
 }
 
-/// Whether a table of the scenario is there in this run: in a swarm by chance.
+/// Whether this run uses a table of the scenario. A swarm decides that at random.
 fn is_present(spec: &Spec, stream: &mut Stream) -> bool {
     spec.swarm.as_ref().is_none_or(|swarm| stream.chance(swarm.kinds.0))
 }
@@ -266,7 +259,7 @@ fn snapshots(spec: &Spec, draw: Draw) -> SnapshotPlan {
     SnapshotPlan { every, keep: u64::from(snapshots.keep.draw(&mut stream)) }
 }
 
-/// The limits of this run: those of the scenario, or those of a real cluster.
+/// The scenario's limits; `None` if this run uses those of a real cluster.
 fn limits_spec(spec: &Spec, draw: Draw) -> Option<&LimitsSpec> {
     let present = is_present(spec, &mut draw.stream("limits", 0, 0));
     spec.limits.as_ref().filter(|_| present)
@@ -298,8 +291,7 @@ fn priorities(spec: &Spec, draw: Draw, nodes: u32) -> Vec<u32> {
     (0..nodes).map(|_| stream.below(MAX_PRIORITY + 1) as u32).collect()
 }
 
-/// The lease settings, with a bound that the clocks really keep to, unless the scenario names another
-/// one.
+/// Draws the read lease. Its drift bound is that of the clocks, unless the scenario sets one.
 fn lease(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<LeasePlan> {
     let leases = spec.leases.as_ref()?;
     let wanted = draw.stream("leases", 0, 0).chance(leases.share.0);

@@ -1,23 +1,23 @@
-//! Values as real clients have them: keys with bytes that nobody types, ids that were drawn from the
-//! whole range, leases that several clients use or that live for minutes.
+//! Adds the unusual values of real clients: binary keys, lease ids from the whole range, and leases
+//! that are shared or live for minutes.
 //!
-//! The names in a schedule stay as readable as before: `k2000003` is another key than `k3`.
+//! Schedules stay readable: `k2000003` names a binary key.
 
 use super::Draw;
 use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, Schedule, WatcherPlan};
 
-/// How many runs have odd keys, and odd ids of leases.
+/// The shares of runs with binary keys, and with lease ids from the whole range.
 const ODD_KEYS_SHARE: u32 = 400_000;
 const ODD_LEASES_SHARE: u32 = 500_000;
-/// The share of runs in which clients use the leases of others, and the share of their writes that do.
+/// The share of runs in which clients use each other's leases, and of the writes that do.
 const SHARED_LEASES_SHARE: u32 = 300_000;
 const BORROWING_WRITES_SHARE: u32 = 100_000;
 
-/// The share of runs with leases that outlive them, the share of such leases, and how many seconds they live.
+/// The share of runs with leases that outlive the run, the share of such leases, and their TTLs.
 const LONG_LEASE_RUNS_SHARE: u32 = 300_000;
 const LONG_LEASE_SHARE: u32 = 250_000;
 const LONG_TTLS: [u32; 4] = [20, 60, 300, 600];
-/// The share of questions about a lease that repeat its grant instead.
+/// The share of TimeToLive requests that repeat the lease's grant instead.
 const REGRANT_SHARE: u32 = 250_000;
 
 /// Changes the keys and leases that clients and watchers name.
@@ -73,7 +73,7 @@ fn lengthen_leases(draw: Draw, clients: &mut [ClientPlan]) {
     }
 }
 
-/// A second grant of an id is refused while the lease lives, and begins another lease once it has ended.
+/// Grants some ids again, which fails while the lease lives, and starts a new lease afterwards.
 fn repeat_grants(draw: Draw, clients: &mut [ClientPlan]) {
     let (mut stream, mut last) = (draw.stream("regrants", 0, 0), None);
     for action in actions(clients) {
@@ -91,7 +91,7 @@ fn repeat_grants(draw: Draw, clients: &mut [ClientPlan]) {
     }
 }
 
-/// Attaches some writes of other clients to a holder's lease, whatever the state of that lease by then.
+/// Attaches some writes of other clients to a holder's lease, which may have ended by then.
 fn share_leases(draw: Draw, clients: &mut [ClientPlan]) {
     let granted: Vec<Lease> = actions(clients)
         .filter_map(|action| match action {
@@ -107,8 +107,7 @@ fn share_leases(draw: Draw, clients: &mut [ClientPlan]) {
         let writes = client.operations.len().max(1);
         for (place, planned) in client.operations.iter_mut().enumerate() {
             let borrows = stream.chance(BORROWING_WRITES_SHARE);
-            // Leases are granted one after the other, so a lease from about this time may still be
-            // there.
+            // Leases are granted in order, so one from about this time may still exist.
             let about = granted.len() * place / writes;
             let lease = granted[(about + stream.below(3) as usize) % granted.len()];
             if let (true, Action::Put(key, value)) = (borrows, &planned.action) {

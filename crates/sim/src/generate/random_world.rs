@@ -1,5 +1,5 @@
-//! The cluster's part in a run whose world is drawn anew (`[worlds]`): its sizes, the pace of its
-//! clients, its time-outs and its floors. The engine draws the faults' part, and the speeds.
+//! Draws the cluster's sizes, think times, timeouts and floors for runs with a random world
+//! (`[worlds]`). The engine draws the faults and the speeds.
 
 use crate::Seed;
 use crate::engine::Stream;
@@ -9,10 +9,10 @@ use crate::scenario::{Bytes, Choices, Ppm, Spec, Within};
 const MEMBERS: [u32; 7] = [1, 2, 3, 3, 4, 5, 7];
 const CLIENTS: Within<u32> = Within::new(1, 12);
 const LOG_FILE: Within<Bytes> = Within::new(Bytes(4 << 10), Bytes(256 << 10));
-/// The share of worlds in which a request waits at its member through several elections, as with etcd's time-outs.
+/// The share of worlds in which a request can wait through several elections, as in etcd.
 const LONG_REQUESTS_SHARE: u32 = 300_000;
 
-/// Draws the settings of a run. Returns the scenario with them, and the source of the run's faults.
+/// Returns the scenario with this run's settings, and the source of the run's faults.
 pub(super) fn draw_settings(spec: &Spec, seed: Seed) -> (Spec, SeededNemesis) {
     let mut spec = spec.clone();
     let mut shortened = None;
@@ -25,7 +25,7 @@ pub(super) fn draw_settings(spec: &Spec, seed: Seed) -> (Spec, SeededNemesis) {
     });
     spec.phases.fault_time = nemesis.settings().fault_time;
     for floor in [&mut spec.floors.commits, &mut spec.floors.operations] {
-        // A series may keep the cluster from all work for a good part of the time.
+        // A series of faults may stall the cluster for much of the run.
         *floor /= 1 + nemesis.series();
         *floor = shortened.map_or(*floor, |part| part.of(*floor) / 10);
     }
@@ -55,7 +55,7 @@ fn draw_sizes(spec: &mut Spec, stream: &mut Stream) {
     }
 }
 
-/// On a slow network the time-outs are longer, as operators set them.
+/// Lengthens the timeouts on a slow network, as an operator would.
 fn lengthen_timeouts(spec: &mut Spec, Nemesis { network, disk, .. }: &Nemesis) {
     let cluster = &mut spec.cluster;
     let there_and_back = (network.base.most + network.jitter.most + disk.sync.most) * 2;

@@ -70,8 +70,8 @@ fn clients_have_operations_until_the_tail_ends() {
     for scenario in Scenario::shipped() {
         for seed in 0..10 {
             let schedule = generate(&scenario, Seed(seed));
-            // The administrator is done at some time. Holders of leases do nothing if the clocks cannot
-            // be trusted.
+            // The administrator is done at some time. Holders of leases do nothing if the clocks
+            // cannot be trusted.
             let is_root = |client: &&ClientPlan| client.user.as_deref() == Some(ROOT);
             let is_idle = |client: &&ClientPlan| client.operations.is_empty();
             let busy =

@@ -1,6 +1,6 @@
-//! The steps by which a client ends an alarm that refuses its requests, so that all clients can go on. Where
-//! there is no space, the client deletes and compacts, and then it disarms the alarm, as an operator would.
-//! An alarm because members differ is a violation, unless it is a false alarm, which the client just disarms.
+//! The steps by which a client clears an alarm that blocks its requests. For NOSPACE it deletes,
+//! compacts and disarms, as an operator would. CORRUPT is a violation unless it is a false alarm,
+//! which the client just disarms.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ use super::client::Knowledge;
 use super::translate::KEY_RANGES;
 use crate::engine::Nanos;
 
-/// How long it takes until deleted keys are gone from the disks.
+/// The time until a compaction has removed deleted keys from the disks.
 const SWEEP_TIME: Nanos = Nanos::from_millis(500);
 /// How long the client waits before it repeats a step.
 const BACKOFF: Nanos = Nanos::from_millis(50);
@@ -24,7 +24,7 @@ const MAX_FAILURES: u32 = 8;
 pub(crate) struct AlarmRecovery {
     steps: VecDeque<Step>,
     failures: u32,
-    /// The client is known to be root, as probers are, and so may delete keys beyond the usual ones.
+    /// Whether the client is root, as probers are, and so may delete the binary keys too.
     is_root: bool,
 }
 
@@ -33,9 +33,9 @@ enum Step {
     /// Deletes one of the [`KEY_RANGES`].
     Delete(usize),
     Compact,
-    /// Asks which alarms are active.
+    /// Lists all active alarms.
     Look,
-    /// Asks which alarms of this kind are active.
+    /// Lists the active alarms of this kind.
     List(AlarmKind),
     Disarm(Alarm),
 }
@@ -45,7 +45,7 @@ impl AlarmRecovery {
         AlarmRecovery { is_root, ..AlarmRecovery::default() }
     }
 
-    /// Begins the steps against an active alarm of this kind.
+    /// Begins to clear an active alarm of this kind.
     pub(crate) fn begin(&mut self, kind: AlarmKind) {
         if self.steps.is_empty() {
             if kind == AlarmKind::NoSpace {
@@ -57,7 +57,7 @@ impl AlarmRecovery {
         }
     }
 
-    /// Looks whether any alarm is active.
+    /// Begins to check whether any alarm is active.
     pub(crate) fn look(&mut self) {
         if self.steps.is_empty() {
             self.steps.push_back(Step::Look);
@@ -65,7 +65,6 @@ impl AlarmRecovery {
         }
     }
 
-    /// Whether nothing is left to do.
     pub(crate) fn is_done(&self) -> bool {
         self.steps.is_empty()
     }
@@ -88,8 +87,7 @@ impl AlarmRecovery {
         })
     }
 
-    /// Takes the answer to the last request, or `None` if there is no answer. Says how long to wait before
-    /// the next step.
+    /// Takes the last request's answer (`None`: a timeout). Returns the delay before the next step.
     pub(crate) fn note(&mut self, answer: Option<&Result<Response, Error>>) -> Nanos {
         let body = match answer {
             Some(Ok(answer)) => Some(&answer.body),
@@ -124,7 +122,7 @@ impl AlarmRecovery {
         }
     }
 
-    /// How many steps have failed. The client asks another member after each failure.
+    /// The number of failed steps. The client tries another member after each one.
     pub(crate) fn failures(&self) -> u32 {
         self.failures
     }

@@ -1,5 +1,5 @@
-//! Marks the milestones that a member's steps reach: its changes of configuration, snapshots, transfers and
-//! repairs. Some of them are moments that faults may wait for.
+//! Marks what a member's steps cover: configuration changes, snapshots, transfers and repairs. Some
+//! of these events are also moments that trigger faults.
 
 use quorate_member::{Health, Member};
 use quorate_raft::{Change, LogIndex, MembershipChange, ProtocolView, Role};

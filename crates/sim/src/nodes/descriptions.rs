@@ -1,7 +1,8 @@
-//! The cluster's messages and the steps of its members in words, for the explanation of a failure.
+//! Describes messages and members' steps in words, for the explanation of a failure.
 //!
-//! It runs only while a trace is recorded. It uses the words of the invariants' messages (`entry 7`, `term 2`,
-//! `revision 9`, `lease 5`), since an explanation follows such words from the violation back.
+//! This runs only while a trace is recorded. It uses the words of the invariants' messages
+//! (`entry 7`, `term 2`, `revision 9`, `lease 5`), since an explanation follows such words from the
+//! violation back.
 
 use quorate_auth::Request as AuthRequest;
 use quorate_history::Op;
@@ -183,12 +184,12 @@ fn of_frame(frame: &Frame) -> String {
     }
 }
 
-/// The ids that requests name need not be those of members.
+/// The node name for a Raft id, which need not be a member's.
 fn name(id: RaftId) -> String {
     with_names(&id.0.to_string())
 }
 
-/// What a member's steps are compared by.
+/// The state that is compared before and after a member's step.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberState {
     term: Term,
@@ -223,7 +224,7 @@ impl MemberState {
     }
 }
 
-/// What a member starts with.
+/// Describes the state with which a member starts.
 pub(crate) fn of_start(member: &Member) -> String {
     let MemberState { term, vote, last, snapshot, .. } = MemberState::of(member);
     let vote =

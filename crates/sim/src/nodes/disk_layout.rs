@@ -1,8 +1,7 @@
-//! The places of a member's files on its disk, for the faults that damage them and the checks that look after
-//! them.
+//! Locates a member's files on its disk, for the faults that damage them and for the checks.
 //!
-//! This module says which parts of a member's files may rot, and reads from a log which of its entries are in
-//! doubt. It does not decide when a file rots.
+//! This module says which parts of a member's files may rot, and reads from a log which of its
+//! entries are in doubt. It does not decide when a file rots.
 
 use std::ops::Range;
 
@@ -32,10 +31,9 @@ pub(crate) fn is_set_aside(file: &DiskPath) -> bool {
     file.name().ends_with(".damaged")
 }
 
-/// Whether a byte may rot without harm, so that no member has to notice. A snapshot's file begins with a tag
-/// and a checksum of 32 bits, in five bytes of seven bits each, so the last byte has some bits without a
-/// meaning. And a member compares files that arrive from another member's store with their checksums before
-/// it uses them.
+/// Whether a member need not notice that this byte has rotted. A snapshot file begins with a tag
+/// and a 32-bit checksum as a five-byte varint, whose last byte has unused bits. And a member
+/// verifies the checksums of files from another member's store before it uses them.
 fn may_rot_unnoticed(file: &DiskPath, byte: u64) -> bool {
     let is_arriving = file.is_in(&directory(FileKind::Store)) && file.name().starts_with("in-");
     is_arriving || byte == 5 && file.is_in(&directory(FileKind::Snapshot))
@@ -55,8 +53,8 @@ pub(crate) fn rot_to_repair<'a>(
     harmful_rot(disk).filter(|(file, byte)| !lies_behind_all_snapshots(member, file, *byte))
 }
 
-/// Whether a byte is in a file that only snapshots keep, and was appended after the last of them. Nobody reads
-/// it again: a start from such a snapshot cuts it off, and a transfer ends before it.
+/// Whether a byte is in a file that only snapshots keep, and was appended after the last of them.
+/// Nobody reads it again: a start from such a snapshot cuts it off, and a transfer ends before it.
 fn lies_behind_all_snapshots(member: &Member, file: &DiskPath, byte: u64) -> bool {
     let dir = directory(FileKind::Store);
     let Some(id) = SegmentId::of_file(file.name()) else { return false };
@@ -68,20 +66,19 @@ fn lies_behind_all_snapshots(member: &Member, file: &DiskPath, byte: u64) -> boo
         && member.store().segments().iter().all(|segment| segment.id != id)
 }
 
-/// Whether a loss of power would lose nothing of the log and its snapshots. It may lose parts of the store,
-/// since the log has them, too. Files that were set aside as damaged are never read again, and need not be on
-/// the disk.
+/// Whether the log and the snapshots would survive a power loss. The store need not, since the log
+/// repeats it. Nor need files that were set aside as damaged, which are never read again.
 pub(crate) fn log_is_durable(disk: &MemDisk) -> bool {
     let matters = |file: &DiskPath| !is_set_aside(file);
     let durable = |files| disk.is_clean_below(name(files), matters);
     durable(FileKind::Log) && durable(FileKind::Snapshot)
 }
 
-/// The parts of a member's files of a kind that may be damaged. In the log these are all bytes before its
-/// last sealed batch. That batch is the log's end, and its seal says what the batch was. So faults may damage
-/// either the batch or its seal, but not both, and only a single bit of the seal. Otherwise a batch that a
-/// loss of power leaves half written would look like a damaged last batch, and a log has no second copy to
-/// tell them apart.
+/// The parts of a member's files of a kind that may be damaged. In the log these are all bytes
+/// before its last sealed batch. That batch is the log's end, and its seal says what the batch was.
+/// So faults may damage either the batch or its seal, but not both, and only a single bit of the
+/// seal. Otherwise a batch that a loss of power leaves half written would look like a damaged last
+/// batch, and a log has no second copy to tell them apart.
 pub(crate) fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
     use quorate_vfs::ReadDisk;
 
@@ -91,7 +88,7 @@ pub(crate) fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
         FileKind::Store | FileKind::Snapshot => {
             disk.list(&dir).unwrap_or_default().into_iter().map(whole).collect()
         }
-        // As long as the log is not durable, it is open which batch will have been the last.
+        // Until the log is durable, any of its newest batches may end up as the last.
         FileKind::Log | FileKind::LogEnd | FileKind::LogSeal if !log_is_durable(disk) => Vec::new(),
         FileKind::Log => {
             let mut segments = inspect::segments(disk, &dir).map_or(Vec::new(), |found| found.0);
@@ -115,9 +112,9 @@ pub(crate) fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
     parts.into_iter().filter(|part| !part.bytes.is_empty()).collect()
 }
 
-/// The parts of a segment's last sealed batch that may rot, sector by sector. Faults leave a batch at the
-/// segment's beginning alone, since a log has no header but the one in it. They also leave sectors alone that
-/// a few flips would make zero, as if they had never been written.
+/// The parts of a segment's last sealed batch that may rot, sector by sector. Faults leave a batch
+/// at the segment's beginning alone, since a log has no header but the one in it. They also leave
+/// sectors alone that a few flips would make zero, as if they had never been written.
 fn end(disk: &MemDisk, segment: &Segment, batch: &Range<u64>) -> Vec<Exposed> {
     use quorate_vfs::{ReadDisk, SECTOR_BYTES};
 
@@ -138,12 +135,10 @@ fn end(disk: &MemDisk, segment: &Segment, batch: &Range<u64>) -> Vec<Exposed> {
     parts
 }
 
-/// The last sealed batch of a segment.
+/// The byte ranges of the records and the seal of a segment's last sealed batch.
 #[derive(Clone, Default)]
 struct LastBatch {
-    /// Where its records are, up to where its seal begins.
     frames: Range<u64>,
-    /// Where its seal is.
     seal: Range<u64>,
     is_damaged: bool,
     seal_is_damaged: bool,
@@ -171,13 +166,13 @@ impl LastBatch {
                 begin = None;
             }
         });
-        // Faults leave a segment alone that cannot be read.
+        // Faults spare a segment that cannot be read.
         shown.map_or(LastBatch::default(), |_| last)
     }
 }
 
-/// The index up to which the log on a disk says that entries are in doubt; 0 if none are. A member that
-/// starts from this disk has to go by this index, whatever it remembers.
+/// The index up to which the log on a disk marks entries as in doubt; 0 if none are. A member that
+/// starts from this disk has to use this index.
 pub(crate) fn doubtful(disk: &MemDisk) -> LogIndex {
     let segments =
         inspect::segments(disk, &directory(FileKind::Log)).map_or(Vec::new(), |found| found.0);

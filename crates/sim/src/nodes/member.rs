@@ -1,7 +1,6 @@
-//! A member in the world: the driver of [`quorate_member::Member`], as the server shell is one.
+//! The simulator's driver of [`quorate_member::Member`], the counterpart of the server's.
 //!
-//! It carries the member's outputs out and notes, for the invariants, what the member let the
-//! world know in each step.
+//! It executes the member's outputs, and records each step's [`Activity`] for the invariants.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,9 +28,9 @@ use crate::model::{Kind, Route};
 use crate::schedule::{MessageKind, Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
 
-/// How often a member looks after its store.
+/// How often a member maintains its store.
 const UPKEEP: Nanos = Nanos::from_millis(200);
-/// How long watches that are behind pause in favour of other requests.
+/// How long lagging watches yield to other requests.
 const WATCHES: Nanos = Nanos::from_millis(1);
 /// The time between two steps of a compaction.
 const COMPACTION: Nanos = Nanos::from_millis(20);
@@ -54,10 +53,10 @@ pub(crate) struct MemberNode {
     housekeeping: Nanos,
     quota: Option<u64>,
     steps: Option<StepsPlan>,
-    /// How late background work is until `heal_at`.
+    /// The extra delay of background work until `heal_at`.
     background_delay: Nanos,
     heal_at: Nanos,
-    /// Whether the member has refused a write for lack of space of its own, and its alarm was not active since.
+    /// Whether the member has refused a write as full, and its own alarm has not been active since.
     is_short_of_space: bool,
     /// Whether any member's alarm NOSPACE was active after the last step.
     is_alarmed: bool,
@@ -67,7 +66,7 @@ fn has_alarm(member: &Member) -> bool {
     member.cluster_state().alarms().list(Some(AlarmKind::NoSpace)).next().is_some()
 }
 
-/// A client's open request.
+/// A client request that has no answer yet.
 #[derive(Debug)]
 struct Session {
     client: NodeId,
@@ -82,79 +81,76 @@ pub(crate) enum RequestKind {
     Write,
     LinearizableRead,
     SerializableRead,
-    /// A watch, on which the member told a watcher something.
+    /// A response on a watch stream.
     Watch,
 }
 
-/// Everything that a member let the world know in one step.
+/// A member's inputs and outputs in one step.
 #[derive(Debug, Default)]
 pub(crate) struct Activity {
-    /// The time that has passed by the member's clock, in nanoseconds. It goes on when a fault sets the clock
-    /// back.
+    /// Nanoseconds elapsed on the member's clock. A fault that sets the clock back has no effect.
     pub(crate) now: u64,
     /// The last reading of the clock.
     pub(crate) reading: u64,
-    /// The work that it did, by the meter of its store.
+    /// The work done, by the store's meter.
     pub(crate) work: u64,
     /// The timer with which the step began.
     pub(crate) timer: Option<Timer>,
     /// The request with which the step began.
     pub(crate) call: Option<Arc<Call>>,
-    /// The arrival of a message of consensus, if the step began with one.
+    /// The Raft message with which the step began.
     pub(crate) received: Option<trace::Event>,
-    /// The messages of consensus that the member sent, and their receivers.
+    /// The Raft messages sent, with their receivers.
     pub(crate) sent: Vec<(ServerId, trace::Message)>,
-    /// The messages with entries among them.
+    /// Those of `sent` that carry entries.
     pub(crate) sent_appends: Vec<SentAppend>,
-    /// The messages about reads that it received and sent, in order, each with its term and the other member.
+    /// The ReadIndex messages and heartbeats received and sent, in order, with term and peer.
     pub(crate) confirmations: Vec<(Term, usize, Confirmation)>,
-    /// The questions that it sent to other members, and their numbers.
+    /// The requests sent to other members, with their ids.
     pub(crate) peer_requests: Vec<(MessageKind, u64)>,
-    /// The highest term of a message that it sent.
+    /// The highest term in `sent`.
     pub(crate) sent_term: Term,
-    /// Votes that it granted: the term, and the candidate.
+    /// The votes granted: term and candidate.
     pub(crate) granted: Vec<(Term, NodeId)>,
-    /// Its acknowledgements: the term, and up to which index.
+    /// The appends acknowledged: term and match index.
     pub(crate) accepted: Vec<(Term, LogIndex)>,
-    /// Its successful answers to clients.
+    /// The successful answers to clients.
     pub(crate) answers: Vec<Answer>,
-    /// The revisions of the reads that it has begun, and will answer in a later step.
+    /// The revisions of the reads that began in this step and end in a later one.
     pub(crate) scans_begun: Vec<Revision>,
-    /// All its answers to clients.
+    /// All answers to clients.
     pub(crate) replies: Vec<Reply>,
-    /// The request about a lease with which the step began.
+    /// The lease request with which the step began.
     pub(crate) lease_request: Option<(RequestToken, LeaseRequest)>,
-    /// The revision up to which the request was to compact with which the step began.
+    /// The revision of the compaction request with which the step began.
     pub(crate) compact_request: Option<Revision>,
-    /// Whether the step began with a delete that is to be answered with the deleted keys.
+    /// Whether the step began with a delete that has `prev_kv` set.
     pub(crate) wants_deleted_keys: bool,
-    /// Renewals that it said had succeeded, and for how long.
+    /// The lease renewals that the member confirmed.
     pub(crate) renewed: Vec<(RequestToken, LeaseId, Ttl)>,
-    /// Its responses to watchers.
     pub(crate) watch_responses: Vec<(StreamId, WatchResponse)>,
-    /// The requests of its watchers.
     pub(crate) watch_requests: Vec<(StreamId, StreamRequest)>,
-    /// The batch that it handed to its disk.
+    /// The batch submitted to the disk.
     pub(crate) submitted: Option<BatchId>,
-    /// The first entry of its log that changed.
+    /// The first log entry that changed.
     pub(crate) changed_from: Option<LogIndex>,
-    /// Whether a batch on its disk failed. The batch's writes may be there or not.
+    /// Whether a disk batch failed. Its writes may or may not be on the disk.
     pub(crate) batch_failed: bool,
-    /// Why it stops after this step.
+    /// Why the member halts after this step.
     pub(crate) halted: Option<HaltReason>,
-    /// The snapshots that it has found damaged at its start.
+    /// The snapshots that the member found damaged at its start.
     pub(crate) unreadable: Vec<DiskPath>,
-    /// Whether it has repaired its log at its start.
+    /// Whether the member repaired its log at its start.
     pub(crate) repaired_log: bool,
 }
 
-/// A message with entries.
+/// An Append message with at least one entry.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SentAppend {
-    /// The number of the member that it goes to.
+    /// The receiver's node index.
     pub(crate) to: usize,
     pub(crate) entries: usize,
-    /// The bytes of their payloads.
+    /// The size of the entries' payloads.
     pub(crate) bytes: u64,
 }
 
@@ -166,9 +162,9 @@ pub(crate) struct Answer {
     pub(crate) revision: i64,
     /// The last index that the member had applied when it answered.
     pub(crate) applied: LogIndex,
-    /// The last index that any client had been told of when the request arrived.
+    /// The last index acknowledged to any client when the request arrived.
     pub(crate) acknowledged: LogIndex,
-    /// It ends a read that took several steps, and has the revision that was checked when the read began.
+    /// Whether this ends a read in several steps, whose revision was checked when it began.
     pub(crate) ends_scan: bool,
 }
 
@@ -177,18 +173,18 @@ pub(crate) struct Answer {
 pub(crate) struct Call {
     pub(crate) request: Request,
     pub(crate) route: Route,
-    /// `None` for the steps of a login, which do not depend on one.
+    /// `None` for the requests of a login, which need no credential.
     pub(crate) credential: Option<String>,
-    /// The last index that any client had been told of.
+    /// The last index acknowledged to any client.
     pub(crate) acknowledged: LogIndex,
     pub(crate) applied: LogIndex,
     /// The member's clock, in nanoseconds.
     pub(crate) time: u64,
     /// The length of the member's queues.
     pub(crate) waiting: usize,
-    /// Whether its store took more than the quota.
+    /// Whether the member's store exceeded the quota.
     pub(crate) is_full: bool,
-    /// Whether a server would tell the sender its status, and send it a backup: see [`Member::authorize`].
+    /// Whether a server would allow the sender a status and a backup: see [`Member::authorize`].
     pub(crate) authorized: [Option<Result<(), Error>>; 2],
 }
 
@@ -244,7 +240,7 @@ pub(crate) fn to_node(id: RaftId) -> NodeId {
 }
 
 impl MemberNode {
-    /// `founds`: on an empty disk it founds the cluster with others, instead of joining it.
+    /// `founds`: on an empty disk the member founds the cluster, instead of joining it.
     ///
     /// # Errors
     /// Why the member does not start, and whether it makes sense to try again.
@@ -255,7 +251,7 @@ impl MemberNode {
     ) -> Result<MemberNode, (NoStart, String)> {
         let plan = &schedule.cluster;
         let node = io.node();
-        // A server draws the number anew at each start, too.
+        // A server also draws its first request id at each start.
         let life = u64::from(io.incarnation());
         let noise = NoiseSeed(schedule.noise_seed.0);
         let drawn = Stream::new(noise, "request-ids", u64::from(node.0), life).next_u64();
@@ -320,14 +316,13 @@ impl MemberNode {
         Ok(booted)
     }
 
-    /// Whether the member has refused writes since it is full, and the other members do not know that. Etcd's
-    /// members raise an alarm then, which stops writes everywhere.
+    /// Whether the member is full and refuses writes, but has not raised NOSPACE. In etcd it raises
+    /// that alarm, which stops writes everywhere.
     pub(crate) fn is_full_without_alarm(&self) -> bool {
         let quota = self.quota.filter(|_| self.is_short_of_space);
         quota.is_some_and(|quota| self.member.store().taken_bytes() > quota)
     }
 
-    /// Clears the activity, since nothing happened to the member.
     pub(crate) fn clear_activity(&mut self) {
         self.activity.clear();
     }
@@ -390,7 +385,7 @@ impl MemberNode {
         self.milestones.note(&self.member, io);
     }
 
-    /// Hands the member an input, which takes time by the work that it causes.
+    /// Passes an input to the member, and charges time for the work that it causes.
     fn step(&mut self, now: Time, input: MemberInput, io: &mut Io<'_, Message>) {
         if let MemberInput::Timer(timer) = input {
             self.activity.timer = Some(timer);
@@ -413,7 +408,7 @@ impl MemberNode {
         pending.map_or(COMPACTION + self.delay(io), |steps| steps.pause)
     }
 
-    /// The delay of background work. It is a fault, so it ends by the world's time.
+    /// The extra delay of background work. Like any fault, it ends at `heal_at` in world time.
     fn delay(&self, io: &Io<'_, Message>) -> Nanos {
         self.background_delay
             .min(self.heal_at.saturating_sub(Nanos::from_nanos(io.recorded_at().0)))
@@ -475,7 +470,7 @@ impl MemberNode {
                 Output::Reply { token, result } => {
                     let session =
                         self.sessions.remove(&token).expect("each request is answered once");
-                    // While another member's alarm is active, this one refuses writes that it has room for.
+                    // Under another member's alarm, this one refuses writes despite free space.
                     let is_own = !self.is_alarmed && !has_alarm(&self.member);
                     self.is_short_of_space |= is_own && matches!(result, Err(Error::NoSpace));
                     if let Ok(response) = &result {
@@ -542,7 +537,7 @@ impl MemberNode {
         }
     }
 
-    /// Notes the facts that a message tells the world, and returns the message's receiver.
+    /// Records an outgoing message in the activity, and returns its receiver.
     fn note_message(&mut self, message: &PeerMessage) -> NodeId {
         let activity = &mut self.activity;
         match message {
@@ -597,7 +592,7 @@ impl MemberNode {
         at_once: bool,
         io: &mut Io<'_, Message>,
     ) {
-        // A transfer tells the client nothing of the store, and a hash names the revision at which it began.
+        // A transfer's answer says nothing about the store, and a hash has its starting revision.
         if matches!(Kind::of(&session.call.request), Kind::MoveLeader | Kind::Hash) {
             return;
         }

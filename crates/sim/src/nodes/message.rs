@@ -22,7 +22,7 @@ pub enum Message {
     Request {
         /// The client's number for the request, from 0.
         id: u32,
-        /// The credential by which the client says who it is.
+        /// The credential that identifies the client.
         credential: Option<String>,
         /// The request itself.
         request: Box<Request>,
@@ -86,7 +86,7 @@ impl Message {
         }
     }
 
-    /// The number by which a member will recognise the answer, if this is a question to another member.
+    /// The id that matches the answer to this message, if it is a request to another member.
     pub(super) fn question(&self) -> Option<u64> {
         let Message::Peer(message) = self else { return None };
         match message {

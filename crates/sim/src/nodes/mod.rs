@@ -1,9 +1,9 @@
-//! The nodes of a simulated cluster: members of quorate, and the clients that ask them.
+//! The nodes of a simulated cluster: quorate's members and their clients.
 //!
-//! The first nodes are the members. Then come the spares, which may become members, and the schedule's
-//! clients. A prober follows for each member and each spare, and asks everything of it once the faults are
-//! over. The last nodes are the lockers, the operator, if there is anything for it to do, and the watchers.
-//! [`run`](crate::run) connects the nodes to the world.
+//! Node ids are in this order: members, spares (which may become members), the schedule's clients,
+//! one prober per member and spare, lockers, the operator (if it has work), and watchers. After the
+//! faults, a prober sends its member every kind of request. [`run`](crate::run) connects the nodes
+//! to the world.
 
 mod alarm_recovery;
 mod coverage_marks;
@@ -66,7 +66,7 @@ pub(crate) use settings::store_segment_bytes;
 pub use watch_streams::{Connection, Frame};
 pub(crate) use watcher::WatcherNode;
 
-/// While clients may not write, they look again after this time whether they may.
+/// How often clients check whether a quiet phase is over.
 pub(crate) const PAUSE: Nanos = Nanos::from_millis(100);
 
 /// A node of the cluster's world.
@@ -95,7 +95,7 @@ impl ClusterNode {
     }
 }
 
-/// What all kinds of clients share.
+/// The run's state that all kinds of clients share.
 pub(crate) struct ClientContext<'a> {
     pub(crate) phase: Phase,
     pub(crate) recorder: &'a mut Recorder,
@@ -103,9 +103,9 @@ pub(crate) struct ClientContext<'a> {
     /// The members that watchers and lockers ask. While faults strike, these include nodes outside
     /// the cluster, whose answers may be old, but not wrong.
     pub(crate) members: &'a [NodeId],
-    /// Whether the run has seen an alarm that no prober has begun to end.
+    /// Whether an alarm is active that no prober has begun to clear.
     pub(crate) alarm_is_active: &'a mut bool,
-    /// The keys of the lockers that died as holders.
+    /// The keys of lockers that died while they held their lock.
     pub(crate) left_behind: &'a mut BTreeSet<Bytes>,
 }
 
@@ -150,12 +150,11 @@ impl dyn ClusterView + '_ {
     }
 }
 
-/// Clients have a perfect clock: what it shows, less its beginning, is the world's time.
+/// Converts a client's time to world time. Clients have perfect clocks.
 pub(crate) fn world_time(now: LocalTime) -> quorate_history::Time {
     quorate_history::Time(now.since(LocalTime::EPOCH).as_nanos())
 }
 
-/// Whether a step began a new life of its node.
 pub(crate) fn is_boot(step: &Step) -> bool {
     matches!(step.cause, Cause::Boot { .. })
 }

@@ -1,8 +1,8 @@
-//! The messages by which a leader has reads confirmed, as the invariants see them.
+//! The messages of the ReadIndex protocol, as the invariants see them.
 
 use quorate_raft::{Body, ReadId};
 
-/// Such a message, with the number of its round or its question.
+/// A message of the protocol, with its read id or heartbeat round.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Confirmation {
     ReadIndex(ReadId),

@@ -1,5 +1,5 @@
-//! A client that sends members one request after the other, and records the outcome of each. It logs in when
-//! a member demands that. If a member refuses it because of a false alarm, it ends the alarm and asks again.
+//! A client session: sends one request at a time, and records each outcome in the history. It logs
+//! in when a member demands that. If a false alarm blocks a request, it disarms and retries.
 
 use std::sync::Arc;
 
@@ -15,21 +15,20 @@ use super::world_time;
 use crate::engine::{Io, LocalTime, Nanos, NodeId, TimerId};
 use crate::schedule::{ROOT, Schedule};
 
-/// The most of these clients that a node has. Each numbers its requests in steps of this size.
+/// A node's sessions number their requests with this stride, so that their ids differ.
 const MAX_SESSIONS_PER_NODE: u32 = 2;
 
 pub(super) type Reply = Result<Response, Error>;
 
-/// One client of the history. A node may have several, to have several requests under way.
+/// One client of the history. A node needs one session for each concurrent request.
 #[derive(Debug)]
 pub(super) struct ClientSession {
     pub(super) client: ClientId,
     timeout: TimerId,
-    /// How long it waits for an answer.
     patience: Nanos,
     schedule: Arc<Schedule>,
     pub(super) login: Login,
-    /// The number of the next request.
+    /// The id of the next request.
     pub(super) next: u32,
     stride: u32,
     pub(super) open: Option<Open>,
@@ -41,13 +40,13 @@ pub(super) struct Open {
     member: NodeId,
     pub(super) operation: OperationId,
     pub(super) asked: Request,
-    /// The request that this one prepares, and that the client sends next; `None` if this is the wanted one.
+    /// The request to send next, if this one only prepares it: by a login, or by disarming.
     wanted: Option<Request>,
 }
 
 impl ClientSession {
-    /// `number`: the client's number among those of its node, from 0 on. The client logs in as `root`, who
-    /// may always do what it needs, whatever becomes of the other users.
+    /// `number` counts the node's sessions from 0. The session logs in as `root`, so changes of the
+    /// other users do not affect it.
     pub(super) fn new(
         client: ClientId,
         timeout: TimerId,
@@ -69,7 +68,6 @@ impl ClientSession {
         }
     }
 
-    /// Sets how long the client waits for answers from now on.
     pub(super) fn wait_for(&mut self, patience: Nanos) {
         self.patience = patience;
     }
@@ -79,7 +77,7 @@ impl ClientSession {
         ClientSession { login: user.map_or(self.login, |user| Login::of(Some(user))), ..self }
     }
 
-    /// Makes it the only session of its node. Without a user it never logs in.
+    /// Makes this the only session of its node. Without a user it never logs in.
     pub(super) fn only(self, user: Option<String>) -> ClientSession {
         ClientSession { login: Login::of(user), stride: 1, ..self }
     }
@@ -88,17 +86,16 @@ impl ClientSession {
         self.open.is_some()
     }
 
-    /// Whether it waits for the answer to the request of this number.
     pub(super) fn waits_for(&self, id: u32) -> bool {
         self.open.as_ref().is_some_and(|open| open.id == id)
     }
 
-    /// The token by which members know the client, once it had to log in.
+    /// The auth token of the last login.
     pub(super) fn token(&self) -> Option<&str> {
         self.login.token.as_deref()
     }
 
-    /// Sends a request to a member.
+    /// Sends a request to a member, after a login if one is due.
     pub(super) fn ask(
         &mut self,
         member: NodeId,
@@ -153,10 +150,10 @@ impl ClientSession {
         self.open = Some(Open { id, ..open });
     }
 
-    /// Takes a member's answer to the open request. Returns the outcome, unless the client has more to ask.
+    /// Takes the answer to the pending request. Returns the outcome, unless a request follows.
     ///
     /// # Panics
-    /// If no request is open.
+    /// If no request is pending.
     pub(super) fn answered(
         &mut self,
         result: Reply,
@@ -167,7 +164,7 @@ impl ClientSession {
         let is_login = is_login(&open.asked);
         if let Err(Error::Corrupt) = result {
             if !self.schedule.phases.handles_alarms(io.now().since(LocalTime::EPOCH), false) {
-                // The client tries again at the time when it would have given up.
+                // The client retries when its timeout fires.
                 io.set_timer(self.timeout, self.patience);
                 return None;
             }
@@ -194,7 +191,7 @@ impl ClientSession {
         }
     }
 
-    /// Records an answer, and returns it with its request. `None` if a login goes on with its next step.
+    /// Records an answer, and returns it with its request; `None` if a login has another step.
     pub(super) fn complete(
         &mut self,
         mut result: Reply,
@@ -226,7 +223,7 @@ impl ClientSession {
         Some((open, result))
     }
 
-    /// Gives the open request up: no member answered in time, or the client no longer needs the answer.
+    /// Abandons the pending request: it timed out, or the client no longer needs the answer.
     pub(super) fn give_up(
         &mut self,
         recorder: &mut Recorder,

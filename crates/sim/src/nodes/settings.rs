@@ -1,5 +1,5 @@
-//! The settings with which members run. Some are the schedule's. The others are sizes and times so small that
-//! a short run sees events that take a real cluster days.
+//! The configuration of simulated members. The schedule sets some of it. The other sizes and times
+//! are so small that a short run sees events that take a real cluster days.
 
 use quorate_member::{Attributes, Config, Retention, Version};
 use quorate_mvcc::{StoreOptions, WatchOptions};
@@ -9,13 +9,13 @@ use super::to_raft_id;
 use crate::engine::{Nanos, NodeId};
 use crate::schedule::{ClusterPlan, Schedule};
 
-/// A hundredth of a real member's limit: the largest requests would slow a run down, and fill its history.
+/// A hundredth of a real member's limit: larger requests would slow a run and fill its history.
 pub(crate) const MAX_REQUEST_BYTES: usize = 16 * 1024;
-/// How often a leader saves the remaining time of leases: often enough for leases that live for seconds.
+/// Short enough for a leader to checkpoint leases that live for seconds.
 const LEASE_CHECKPOINT: Nanos = Nanos::from_millis(700);
-/// How often a member tells watches without other news how far they are.
+/// How often a member sends progress notifications to idle watches.
 const WATCH_PROGRESS: Nanos = Nanos::from_millis(400);
-/// How often members compare what they hold.
+/// How often members compare the hashes of their stores.
 const COMPARISON: Nanos = Nanos::from_millis(2_000);
 /// The cluster's id on its members' disks.
 const CLUSTER_ID: u64 = 0x71756f_72617465;
@@ -72,8 +72,7 @@ pub(crate) fn config(
     config
 }
 
-/// The attributes that a member tells the others. In a run whose operator changes the cluster, they include
-/// the addresses at which the member is reached.
+/// The attributes that a member publishes. They include URLs only in runs with an operator.
 pub(crate) fn attributes(schedule: &Schedule, node: NodeId) -> Attributes {
     let changes = !schedule.operator.operations.is_empty();
     let urls = |url: String| if changes { vec![url] } else { Vec::new() };
@@ -90,39 +89,38 @@ pub(super) fn peer_url(node: NodeId) -> String {
     format!("http://{node}:2380")
 }
 
-/// Sizes so small that a short life sees segments ended, merged, and read back from the disk.
+/// Sizes so small that a short run closes segments, merges them, and reads them from the disk.
 fn store_options(plan: &ClusterPlan) -> StoreOptions {
     let segment_bytes = store_segment_bytes(plan.wal_segment_bytes) as u32;
     StoreOptions {
         segment_bytes,
         flush_bytes: segment_bytes / 16,
         cache_bytes: segment_bytes as usize / 8,
-        // A merge looks up a quarter of them a step, and has to come to its end within a run.
+        // A merge step handles a quarter as many, and the merge has to finish within a run.
         changes_a_step: 16 * work_per_step(plan),
     }
 }
 
-/// How many things a member does in one step of its background work: so few that the work on a small store takes
-/// several steps, too, and other things happen in between.
+/// The items in one step of background work. They are so few that even a small store needs several
+/// steps, and other events come in between.
 fn work_per_step(plan: &ClusterPlan) -> usize {
     (plan.wal_segment_bytes / 4096).max(1) as usize
 }
 
-/// How many leases a leader looks at in one step. A hasty locker leaves hundreds of leases behind, and a new
-/// leader has to have looked at all of them long before the end of the run: until then they do not end.
+/// The leases that a leader checks in one step. A hasty locker leaves hundreds behind. None expires
+/// before a new leader has checked it, which must be long before the run ends.
 fn leases_per_step(schedule: &Schedule) -> usize {
     let is_hasty = schedule.lockers.iter().any(|locker| locker.haste.is_some());
     work_per_step(&schedule.cluster) * if is_hasty { 16 } else { 1 }
 }
 
-/// How much a scrubber reads. In a run without damage a fast scrubber would cost a fifth of the run, so there
-/// it goes on slowly.
+/// The scrubber's pace. It is slow in runs without damage, where it would cost a fifth of the time.
 fn scrub_bytes(schedule: &Schedule) -> usize {
     let bytes = schedule.cluster.wal_segment_bytes as usize;
     if schedule.damages_disks() { bytes } else { bytes / 256 }
 }
 
-/// The size of the store's files, beside a log with files of this many bytes.
+/// The size of the store's files, for a given size of the log's files.
 pub(crate) fn store_segment_bytes(wal_segment_bytes: u64) -> u64 {
     wal_segment_bytes / 4
 }

@@ -1,16 +1,14 @@
-//! Messages between members, as the specification knows them.
+//! Converts Raft messages to the specification's.
 
 use quorate_raft::{AppendOutcome, Body, Message};
 use quorate_spec::trace::{self, End};
 
 use super::to_node;
 
-/// A message between members, and its sender.
 pub(crate) fn to_arrival(message: &Message) -> trace::Event {
     trace::Event::Receive { from: to_node(message.from).0, message: to_trace(message) }
 }
 
-/// A message between members, as far as the specification knows it.
 pub(crate) fn to_trace(message: &Message) -> trace::Message {
     let body = match &message.body {
         Body::RequestVote { last_index, last_term, .. } => {

@@ -1,4 +1,4 @@
-//! Reports the moments in a member's life that faults may wait for.
+//! Reports the moments at a member that can trigger faults.
 
 use quorate_member::{Member, Output, PeerMessage, StoreMessage, Timer};
 use quorate_raft::{Body, LogIndex, Role};
@@ -12,7 +12,7 @@ use crate::schedule::Moment;
 /// The first byte of an entry that revokes a lease: field 9 of the message.
 const REVOKE: u8 = 9 << 3 | 2;
 
-/// Reports the moments that a member's output brings.
+/// Reports the moments that a member's output shows.
 pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_, Message>) {
     match output {
         Output::Send(PeerMessage::Raft { message, .. })
@@ -50,7 +50,7 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_, Messag
     }
 }
 
-/// Reports the moment that a leader's entries from `first` on bring.
+/// Reports [`Moment::LeaseEnding`] if a leader's entries from `first` on revoke a lease.
 pub(super) fn of_entries(first: LogIndex, member: &Member, io: &mut Io<'_, Message>) {
     let view = member.view();
     let mut entries = (first.0..=view.log.last_index().0).map(LogIndex);

@@ -1,8 +1,8 @@
 //! Streams between watchers and members, over a network that loses, reorders and repeats.
 //!
-//! This module does the work of a real client's transport: frames arrive in order, each once, or not at all
-//! from some point on. A lost frame is not sent again. The watcher then hears nothing more, gives up, and
-//! goes on at another member: connections break often here.
+//! As with a real transport, frames arrive in order and once, until the connection breaks. A lost
+//! frame is not resent: the watcher times out and resumes at another member. So connections break
+//! often here.
 
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
@@ -14,12 +14,12 @@ use serde_json::{Value, json};
 use super::message::{Io, Message};
 use crate::engine::NodeId;
 
-/// A connection's name: the watcher's number for it, which only grows, and the member's life.
+/// Identifies a connection between a watcher and one incarnation of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Connection {
-    /// The watcher's number.
+    /// The watcher's number for the connection. Later connections have higher numbers.
     pub number: u32,
-    /// The member's life in which it speaks. The watcher, which cannot know it, says 0.
+    /// The member's incarnation. The watcher cannot know it, and sends 0.
     pub life: u32,
 }
 
@@ -28,7 +28,7 @@ pub struct Connection {
 pub enum Frame {
     /// A watcher's request to the member.
     Ask(StreamRequest),
-    /// A watcher's question whether the member is still there.
+    /// A watcher's check that the member is still reachable.
     Ping,
     /// A member's response to the watcher, or the error that ends the stream.
     Tell(Box<Result<StreamResponse, Error>>),
@@ -92,7 +92,7 @@ struct ReorderBuffer {
 }
 
 impl ReorderBuffer {
-    /// Takes a frame that arrived. Returns the frames whose turn has come.
+    /// Buffers a frame, and returns the frames that are now in order.
     pub(super) fn receive(&mut self, number: u32, frame: Frame) -> Vec<Frame> {
         if number >= self.next {
             self.early.insert(number, frame);
@@ -106,8 +106,8 @@ impl ReorderBuffer {
     }
 }
 
-/// How many pings may wait for their answer. A connection that has lost a frame on the way to the member may
-/// still bring news, but the member never hears anything on it again.
+/// After a lost frame to the member, responses may still arrive, but the member receives nothing
+/// more. Unanswered pings show that.
 const MAX_UNANSWERED_PINGS: u32 = 4;
 
 /// A connection, as the client sees it.
@@ -115,7 +115,7 @@ const MAX_UNANSWERED_PINGS: u32 = 4;
 pub(super) struct ClientStream {
     member: NodeId,
     number: u32,
-    /// The member's life, once the member has said anything.
+    /// The member's incarnation, known from its first frame.
     life: Option<u32>,
     inbox: ReorderBuffer,
     sent: u32,
@@ -144,8 +144,7 @@ impl ClientStream {
         io.send(self.member, Message::Stream { connection, number, frame });
     }
 
-    /// Takes a frame that arrived. Returns the frames whose turn has come, or none if the frame is of another
-    /// connection.
+    /// Returns the frames that are now in order. Ignores frames of other connections.
     pub(super) fn receive(
         &mut self,
         connection: Connection,
@@ -164,7 +163,7 @@ impl ClientStream {
         ready
     }
 
-    /// Whether no frame came since the last call, or the member seems to hear nothing.
+    /// Whether no frame came since the last call, or too many pings are unanswered.
     pub(super) fn is_silent(&mut self) -> bool {
         !std::mem::take(&mut self.heard) || self.unanswered > MAX_UNANSWERED_PINGS
     }
@@ -183,13 +182,12 @@ struct ServerStream {
     stream: StreamId,
     inbox: ReorderBuffer,
     sent: u32,
-    /// Whether the member has ended the stream. It then hears nothing more of it.
+    /// Whether the member has ended the stream. Later frames are dropped.
     has_ended: bool,
 }
 
 impl Streams {
-    /// Takes a frame that arrived from a watcher. Returns the requests that the member has to hear, and their
-    /// streams.
+    /// Takes a watcher's frame. Returns the requests to pass to the member, with their streams.
     pub(super) fn receive(
         &mut self,
         from: NodeId,

@@ -52,7 +52,7 @@ const SHIPPED: [(&str, &str); 19] = [
     ("swarm", include_str!("../../scenarios/swarm.toml")),
 ];
 
-/// A scenario, read and checked: every schedule drawn from it is a possible one.
+/// A validated scenario: every schedule drawn from it can be run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
     name: String,
@@ -64,7 +64,7 @@ pub struct Scenario {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ScenarioError {
-    /// The name is none of the shipped ones.
+    /// No shipped scenario has this name.
     #[error("there is no scenario '{name}'; {hint} {known}, or the path of a .toml file")]
     Unknown {
         /// The name that was asked for.
@@ -74,7 +74,7 @@ pub enum ScenarioError {
         /// The names of the shipped scenarios.
         known: String,
     },
-    /// Its file cannot be read.
+    /// The file cannot be read.
     #[error("{file}: the scenario cannot be read: {reason}; check the path and its permissions")]
     Unreadable {
         /// The file.
@@ -82,7 +82,7 @@ pub enum ScenarioError {
         /// The operating system's error.
         reason: String,
     },
-    /// The file describes a single run, and no runs can be drawn from it.
+    /// The file is a repro file: it describes a single run.
     #[error(
         "{file}: this is a repro file, not a scenario; run it again with: quorate replay {file}"
     )]
@@ -96,8 +96,7 @@ pub enum ScenarioError {
 }
 
 impl Scenario {
-    /// The names of the scenarios that come with the program, in the order in which they are run
-    /// when none is named.
+    /// The names of the shipped scenarios, in the order of the default campaign.
     pub fn shipped_names() -> impl Iterator<Item = &'static str> {
         SHIPPED.iter().map(|(name, _)| *name)
     }
@@ -114,12 +113,10 @@ impl Scenario {
         SHIPPED.iter().map(read).collect()
     }
 
-    /// The scenario that a person means by `name`: a shipped one's name, or a file's path (which
-    /// contains a separator or ends in `.toml`).
+    /// Finds a shipped scenario by name, or reads a path that has a separator or ends in `.toml`.
     ///
     /// # Errors
-    /// If there is no such scenario, or it has a mistake; the error's text names the place and the
-    /// remedy.
+    /// If the scenario is missing or invalid; the error names the location and the remedy.
     pub fn find(name: &str) -> Result<Scenario, ScenarioError> {
         if let Some((name, text)) = SHIPPED.iter().find(|(shipped, _)| *shipped == name) {
             return Scenario::read(&format!("sim-scenarios/{name}.toml"), text);
@@ -143,10 +140,10 @@ impl Scenario {
         Err(ScenarioError::Unknown { name: name.to_owned(), hint, known })
     }
 
-    /// Reads a scenario from the text of `file`, whose name without its ending becomes its name.
+    /// Parses a scenario. The stem of `file` becomes its name.
     ///
     /// # Errors
-    /// If the text is no scenario, or describes something impossible.
+    /// If the text is not a valid scenario.
     pub fn read(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         let spec = document::read_all(file, text, validation::check)?;
         let stem = Path::new(file).file_stem().unwrap_or_default();
@@ -159,22 +156,22 @@ impl Scenario {
         Ok(Scenario { name, spec, text: hash(text) })
     }
 
-    /// Its name.
+    /// The scenario's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The hash of its text, by which a changed scenario is told from the earlier one.
+    /// The hash of the scenario's file, which shows whether it has changed.
     pub fn digest(&self) -> String {
         self.text.to_string()
     }
 
-    /// Its purpose, in a sentence.
+    /// The scenario's purpose, in a sentence.
     pub fn about(&self) -> &str {
         &self.spec.about
     }
 
-    /// The marks and counts that a campaign of it has to reach.
+    /// The marks and counts that a campaign of this scenario has to reach.
     pub fn must_reach(&self) -> impl Iterator<Item = &str> {
         self.spec.must_reach.iter().map(|name| name.0.as_str())
     }

@@ -1,7 +1,7 @@
-//! The contents of a scenario file: one struct a table, with the defaults.
+//! The contents of a scenario file: one struct per table, with the defaults.
 //!
-//! Values are checked one by one as they are read; `check.rs` checks that they fit together. The
-//! meaning of each field stands in `sim-scenarios/README.md` as well.
+//! Parsing checks single values, and `validation.rs` checks that they fit together.
+//! `sim-scenarios/README.md` documents each field.
 
 use serde::Deserialize;
 
@@ -27,11 +27,9 @@ const fn us(n: u64) -> Nanos {
     Nanos::from_micros(n)
 }
 
-/// A whole scenario file.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Spec {
-    /// The purpose of the scenario, in a sentence.
     pub(crate) about: String,
     /// Marks and counts that a campaign has to reach.
     #[serde(default)]
@@ -50,25 +48,20 @@ pub(crate) struct Spec {
     pub(crate) disk: DiskSpec,
     #[serde(default)]
     pub(crate) clocks: ClocksSpec,
-    /// The nodes that join and leave.
     pub(crate) membership: Option<MembershipSpec>,
-    /// How often leadership is handed over.
     pub(crate) transfers: Option<TransfersSpec>,
-    /// How often the operator raises a false alarm that members differ.
+    /// How often the operator raises a false CORRUPT alarm.
     pub(crate) false_alarms: Option<FalseAlarmsSpec>,
-    /// When members take snapshots; left out: as in etcd, which takes so few that most runs see none.
+    /// If left out, snapshots are as rare as in etcd, and most runs have none.
     pub(crate) snapshots: Option<SnapshotsSpec>,
-    /// Limits on the messages and entries under way; left out: those of a real cluster.
+    /// Limits on messages and entries in flight; if left out, those of a real cluster.
     pub(crate) limits: Option<LimitsSpec>,
-    /// Clients that watch keys.
     pub(crate) watchers: Option<WatchersSpec>,
-    /// Clients that want to hold names, by locks and elections.
     pub(crate) lockers: Option<LockersSpec>,
     /// Whether leaders answer reads while their lease holds.
     pub(crate) leases: Option<LeasesSpec>,
     /// Users, roles and permissions; left out: everybody may do everything.
     pub(crate) auth: Option<AuthSpec>,
-    /// Further clients, which hold leases.
     pub(crate) holders: Option<HoldersSpec>,
     /// The size that a member's store may have; left out: any size.
     pub(crate) quota: Option<QuotaSpec>,
@@ -76,10 +69,9 @@ pub(crate) struct Spec {
     pub(crate) faults: FaultsSpec,
     /// The share of the faults that wait for a moment.
     pub(crate) triggers: Option<TriggersSpec>,
-    /// Each run draws a subset of the tables above and of the kinds of faults, and a share of their
-    /// numbers.
+    /// Each run draws a subset of the tables and fault kinds, and scales the number of faults.
     pub(crate) swarm: Option<SwarmSpec>,
-    /// Some runs draw the world itself anew.
+    /// Some runs draw a random world: sizes, durations and speeds.
     pub(crate) worlds: Option<WorldsSpec>,
 }
 
@@ -251,7 +243,7 @@ pub(crate) struct PhasesSpec {
     #[serde(deserialize_with = "single")]
     pub(crate) live_within: Nanos,
     pub(crate) event_budget: u64,
-    /// How often a run may try how a copy of a member recovers.
+    /// The maximum number of drills in a run.
     pub(crate) drills: u32,
     /// The share of runs in which a quorum has to be live before all members are there.
     #[serde(deserialize_with = "single")]
@@ -262,8 +254,7 @@ pub(crate) struct PhasesSpec {
     /// The share of runs in which members have to notice that one of them differs.
     #[serde(deserialize_with = "single")]
     pub(crate) altered: Ppm,
-    /// Of the runs in which the cluster comes to rest without a write, the share in which faults strike
-    /// it then.
+    /// The share of quiet runs in which faults strike again once the cluster is at rest.
     #[serde(deserialize_with = "single")]
     pub(crate) at_rest: Ppm,
 }
@@ -289,7 +280,6 @@ impl Default for PhasesSpec {
 pub(crate) struct WorkloadSpec {
     /// The largest number of operations of one client.
     pub(crate) operations: u32,
-    /// How many keys there are.
     pub(crate) keys: Within<u32>,
     /// How long a client waits between two operations.
     pub(crate) think: Within<Nanos>,
@@ -299,10 +289,10 @@ pub(crate) struct WorkloadSpec {
     /// How long the clients go on after the faults.
     #[serde(deserialize_with = "single")]
     pub(crate) tail: Nanos,
-    /// How many clients ask one member only.
+    /// The share of clients that use one member only.
     #[serde(deserialize_with = "single")]
     pub(crate) sticky: Ppm,
-    /// How many clients mostly read.
+    /// The share of clients that mostly read.
     #[serde(deserialize_with = "single")]
     pub(crate) readers: Ppm,
     /// How often each action is done, relative to the others.
@@ -386,9 +376,9 @@ weights! {
 pub(crate) struct HoldersSpec {
     /// How many clients hold leases, besides those of `[cluster]`.
     pub(crate) clients: Within<u32>,
-    /// For how long a lease is granted, in seconds.
+    /// The leases' TTL, in seconds.
     pub(crate) ttl: Within<u32>,
-    /// How often a holder takes several leases, and uses each at about the moment at which it runs out.
+    /// The share of rounds in which a holder uses several leases just as they expire.
     #[serde(default, deserialize_with = "single")]
     pub(crate) last_moment: Ppm,
 }

@@ -1,4 +1,4 @@
-//! Checks that the values of a scenario fit together, so that every schedule drawn from it is possible.
+//! Checks that a scenario's values fit together, so that every schedule drawn from it can be run.
 
 use super::spec::Spec;
 use super::{auth, locks, membership, watches};
@@ -9,14 +9,12 @@ use crate::schedule::{LEAST_TIME, WAL_SEGMENT_BYTES};
 const MOST_MEMBERS: u32 = 9;
 const MOST_CLIENTS: u32 = 64;
 const MOST_KEYS: u32 = 1_000;
-/// A client's values leave room for this many operations: each client has ten thousand numbers.
+/// Each client has ten thousand numbers for its values, one per operation.
 const MOST_OPERATIONS: u32 = 9_999;
 const LONGEST: Nanos = Nanos::from_secs(3_600);
-/// The longest that a lease is granted for, in seconds.
+/// The longest TTL of a lease, in seconds.
 pub(super) const LONGEST_TTL: u32 = 600;
 
-/// # Errors
-/// The first value that does not fit.
 pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
     check_cluster(spec)?;
     check_times(spec)?;

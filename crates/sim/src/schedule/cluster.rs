@@ -5,8 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{LEAST_TIME, WAL_SEGMENT_BYTES};
 use crate::engine::Nanos;
 
-/// No clock of the engine runs at less than half the world's speed, and no lease reckons with such a
-/// clock.
+/// No clock of the engine runs at less than half speed, so no lease needs a larger bound.
 pub(crate) const MOST_DRIFT_PPM: u32 = 500_000;
 
 /// The cluster and its limits.
@@ -15,12 +14,10 @@ pub(crate) const MOST_DRIFT_PPM: u32 = 500_000;
 pub struct ClusterPlan {
     /// The number of members that found the cluster: n0 and so on.
     pub members: u32,
-    /// The number of further nodes, with empty disks, that may join the cluster. They are numbered
-    /// after the members.
+    /// The number of further nodes with empty disks that may join. They follow the members.
     #[serde(default)]
     pub spares: u32,
-    /// The election timeout. A member that hears of no leader for this time, and a random part of the
-    /// same time more, stands for election.
+    /// A member campaigns after one to two times this long without hearing from a leader.
     #[serde(rename = "election_timeout_ns")]
     pub election_timeout: Nanos,
     /// The time between heartbeats.
@@ -37,27 +34,25 @@ pub struct ClusterPlan {
     pub client_timeout: Nanos,
     /// The size of a log file.
     pub wal_segment_bytes: u64,
-    /// The members' priorities in elections, the first one's first; those without one have 0.
+    /// The members' election priorities, from n0 on; missing ones are 0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub priorities: Vec<u32>,
     /// When members take snapshots.
     #[serde(default)]
     pub snapshots: SnapshotPlan,
-    /// The limits on what is under way.
+    /// The limits on messages and entries in flight.
     #[serde(default)]
     pub limits: LimitsPlan,
-    /// The bound on which leaders rely to answer reads while their lease holds; left out: they never
-    /// do.
+    /// The clock bound for lease reads; if left out, leaders serve none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<LeasePlan>,
     /// The size that a member's store may have, in bytes; left out: any size.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota: Option<u64>,
-    /// A member forgets a token that no client has shown it for this time; left out: after five
-    /// minutes.
+    /// How long an unused auth token stays valid; five minutes if left out.
     #[serde(rename = "token_ttl_ns", default, skip_serializing_if = "Option::is_none")]
     pub token_ttl: Option<Nanos>,
-    /// Members compact what is older than this time, without anybody asking for it; left out: nothing.
+    /// Members automatically compact revisions older than this; if left out, they never do.
     #[serde(rename = "retention_ns", default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<Nanos>,
 }
@@ -68,8 +63,7 @@ pub struct ClusterPlan {
 pub struct SnapshotPlan {
     /// The number of applied entries between two snapshots; not 0.
     pub every: u64,
-    /// The number of entries before a snapshot that stay in the log, for members that are a little
-    /// late.
+    /// The number of entries before a snapshot that stay in the log, for lagging followers.
     pub keep: u64,
 }
 
@@ -80,7 +74,7 @@ impl Default for SnapshotPlan {
     }
 }
 
-/// The limits on what is under way: [`quorate_raft::Options`].
+/// The limits on messages and entries in flight: see [`quorate_raft::Options`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LimitsPlan {
@@ -88,12 +82,11 @@ pub struct LimitsPlan {
     pub entries_per_message: u32,
     /// Payload bytes in a message, at most, unless one entry has more.
     pub bytes_per_message: u64,
-    /// Messages with entries under way to one member, at most; not 0.
+    /// Messages with entries in flight to one member, at most; not 0.
     pub inflight_messages: u32,
-    /// Payload bytes under way to one member, at most, unless one message has more.
+    /// Payload bytes in flight to one member, at most, unless one message has more.
     pub inflight_bytes: u64,
-    /// Payload bytes that a leader takes before they are committed, at most, unless nothing else
-    /// waits.
+    /// Uncommitted payload bytes at a leader, at most, unless there is only one such entry.
     pub uncommitted_bytes: u64,
 }
 
@@ -115,8 +108,8 @@ impl Default for LimitsPlan {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LeasePlan {
-    /// The largest difference, in parts per million, between any clock's speed and the world's, as the
-    /// lease assumes it. If the schedule's clocks do not keep to it, stale reads are to be expected.
+    /// The largest clock drift that the lease assumes, in parts per million. If the schedule's
+    /// clocks drift more, reads may be stale.
     pub clock_drift_ppm: u32,
 }
 
@@ -127,14 +120,14 @@ impl ClusterPlan {
         self.members + self.spares
     }
 
-    /// The time after which members forget a token that no client shows them.
+    /// How long an unused auth token stays valid.
     #[must_use]
     pub fn token_ttl(&self) -> Nanos {
         self.token_ttl.unwrap_or(Nanos::from_millis(300_000))
     }
 
     /// # Errors
-    /// The impossible value, and a possible one.
+    /// Names the first invalid value, and the valid ones.
     pub(super) fn check(&self) -> Result<(), String> {
         for (name, time) in [
             ("election_timeout_ns", self.election_timeout),

@@ -11,7 +11,7 @@ macro_rules! kinds {
         impl MessageKind {
             pub(crate) const ALL: &[MessageKind] = &[$(MessageKind::$variant),+];
 
-            /// Its name, as scenarios and schedules write it.
+            /// The name in scenarios and schedules.
             pub(crate) const fn name(self) -> &'static str {
                 match self {
                     $(MessageKind::$variant => $name,)+

@@ -1,10 +1,9 @@
-//! A schedule: all that happens in one run, written down.
+//! A schedule: the explicit plan of one run.
 //!
-//! A schedule is a list, not a tape of draws: topology, limits, each client's operations and each fault
-//! are entries that can be read, changed and removed one by one. Only the chance of the network and the
-//! disks is left to the noise seed. It is drawn from that seed by key, so that removing an entry leaves
-//! the other draws as they were. A `repro.toml` holds such a schedule, and it outlives a change of the
-//! generators.
+//! Topology, limits, each client's operations and each fault are entries that can be read, changed
+//! and removed one by one. The noise seed decides only the randomness of the network and the disks.
+//! Those draws are keyed, so removing an entry leaves the others unchanged. A `repro.toml` holds a
+//! schedule, and so survives a change of the generators.
 
 mod cluster;
 mod message_kind;
@@ -47,13 +46,12 @@ pub(crate) use step_limit::{FORMAT_WITHOUT_STEPS, StepsPlan};
 pub use trigger_moment::Moment;
 pub use watches::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
 
-/// The version of the schedule's form. A change of meaning raises it.
+/// The version of the schedule format. A change of meaning raises it.
 ///
-/// A schedule of format 1 is read as one of format 2 without the entries that came with format 2:
-/// spares, an operator, snapshots, limits, leases. In format 3 the seed also draws a limit for the members' steps,
-/// and the sizes of each member's buffers and queues.
+/// Format 2 added spares, the operator, snapshots, limits and leases. In format 3 the seed also
+/// draws a limit for the members' steps, and the sizes of each member's buffers and queues.
 pub const FORMAT: u32 = 3;
-/// The oldest form that is still read.
+/// The oldest format that is still read.
 pub const OLDEST_FORMAT: u32 = 1;
 
 /// The shortest time that a time-out, a heartbeat or a retry may take.
@@ -71,7 +69,7 @@ pub struct Schedule {
     pub scenario: String,
     /// The seed that it was generated from.
     pub seed: Seed,
-    /// The seed from which the chance of the network and the disks derives.
+    /// The seed for the randomness of the network and the disks.
     pub noise_seed: Seed,
     /// The cluster and its limits.
     pub cluster: ClusterPlan,
@@ -80,10 +78,10 @@ pub struct Schedule {
     /// The counts below which a run has tested nothing.
     #[serde(default)]
     pub floors: Floors,
-    /// The network on a usual day.
+    /// The network's behaviour without faults.
     #[serde(default)]
     pub network: NetworkConfig,
-    /// The disks on a usual day.
+    /// The disks' speed without faults.
     #[serde(default)]
     pub disk: DiskConfig,
     /// The clocks of members and spares; a node without an entry has a perfect clock.
@@ -95,7 +93,7 @@ pub struct Schedule {
     /// The clients that watch keys.
     #[serde(default, rename = "watcher", skip_serializing_if = "Vec::is_empty")]
     pub watchers: Vec<WatcherPlan>,
-    /// The clients that want to hold names.
+    /// The clients that take locks and campaign in elections.
     #[serde(default, rename = "locker", skip_serializing_if = "Vec::is_empty")]
     pub lockers: Vec<LockerPlan>,
     /// The operator, which changes the cluster.
@@ -113,10 +111,10 @@ pub(crate) fn is_name(name: &str) -> bool {
 }
 
 impl Schedule {
-    /// Checks that the schedule describes a cluster that can be run, even if a person wrote it.
+    /// Checks that the schedule can be run. It may come from an edited file.
     ///
     /// # Errors
-    /// The impossible entry, and a possible one.
+    /// Names the first invalid entry, and the valid values.
     pub fn check(&self) -> Result<(), String> {
         let plan = &self.cluster;
         let name = &self.scenario;
@@ -155,7 +153,6 @@ impl Schedule {
         self.check_operator()
     }
 
-    /// Checks that the moments that faults wait for are moments that members come to.
     fn check_triggers(&self) -> Result<(), String> {
         let names = Moment::ALL.map(Moment::name);
         for fault in &self.faults {
@@ -171,7 +168,6 @@ impl Schedule {
         Ok(())
     }
 
-    /// Checks that faults intercept kinds of messages that there are.
     fn check_intercepts(&self) -> Result<(), String> {
         let names: Vec<&str> = MessageKind::ALL.iter().map(|kind| kind.name()).collect();
         for planned in &self.faults {
@@ -187,7 +183,8 @@ impl Schedule {
         Ok(())
     }
 
-    /// Checks that the faults at rest are of a kind that can strike then, and that they strike members.
+    /// Checks that the faults at rest are of a kind that can strike then, and that they hit
+    /// members.
     fn check_strikes(&self) -> Result<(), String> {
         if !self.phases.quiet && !self.phases.at_rest.is_empty() {
             return Err(
@@ -210,8 +207,7 @@ impl Schedule {
         Ok(())
     }
 
-    /// Checks that the nodes that the operator names exist, and that no machine is replaced where an
-    /// old message might still arrive.
+    /// Checks that the operator's nodes exist, and that old messages cannot reach a replaced one.
     fn check_operator(&self) -> Result<(), String> {
         let nodes = self.cluster.member_nodes();
         for planned in &self.operator.operations {
@@ -242,8 +238,7 @@ impl Schedule {
         })
     }
 
-    /// The longest time that a message may be under way, from its sending until it is handled; `None`
-    /// if copies come back long after.
+    /// The longest time from sending a message to handling it; `None` if the network replays.
     #[must_use]
     pub fn longest_message(&self) -> Option<Nanos> {
         let network = &self.network;
@@ -273,16 +268,15 @@ impl Schedule {
         (!replays).then_some(longest)
     }
 
-    /// The largest difference, in parts per million, between the speed of any clock of the members and
-    /// spares and the world's; `None` if a clock jumps, or may come to run at less than half or more
-    /// than one and a half times the world's speed.
+    /// The largest drift of any member's or spare's clock, in parts per million; `None` if a clock
+    /// jumps, or may drift by more than 50 %.
     #[must_use]
     pub fn clock_bound(&self) -> Option<u32> {
         let jumps = |scheduled: &ScheduledFault| matches!(scheduled.fault, Fault::ClockJump { .. });
         self.drift_bound().filter(|_| !self.faults.iter().any(jumps))
     }
 
-    /// The same bound for clocks that may jump.
+    /// Like [`Schedule::clock_bound`], but ignores jumps.
     #[must_use]
     pub fn drift_bound(&self) -> Option<u32> {
         let mut drifts: Vec<u32> =
@@ -297,7 +291,7 @@ impl Schedule {
         drifts.into_iter().max().filter(|bound| *bound <= MOST_DRIFT_PPM)
     }
 
-    /// How much history members keep at least, by the world's clock, where nobody asks for a compaction.
+    /// The minimum history, in world time, that automatic compaction has to keep.
     #[must_use]
     pub(crate) fn history_kept(&self) -> Nanos {
         let Some(kept) = self.cluster.retention else { return Nanos::from_nanos(u64::MAX) };
@@ -305,11 +299,11 @@ impl Schedule {
         Nanos::from_nanos(kept.as_nanos() * 1_000_000 / fastest)
     }
 
-    /// The longest time that a node stands still, if all of its pauses follow each other.
+    /// The longest time that a node is paused, if all of its pauses follow each other.
     fn longest_pause(&self) -> Nanos {
         let of_node = |node: u32| {
             let pauses = self.faults.iter().filter_map(|scheduled| match scheduled.fault {
-                // The node that a pause strikes is not known if the pause waits for a moment.
+                // A pause that waits for a moment may strike any node.
                 Fault::Pause { node: paused, lasts }
                     if paused.0 == node || scheduled.on.is_some() =>
                 {
@@ -330,7 +324,7 @@ pub struct Phases {
     /// When all faults end and all members are started: the liveness phase begins.
     #[serde(rename = "heal_at_ns")]
     pub heal_at: Nanos,
-    /// How long after that the cluster may take to be whole again.
+    /// How long after `heal_at` the cluster may take to recover.
     #[serde(rename = "live_within_ns")]
     pub live_within: Nanos,
     /// The largest number of steps: more steps are a message storm.
@@ -339,32 +333,31 @@ pub struct Phases {
     /// without them. The cluster has to be live all the same, and again once they have returned.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<NodeId>,
-    /// Members that are down when the faults are over stay away before those of the list above: the
-    /// cluster has to finish their unfinished work without them.
+    /// Whether members that are down at `heal_at` stay absent in preference to `absent`, so that
+    /// the cluster has to finish their work without them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stay_down: bool,
-    /// How often clients see to alarms while there are faults, and while nobody writes; left out: at
-    /// once. Alarms last longer that way.
+    /// The interval at which clients handle alarms during faults and quiet phases, so that alarms
+    /// last longer. If left out, they do so at once.
     #[serde(rename = "alarms_seen_every_ns", default, skip_serializing_if = "Option::is_none")]
     pub alarms_seen_every: Option<Nanos>,
-    /// No client writes for a while when the faults are over: the cluster has to come to rest without a
-    /// further write that would free a stuck member.
+    /// Whether clients stop writing for a while after the faults. The cluster has to come to rest
+    /// without a write that would free a stuck member.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub quiet: bool,
-    /// After all other checks the store of a follower is altered, this member's or the next one's. The
+    /// The follower (this member or the next) whose store is corrupted after all other checks. The
     /// other members have to notice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub altered: Option<NodeId>,
-    /// When the faults are over, each member has to answer requests about leases as well.
+    /// Whether each member also has to answer lease requests after the faults.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub probes_leases: bool,
-    /// When the cluster has come to rest without a write, these faults strike at once, and it has to
-    /// come to rest again. The members that they kill are down for the longest time that one of the
-    /// faults names.
+    /// Faults that strike together once the cluster is at rest; it then has to come to rest again.
+    /// Killed members stay down for the longest duration among these faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub at_rest: Vec<Fault>,
-    /// How often the run may try on a copy of a member's disk how the member would recover, soon after something
-    /// rare has happened to its log.
+    /// The maximum number of drills: trial recoveries on a copy of a member's disk, soon after a
+    /// rare event in its log.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub drills: u32,
 }
@@ -373,12 +366,11 @@ fn is_zero(count: &u32) -> bool {
     *count == 0
 }
 
-/// How long clients see to alarms each time, if they do so only now and then. It is longer than clients
-/// wait before they repeat a refused request.
+/// How long clients handle alarms in each interval. It exceeds their backoff after a refusal.
 const ATTENTION: Nanos = Nanos::from_millis(200);
 
 impl Phases {
-    /// Whether clients see to an alarm at this time of the run. `quiet`: nobody may write.
+    /// Whether clients handle alarms at this time of the run. `quiet`: nobody may write.
     pub(crate) fn handles_alarms(&self, at: Nanos, quiet: bool) -> bool {
         let is_rare = at < self.heal_at || quiet;
         let every = self.alarms_seen_every.filter(|_| is_rare);

@@ -1,12 +1,12 @@
-//! The steps in which members do long work. A schedule does not list them, since released programs build its
-//! parts field by field: from format 3 on they follow from its seed. So a change here needs a new format.
+//! The limit on a member's work per step. From format 3 on it follows from the seed, so a change
+//! here needs a new format. It is not a field, since released programs build schedules by literals.
 
 use crate::engine::{Nanos, NoiseSeed, Stream};
 
 /// The last format whose steps have no limit, and take no time.
 pub(crate) const FORMAT_WITHOUT_STEPS: u32 = 2;
 
-/// The share of runs in which steps are limited and take time, and what they draw from.
+/// The share of runs in which steps are limited and take time.
 const STEPS_SHARE: u32 = 500_000;
 const STEP_LIMITS: [u32; 4] = [1, 1_000, 2_500, 8_000];
 const UNIT_TIMES_NS: [u16; 3] = [1, 4, 16];
@@ -16,7 +16,7 @@ const MAX_STEP_PAUSE: Nanos = Nanos::from_nanos(600_000);
 /// Limits so low that small stores need many steps, as only large ones do in a real cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StepsPlan {
-    /// See [`quorate_member::Member::set_step_limit`]. A change of a key is about 1,000 units of work.
+    /// See [`quorate_member::Member::set_step_limit`]. Changing a key costs about 1,000 units.
     pub(crate) limit: u32,
     /// How long a unit of work takes, in nanoseconds.
     pub(crate) unit_ns: u16,

@@ -1,11 +1,10 @@
-//! The moments that faults may wait for: those in a member's life at which a failure is most likely to
-//! show a bug.
+//! The moments that can trigger faults: those at which a failure is most likely to show a bug.
 
 use std::fmt;
 
 use serde::Deserialize;
 
-/// A moment that members come to again and again. Data that was handed to a disk is not on it yet.
+/// A recurring event at a member. Data that was handed to a disk is not durable yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Moment {
@@ -21,21 +20,21 @@ pub enum Moment {
     TransferBegun,
     /// A leader has to have its leadership confirmed before it answers a read.
     ReadPending,
-    /// A leader has appended the end of a lease.
+    /// A leader has appended the revocation of a lease.
     LeaseEnding,
     /// A snapshot's file was handed to a member's disk.
     SnapshotWritten,
-    /// A member has sent a part of a snapshot.
+    /// A member has sent a chunk of a snapshot.
     SnapshotSent,
-    /// The beginning of another segment of a log was handed to a member's disk.
+    /// A member has handed its disk the start of a new log segment.
     LogCut,
-    /// Another file of a store was handed to a member's disk.
+    /// A member has handed its disk a new store file.
     StoreWritten,
     /// A member has done a step of a compaction, and has more to do.
     CompactionStep,
     /// A leader has appended a change of the cluster's members.
     GroupChanged,
-    /// A member has asked for a part of a snapshot that is being sent to it.
+    /// A member has requested a chunk of a snapshot.
     SnapshotWanted,
     /// A member has installed a snapshot.
     SnapshotInstalled,
@@ -46,7 +45,7 @@ pub enum Moment {
 }
 
 impl Moment {
-    /// All of them.
+    /// All moments.
     pub const ALL: [Moment; 17] = [
         Moment::VoteGranted,
         Moment::LeaderElected,
@@ -67,7 +66,7 @@ impl Moment {
         Moment::DamageFound,
     ];
 
-    /// Its name, as scenarios and schedules write it.
+    /// The name in scenarios and schedules.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Moment::VoteGranted => "vote-granted",

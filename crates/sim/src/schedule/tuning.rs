@@ -1,5 +1,5 @@
-//! How each member's buffers, queues and background work differ from the run's usual ones. Like the
-//! [steps](super::steps) they follow from the seed, so a change here needs a new format.
+//! Varies each member's buffers, queues and background work. Like the [step
+//! limit](super::step_limit) they follow from the seed, so a change needs a new format.
 
 use quorate_member::Config;
 
@@ -7,7 +7,7 @@ use super::{FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule};
 use crate::engine::quantity::Within;
 use crate::engine::{Nanos, NodeId, NoiseSeed, Stream};
 
-/// The share of runs whose members are tuned, and the share of a tuned member's settings that are drawn.
+/// The share of runs with tuned members, and the share of such a member's settings that vary.
 const TUNED_SHARE: u32 = 500_000;
 const DRAWN_SHARE: u32 = 500_000;
 const BACKGROUND_DELAY: Within<Nanos> = Within::new(Nanos::from_millis(5), Nanos::from_millis(160));
@@ -18,7 +18,7 @@ impl Schedule {
         self.format > FORMAT_WITHOUT_STEPS && self.tuning_stream(0, NodeId(0)).chance(TUNED_SHARE)
     }
 
-    /// Draws each size by itself, over orders of magnitude, so that any buffer may be the first to fill.
+    /// Draws each size independently over orders of magnitude, so that any buffer may fill first.
     pub(crate) fn tune(&self, node: NodeId, config: &mut Config) {
         if !self.is_tuned() {
             return;
@@ -50,8 +50,8 @@ impl Schedule {
         }
     }
 
-    /// How late a member takes the steps of compactions, hashes and lagging watches while there are faults,
-    /// so that the next request or fault finds them half done.
+    /// The extra delay of compaction, hash and watch steps during faults, so that the next request
+    /// or fault finds that work half done.
     pub(crate) fn background_delay(&self, node: NodeId) -> Nanos {
         let mut stream = self.tuning_stream(2, node);
         let is_late = self.is_tuned() && stream.chance(DRAWN_SHARE);

@@ -1,14 +1,13 @@
-//! From a schedule that fails to a smaller one that fails in the same way.
+//! Shrinks a failing schedule to a smaller one that fails in the same way.
 //!
 //! The [engine](campaign::shrink) runs the candidates, and this module chooses them. The search
 //! first removes the special settings of the run, as many at once as it can, and lowers those that
-//! stay. It removes most operations while the faults are still there, since the runs get cheaper, and
-//! since faults give a failure more chances. Then it removes faults, the plans of the operator,
+//! stay. It removes most operations while the faults are still there, since the runs get cheaper,
+//! and since faults give a failure more chances. Then it removes faults, the plans of the operator,
 //! watchers and lockers, single operations and members, until nothing more goes. At last it makes
 //! the faults shorter.
 //!
-//! Where an invariant broke, a candidate runs only a little further than up to that moment, and not to
-//! its end. So most runs of a search are short.
+//! If an invariant broke, a candidate runs only a little past that time, so most runs are short.
 
 mod simplifications;
 
@@ -24,15 +23,14 @@ use crate::schedule::{Action, ClientPlan, Floors, PlannedOperation, Schedule};
 
 use simplifications::{LOWER, SIMPLER, lower_file_sizes, without_last_member};
 
-/// The search tries no fault phase shorter than an election: it would not make the failure easier to
-/// understand.
+/// A fault phase shorter than an election would not make the failure easier to understand.
 const SHORTEST_FAULT_PHASE: Nanos = Nanos::from_millis(100);
 /// A candidate may take this much longer than the best schedule did until the violation shows.
 const PATIENCE: Nanos = Nanos::from_millis(500);
 
-/// Single operations are removed last. Before, the search removes no less than this part of them at once.
+/// Early passes remove at least this fraction (1/n) of the operations at once.
 const COARSE_PARTS: usize = 8;
-/// Files get smaller only if more operations than this are left: each new file lengthens the trace.
+/// File sizes shrink only above this many operations, since each new file lengthens the trace.
 const FEW_OPERATIONS: usize = 10;
 
 /// The smallest schedule that was found.
@@ -46,8 +44,7 @@ pub struct Shrunk {
     pub failure: Failure,
     /// The number of runs that the search took.
     pub reruns: u32,
-    /// The longest part of the schedule that passes, if one was found: the entry that it lacks makes
-    /// the difference.
+    /// A passing schedule that lacks just one entry of the failing one, if the search found one.
     pub passing: Option<Passing>,
 }
 
@@ -63,8 +60,8 @@ pub struct Passing {
 /// Makes `schedule`, which fails as `failure` says, smaller.
 ///
 /// # Errors
-/// If the schedule does not fail like that when it is run again. Then the run is not deterministic, or
-/// the schedule belongs to another version. The text names the actual outcome.
+/// If the schedule does not fail like that when it is run again. Then the run is not deterministic,
+/// or the schedule belongs to another version. The text names the actual outcome.
 pub fn shrink(
     schedule: &Schedule,
     failure: &Failure,
@@ -86,11 +83,11 @@ pub fn shrink(
 
 type Shrinker = campaign::Shrinker<Schedule>;
 
-/// Where an operation stands: its client's and its own index.
+/// The index of a client, and of one of its operations.
 type Place = (usize, usize);
 
 pub(crate) fn search(shrinker: &mut Shrinker) {
-    // The search no longer asks whether a run tested enough. No run depends on the floors.
+    // Floors do not affect a run, and a shrunk run need not reach them.
     shrinker.best.floors = Floors::default();
     remove_what_comes_later(shrinker);
     shrinker.simplify(&SIMPLER);
@@ -109,7 +106,7 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
     if places(&shrinker.best).len() > FEW_OPERATIONS {
         lower(shrinker, &[lower_file_sizes]);
     }
-    // What was needed may no longer be, now that other entries are gone.
+    // Removing one entry may make others unnecessary, so repeat until nothing changes.
     let mut before = None;
     while before.replace(shrinker.best.clone()).as_ref() != Some(&shrinker.best) {
         remove_operations(shrinker, usize::MAX);
@@ -123,8 +120,7 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
     shrinker.shorten_faults();
 }
 
-/// The time by which a candidate has failed like `failure` if it ever does; `None` if that takes its
-/// whole run.
+/// The time by which a candidate fails like `failure`, if at all; `None` for its whole run.
 pub(crate) fn long_enough(candidate: &Schedule, failure: &Failure) -> Option<WorldTime> {
     let until = failure.at + Nanos::from_nanos(failure.at.as_nanos() / 4) + PATIENCE;
     let is_early = until < WorldTime::ZERO + candidate.phases.heal_at;
@@ -175,7 +171,7 @@ fn remove_clients(shrinker: &mut Shrinker) {
     });
 }
 
-/// Lowers each setting as far as it can, if there are operations that this could make needless.
+/// Lowers each setting as far as possible, so that fewer operations reach the failure.
 fn lower(shrinker: &mut Shrinker, settings: &[fn(&mut Schedule, u64)]) {
     if places(&shrinker.best).is_empty() {
         return;
@@ -189,13 +185,13 @@ fn lower(shrinker: &mut Shrinker, settings: &[fn(&mut Schedule, u64)]) {
     }
 }
 
-/// Removes stretches of time from the operations: halves, then quarters, down to one of `parts`. Unlike
-/// [`minimize`], it tries all long stretches before any short one.
+/// Removes stretches of time from the operations: halves, then quarters, down to one of `parts`.
+/// Unlike [`minimize`], it tries all long stretches before any short one.
 fn remove_operations(shrinker: &mut Shrinker, parts: usize) {
     let count = |shrinker: &Shrinker| places(&shrinker.best).len();
     let mut length = count(shrinker).div_ceil(2);
     while length > 0 && count(shrinker) / length <= parts && !shrinker.is_over() {
-        // From the end, so that the stretches before keep their places.
+        // Start at the end, so that earlier operations keep their indexes.
         for end in (1..=count(shrinker)).rev().step_by(length) {
             shrinker.attempt_with(|it| remove(it, &places(it)[end.saturating_sub(length)..end]));
         }
@@ -214,7 +210,7 @@ fn remove_reads(shrinker: &mut Shrinker) {
     });
 }
 
-/// All operations, in the order of the times before which they cannot begin.
+/// All operations, ordered by their earliest start.
 fn places(schedule: &Schedule) -> Vec<Place> {
     let mut all = Vec::new();
     for (client, plan) in schedule.clients.iter().enumerate() {
@@ -235,7 +231,7 @@ fn remove(schedule: &mut Schedule, operations: &[Place]) {
     }
 }
 
-/// Removes members, at first two at a time: with one member less, a majority is as large as before.
+/// Removes members, two at a time if possible: removing one may leave the quorum's size unchanged.
 fn remove_members(shrinker: &mut Shrinker) {
     loop {
         let one = without_last_member(&shrinker.best);
@@ -284,8 +280,7 @@ fn cut_operations(client: &mut ClientPlan, end: WorldTime) {
     });
 }
 
-/// The chosen operations. The think time of removed operations is kept, so that the others stay at
-/// about the same time.
+/// Keeps the chosen operations at about the same times, by adding the others' think times.
 fn keep_operations(
     operations: &[PlannedOperation],
     chosen: impl Fn(usize) -> bool,

@@ -1,5 +1,4 @@
-//! Changes that make a schedule simpler as a whole, and do not touch single planned entries: less
-//! chance, a cluster with usual or lower settings, fewer members.
+//! Simplifications of a whole schedule: less noise, default or lower settings, fewer members.
 
 use crate::engine::{Fault, NodeId};
 use crate::schedule::{
@@ -38,8 +37,7 @@ pub(super) const SIMPLER: [fn(&mut Schedule); 21] = [
 /// A store with a smaller quota would be full after its first write.
 const MIN_QUOTA_BYTES: u64 = 128;
 
-/// Each function divides a setting that says how much work comes before something happens: a snapshot, or a
-/// full store. With less of it, fewer operations get there.
+/// Each function divides a threshold (snapshot interval, quota), so that fewer operations reach it.
 pub(super) const LOWER: [fn(&mut Schedule, u64); 2] = [
     |schedule, by| {
         let snapshots = &mut schedule.cluster.snapshots;
@@ -61,10 +59,10 @@ pub(super) fn lower_file_sizes(schedule: &mut Schedule, by: u64) {
     *bytes = (*bytes / by).max(*WAL_SEGMENT_BYTES.start());
 }
 
-/// The schedule without the last spare, or if there is none, the last member; `None` if the operator's
-/// plan names that node, or no member would be left.
+/// The schedule without the last spare, or if there is none, the last member; `None` if the
+/// operator's plan names that node, or no member would be left.
 ///
-/// Nodes are numbered, so the nodes behind it move up, and the network's effects on them change.
+/// Later nodes are renumbered, which changes the network's draws for them.
 pub(super) fn without_last_member(schedule: &Schedule) -> Option<Schedule> {
     let mut smaller = schedule.clone();
     let cluster = &mut smaller.cluster;

@@ -1,6 +1,7 @@
-//! Draws a request of any [`Kind`], from any user, with any options: valid or not, permitted or not.
+//! Draws a request of any [`Kind`], from any user, with any options: valid or not, permitted or
+//! not.
 //!
-//! A history knows neither all kinds nor borrowed identities. So most of these requests are built to change
+//! A history cannot express every kind, nor borrowed identities. So most of these requests change
 //! nothing that other clients rely on, and only the model judges them.
 
 use bytes::Bytes;
@@ -38,7 +39,7 @@ const FREQUENT_KINDS: [Kind; 8] = [
 /// No client writes this key or grants this lease.
 const MISSING_KEY: Bytes = Bytes::from_static(b"k0-");
 const MISSING_LEASE: i64 = -7;
-/// One number in this many stands for a write that takes effect.
+/// One request in this many is a write that takes effect.
 const RECORDED_IN: u32 = 6;
 
 pub(crate) struct AnyRequest<'a> {
@@ -46,7 +47,7 @@ pub(crate) struct AnyRequest<'a> {
     value: Bytes,
     knowledge: &'a Knowledge,
     random: Random,
-    /// Whether the client sends it under its own name, and the history has it.
+    /// Whether the client sends the request as its own user, and records it in the history.
     pub(crate) is_recorded: bool,
 }
 
@@ -65,7 +66,7 @@ impl AnyRequest<'_> {
     /// A request, and the credential to send with it. `own` is the client's token.
     pub(crate) fn draw(&mut self, own: Option<&str>) -> (Request, Option<String>) {
         let own = own.map(str::to_owned);
-        // Only runs whose clocks let leases last have any.
+        // Only runs with bounded clock drift have leases.
         if self.is_recorded && self.knowledge.lease.is_some() && self.one_in(8) {
             return (
                 Request::Lease(LeaseRequest::Grant { id: None, ttl: Ttl(self.below(2)) }),
@@ -204,7 +205,7 @@ impl AnyRequest<'_> {
         seen.or(LeaseId::from_wire(MISSING_LEASE)).expect("it is not 0")
     }
 
-    /// In one of this many cases a revision, mostly a recent one.
+    /// Draws a revision, mostly a recent one, in one of `cases` calls.
     fn revision(&mut self, cases: u64) -> Option<Revision> {
         let reach = self.pick(&[3, 12, 80]);
         let revision = match self.is_odd() {

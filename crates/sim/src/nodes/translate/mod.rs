@@ -24,11 +24,11 @@ pub(super) use any_request::AnyRequest;
 use super::auth;
 use super::client::Knowledge;
 
-/// The first key of the workload's keyspace, and the end behind its last.
+/// The first key of the workload's keyspace, and its exclusive end.
 const FIRST_KEY: &[u8] = b"k";
 const END_KEY: &[u8] = b"l";
 
-/// The request that carries an action out, given what the client knows.
+/// The request for an action, given what the client knows.
 pub(crate) fn to_request(action: &Action, knowledge: &Knowledge) -> Request {
     match action {
         Action::Put(key, value) => Request::Put(put(*key, value.bytes())),
@@ -146,8 +146,8 @@ fn get_back(key: Key, back: u32, knowledge: &Knowledge) -> mvcc::RangeRequest {
     mvcc::RangeRequest { revision: Some(knowledge.revision_before(back)), ..get(key) }
 }
 
-/// A request for a revision that does not exist yet, as far as the client knows: a read, a compaction, or a
-/// transaction that writes and reads, within another one or not.
+/// A request for a future revision, as far as the client knows: a read, a compaction, or a
+/// transaction (nested or not) that writes and reads.
 fn read_ahead(key: Key, value: Bytes, number: u32, knowledge: &Knowledge) -> Request {
     const AHEAD: [i64; 6] = [1, 1, 2, 3, 8, 1_000_000];
     let ahead = AHEAD[(number / 4) as usize % AHEAD.len()];
@@ -243,7 +243,7 @@ fn from_alarm(request: AlarmRequest) -> EtcdOp {
     EtcdOp::Alarm { action, member, alarm }
 }
 
-/// The ranges that hold every key that clients write: the usual ones, and the odd ones before and behind them.
+/// The ranges of all keys that clients write: the usual ones, and binary ones before and after.
 pub(crate) const KEY_RANGES: [(&[u8], &[u8]); 3] =
     [(FIRST_KEY, END_KEY), (b"\0", b"\x01"), (b"\xff", b"\0")];
 
@@ -369,7 +369,8 @@ fn from_compare(compare: &mvcc::Compare) -> history::Compare {
     }
 }
 
-/// The result that the history records for an answer to `request`: everything that a client can see.
+/// The result that the history records for an answer to `request`: everything that a client can
+/// see.
 pub(crate) fn to_result(request: &Request, response: &Response) -> EtcdResult {
     EtcdResult {
         revision: Some(revision(response.body.revision())),
@@ -463,7 +464,7 @@ pub(super) fn to_watch(request: &mvcc::WatchRequest) -> EtcdOp {
     })
 }
 
-/// The response that the history records for a watch's news.
+/// Converts a watch response for the history.
 pub(super) fn to_watch_response(
     request: &mvcc::WatchRequest,
     response: &mvcc::WatchResponse,

@@ -1,8 +1,7 @@
-//! Users, roles and permissions, and the administrator who goes on changing them.
+//! Generates users, roles and permissions, and an administrator who keeps changing them.
 //!
-//! There are three users, as which the clients log in, and three roles. The first user may do
-//! everything from the beginning to the end, so that there is something to see whatever becomes of the
-//! others.
+//! There are three users and three roles. The first user keeps all permissions, so that some
+//! operations succeed whatever happens to the others.
 
 use std::cmp::Ordering;
 
@@ -20,10 +19,10 @@ const BORDERS: u32 = 4;
 /// The kinds of changes, each as likely as any other.
 const KINDS: u64 = 16;
 
-/// How many runs have tokens that run out.
+/// The share of runs in which tokens expire.
 const SHORT_TOKENS: u32 = 300_000;
 
-/// Gives the clients and every other watcher their users, and adds the administrator to them.
+/// Assigns users to the clients and to every second watcher, and adds the administrator.
 pub(super) fn draw(spec: &Spec, draw: Draw, members: u32, schedule: &mut Schedule) {
     let mut wanted = draw.stream("auth", 0, 0);
     let auth = spec.auth.as_ref().filter(|auth| wanted.chance(auth.share.0));
@@ -56,12 +55,11 @@ pub(super) fn draw(spec: &Spec, draw: Draw, members: u32, schedule: &mut Schedul
     schedule.clients.push(ClientPlan { user: Some(ROOT.to_owned()), operations });
 }
 
-/// The lifetime of tokens, in some of the runs with users. They expire while clients still want to use
-/// them.
+/// Draws, for some runs, a token TTL so short that tokens expire while clients use them.
 pub(super) fn token_ttl(spec: &Spec, draw: Draw) -> Option<Nanos> {
     let mut stream = draw.stream("token-ttl", 0, 0);
     let is_short = spec.auth.is_some() && stream.chance(SHORT_TOKENS);
-    // A request that waits for as long as it may is still judged by the token that came with it.
+    // The token has to outlive a request that waits for its whole timeout.
     let patience = spec.cluster.client_timeout;
     is_short.then(|| stream.between(patience, patience * 5))
 }
@@ -156,7 +154,7 @@ fn draw_change(keys: u32, stream: &mut Stream) -> Vec<AuthAction> {
             AuthAction::AddUser(user.clone()),
             AuthAction::GrantRole(user, role),
         ],
-        // The same range is permitted again, for another purpose than before.
+        // The same range is granted again, with another access.
         14 => vec![
             AuthAction::Permit(role.clone(), Permits::Read, range),
             AuthAction::Permit(role.clone(), Permits::Write, range),

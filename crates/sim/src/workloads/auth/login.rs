@@ -1,9 +1,8 @@
 //! How a client logs in.
 //!
-//! A client takes two steps, as a server does for its clients. It reads the hash with which the password is
-//! compared. Then it asks for a token, and names the revision at which the password was right. The hash is a
-//! real one, of the least cost there is. Each user has two passwords in turn: a client that is refused with
-//! one knows that the password was changed, and tries the other one next.
+//! A login has two steps, as in a server. The client reads the password's hash (a real one, of
+//! minimal cost) and verifies it. Then it requests a token, naming the auth revision of that check.
+//! Each user alternates between two passwords, so after a refusal the client tries the other one.
 
 use quorate_auth::{
     Error as AuthError, Request as AuthRequest, Response as AuthResponse, passwords,
@@ -15,7 +14,7 @@ use crate::engine::{Io, NodeId};
 use crate::nodes::client::Attempt;
 use crate::nodes::message::Message;
 
-/// A client's knowledge of its own user.
+/// A client's login state.
 #[derive(Debug, Default)]
 pub(super) struct Login {
     /// The user as whom the client logs in. A client without a user does not log in.
@@ -34,7 +33,7 @@ pub(super) struct Login {
 pub(super) enum Step {
     /// The login needs this request next.
     Ask(Request),
-    /// The client is logged in, and may ask for anything: this answer has its token.
+    /// The client is logged in; the response has its token.
     In(Response),
     /// The login has failed.
     Out(Error),
@@ -50,7 +49,7 @@ impl Login {
         Login { user, ..Login::default() }
     }
 
-    /// Whether a refusal means that it has to log in, for the first time or again.
+    /// Whether a refusal requires a login. If so, a login is due from now on.
     pub(super) fn is_demanded(&mut self, refusal: Error) -> bool {
         let says_so =
             matches!(refusal, Error::Auth(AuthError::UserEmpty | AuthError::InvalidToken));
@@ -72,20 +71,20 @@ impl Login {
         }
     }
 
-    /// The first step, if it has to log in.
+    /// The login's first request, if a login is due.
     pub(super) fn begin(&mut self) -> Option<Request> {
         let name = self.user.clone().filter(|_| self.is_due)?;
         self.is_due = false;
         Some(Request::Auth(AuthRequest::Password { name }))
     }
 
-    /// The member to ask in place of the `planned` one. Once the faults are over, a client uses a new token
-    /// where it got it. Elsewhere it might wait for an absent member until the token is over, each time.
+    /// The member to use instead of `planned`. After the faults, a client uses a new token where it
+    /// got it. Otherwise each token might expire while the client waits for an absent member.
     pub(super) fn next_member(&mut self, planned: NodeId, is_healed: bool) -> NodeId {
         self.given_by.take().filter(|_| is_healed).unwrap_or(planned)
     }
 
-    /// Takes a member's answer to a step. The token will have `nonce` in it, which no other client uses.
+    /// Takes a member's answer to a step. The token will contain `nonce`, which must be unique.
     pub(super) fn take_answer(
         &mut self,
         member: NodeId,
@@ -126,7 +125,7 @@ impl Login {
     }
 }
 
-/// Whether a request is one of the two steps.
+/// Whether a request is a step of a login.
 pub(super) fn is_login(request: &Request) -> bool {
     let Request::Auth(asked) = request else { return false };
     matches!(asked, AuthRequest::Password { .. } | AuthRequest::Authenticate { .. })

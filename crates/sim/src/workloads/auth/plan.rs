@@ -13,9 +13,9 @@ pub const ROOT: &str = "root";
 /// An administrator's action. Names have letters, digits and spaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AuthAction {
-    /// From now on everybody has to log in.
+    /// Enables authentication.
     Enable,
-    /// From now on nobody has to log in.
+    /// Disables authentication.
     Disable,
     /// Adds a user.
     AddUser(String),
@@ -33,18 +33,18 @@ pub enum AuthAction {
     AddRole(String),
     /// Removes a role.
     DeleteRole(String),
-    /// Lets a role do something with keys.
+    /// Grants a role a permission on keys.
     Permit(String, Permits, Keys),
-    /// Takes such a permission back.
+    /// Revokes a role's permission on keys.
     Forbid(String, Keys),
 }
 
 /// The access that a permission gives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permits {
-    /// To see keys.
+    /// Read access.
     Read,
-    /// To change keys.
+    /// Write access.
     Write,
     /// Both.
     ReadWrite,
@@ -57,9 +57,9 @@ pub enum Keys {
     All,
     /// `k3`
     One(Key),
-    /// `k1..k4`: from the first up to, without it, the second, in the order of their bytes.
+    /// `k1..k4`: the half-open range, in byte order.
     Between(Key, Key),
-    /// `k3..`: this one, and all behind it.
+    /// `k3..`: this key and all greater ones.
     From(Key),
 }
 
@@ -130,7 +130,6 @@ fn word(name: &str) -> String {
     if name.is_empty() { "-".to_owned() } else { name.replace(' ', "_") }
 }
 
-/// The action that these words stand for, if they are one.
 pub(super) fn parse(name: &str, arguments: &[&str]) -> Option<AuthAction> {
     let named = |word: &str| {
         if word == "-" {

@@ -1,4 +1,4 @@
-//! Translates between an administrator's planned actions, the requests to a member, and the history.
+//! Translates the administrator's actions to requests, and those to operations of the history.
 
 use bytes::Bytes;
 use quorate_auth::passwords::{self, Cost};
@@ -9,7 +9,6 @@ use crate::nodes::client::Knowledge;
 use crate::nodes::login::password;
 use crate::schedule::{AuthAction, Keys, Permits};
 
-/// The request that carries an action out.
 pub(super) fn to_request(action: &AuthAction, knowledge: &Knowledge) -> Request {
     let hash = |user: &str, changes| {
         // The salt need not be secret, and two salts may be the same.

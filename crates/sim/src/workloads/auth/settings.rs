@@ -1,4 +1,4 @@
-//! The part of a scenario file about users, roles and permissions.
+//! The table `[auth]` of a scenario.
 
 use serde::Deserialize;
 
@@ -14,12 +14,12 @@ const MOST_CHANGES: u32 = 1_000;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AuthSpec {
-    /// How many runs have users and roles.
+    /// The share of runs with users and roles.
     #[serde(default = "always", deserialize_with = "single")]
     pub(crate) share: Ppm,
-    /// The number of changes of users, roles and permissions in a run, once all of these exist.
+    /// The number of changes of users, roles and permissions after the initial setup.
     pub(crate) changes: Within<u32>,
-    /// The time between two of them.
+    /// The time between two changes.
     #[serde(default = "now_and_then")]
     pub(crate) think: Within<Nanos>,
 }
@@ -32,8 +32,6 @@ fn now_and_then() -> Within<Nanos> {
     Within::new(Nanos::from_millis(1), Nanos::from_millis(150))
 }
 
-/// # Errors
-/// The first value that does not fit.
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let Some(auth) = &spec.auth else { return Ok(()) };
     if auth.changes.most > MOST_CHANGES {

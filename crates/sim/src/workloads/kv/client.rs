@@ -1,8 +1,7 @@
-//! A client in the world, which sends one operation after the other, whatever happens.
+//! The client that runs a list of operations: a schedule's (KV, lease, auth) or a prober's.
 //!
-//! It goes from member to member as its plan says. If a member certainly refused an operation, the client
-//! repeats it at another one. If an answer takes too long, the client gives the operation up without knowing
-//! its outcome, and goes on.
+//! After a definite refusal it retries at another member. After a timeout it records an unknown
+//! outcome, and continues.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,16 +35,16 @@ const MAX_REPEATS: u32 = 8;
 const BACKOFF: Nanos = Nanos::from_millis(50);
 /// The first of the keys that only probers write, one for each member.
 pub(crate) const FIRST_PROBE_KEY: u32 = 1_000_000;
-/// How often a client reads after a write of unknown outcome, before it writes again. If many writes took
-/// effect unseen, the checker could not tell their order.
+/// How often a client reads after a write of unknown outcome, before it writes again. If many
+/// writes took effect unseen, the checker could not tell their order.
 const READS_AFTER_UNKNOWN: u32 = 6;
 /// How long a prober waits after an operation of unknown outcome.
 const PROBE_BACKOFF: Nanos = Nanos::from_millis(400);
-/// How often a prober that has all its answers looks whether an alarm is active.
+/// How often a finished prober checks for active alarms.
 const ALARM_POLL_INTERVAL: Nanos = Nanos::from_millis(1_000);
-/// How far apart the values of a prober's attempts are: more than there are probers.
+/// The distance between the values of a prober's attempts; it exceeds the number of probers.
 const PROBE_VALUES: u32 = 1_000;
-/// How long a prober's lease lives, in seconds.
+/// The TTL of a prober's lease, in seconds.
 const PROBE_TTL: u32 = 5;
 
 /// The outcomes of all clients' operations.
@@ -73,27 +72,25 @@ pub struct ClientCounts {
     /// Whether the run ended with an alarm that no client had begun to end.
     #[deprecated(note = "it is no count")]
     pub needs_relief: bool,
-    /// The highest revision that any client was told.
+    /// The highest revision that any client has seen.
     pub newest: i64,
-    /// The highest revision that any client had been told a while after the faults were over. All watchers
-    /// have to hear of it.
+    /// `newest` shortly after the faults ended. Every watcher has to reach this revision.
     pub newest_after_heal: i64,
 }
 
 /// A client's knowledge from the answers that it got.
 #[derive(Debug, Default)]
 pub(crate) struct Knowledge {
-    /// The highest revision that it was told; 0 before the first answer.
+    /// The highest revision seen; 0 before the first answer.
     pub(crate) revision: i64,
-    /// The last lease that it saw on a key of the workload.
+    /// The last lease seen on a key of the workload.
     pub(super) lease: Option<LeaseId>,
     mod_revisions: BTreeMap<Bytes, i64>,
     values: BTreeMap<Bytes, Bytes>,
-    /// How often it has changed each user's password since it added them.
+    /// How often the client has changed each user's password since it added the user.
     password_changes: BTreeMap<String, u32>,
 }
 
-/// A client.
 #[derive(Debug)]
 pub(crate) struct ClientNode {
     session: ClientSession,
@@ -101,15 +98,15 @@ pub(crate) struct ClientNode {
     plan: Plan,
     position: usize,
     repeats: u32,
-    /// For how many more operations the client only reads. A prober does so until it has an answer.
+    /// How many more operations are replaced by reads. A prober reads until it has an answer.
     wary: u32,
-    /// Whether a prober reads in place of its planned operation, which is still to do then.
+    /// Whether a prober's request is such a read, so that its planned operation is still due.
     reads_first: bool,
     knowledge: Knowledge,
     recovery: AlarmRecovery,
-    /// Whether the open request is there to end an alarm, and not in the client's plan.
+    /// Whether the pending request belongs to `recovery`, and not to the plan.
     is_recovering: bool,
-    /// The phase for which a prober asks.
+    /// The phase that a prober is probing.
     phase: Phase,
 }
 
@@ -122,7 +119,7 @@ enum Plan {
 }
 
 impl Knowledge {
-    /// The revision that lies this many before the last one that the client was told.
+    /// The revision this far before the highest one that the client has seen.
     pub(super) fn revision_before(&self, revisions: u32) -> Revision {
         Revision((self.revision - i64::from(revisions)).max(1))
     }
@@ -132,12 +129,11 @@ impl Knowledge {
         self.mod_revisions.get(key).copied().unwrap_or(0)
     }
 
-    /// The value that the key has, as far as the client knows; empty if it does not.
+    /// The key's last value that the client has read; empty if there is none.
     pub(crate) fn value(&self, key: &[u8]) -> Bytes {
         self.values.get(key).cloned().unwrap_or_default()
     }
 
-    /// How often the client has changed a user's password.
     pub(crate) fn password_changes(&self, user: &str) -> u32 {
         self.password_changes.get(user).copied().unwrap_or(0)
     }
@@ -256,8 +252,8 @@ impl ClientNode {
         }
     }
 
-    /// Whether the client has nothing to do for now. While no client may write, the schedule's clients do
-    /// nothing, and probers only read, each thing once. After that probers begin anew.
+    /// Whether the client has nothing to do for now. In a quiet phase the schedule's clients wait,
+    /// and probers go once through their list with reads only. Probers restart in each phase.
     fn is_idle(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) -> bool {
         if let Plan::Probe(member, _) = self.plan {
             // A prober's first request coincides with the heal.
@@ -284,7 +280,7 @@ impl ClientNode {
     fn invoke(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let Some(planned) = self.planned().map(|planned| planned.member) else { return };
         let is_prober = matches!(self.plan, Plan::Probe(..));
-        // A prober's own member may never answer its reads, and other clients rely on it to end alarms.
+        // A prober's member may never answer its reads, and others rely on it to clear alarms.
         let recovery =
             self.recovery.request(&self.knowledge).filter(|_| is_prober || self.wary == 0);
         let ends_alarm = recovery.is_some();
@@ -311,8 +307,7 @@ impl ClientNode {
             (_, action) if self.wary > 0 || run.phase.is_quiet() => {
                 to_request(&action.reading(), &self.knowledge)
             }
-            // A prober writes another value each time, so that a later answer tells which attempts took
-            // effect.
+            // Each attempt writes a new value, so that later reads show which ones took effect.
             (Plan::Probe(..), Action::Put(key, value)) => {
                 let value = Value::short(value.number + self.session.next * PROBE_VALUES);
                 to_request(&Action::Put(*key, value), &self.knowledge)
@@ -323,7 +318,7 @@ impl ClientNode {
         self.session.begin(member, recovery.unwrap_or(planned), None, run.recorder, io);
     }
 
-    /// Sends the planned request if it is one that only the model judges, and does not wait for its answer.
+    /// Sends the planned request without waiting for an answer, if only the model judges it.
     fn send_unrecorded(&mut self, io: &mut Io<'_, Message>) -> bool {
         let Some(planned) = self.planned().filter(|_| self.wary == 0) else { return false };
         let Action::Anything(key, Key::ANY, value, number) = planned.action else { return false };
@@ -416,15 +411,13 @@ impl ClientNode {
         attempt
     }
 
-    /// Whether clients see to alarms at this time.
     fn handles_alarms(&self, run: &ClientContext<'_>, io: &Io<'_, Message>) -> bool {
         self.schedule.phases.handles_alarms(io.now().since(LocalTime::EPOCH), run.phase.is_quiet())
     }
 
     fn note_unknown(&mut self, request: &Request, io: &mut Io<'_, Message>) {
         io.mark("outcome-unknown");
-        // Only a write to the store makes the client read first. As long as an alarm refuses everything,
-        // reads would tell it nothing.
+        // Only writes to the store call for reads first: under an alarm, reads would show nothing.
         let is_of_store = !matches!(request, Request::Auth(_) | Request::Alarm(_));
         if is_of_store && Route::of(request) == Route::Log {
             // The count includes the present attempt.
@@ -432,8 +425,7 @@ impl ClientNode {
         }
     }
 
-    /// Whether the planned operation changes users or permissions. The client goes on only once it knows that
-    /// the change took effect.
+    /// Whether the planned operation changes auth data. The client retries those after a timeout.
     fn administrates(&self) -> bool {
         self.planned().is_some_and(|planned| matches!(planned.action, Action::Auth(_)))
     }
@@ -442,8 +434,9 @@ impl ClientNode {
         let is_prober = matches!(self.plan, Plan::Probe(..));
         self.wary = match attempt {
             Attempt::Answered if is_prober => 0,
-            // A member that has left may still pass writes on, and never hear their outcome. So a prober needs
-            // an answer to a read before it writes again. Otherwise the checker could not judge the history.
+            // A member that has left may still pass writes on, and never hear their outcome. So a
+            // prober needs an answer to a read before it writes again. Otherwise the checker could
+            // not judge the history.
             _ if is_prober => self.wary,
             Attempt::Refused => self.wary,
             Attempt::Answered | Attempt::Unknown => self.wary.saturating_sub(1),
@@ -471,7 +464,7 @@ impl ClientNode {
             None => {
                 if let Plan::Probe(member, _) = &self.plan {
                     run.counts.probers_done[member.index()] = true;
-                    // Lockers and watchers still rely on the probers to see to alarms.
+                    // Lockers and watchers still rely on the probers to clear alarms.
                     self.position -= 1;
                     if run.phase.is_quiet() {
                         return io.set_timer(NEXT, PAUSE);
@@ -514,7 +507,7 @@ fn probe_operations(member: NodeId, phases: &Phases) -> Vec<PlannedOperation> {
             Action::Lease(LeaseAction::Revoke(lease)),
         ]);
     }
-    // A prober that is done repeats the last one, which must not write: a write could free a stuck member.
+    // A finished prober repeats the last action. That is a read: a write could free a stuck member.
     actions.extend([Action::GetSerializable(key), Action::Get(key)]);
     let operation = |(position, action)| {
         let think = if position == 0 { phases.heal_at } else { Nanos::ZERO };

@@ -1,4 +1,4 @@
-//! The operations of the clients.
+//! Generates the clients' KV operations.
 
 use crate::engine::{Nanos, NodeId, Stream, scale};
 use crate::generate::Draw;
@@ -8,24 +8,21 @@ use crate::nodes::MAX_REQUEST_BYTES;
 use crate::scenario::{ActionKind, Spec};
 use crate::schedule::{Action, ClientPlan, Keeps, Key, PlannedOperation, Value};
 
-/// The numbers of one client's values lie between this many times its own number and its successor's.
-/// So a value tells which client wrote it, and no value is written twice.
+/// Each client has its own block of values, so a value is unique and identifies its writer.
 const VALUES_PER_CLIENT: u32 = 10_000;
-/// One value in this many ends in zeros, and the number of its zeros: enough to fill whole sectors of a
-/// disk.
+/// One value in this many ends in enough zeros to fill whole disk sectors.
 const PADDED_IN: u64 = 24;
 const ZEROS: (u64, u64) = (600, 3_000);
 /// A client that mostly reads does so this many times as often as others.
 const READERS_WEIGHT: u64 = 6;
 /// A read of the past goes back at most this many revisions.
 const MAX_REVISIONS_BACK: u64 = 24;
-/// A compaction keeps at least the first number of the last revisions, and at most the second number
-/// more.
+/// The minimum number of revisions that a compaction keeps, and the width of the range above it.
 const KEEP: (u64, u64) = (5, 60);
-/// One operation in this many asks any node, member or not.
+/// One operation in this many goes to any node, member or not.
 const STRAY_IN: u64 = 12;
-/// The shares of plain reads that become requests of any kind: one is drawn for each run. Those requests
-/// fill the log, which must stay idle in other runs.
+/// The shares of plain reads that become requests of any kind: one is drawn for each run. Those
+/// requests fill the log, which must stay idle in other runs.
 const ANY_REQUEST_SHARES: [u32; 3] = [0, 150_000, 400_000];
 
 pub(super) fn draw(
@@ -40,7 +37,7 @@ pub(super) fn draw(
     (0..clients).map(|client| plan(spec, draw, who, client, keys)).collect()
 }
 
-/// Turns some reads into requests of any kind from any user, in scenarios whose clients send `anything`.
+/// Turns some reads into any request from any user, in scenarios that use `anything`.
 pub(super) fn add_any_requests(spec: &Spec, draw: Draw, clients: &mut [ClientPlan]) {
     if spec.workload.weights.anything == 0 {
         return;
@@ -61,7 +58,6 @@ pub(super) fn add_any_requests(spec: &Spec, draw: Draw, clients: &mut [ClientPla
     }
 }
 
-/// The nodes that clients can ask.
 #[derive(Clone, Copy)]
 pub(super) struct Who<'a> {
     pub(super) churn: &'a Churn,
@@ -70,7 +66,7 @@ pub(super) struct Who<'a> {
 }
 
 impl Who<'_> {
-    /// A node to ask: mostly one that belongs to the cluster at about that time.
+    /// Draws a node: mostly one that belongs to the cluster at about that time.
     pub(super) fn any_member(self, at: Nanos, stream: &mut Stream) -> NodeId {
         let members = self.churn.members_around(at);
         let bits = stream.next_u64();
@@ -85,9 +81,8 @@ impl Who<'_> {
     }
 }
 
-/// The habits of a client.
 struct Habits {
-    /// Whether the client asks one member only: that of its first operation.
+    /// Whether the client keeps to the member of its first operation.
     sticky: bool,
     /// The kinds of its operations, with weights.
     weights: Vec<(ActionKind, u64)>,
@@ -202,7 +197,7 @@ fn revisions_back(number: u64) -> u32 {
     1 + (number % MAX_REVISIONS_BACK) as u32
 }
 
-/// A page's size; in half of the cases none.
+/// The limit of a range; 0 (none) in half of the cases.
 fn limit(number: u64) -> u32 {
     (number % 8).saturating_sub(3) as u32
 }

@@ -1,7 +1,7 @@
 //! A client's operation as an entry of a schedule.
 //!
-//! Each operation is one line of text, so that a schedule of a thousand operations can still be read.
-//! `12000us n2 put k3 v17` says: 12 ms after the last operation ended, ask member n2 to put.
+//! Each operation is one line of text, so that a schedule of a thousand operations can still be
+//! read. `12000us n2 put k3 v17` says: 12 ms after the last operation ended, ask member n2 to put.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,13 +13,12 @@ use crate::engine::{Nanos, NodeId};
 use crate::schedule::auth::{self, AuthAction};
 use crate::schedule::leases::{Lease, LeaseAction};
 
-/// One of the workload's keys: `k3` in the store. From [`Key::ODD`] on keys have bytes that people do
-/// not type: zeros and bytes of 255, with a `k` or without one.
+/// One of the workload's keys, such as `k3`. From [`Key::ODD`] on, keys contain bytes 0 and 255.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key(pub u32);
 
-/// A value, unique within its schedule: `v17` in the store. `v17+2048` has that many zeros behind it,
-/// which a log must not take for sectors that were never written.
+/// A value that is unique within its schedule, such as `v17`. `v17+2048` ends in 2,048 zeros, which
+/// a log must not mistake for unwritten sectors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Value {
     /// The number that makes the value unique.
@@ -63,7 +62,7 @@ pub enum Action {
     ListFrom(Key),
     /// Delete a key.
     Delete(Key),
-    /// Delete the keys from the first up to, without it, the second.
+    /// Delete the half-open range between the keys.
     DeleteRange(Key, Key),
     /// Write a key if nobody wrote it since this client last saw it; else read it.
     CompareAndSwap(Key, Value),
@@ -73,17 +72,19 @@ pub enum Action {
     WriteNested(Key, Value),
     /// Write a key, and read its value of this many revisions ago, in one transaction.
     WriteReadingBack(Key, Value, u32),
-    /// Read keys with options of a range, which follow from the number.
+    /// Read a range with options that the number selects.
     ListWith(u32),
     /// Write a key that exists, and keep its value, its lease or both.
     PutKeeping(Keeps, Key, Value),
-    /// Write the first key if a comparison holds, else read both. The number chooses the comparison.
+    /// Write the first key if a comparison (selected by the number) holds, else read both.
     WriteIf(Key, Key, Value, u32),
     /// Any request of the KV API, mostly a transaction: the two keys, the value and the number
-    /// determine it. With [`Key::ANY`] as the second key, it is a request of any kind from any user.
+    /// determine it. With [`Key::ANY`] as the second key, it is a request of any kind from any
+    /// user.
     Anything(Key, Key, Value, u32),
-    /// Read a key at a revision after the last one that the client knows of, or compact there. The number
-    /// chooses the revision, and whether the read is alone or in a transaction that also writes the key.
+    /// Read a key at a revision after the last one that the client knows of, or compact there. The
+    /// number chooses the revision, and whether the read is alone or in a transaction that also
+    /// writes the key.
     ReadAhead(Key, Value, u32),
     /// Write a key and read it this many times, in one transaction.
     WriteReadingOften(Key, Value, u32),
@@ -183,9 +184,9 @@ pub struct OperationError {
 }
 
 impl Key {
-    /// The first of the keys with odd bytes.
+    /// The first binary key.
     pub const ODD: u32 = 2_000_000;
-    /// No key of the store: see [`Action::Anything`].
+    /// A marker that is not a key of the store: see [`Action::Anything`].
     pub const ANY: Key = Key(u32::MAX);
 
     /// The key's bytes.
@@ -320,7 +321,6 @@ impl FromStr for PlannedOperation {
     }
 }
 
-/// The key that a word names.
 pub(super) fn key(word: &str) -> Option<Key> {
     number(word.strip_prefix('k')).map(Key)
 }

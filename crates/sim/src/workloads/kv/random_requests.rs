@@ -1,9 +1,8 @@
-//! Any request that a client may send to the KV API: any options, any comparisons, transactions within
-//! transactions, with deletes and puts of the same keys, and ranges that end before they begin.
+//! Draws arbitrary KV requests: any options and comparisons, nested transactions, deletes and puts
+//! of the same keys, and inverted ranges.
 //!
-//! Other actions are requests as people write them, but a mistake may lie in a request that nobody had in
-//! mind. Each request follows from one number, so that a schedule stays readable and a repro does the same.
-//! Some of them are requests that the store has to refuse.
+//! A bug may hide in a request that nobody thought of. Each request follows from one number, so
+//! schedules stay readable and replay exactly. The store has to refuse some of them.
 
 use bytes::Bytes;
 use quorate_checker::Random;
@@ -15,7 +14,7 @@ use crate::nodes::client::Knowledge;
 use crate::nodes::translate::{END_KEY, FIRST_KEY, options};
 use crate::schedule::{Keeps, Key};
 
-/// How deep transactions lie within each other at most.
+/// The maximum nesting of transactions.
 const MAX_DEPTH: u32 = 2;
 const MAX_COMPARISONS: u32 = 3;
 const MAX_OPERATIONS: u32 = 3;
@@ -54,8 +53,8 @@ impl Draws<'_> {
         self.keys[self.below(2) as usize]
     }
 
-    /// One key, all keys of clients from it on, a range with only this key, or the keys up to the other key,
-    /// which may lie before it.
+    /// Draws a key alone, or a range that ends at either key, after the workload's keys, or at
+    /// once.
     fn keys(&mut self) -> (Bytes, Bytes) {
         let key = self.key().bytes();
         let end = match self.below(8) {

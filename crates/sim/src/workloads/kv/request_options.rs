@@ -1,4 +1,4 @@
-//! Requests with the options that clients rarely use, all of which follow from one number.
+//! Derives a request's rarely used options from one number.
 //!
 //! A schedule would be hard to read, and to draw, if it named each of them.
 
@@ -11,10 +11,10 @@ use crate::schedule::{Keeps, Key, Value};
 
 /// How many revisions back a bound lies at most.
 const MAX_REVISIONS_BACK: u32 = 24;
-/// Comparisons use the first value of one of this many clients, which lies between the values of the others.
+/// Comparisons use the first value of one of these clients, which lies between others' values.
 const CLIENTS: u32 = 6;
 
-/// A number's choices, one after the other.
+/// Splits a number into successive choices.
 struct Choices(u32);
 
 impl Choices {

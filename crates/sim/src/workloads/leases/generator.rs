@@ -1,7 +1,7 @@
-//! The operations of clients that hold leases.
+//! Generates the operations of holders, the clients that use leases.
 //!
-//! A holder has one lease after the other. It is granted the lease, attaches keys, renews the lease for
-//! a while, mostly in time, and then revokes it or lets it expire. The keys are those of all clients.
+//! A holder grants a lease, attaches keys that all clients share, renews it for a while (mostly in
+//! time), and then revokes it or lets it expire. Then it starts over.
 
 use crate::engine::{Nanos, NodeId, Stream};
 use crate::generate::Draw;
@@ -10,16 +10,15 @@ use crate::generate::membership::Churn;
 use crate::scenario::{HoldersSpec, Spec};
 use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, PlannedOperation, Schedule};
 
-/// A holder attaches at most this many keys to a lease one after the other, and renews it at most this
-/// often.
+/// The limits on the keys that a holder attaches in a row, and on a lease's renewals.
 const MAX_KEYS: u64 = 4;
 const MAX_RENEWALS: u64 = 5;
-/// The number of keys that a holder attaches right before it revokes a lease. A key that another client
-/// writes is no longer attached, so mostly none of the earlier keys is left.
+/// The number of keys that a holder attaches right before it revokes a lease. A key that another
+/// client writes is no longer attached, so mostly none of the earlier keys is left.
 const LAST_KEYS: u64 = 3;
 /// The longest time that a holder waits before it attaches a key.
 const MAX_ATTACH_DELAY: Nanos = Nanos::from_millis(60);
-/// The number of leases that a holder lets run out together.
+/// The number of leases that a holder lets expire together.
 const LEASES_PER_BATCH: u64 = 8;
 
 /// How many clients hold leases in this run.
@@ -30,7 +29,7 @@ pub(super) fn count(spec: &Spec, draw: Draw) -> u32 {
     holders.map_or(0, |holders| holders.clients.draw(&mut stream))
 }
 
-/// The plans of the holders. They do nothing where a clock keeps to no bound.
+/// Draws the holders' plans. They are empty if clock drift is unbounded.
 pub(super) fn draw(
     spec: &Spec,
     draw: Draw,
@@ -82,7 +81,7 @@ struct Plan<'a> {
 }
 
 impl Plan<'_> {
-    /// The life of one lease.
+    /// Adds the operations of one lease, from its grant to its end.
     fn add_lease(&mut self, spec: &HoldersSpec) {
         let seconds = spec.ttl.draw(&mut self.stream);
         let ttl = Nanos::from_secs(u64::from(seconds));
@@ -98,8 +97,7 @@ impl Plan<'_> {
             self.add_operation(Nanos::ZERO, Action::Lease(LeaseAction::Keys(lease)));
         }
         for _ in 0..self.stream.below(MAX_RENEWALS + 1) {
-            // The holder waits for a third of the lease's time, as clients do, up to a little more than
-            // all of it.
+            // Real clients renew after a third of the TTL. A holder may wait for all of it.
             let wait = self.stream.between(part(ttl, 5), ttl);
             self.add_operation(wait, Action::Lease(LeaseAction::KeepAlive(lease)));
             match self.stream.below(4) {
@@ -129,7 +127,7 @@ impl Plan<'_> {
         }
     }
 
-    /// Leases that are used when their time is just over, or not quite: the requests race with the expiry.
+    /// Adds leases whose next requests race with their expiry.
     fn add_leases_until_the_last_moment(&mut self, spec: &HoldersSpec, round_trip: Nanos) {
         let seconds = spec.ttl.draw(&mut self.stream);
         let grant = |lease| Action::Lease(LeaseAction::Grant(lease, seconds));

@@ -4,8 +4,8 @@ use std::fmt;
 
 use crate::schedule::{Key, Value};
 
-/// One of the workload's leases, unique within its schedule. From [`Lease::ODD`] on their ids are drawn
-/// from the whole range, as members and clients of a real cluster draw them.
+/// One of the workload's leases, unique within its schedule. From [`Lease::ODD`] on their ids are
+/// drawn from the whole range, as members and clients of a real cluster draw them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lease(pub u32);
 
@@ -16,7 +16,7 @@ pub enum LeaseAction {
     Grant(Lease, u32),
     /// Write a key and attach it to the lease.
     Put(Key, Value, Lease),
-    /// Renew the lease for all of its time.
+    /// Renew the lease for its full TTL.
     KeepAlive(Lease),
     /// Ask how much time the lease has left.
     TimeToLive(Lease),
@@ -27,7 +27,7 @@ pub enum LeaseAction {
 }
 
 impl Lease {
-    /// The first of the leases with odd ids.
+    /// The first lease whose id is drawn from the whole range.
     pub const ODD: u32 = 2_000_000_000;
 
     /// The lease's id in the store.

@@ -7,7 +7,6 @@ use quorate_mvcc::{LeaseId, LeaseRevokeRequest, PutRequest, Ttl};
 
 use crate::schedule::{Lease, LeaseAction};
 
-/// The request that carries an action out.
 pub(super) fn to_request(action: &LeaseAction) -> Request {
     Request::Lease(match action {
         LeaseAction::Grant(lease, seconds) => {

@@ -1,12 +1,12 @@
-//! A client that acquires a lock or wins an election, again and again.
+//! The locker: a client that repeatedly acquires a lock or wins an election.
 //!
-//! The recipe ([`quorate_member::recipes`]) says which requests a locker has to send and which watches it has
-//! to wait for; this module carries them out. Once the locker holds the name, it writes a value that only the
-//! holder may write, under the condition that it still holds the name. Then it gives the name back. In other
-//! turns it asks for the name once more, dies, sleeps through its lease, or loses patience in the queue.
+//! It sends the requests and opens the watches that [`quorate_member::recipes`] prescribes. As the
+//! holder it writes a guarded key, on the condition that it still holds the lock, and then releases
+//! the lock. In other turns it acquires the lock twice, dies, sleeps past its lease, or times out
+//! in the queue.
 //!
-//! In the history a locker is several clients: one for the name that it wants to hold, and one each for its
-//! requests, its renewals and its watches.
+//! In the history a locker is four clients: for its lock, its requests, its renewals and its
+//! watches.
 
 use std::sync::Arc;
 
@@ -40,65 +40,63 @@ const RENEWAL_TIMEOUT: TimerId = TimerId(3);
 const CHECK_CONNECTION: TimerId = TimerId(4);
 const GIVE_UP: TimerId = TimerId(5);
 
-/// How long a locker waits before it asks again.
+/// How long a locker waits before it retries.
 const BACKOFF: Nanos = Nanos::from_millis(30);
-/// The lowest of the lockers' client numbers in the history, behind the numbers of all other clients.
+/// The lockers' first client id in the history, above those of all other clients.
 const FIRST_CLIENT: u64 = 20_000;
-/// How many clients each locker is in the history.
 const CLIENTS_PER_LOCKER: u64 = 4;
-/// The lowest number of a locker's lease, behind those of all other clients' leases.
+/// The lockers' first lease id, above those of all other clients.
 const FIRST_LEASE: i64 = 1 << 32;
 /// More leases than one locker has in a run.
 const MAX_LEASES: i64 = 100_000;
-/// The one watch of each of its streams.
+/// The id of the only watch on a locker's stream.
 const WATCH: WatchId = WatchId(1);
-/// The room for a watch's responses, in bytes. A locker reads each response at once.
+/// The flow-control credit of a watch. A locker reads each response at once.
 const WINDOW_BYTES: u64 = 1 << 20;
 
-/// A locker.
 #[derive(Debug)]
 pub(crate) struct LockerNode {
     schedule: Arc<Schedule>,
     index: usize,
-    /// How many turns it has begun.
+    /// The number of turns begun.
     turns: usize,
     leases: i64,
     connections: u32,
-    /// How often it went to another member.
+    /// How often the locker has switched members.
     moves: u32,
     state: State,
-    /// The lock that it wants or gives back, as the history has it.
+    /// The pending Lock or Unlock operation of the history.
     operation: Option<OperationId>,
     asking: ClientSession,
     renewing: ClientSession,
     waiting: Option<Waiting>,
-    /// The last key whose deletion it waited for in this turn.
+    /// The last key whose deletion the locker waited for in this turn.
     waited_for: Option<Bytes>,
     /// The header of the last answer.
     header: EtcdResult,
     held_since_heal: bool,
-    /// Whether the locker has resigned, and may campaign again with the same lease. It takes no lock with the
-    /// lease of an earlier lock: an unlock deletes the key without a condition, as with etcd's clients, and a
-    /// late copy of the unlock would end the next hold.
+    /// Whether the locker has resigned, and may campaign again with the same lease. It takes no
+    /// lock with the lease of an earlier lock: an unlock deletes the key without a condition, as
+    /// with etcd's clients, and a late copy of the unlock would end the next hold.
     has_session: bool,
-    /// The revision at which the observed leader joined the queue, and that of its last proclamation.
+    /// The create and mod revisions of the observed leader's key.
     observed: Option<(Revision, Revision)>,
-    /// When the locker first asked for the name in this turn.
+    /// When the locker first requested the lock in this turn.
     requested_at: Time,
-    /// The place that the locker held when it asked for the name once more in this turn.
+    /// The create revision of the locker's key when it requested the lock again in this turn.
     asked_again_from: Option<Revision>,
-    /// The place that the locker has found gone in its last step, if any.
+    /// The key that the locker found deleted in its last step, if any.
     pub(crate) loss: Option<LostKey>,
 }
 
-/// A locker's place is gone, and the locker has not given it up.
+/// A locker's key in the lock's queue is gone, although the locker has not released it.
 #[derive(Debug)]
 pub(crate) struct LostKey {
     pub(crate) key: Bytes,
     pub(crate) lease: LeaseId,
-    /// When the locker first asked for the place.
+    /// When the locker first requested the lock.
     pub(crate) requested_at: Time,
-    /// A revision by which it was gone.
+    /// A revision by which the key was gone.
     pub(crate) revision: Revision,
 }
 
@@ -124,7 +122,7 @@ struct Hold {
     has_slept: bool,
 }
 
-/// A watch that is open until something happens.
+/// The watch on which a locker waits.
 #[derive(Debug)]
 struct Waiting {
     stream: ClientStream,
@@ -181,7 +179,7 @@ impl LockerNode {
         Bytes::from(format!("lock{}", self.plan().name))
     }
 
-    /// The key that only the holder of the name may write.
+    /// The key that only the lock's holder may write.
     fn guarded_key(&self) -> Bytes {
         Bytes::from(format!("guarded{}", self.plan().name))
     }
@@ -195,8 +193,7 @@ impl LockerNode {
         Nanos::from_secs(u64::from(self.plan().ttl))
     }
 
-    /// Says why the locker is not at rest, if it is not. While no locker begins a turn, the turns under way
-    /// have to come to their end.
+    /// Describes the turn in progress, if any. In a quiet phase every turn has to end.
     pub(crate) fn unfinished_turn(&self) -> Option<String> {
         let what = match self.state {
             State::Idle => return None,
@@ -206,8 +203,7 @@ impl LockerNode {
         Some(format!("locker {} {what} lock{}", self.index, self.plan().name))
     }
 
-    /// Says what the locker lacks, if anything. Once the faults are over, every locker has to acquire
-    /// its lock, to write under it, and to release it.
+    /// Describes what the locker still has to do after the faults: acquire, write, and release.
     pub(crate) fn missing_progress(&self) -> Option<String> {
         let never = || format!("locker {} has not acquired lock{}", self.index, self.plan().name);
         self.unfinished_turn().or_else(|| (!self.held_since_heal).then(never))
@@ -266,7 +262,8 @@ impl LockerNode {
                 self.advance(run, io);
             }
             State::Granting => {
-                // An earlier request of unknown outcome may have granted a lease, which runs out by itself.
+                // An earlier request of unknown outcome may have granted a lease, which will
+                // expire.
                 self.has_session = false;
                 self.leases += 1;
                 let (id, ttl) = (Some(self.lease()), Ttl(u64::from(self.plan().ttl)));
@@ -327,8 +324,7 @@ impl LockerNode {
         (self.waited_for, self.asked_again_from) = (None, None);
         let is_bounded = self.turn().patience > Nanos::ZERO;
         self.state = match self.turn().wants {
-            // In all other cases an observer competes for the name itself, so that there is a leader to
-            // observe.
+            // Otherwise an observer competes itself, so that there is a leader to observe.
             Wants::Observe if is_bounded && !run.phase.is_healed() => {
                 io.set_timer(GIVE_UP, self.turn().patience);
                 self.observed = None;
@@ -405,7 +401,7 @@ impl LockerNode {
         if pause > Nanos::ZERO { io.set_timer(ADVANCE, pause) } else { self.advance(run, io) }
     }
 
-    /// Begins to compete for the name, now that the locker has a lease.
+    /// Begins to acquire the lock, now that the locker has a lease.
     fn compete(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         io.set_timer(RENEW, self.renewal_interval());
         if self.turn().patience > Nanos::ZERO {
@@ -584,7 +580,7 @@ impl LockerNode {
         io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
     }
 
-    /// Looks whether the member is still there.
+    /// Pings the member, or leaves it if it is silent or was removed.
     fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let Some(waiting) = &mut self.waiting else { return };
         let has_left = !run.members.contains(&waiting.stream.member());
@@ -612,7 +608,7 @@ impl LockerNode {
         !matches!(response.news, WatchNews::Created | WatchNews::Progress)
     }
 
-    /// Ends the wait, for whatever reason, and looks again.
+    /// Ends the wait, for whatever reason, and lets the recipe read the keys again.
     fn end_wait(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         self.stop_waiting("the wait is over", run, io);
         match &mut self.state {
@@ -636,14 +632,14 @@ impl LockerNode {
     }
 }
 
-/// The leader's last proclamation, by the revisions at which its key was created and last written.
+/// The create and mod revisions of the leader's key, which identify its last proclamation.
 fn last_proclamation(answer: &Result<Response, Error>) -> Option<(Revision, Revision)> {
     let Ok(Response { body: ResponseBody::Range(answer), .. }) = answer else { return None };
     answer.kvs.first().map(|word| (word.create_revision, word.mod_revision))
 }
 
 impl Hold {
-    /// Takes the answer to the holder's last request. Says whether the name was found to be lost.
+    /// Takes the answer to the holder's last request. Returns whether the lock is lost.
     fn answered(&mut self, result: Result<Response, Error>) -> bool {
         match result.map(|response| response.body) {
             Ok(ResponseBody::Txn(answer)) if !answer.succeeded => {

@@ -1,11 +1,11 @@
-//! The lockers of a schedule: the names that they want to hold, and their turns.
+//! Generates the lockers of a schedule, and their turns.
 
 use crate::engine::{Nanos, NodeId, Stream};
 use crate::generate::{Draw, is_present};
 use crate::scenario::Spec;
 use crate::schedule::{Ending, LockerPlan, Schedule, Turn, Wants};
 
-/// The number of names. There are few, so that lockers compete for them.
+/// The number of locks. There are few, so that lockers compete for them.
 const NAMES: u64 = 2;
 /// The number of turns that each locker has before it begins again.
 const TURNS: u32 = 5;
@@ -29,7 +29,7 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<LockerPl
         LockerPlan {
             begin_at: Nanos::from_nanos(stream.below(begins_by + 1)),
             member: NodeId(stream.below(u64::from(nodes)) as u32),
-            // At least two lockers want the same name.
+            // At least two lockers want the same lock.
             name: stream.below(NAMES) as u32 * u32::from(locker >= 2),
             ttl: lockers.ttl.draw(&mut stream),
             session,
@@ -40,7 +40,7 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<LockerPl
     (0..count).map(plan).collect()
 }
 
-/// The time that a hasty locker waits for an answer: mostly long enough for one that comes at once.
+/// Draws a hasty locker's request timeout, which mostly suffices for an immediate answer.
 fn haste(schedule: &Schedule, stream: &mut Stream) -> Option<Nanos> {
     let is_hasty = stream.chance(HASTY_SHARE);
     let round_trip = crate::generate::round_trip(schedule);
@@ -49,8 +49,7 @@ fn haste(schedule: &Schedule, stream: &mut Stream) -> Option<Nanos> {
     is_hasty.then_some(haste)
 }
 
-/// A locker with a session campaigns for leadership again and again, and does not wait long before
-/// that.
+/// A locker with a session campaigns in every turn, and waits until it is elected.
 fn of(session: bool, turn: Turn) -> Turn {
     let wants = if session { Wants::Lead } else { turn.wants };
     let patience = if session { Nanos::ZERO } else { turn.patience };

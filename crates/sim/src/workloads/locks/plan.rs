@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::{Nanos, NodeId};
 
-/// A client that tries to hold a name, over and over, whatever happens.
+/// A client that repeatedly takes a lock or campaigns in an election.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LockerPlan {
@@ -13,17 +13,15 @@ pub struct LockerPlan {
     pub begin_at: Nanos,
     /// The member that the locker asks first; then it asks the next one, and so on.
     pub member: NodeId,
-    /// The name that it wants to hold.
+    /// The number of the lock or election.
     pub name: u32,
-    /// The time for which its leases are granted, in seconds.
+    /// The TTL of the locker's leases, in seconds.
     pub ttl: u32,
-    /// Whether the locker campaigns again with the lease of its last term, as clients with a session
-    /// do.
+    /// Whether the locker reuses its lease for the next campaign, as clients with a session do.
     #[serde(default, skip_serializing_if = "is_false")]
     pub session: bool,
-    /// How long the locker waits for an answer while there are faults, before it asks another member;
-    /// left out: as long as other clients. A request whose answer it did not wait for may still take
-    /// effect, later than all its requests since.
+    /// The request timeout during faults; if left out, that of other clients. An abandoned request
+    /// may still take effect, after all later ones.
     #[serde(rename = "haste_ns", default, skip_serializing_if = "Option::is_none")]
     pub haste: Option<Nanos>,
     /// The turns of the locker. After the last one it begins again with the first.
@@ -37,12 +35,12 @@ pub struct LockerPlan {
 pub struct Turn {
     /// The aim of the turn.
     pub wants: Wants,
-    /// How long the locker waits for the name, or how long it observes. 0: for as long as it takes.
+    /// How long the locker waits for the lock, or observes; 0 for no limit.
     #[serde(rename = "patience_ns")]
     pub patience: Nanos,
-    /// How many writes the locker does that only the holder may do.
+    /// The number of guarded writes while the locker holds the lock.
     pub writes: u32,
-    /// How long the locker thinks before each write, and before it gives the name back.
+    /// The think time before each write, and before the release.
     #[serde(rename = "pace_ns")]
     pub pace: Nanos,
     /// How the turn ends.
@@ -61,19 +59,18 @@ pub enum Wants {
     Observe,
 }
 
-/// How a locker's turn ends. Once the faults are over, all lockers give back the names that they hold.
+/// How a locker's turn ends. After the faults, every locker releases its lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ending {
-    /// The locker gives the name back.
+    /// The locker releases the lock.
     Release,
-    /// The locker hears and says nothing until its lease is over, and goes on as if it still held the
-    /// name.
+    /// The locker sleeps past its lease, and continues as if it still held the lock.
     Sleep,
     /// The locker dies, and a new client takes its next turn.
     Die,
-    /// The locker asks for the name once more with the same lease, as a leader does that campaigns with a
-    /// new value. It does its writes again, and then gives the name back.
+    /// The locker acquires the lock again with the same lease, like a leader that campaigns with a
+    /// new value. It repeats its writes, and then releases the lock.
     AskAgain,
 }
 

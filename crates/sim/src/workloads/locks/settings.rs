@@ -1,4 +1,4 @@
-//! The part of a scenario file about lockers.
+//! The table `[lockers]` of a scenario.
 
 use serde::Deserialize;
 
@@ -14,9 +14,8 @@ const MOST_LOCKERS: u32 = 20;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct LockersSpec {
-    /// The number of lockers.
     pub(crate) count: Within<u32>,
-    /// The time for which their leases are granted, in seconds.
+    /// The TTL of the lockers' leases, in seconds.
     pub(crate) ttl: Within<u32>,
 }
 
@@ -26,8 +25,6 @@ impl Default for LockersSpec {
     }
 }
 
-/// # Errors
-/// The first value that does not fit.
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let Some(lockers) = &spec.lockers else { return Ok(()) };
     if lockers.count.least == 0 || lockers.count.most > MOST_LOCKERS {

@@ -1,5 +1,5 @@
-//! What an administrator asks beside changes of the group: for lists and hashes, for other addresses of a
-//! member, and for what the cluster has to refuse.
+//! The operator's requests that leave the group unchanged: lists, hashes, updates of peer URLs, and
+//! requests that the cluster has to refuse.
 
 use quorate_member::{
     Alarm, AlarmKind, AlarmRequest, Error, LeaseRequest, MembersRequest, Request,
@@ -10,13 +10,13 @@ use quorate_raft::{Configuration, NodeId as RaftId};
 use crate::nodes::settings::peer_url;
 use crate::nodes::to_node;
 
-/// A member that there never is.
+/// An id that no member ever has.
 pub(super) const NOBODY: RaftId = RaftId(2_000_000);
-/// Texts that are no address of a member.
+/// Invalid peer URLs.
 pub(super) const BAD_URLS: [&str; 5] =
     ["", "n1:2380", "http://n1", "http://n1:2380/members", "ftp://n1:2380"];
 
-/// The request that a number stands for, with `present` in force.
+/// The request that `number` selects, given the current configuration.
 pub(super) fn request(number: u32, present: &Configuration) -> Request {
     let (kind, number) = (number % 12, number as usize / 12);
     let alarms = [AlarmKind::NoSpace, AlarmKind::Corrupt];
@@ -42,16 +42,15 @@ pub(super) fn request(number: u32, present: &Configuration) -> Request {
     }
 }
 
-/// Gives a member up to three addresses. Some of them may be another member's, or no addresses. Nobody takes the
-/// address with which a member comes to the cluster: the request may arrive when that member has left, and then
-/// it could not come back.
+/// Gives a member up to three URLs, which may be invalid or another member's. It never uses the URL
+/// with which another member joins: if that member has left meanwhile, it could not return.
 fn update(number: usize, present: &Configuration) -> MembersRequest {
     let mut members = present.members();
     members.push(NOBODY);
     let id = members[number % members.len()];
     let number = number / members.len();
     let own = peer_url(to_node(id));
-    // They are so few that two members often get the same one.
+    // There are so few URLs that two members often get the same one.
     let [another, third] = [number, number + 1].map(|at| format!("http://10.0.0.{}:2380", at % 3));
     let no_address = BAD_URLS[number % BAD_URLS.len()].to_owned();
     let peer_urls = match number / 15 % 8 {
@@ -67,7 +66,7 @@ fn update(number: usize, present: &Configuration) -> MembersRequest {
     MembersRequest::Update { id, peer_urls }
 }
 
-/// Whether it is a final answer that a member, an address or a revision is not as the request needs it.
+/// Whether a refusal is about the request's member, URL or revision, so that a retry is useless.
 pub(super) fn is_final(refusal: Error) -> bool {
     matches!(
         refusal,

@@ -1,15 +1,15 @@
-//! The time and the steps that newcomers need for the whole log.
+//! Extends a run's time and step budgets by what new members need to catch up.
 //!
-//! Where the limits let few entries through at a time, this may take more than all else. Messages that are
-//! sent at one moment arrive in any order, and a follower takes only those that continue its log. So only the
-//! entries of one message are sure to get through in each round, and the leader sends the others again.
+//! Under tight limits, catching up may dominate a run. Messages sent together arrive in any order,
+//! and a follower accepts only those that continue its log. So each round is sure to deliver only
+//! one message, and the leader resends the others.
 
 use crate::engine::Nanos;
 use crate::schedule::Schedule;
 
 /// The rough size of a client's log entry.
 const USUAL_ENTRY_BYTES: u64 = 200;
-/// For so many steps of catching up, a run gets its scenario's budget of steps once more.
+/// A run gets one more event budget for each this many steps of catching up.
 const STEPS_PER_BUDGET: u64 = 1_000_000;
 /// No run gets more budgets than these, so that a storm still ends soon.
 const MAX_BUDGETS: u64 = 10;

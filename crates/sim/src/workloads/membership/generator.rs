@@ -1,8 +1,7 @@
-//! The operator's list: the nodes that join and leave, and the voters that are to lead.
+//! Generates the operator's plan: membership changes, leadership transfers and false alarms.
 //!
-//! Projects are drawn one after the other. Each is drawn for the cluster as the earlier ones leave it,
-//! so that the list makes sense as a whole. Faults delay the operator, and it skips entries that no
-//! longer make sense by then.
+//! Each reconfiguration is drawn for the cluster that the earlier ones leave. Faults delay the
+//! operator, which skips entries that no longer apply by then.
 
 use crate::engine::{Nanos, NodeId, Stream};
 use crate::generate::Draw;
@@ -13,14 +12,13 @@ use crate::schedule::{MemberChange, OperatorAction, OperatorPlan, PlannedChange}
 const FEW_VOTERS: usize = 3;
 /// A cluster of this many voters or more does not grow.
 const MANY_VOTERS: usize = 6;
-/// How often a project may leave fewer voters than is wise.
+/// The share of shrinking steps that may go below [`FEW_VOTERS`].
 const UNWISE_PPM: u32 = 100_000;
-/// How often a new member stays a learner, until the operator promotes it to make room for another one.
+/// The share of new members that stay learners until the next learner is added.
 const STAYS_LEARNER_PPM: u32 = 250_000;
-/// How often the operator asks for something that leaves the group as it is, at most.
+/// The limit on the operator's requests that leave the group unchanged.
 const MOST_QUESTIONS: u64 = 6;
-/// A member may still, or already, belong to the cluster for this long before and after an instant: the
-/// operator's list says when changes begin, not when they are done.
+/// How far actual membership may be from the plan's times, which say only when changes begin.
 const BLUR: Nanos = Nanos::from_millis(400);
 
 /// The operator's list, and the nodes that belong to the cluster at each time.
@@ -101,7 +99,7 @@ fn draw_false_alarms(
     })
 }
 
-/// Whoever changes a cluster also looks at it, corrects addresses, and mistypes some.
+/// Draws the operator's other requests: lists, hashes, and URL updates, some of them invalid.
 fn draw_administration(draw: Draw, until: Nanos) -> Vec<PlannedChange> {
     let mut stream = draw.stream("administration", 0, 1);
     let mut ask = |_| {
@@ -160,7 +158,7 @@ impl Plan {
     }
 }
 
-/// One project on its way into the list.
+/// Adds the steps of one reconfiguration to the plan.
 struct Steps<'a> {
     plan: &'a mut Plan,
     membership: &'a MembershipSpec,
@@ -368,7 +366,7 @@ impl Steps<'_> {
         let node = self.any_voter();
         self.push(OperatorAction::Transfer(node));
         self.remove(node);
-        // Otherwise every such project would leave one voter less.
+        // Otherwise each removal of a leader would leave one voter less.
         if self.plan.voters.len() < FEW_VOTERS {
             self.add_voter(node);
         }

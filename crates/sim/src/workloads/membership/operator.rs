@@ -1,10 +1,9 @@
-//! The operator in the world, which changes the cluster as the schedule says, one thing after the other.
+//! The operator: the client that applies the schedule's cluster changes, one at a time.
 //!
-//! It asks one member after the other for the leader, repeats a request that was refused for the moment, and
-//! never goes on while a change may still take effect. A refusal may come from a former leader. So the
-//! operator reads the outcome of an attempt without an answer off the configuration that is really committed,
-//! which the world shows it; a person would look until sure. The operator skips a change that makes no sense
-//! when its turn comes.
+//! It tries each member until it finds the leader, retries after temporary refusals, and never
+//! continues while a change may still take effect. A refusal may come from a former leader, so the
+//! operator reads the outcome from the committed configuration, which the simulator shows it. It
+//! skips a change that no longer applies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,21 +29,20 @@ use crate::schedule::{MemberChange, OperatorAction, PlannedChange, ROOT, Schedul
 const NEXT: TimerId = TimerId(0);
 const TIMEOUT: TimerId = TimerId(1);
 
-/// How long the operator waits before it asks again.
+/// How long the operator waits before it retries.
 const BACKOFF: Nanos = Nanos::from_millis(25);
-/// How long it takes to put another machine in a member's place.
+/// How long it takes to replace a member's machine.
 const REPLACEMENT_TIME: Nanos = Nanos::from_millis(20);
-/// How often the operator asks for a transfer. Then it leaves an unwilling cluster alone.
+/// The attempts at a leadership transfer before the operator skips it.
 const MAX_TRANSFERS: u32 = 6;
-/// How often the operator asks for a change that the cluster may refuse until other members change.
+/// The attempts at a change that the cluster may refuse until other members change.
 const MAX_REFUSALS: u32 = 20;
-/// How often the operator looks whether a removed member's machine may be replaced.
+/// How often the operator checks whether a removed member's machine may be replaced.
 const MAX_WAITS: u32 = 40;
 
-/// A false alarm: it says that a member differs from the others, by an id that no member has.
+/// A CORRUPT alarm for an id that no member has.
 pub(crate) const FALSE_ALARM: Alarm = Alarm { member: RaftId(1_000_000), kind: AlarmKind::Corrupt };
 
-/// The operator.
 #[derive(Debug)]
 pub(crate) struct OperatorNode {
     schedule: Arc<Schedule>,
@@ -55,19 +53,18 @@ pub(crate) struct OperatorNode {
     requests: u32,
     open: Option<u32>,
     login: Login,
-    /// Whether the open request is a step of the operator's login.
+    /// Whether the pending request is a step of the operator's login.
     is_logging_in: bool,
     attempts: u32,
     /// How often the present replacement had to wait for others to hear of a removal.
     waits: u32,
     /// The configuration to which the present change leads, once the operator has asked for it.
     expected: Option<Expected>,
-    /// The members whose machine was replaced, and the time from which nothing is left of their earlier
-    /// lives.
+    /// For each replaced machine, the time by which all messages to the old one have drained.
     clean_from: BTreeMap<NodeId, LocalTime>,
 }
 
-/// The parts of the world that the operator needs for a moment.
+/// The run's state that the operator reads during a step.
 pub(crate) struct OperatorContext<'a> {
     /// The latest configuration that is committed anywhere.
     pub(crate) committed: &'a Configuration,
@@ -113,7 +110,7 @@ impl OperatorNode {
         }
     }
 
-    /// The request whose answer the operator waits for. It has closed the connections of all others.
+    /// The id of the pending request. The operator has closed the connections of all earlier ones.
     pub(crate) fn pending_id(&self) -> Option<u32> {
         self.open
     }
@@ -128,7 +125,7 @@ impl OperatorNode {
         self.expected.as_ref().map(|expected| &expected.to)
     }
 
-    /// All changes that are left to do.
+    /// The remaining changes.
     pub(crate) fn planned(&self) -> &[PlannedChange] {
         &self.schedule.operator.operations[self.position..]
     }
@@ -160,9 +157,8 @@ impl OperatorNode {
         }
     }
 
-    /// Whether an answer is a hash while the operator waits for one. A member takes a hash in many steps, which
-    /// may last longer than the operator's timeout. Each further request would only wait behind the earlier
-    /// ones.
+    /// Whether this is a hash from an earlier attempt. Hashing may outlast the operator's timeout,
+    /// and each retry would only queue behind the earlier ones.
     fn is_late_hash(&self, result: &Result<Response, Error>) -> bool {
         let is_hash = |response: &Response| {
             matches!(response.body, ResponseBody::Hash { .. } | ResponseBody::HashKv(_))
@@ -201,7 +197,7 @@ impl OperatorNode {
                     return self.ask(request, io);
                 }
                 Step::ReplaceMachine(node) => {
-                    // The new machine would take messages to the member's earlier life for its own.
+                    // The new machine must not receive messages that were sent to the old one.
                     let drained = self.schedule.longest_message().unwrap_or(Nanos::ZERO);
                     let takes = REPLACEMENT_TIME.saturating_add(drained);
                     io.replace_machine(node, takes);
@@ -244,8 +240,9 @@ impl OperatorNode {
         }
     }
 
-    /// The operator asks only once for a transfer to a member that stays down, which the leader has to give
-    /// up. Each further attempt would take from the time in which the cluster has to become live.
+    /// The operator asks only once for a transfer to a member that stays down, which the leader has
+    /// to give up. Each further attempt would take from the time in which the cluster has to become
+    /// live.
     fn transfer(&self, to: RaftId, run: &OperatorContext<'_>) -> Step {
         if self.attempts > 0 && (run.stays_down)(to_node(to)) {
             return Step::Skip(format!("{} does not come back", to_node(to)));
@@ -288,7 +285,7 @@ impl OperatorNode {
         if self.expected.is_none() {
             let leaving = committed.is_joint() && committed.auto_leave;
             if leaving && matches!(action, OperatorAction::ChangeExplicit(_)) {
-                // Otherwise a refusal would not say which change's joint configuration is in the way.
+                // Otherwise a refusal could be due to either change's joint configuration.
                 return Step::Wait(BACKOFF);
             }
             if let OperatorAction::Promote(node) = action
@@ -319,7 +316,7 @@ impl OperatorNode {
         committed == expected || *committed == after_leaving(expected)
     }
 
-    /// Sends the request. If a login is due, the operator logs in first and comes back to the request.
+    /// Sends the request, or first a login if one is due.
     fn ask(&mut self, request: Request, io: &mut Io<'_, Message>) {
         self.attempts += 1;
         let request = self.login.begin().unwrap_or(request);
@@ -410,8 +407,8 @@ impl OperatorNode {
             return io.set_timer(NEXT, Nanos::ZERO);
         }
         match error {
-            // The leader has answered, and may take the request later. Another member may be down, and
-            // asking it would cost a timeout.
+            // The leader has answered, and may take the request later. Another member may be down,
+            // and asking it would cost a timeout.
             Error::Change(
                 ChangeError::Pending(_)
                 | ChangeError::NothingCommittedInTerm(_)
@@ -469,14 +466,14 @@ impl OperatorNode {
     }
 }
 
-/// The configuration that this one becomes by itself, or this one if it stays as it is.
+/// The configuration after a joint one is left automatically; otherwise the same one.
 fn after_leaving(configuration: &Configuration) -> Configuration {
     let left = configuration.changed_by(&MembershipChange::leave());
     let by_itself = left.ok().filter(|_| configuration.auto_leave);
     by_itself.unwrap_or_else(|| configuration.clone())
 }
 
-/// Records an act of the operator among the faults, for people and the viewer.
+/// Records an action of the operator among the history's faults, for readers and the viewer.
 fn record(
     run: &mut OperatorContext<'_>,
     io: &Io<'_, Message>,
@@ -494,7 +491,7 @@ fn record(
     run.recorder.fault(world_time(io.now()), event);
 }
 
-/// The request of an administrator of etcd for an action; `None` where only consensus has such a change.
+/// The request of etcd's Cluster API for an action; `None` if only Raft has such a change.
 fn as_administrator(action: &OperatorAction, present: &Configuration) -> Option<Request> {
     let add = |node: NodeId, is_learner| MembersRequest::Add {
         id: to_raft_id(node),

@@ -1,8 +1,8 @@
 //! The operator's changes of the cluster, as entries of a schedule.
 //!
-//! Each entry is one line of text, like a client's operation: `1500000us change +n5 +n6 -n0`. It says:
-//! not before 1.5 s of the run, and after all entries before it, have two members join and one leave at
-//! once.
+//! Each entry is one line of text, like a client's operation: `1500000us change +n5 +n6 -n0`. It
+//! says: not before 1.5 s of the run, and after all entries before it, have two members join and
+//! one leave at once.
 
 use std::fmt;
 use std::str::FromStr;
@@ -21,7 +21,7 @@ pub struct PlannedChange {
     pub action: OperatorAction,
 }
 
-/// The kinds of things that an operator does.
+/// An action of the operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperatorAction {
     /// Adds a new member that does not vote.
@@ -34,7 +34,7 @@ pub enum OperatorAction {
     Demote(NodeId),
     /// Removes a member.
     Remove(NodeId),
-    /// Changes several members at once; the joint configuration is left by itself.
+    /// Changes several members at once; the joint configuration is left automatically.
     Change(Vec<MemberChange>),
     /// Changes several members at once; the joint configuration stays until [`Self::Leave`].
     ChangeExplicit(Vec<MemberChange>),
@@ -44,14 +44,13 @@ pub enum OperatorAction {
     Transfer(NodeId),
     /// Transfers leadership to one of the voters, which this number chooses.
     TransferAny(u32),
-    /// Gives a member that left the cluster another machine, with an empty disk. Before the operator
-    /// adds it again, it waits until no message of the member's earlier life is left.
+    /// Gives a removed member a new machine with an empty disk. The operator lets all messages to
+    /// the old machine drain before it adds the member again.
     ReplaceDisk(NodeId),
-    /// Raises the alarm that members differ, although none does. A client that is refused because of
-    /// the alarm ends it.
+    /// Raises CORRUPT although no member differs. A client that is refused disarms the alarm.
     FalseAlarm,
-    /// Asks something about members or alarms that leaves the group as it is: for a list, for other
-    /// addresses, or for what has to be refused. The number chooses what.
+    /// Sends a request that leaves the group unchanged, selected by the number: a list, a hash, a
+    /// URL update, or one that has to be refused.
     Administer(u32),
 }
 
@@ -66,7 +65,7 @@ pub enum MemberChange {
     Remove(NodeId),
 }
 
-/// Why a text is no entry.
+/// Why a line is not a [`PlannedChange`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("'{text}' is nothing that the operator does: {reason}")]
 pub struct ChangeTextError {

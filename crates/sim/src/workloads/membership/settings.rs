@@ -1,5 +1,4 @@
-//! The part of a scenario file about the cluster's own changes: its members, its leaders, its
-//! snapshots, its limits and its leases.
+//! The tables `[membership]`, `[transfers]` and `[false_alarms]` of a scenario.
 
 use serde::Deserialize;
 
@@ -14,7 +13,7 @@ const MOST_MEMBER_NODES: u32 = 15;
 /// A run has no time for more changes than these.
 const MOST_CHANGES: u32 = 100;
 
-/// A project of the operator.
+/// A sequence of membership changes with one aim; scenario files call it a project.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Project {
@@ -22,11 +21,11 @@ pub(crate) enum Project {
     Grow,
     /// One voter less.
     Shrink,
-    /// Another voter in the place of one.
+    /// Replaces one voter.
     ReplaceOne,
-    /// Other voters in the place of most of the present ones, one after the other.
+    /// Replaces a majority of the voters, one at a time.
     ReplaceMajority,
-    /// Other voters in the place of most of the present ones, in one joint change.
+    /// Replaces a majority of the voters in one joint change.
     ReplaceMajorityAtOnce,
     /// A joint configuration that lasts until the operator leaves it.
     ExplicitJoint,
@@ -44,12 +43,12 @@ pub(crate) enum Project {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MembershipSpec {
-    /// How many projects there are in a run.
+    /// The number of reconfigurations in a run.
     pub(crate) count: Within<u32>,
-    /// The projects to choose from.
+    /// The reconfigurations to choose from.
     #[serde(default = "all_projects")]
     pub(crate) projects: Choices<Project>,
-    /// The time between the steps of a project.
+    /// The time between the steps of a reconfiguration.
     #[serde(default = "short_gap")]
     pub(crate) gap: Within<Nanos>,
 }
@@ -125,7 +124,7 @@ pub(crate) struct LimitsSpec {
     pub(crate) inflight_messages: Choices<Within<u32>>,
     pub(crate) inflight_bytes: Choices<Within<Bytes>>,
     pub(crate) uncommitted_bytes: Choices<Within<Bytes>>,
-    /// How many runs have members of different priority.
+    /// The share of runs whose members have different priorities.
     #[serde(deserialize_with = "single")]
     pub(crate) priorities: Ppm,
 }
@@ -154,12 +153,11 @@ impl Default for LimitsSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LeasesSpec {
-    /// How many runs have leaders that answer reads while their lease holds.
+    /// The share of runs with lease reads.
     #[serde(deserialize_with = "single")]
     pub(crate) share: Ppm,
-    /// The drift that the leases are told to reckon with, whatever the clocks do. If it is left out,
-    /// the leases reckon with the real drift of the run's clocks, and a run whose clocks jump has no
-    /// leases.
+    /// The drift that leases assume, whatever the clocks do. If left out, they assume the clocks'
+    /// real drift, and a run whose clocks jump has no lease reads.
     #[serde(default, deserialize_with = "one_share")]
     pub(crate) bound: Option<Ppm>,
 }
@@ -168,7 +166,7 @@ pub(crate) struct LeasesSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct QuotaSpec {
-    /// How many runs have a quota.
+    /// The share of runs with a quota.
     #[serde(deserialize_with = "single")]
     pub(crate) share: Ppm,
     /// The quota of a member's store, as a multiple of the size of its files.
@@ -179,8 +177,6 @@ fn one_share<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option
     single(deserializer).map(Some)
 }
 
-/// # Errors
-/// The first value that does not fit.
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let most_members = spec.cluster.members.all().iter().max().copied().unwrap_or(0);
     let most_spares = spec.cluster.spares.all().iter().max().copied().unwrap_or(0);

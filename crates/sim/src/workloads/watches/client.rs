@@ -1,8 +1,7 @@
-//! A watcher in the world: it follows its keys from member to member, whatever happens.
+//! The watcher: a client that watches keys, and resumes its watches at one member after another.
 //!
-//! When it hears nothing any more, is canceled, or has stayed for long enough, it goes on where it
-//! was: behind the last revision of which it was told. It gives room back as fast as it reads, and
-//! records each response for each of its watches.
+//! After silence, a cancellation or its planned stay, it resumes after the last revision that it
+//! received. It returns flow-control credit as it reads, and records every response.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -27,24 +26,23 @@ const READ: TimerId = TimerId(2);
 const LEAVE: TimerId = TimerId(3);
 const TIMEOUT: TimerId = TimerId(4);
 
-/// How long it waits before it tries another member.
+/// How long a watcher waits before it tries another member.
 const BACKOFF: Nanos = Nanos::from_millis(20);
-/// The lowest client number of a watch in the history, behind the numbers of the ordinary clients.
+/// The watches' first client id in the history, above those of the ordinary clients.
 const FIRST_CLIENT: u64 = 10_000;
 /// More watches than one watcher has.
 const MAX_WATCHES: u64 = 100;
 /// The number of the watcher's client that logs in.
 const LOGIN_CLIENT: u64 = MAX_WATCHES - 1;
 
-/// A watcher.
 #[derive(Debug)]
 pub(crate) struct WatcherNode {
     schedule: Arc<Schedule>,
     index: usize,
-    /// Whether the watcher [relies on asking](relies_on_asking) how far it is.
+    /// See [`requests_progress`].
     asks: bool,
     session: Option<Session>,
-    /// How many connections it had.
+    /// The number of connections opened so far.
     connections: u32,
     watches: Vec<Watching>,
     /// The client that logs in when a member demands it.
@@ -58,7 +56,7 @@ struct Session {
     pings: u32,
     /// How many bytes have arrived and were not read.
     unread: u64,
-    /// The watches that the member was asked for and has not confirmed, in order.
+    /// The watches that the member has not confirmed yet, in the order of their requests.
     asked: VecDeque<usize>,
     names: BTreeMap<WatchId, usize>,
     /// Whether the watcher ends its watches, to go on at another member.
@@ -73,12 +71,12 @@ struct Watching {
     /// Whether the watcher cancels the watch as soon as it is created.
     passing: bool,
     operation: Option<OperationId>,
-    /// The next revision that the watch needs. It was told everything before, or does not need it.
+    /// The next revision that the watch needs.
     next: Option<Revision>,
 }
 
 impl Watching {
-    /// Whether it was not told all that happened up to a revision.
+    /// Whether the watch still lacks events up to this revision.
     fn is_behind(&self, through: Revision) -> bool {
         !self.passing && self.next.is_none_or(|next| next <= through)
     }
@@ -88,21 +86,21 @@ impl Watching {
     }
 }
 
-/// Whether a watcher relies on asking how far it is. Other watchers wait until a member tells them. Members
-/// do not answer while one of the watches is to begin later, unless the watcher cancels that one.
+/// Whether a watcher relies on progress requests instead of periodic notifications. Members do not
+/// answer those while a watch starts at a future revision, unless the watcher cancels that watch.
 fn relies_on_asking(plan: &WatcherPlan, index: usize) -> bool {
     let may_begin_later =
         |watch: &PlannedWatch| matches!(watch.start, WatchStart::Ahead(_)) && !watch.passing;
     !index.is_multiple_of(2) && !plan.watches.iter().any(may_begin_later)
 }
 
-/// One of a watcher's clients in the history. Each of its watches is a client of its own.
+/// Each watch is a client of its own in the history.
 fn client(watcher: usize, number: u64) -> ClientId {
     ClientId(FIRST_CLIENT + watcher as u64 * MAX_WATCHES + number)
 }
 
 impl Watching {
-    /// `progress`: the member tells how far it is without being asked.
+    /// `progress`: the member sends periodic progress notifications.
     fn new(planned: &PlannedWatch, progress: bool) -> Watching {
         let (key, range_end) = key_range(planned.keys);
         let request = WatchRequest {
@@ -141,19 +139,19 @@ impl WatcherNode {
         &self.schedule.watchers[self.index]
     }
 
-    /// How far its watches have come on their way to a revision, all together.
+    /// The sum of the watches' positions, each counted up to `through`.
     pub(crate) fn position(&self, through: Revision) -> i64 {
         let next = self.watches.iter().filter_map(|watch| watch.next);
         next.map(|next| next.0.min(through.0.saturating_add(1))).sum()
     }
 
-    /// Says which news up to a revision the watcher lacks, if any. `quiet`: nothing has happened since.
+    /// Describes a watch that has not reached `through`. `quiet`: nothing was written since.
     pub(crate) fn missing_progress(&self, through: Revision, quiet: bool) -> Option<String> {
         // A user may lack a permission, so only the watches that a member has confirmed count.
         let is_confirmed = |at| self.session.iter().any(|it| it.names.values().any(|of| *of == at));
-        // A watch that wants no changes hears only how far it is. A member does not tell that on a stream
-        // whose client reads more slowly than changes happen. The news of the stream's other watches then
-        // shows that the stream works.
+        // A watch that filters out all events advances only by progress notifications, which a
+        // member withholds from a lagging stream. Its other watches then show that the stream
+        // works.
         let is_up_to_date = |watch: &Watching| !watch.passing && !watch.is_behind(through);
         let may_wait = !quiet && self.watches.iter().any(is_up_to_date);
         let lacks = self.watches.iter().enumerate().position(|(at, watch)| {
@@ -230,7 +228,7 @@ impl WatcherNode {
         watch.request.id = names.then_some(WatchId(at as i64 + 1));
         let first = |revision: i64| Some(Revision(revision.max(1)));
         watch.request.start = match (watch.next, watch.start) {
-            // A watch that begins with the next change would keep the others waiting for their answer.
+            // A watch from a future revision would block the others' progress requests.
             (Some(next), _) if self.asks => first(next.0.min(run.counts.newest)),
             (Some(next), _) => Some(next),
             (None, WatchStart::Now) => None,
@@ -253,7 +251,7 @@ impl WatcherNode {
         self.session.as_mut().expect("it is connected").stream.send(frame, io);
     }
 
-    /// Looks whether the member is still there.
+    /// Pings the member, or leaves it if it is silent or was removed.
     fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let Some(session) = &mut self.session else { return };
         if session.stream.is_silent() {
@@ -277,13 +275,13 @@ impl WatcherNode {
         self.send(Frame::Ask(StreamRequest::Room(read)), io);
     }
 
-    /// Ends its watches, and goes on elsewhere when that is confirmed.
+    /// Cancels the watches, and moves to another member once that is confirmed.
     fn leave(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let Some(session) = &mut self.session else { return };
         if !session.asked.is_empty() {
             return self.reconnect("a watch was not confirmed in time", run, io);
         }
-        // Once the faults are over the watcher stays, and its member has to tell it everything.
+        // After the faults the watcher stays, and its member has to deliver every event.
         if run.phase.is_healed() {
             return;
         }
@@ -439,10 +437,9 @@ impl WatcherNode {
             CancelReason::Compacted(oldest) => {
                 io.mark("watch-compacted");
                 watch.next = Some(oldest);
-                // Members that compact by themselves may get ahead of what any client was told.
+                // Automatic compaction may pass the highest revision that any client has seen.
                 run.counts.newest = run.counts.newest.max(oldest.0);
-                // A watch that is opened anew while the others end would keep the watcher from leaving for
-                // ever.
+                // Reopening a watch while the others end would keep the watcher here for ever.
                 if !is_leaving {
                     self.open(at, run, io);
                 }

@@ -1,4 +1,4 @@
-//! The watchers of a schedule, and their watches.
+//! Generates the watchers of a schedule, and their watches.
 
 use crate::engine::{Nanos, NodeId, Stream};
 use crate::generate::{Draw, is_present};
@@ -56,7 +56,7 @@ fn watch(keys: u32, stream: &mut Stream) -> PlannedWatch {
     let start = match kind {
         0 | 1 => WatchStart::Now,
         2..=4 => WatchStart::Back(far),
-        // A watch that is canceled at once may begin far ahead, since nobody waits for its events.
+        // A watch that is canceled at once may begin far ahead: nobody waits for its events.
         _ if passing => WatchStart::Ahead(far * 100),
         _ => WatchStart::Ahead(far),
     };

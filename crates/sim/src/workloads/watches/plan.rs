@@ -1,8 +1,8 @@
 //! The plans of watchers, as entries of a schedule.
 //!
-//! Each watch is one line of text. `k1..k4 back 12 prev_kv no_put` asks for the changes of these keys
-//! from 12 revisions before the newest that the watcher knows of, with the previous values, without
-//! puts.
+//! Each watch is one line of text. `k1..k4 back 12 prev_kv no_put` asks for the changes of these
+//! keys from 12 revisions before the newest that the watcher knows of, with the previous values,
+//! without puts.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::engine::{Nanos, NodeId};
 use crate::schedule::Key;
 
-/// A client that watches keys, whatever happens.
+/// A client that watches keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WatcherPlan {
@@ -21,9 +21,9 @@ pub struct WatcherPlan {
     pub begin_at: Nanos,
     /// The member that the watcher asks first; then it asks the next one, and so on.
     pub member: NodeId,
-    /// How many bytes the watcher can take at once.
+    /// The watcher's flow-control credit, in bytes.
     pub room: u32,
-    /// The watcher gives room back only when it has this many bytes to give, as the server does.
+    /// The watcher returns credit only in pieces of at least this many bytes, as the server does.
     #[serde(default)]
     pub piece: u32,
     /// How long the watcher takes to read a response.
@@ -63,7 +63,7 @@ pub struct PlannedWatch {
 pub enum WatchedKeys {
     /// One key.
     One(Key),
-    /// The keys from the first up to, without it, the second.
+    /// The half-open range between the keys.
     Range(Key, Key),
     /// All keys of the workload.
     All,

@@ -1,4 +1,4 @@
-//! The part of a scenario file about watchers.
+//! The table `[watchers]` of a scenario.
 
 use serde::Deserialize;
 
@@ -10,22 +10,21 @@ use crate::scenario::spec::Spec;
 /// The history of a run with more watchers or watches than these cannot be judged.
 const MOST_WATCHERS: u32 = 20;
 const MOST_WATCHES: u32 = 20;
-/// A watcher needs room for at least this many bytes, or it would learn nothing.
+/// With less flow-control credit, a watcher would receive nothing.
 const LEAST_ROOM: u64 = 64;
 
 /// `[watchers]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct WatchersSpec {
-    /// The number of watchers.
     pub(crate) count: Within<u32>,
-    /// How many watches each has, on one stream.
+    /// The number of watches on each watcher's stream.
     pub(crate) watches: Within<u32>,
-    /// How many bytes each can take at once.
+    /// A watcher's flow-control credit.
     pub(crate) room: Within<Bytes>,
-    /// How long each takes to read a response.
+    /// How long a watcher takes to read a response.
     pub(crate) reading: Within<Nanos>,
-    /// How long each stays at one member.
+    /// How long a watcher stays at one member.
     pub(crate) stays: Within<Nanos>,
 }
 

@@ -4,7 +4,7 @@
 //! from the world's by a drift in parts per million. Jumps and drift changes set a new anchor. The
 //! caller requeues the timers that a change makes due.
 
-use super::time::{LocalTime, Nanos, SignedNanos, WorldTime};
+use crate::time::{LocalTime, Nanos, SignedNanos, WorldTime};
 
 const MILLION: u64 = 1_000_000;
 

@@ -3,12 +3,12 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::clock::DriftPpm;
-use super::disk::DiskConfig;
-use super::network::NetworkConfig;
-use super::stream::NoiseSeed;
-use super::system::NodeId;
-use super::time::SignedNanos;
+use crate::clock::DriftPpm;
+use crate::disk::DiskConfig;
+use crate::ids::NodeId;
+use crate::network::NetworkConfig;
+use crate::random_stream::NoiseSeed;
+use crate::time::SignedNanos;
 
 /// One node's machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use std::fmt::{self, Write as _};
 use std::hash::Hasher;
 
-use super::trace::TraceHash;
+use crate::trace::TraceHash;
 
 /// Feeds `#[derive(Hash)]` into the engine's hash, which is the same on every machine and in every
 /// process (the standard library's hasher is not promised to be).

@@ -11,9 +11,10 @@ use std::collections::{BTreeSet, VecDeque};
 use quorate_vfs::{DiskError, DiskFailure, DiskOp, DiskPath, MemDisk, PowerLoss, ReadDisk as _};
 use serde::{Deserialize, Serialize};
 
-use super::stream::{NoiseSeed, Stream, scale, scale_u32};
-use super::system::{Exposed, NodeId};
-use super::time::{Nanos, WorldTime};
+use crate::fault::Exposed;
+use crate::ids::NodeId;
+use crate::random_stream::{NoiseSeed, Stream, scale, scale_u32};
+use crate::time::{Nanos, WorldTime};
 
 /// How long a disk takes.
 ///

@@ -5,14 +5,14 @@
 
 use std::fmt;
 
+use quorate_vfs::DiskPath;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::clock::DriftPpm;
-use super::network::Noise;
-use super::system::NodeId;
-use super::time::{Nanos, SignedNanos, WorldTime};
-use super::trigger::Trigger;
+use crate::clock::DriftPpm;
+use crate::ids::NodeId;
+use crate::network::Noise;
+use crate::time::{Nanos, SignedNanos, WorldTime};
 
 /// A fault of a process, the network, a clock or a disk.
 ///
@@ -129,7 +129,7 @@ pub enum Fault {
         lasts: Nanos,
     },
     /// Bits of durable data flip, whether the machine is up or not. It happens only where the
-    /// [system](super::System::exposed) says that nothing is lost for good.
+    /// [system](crate::System::exposed) says that nothing is lost for good.
     BitRot {
         /// The node whose disk rots.
         node: NodeId,
@@ -139,7 +139,7 @@ pub enum Fault {
         bits: u32,
     },
     /// The next write to files of a kind lands elsewhere, in them or in others, and reports
-    /// success. It happens only where the [system](super::System::exposed) says that nothing is
+    /// success. It happens only where the [system](crate::System::exposed) says that nothing is
     /// lost for good.
     MisdirectedWrite {
         /// The node whose write it is.
@@ -167,7 +167,7 @@ pub enum Fault {
         #[serde(rename = "for_ns")]
         lasts: Nanos,
     },
-    /// Messages of one [kind](super::System::message_kind) do not arrive, while all others do.
+    /// Messages of one [kind](crate::System::message_kind) do not arrive, while all others do.
     /// Random loss mostly hits heartbeats; this fault is as likely to strike a message that is sent
     /// once in a run.
     Intercept {
@@ -234,6 +234,44 @@ pub struct ScheduledFault {
     /// The fault itself.
     #[serde(flatten)]
     pub fault: Fault,
+}
+
+/// The moment for which a fault waits.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Trigger {
+    /// The moment's name.
+    pub moment: String,
+    /// The fault strikes at this occurrence of the moment after its start, counted from 1.
+    #[serde(default = "first", skip_serializing_if = "is_first")]
+    pub times: u32,
+}
+
+fn first() -> u32 {
+    1
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for a reference")]
+fn is_first(times: &u32) -> bool {
+    *times == first()
+}
+
+impl fmt::Display for Trigger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.times {
+            1 => write!(f, "the next {}", self.moment),
+            times => write!(f, "{} number {times}", self.moment),
+        }
+    }
+}
+
+/// A part of a file that a fault may damage.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Exposed {
+    /// The file.
+    pub file: DiskPath,
+    /// The range of its bytes.
+    pub bytes: std::ops::Range<u64>,
 }
 
 /// Why a fault does not fit the world it was given to.

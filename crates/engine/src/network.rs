@@ -9,9 +9,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::stream::{NoiseSeed, Stream, scale_u32};
-use super::system::NodeId;
-use super::time::{Nanos, WorldTime};
+use crate::ids::NodeId;
+use crate::random_stream::{NoiseSeed, Stream, scale_u32};
+use crate::time::{Nanos, WorldTime};
 
 /// Rates and delays of a network.
 ///
@@ -207,7 +207,7 @@ fn rare(bits: u128, case: u64, least: Nanos, most: Nanos) -> Nanos {
     mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     mixed ^= mixed >> 31;
     let width = most.saturating_sub(least).as_nanos().saturating_add(1);
-    least + Nanos::from_nanos(super::stream::scale(mixed, width))
+    least + Nanos::from_nanos(crate::random_stream::scale(mixed, width))
 }
 
 /// One direction between two nodes.

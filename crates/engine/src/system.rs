@@ -7,43 +7,14 @@
 use std::fmt;
 
 use quorate_vfs::{DiskError, DiskPath, MemDisk};
-use serde::{Deserialize, Serialize};
 
-use super::core::Core;
-use super::digest::digest_of_text;
-use super::fault::FileKind;
-use super::io::Io;
-use super::time::{LocalTime, WorldTime};
-
-/// A node of the world: a machine with one process. The first is 0, the others follow densely.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-#[serde(transparent)]
-pub struct NodeId(pub u32);
-
-impl NodeId {
-    /// The node's index in tables.
-    pub const fn index(self) -> usize {
-        self.0 as usize
-    }
-}
-
-impl fmt::Display for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "n{}", self.0)
-    }
-}
-
-/// One of a process's timers. The numbers are the process's own and should be small: each node has
-/// a table as long as the largest of them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct TimerId(pub u32);
-
-impl TimerId {
-    /// The largest number that a timer may have.
-    pub const MAX: TimerId = TimerId(0xffff);
-}
+use crate::digest::digest_of_text;
+use crate::fault::{Exposed, FileKind};
+use crate::ids::{NodeId, TimerId};
+use crate::process_io::Io;
+use crate::step::Step;
+use crate::time::{LocalTime, WorldTime};
+use crate::world_state::Core;
 
 /// An input that a process has to handle.
 #[derive(Clone, Debug)]
@@ -66,7 +37,7 @@ pub enum Input<M> {
     },
 }
 
-/// A system that lives in a [`World`](super::World).
+/// A system that lives in a [`World`](crate::World).
 ///
 /// Everything must be a function of what the calls hand in: a system that reads a clock or draws
 /// its own random numbers does not replay.
@@ -118,7 +89,7 @@ pub trait System: Sized {
         None
     }
 
-    /// The kind of a message, by which [`Fault::Intercept`](super::Fault::Intercept) chooses its
+    /// The kind of a message, by which [`Fault::Intercept`](crate::Fault::Intercept) chooses its
     /// victims.
     fn message_kind(&self, _message: &Self::Message) -> &'static str {
         "message"
@@ -167,84 +138,6 @@ pub enum NoStart {
     /// The process refuses the contents of its disk. It is not started again, unless on another
     /// machine.
     Refused,
-}
-
-/// A part of a file that a fault may damage.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Exposed {
-    /// The file.
-    pub file: DiskPath,
-    /// The range of its bytes.
-    pub bytes: std::ops::Range<u64>,
-}
-
-/// One step of the world: something happened to one node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Step {
-    /// The number of steps before it.
-    pub index: u64,
-    /// When it happened.
-    pub time: WorldTime,
-    /// The node to which it happened.
-    pub node: NodeId,
-    /// What happened.
-    pub cause: Cause,
-}
-
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "step {} at {}: {} {}", self.index, self.time, self.node, self.cause)
-    }
-}
-
-/// What happened in a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
-    /// The process started.
-    Boot {
-        /// The number of this start, from 1.
-        incarnation: u32,
-    },
-    /// The process handled a message.
-    Message {
-        /// The sender.
-        from: NodeId,
-        /// The number of the message on its link, from 0; copies share it.
-        number: u64,
-    },
-    /// The process handled a timer.
-    Timer(TimerId),
-    /// The process handled a completion of its disk.
-    Disk {
-        /// The batch's token.
-        token: u64,
-    },
-    /// The process was killed; the operating system lives on.
-    Crash,
-    /// The node's machine lost power.
-    PowerLoss,
-    /// The node's machine was replaced by another one with an empty disk.
-    Replaced,
-    /// The process stopped by itself, because its disk had failed.
-    Halt,
-    /// Durable data in files of this kind on its disk was destroyed; the process is not notified.
-    Damage(FileKind),
-}
-
-impl fmt::Display for Cause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Cause::Boot { incarnation } => write!(f, "boots (incarnation {incarnation})"),
-            Cause::Message { from, number } => write!(f, "handles message {number} from {from}"),
-            Cause::Timer(timer) => write!(f, "handles timer {}", timer.0),
-            Cause::Disk { token } => write!(f, "handles completion {token} of its disk"),
-            Cause::Crash => write!(f, "crashes"),
-            Cause::PowerLoss => write!(f, "loses power"),
-            Cause::Replaced => write!(f, "gets another machine"),
-            Cause::Halt => write!(f, "stops because of its disk"),
-            Cause::Damage(files) => write!(f, "has its {files} damaged"),
-        }
-    }
 }
 
 /// A read-only view of the whole world.

@@ -4,9 +4,9 @@
 //! cell only: the queue entry stays where it is and checks the deadline again when its time comes.
 //! Only one entry per timer is valid; the others have an outdated generation.
 
-use super::clock::Clock;
-use super::system::TimerId;
-use super::time::{LocalTime, SignedNanos, WorldTime};
+use crate::clock::Clock;
+use crate::ids::TimerId;
+use crate::time::{LocalTime, SignedNanos, WorldTime};
 
 /// An entry that has to be queued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,9 +140,9 @@ impl Timers {
 
 #[cfg(test)]
 mod tests {
-    use super::super::clock::DriftPpm;
-    use super::super::time::Nanos;
     use super::*;
+    use crate::crate::clock::DriftPpm;
+    use crate::crate::time::Nanos;
 
     const TIMER: TimerId = TimerId(3);
 

@@ -16,8 +16,8 @@ pub use quorate_page::{ExplainedStep, Explanation, Finding, TracedRun};
 
 pub use self::disks::{disk_changes, lost_at_power_loss};
 pub(crate) use self::recorder::{Recorder, SentMessage};
-use super::fault::ScheduledFault;
-use super::system::{Cause, Step};
+use crate::fault::ScheduledFault;
+use crate::step::{Cause, Step};
 
 impl ScheduledFault {
     /// The event with which this fault begins.

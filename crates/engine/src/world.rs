@@ -5,23 +5,25 @@
 //! at the result. It knows nothing of what processes say to each other.
 
 mod faults;
-mod strikes;
+mod immediate_faults;
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use serde_json::Value;
 
-use super::config::{ConfigError, WorldConfig};
-use super::core::{Core, Envelope, Event, FaultEntry, Pending};
-use super::counters::{Count, Counters};
-use super::disk::Completion;
-use super::fault::{Fault, FaultError, ScheduledFault};
-use super::io::Io;
-use super::system::{Cause, Input, NoStart, NodeId, Step, System, View};
-use super::time::{Nanos, WorldTime};
-use super::timers::Checked;
-use super::trace::{self, Kind, Recorder, TraceEvent, TraceHash};
+use crate::config::{ConfigError, WorldConfig};
+use crate::counters::{Count, Counters};
+use crate::disk::Completion;
+use crate::fault::{Fault, FaultError, ScheduledFault};
+use crate::ids::NodeId;
+use crate::process_io::Io;
+use crate::step::{Cause, Step};
+use crate::system::{Input, NoStart, System, View};
+use crate::time::{Nanos, WorldTime};
+use crate::timers::Checked;
+use crate::trace::{self, Kind, Recorder, TraceEvent, TraceHash};
+use crate::world_state::{Core, Envelope, Event, FaultEntry, Pending};
 
 /// How long a process stays down after it stopped, or failed to start, because of its disk: the
 /// time that service managers wait by default.
@@ -497,8 +499,8 @@ impl<S: System> World<S> {
         self.steps += 1;
         self.last_step = Some(step);
         self.core.hash.mix_step(&step, digest);
-        if let Some(recorder) = &mut self.core.recorder {
-            recorder.begin(&step, &self.system);
+        if self.core.recorder.is_some() {
+            self.record_begin(&step);
         }
         Ok(step)
     }
@@ -506,14 +508,34 @@ impl<S: System> World<S> {
     /// Completes the step's trace line and lets the system check its invariants.
     #[inline]
     fn end_step(&mut self, step: Step) -> Result<(), Stop<S::Violation>> {
-        if let Some(recorder) = &mut self.core.recorder {
-            recorder.end(&self.system, self.nodes[step.node.index()].as_ref());
+        if self.core.recorder.is_some() {
+            self.record_end(step.node);
         }
         let view = View { nodes: &self.nodes, core: &self.core };
         match self.system.observe(&step, &view) {
             Ok(()) => Ok(()),
             Err(violation) => Err(Stop::Violation { step, violation }),
         }
+    }
+
+    #[cold]
+    fn record_begin(&mut self, step: &Step) {
+        let Some(recorder) = &mut self.core.recorder else { return };
+        let name = match step.cause {
+            Cause::Boot { .. } => self.system.node_name(step.node),
+            Cause::Timer(timer) => self.system.timer_name(step.node, timer),
+            _ => None,
+        };
+        recorder.begin(step, name);
+    }
+
+    #[cold]
+    fn record_end(&mut self, node: NodeId) {
+        let Some(recorder) = &mut self.core.recorder else { return };
+        let system = &self.system;
+        let state = self.nodes[node.index()].as_ref().map(|process| system.describe_node(process));
+        recorder
+            .end(|message| (system.describe_message(message), system.message_text(message)), state);
     }
 
     #[cold]

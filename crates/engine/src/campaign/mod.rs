@@ -11,16 +11,16 @@ mod artifacts;
 mod failure;
 mod failure_report;
 mod merge;
+mod nondeterminism;
 mod outcome;
-mod queue;
-mod record;
+mod record_file;
 mod report;
 pub mod repro;
+mod seed_queue;
 mod shard;
 mod shrink;
 mod subject;
 mod tally;
-mod twice;
 mod workers;
 
 use std::io::{self, Write as _};
@@ -38,10 +38,10 @@ pub use failure::{Failure, FailureKind};
 pub use failure_report::{Failed, FailureReport, Found, Happening, Size};
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use outcome::{ANSWERED, NO_ANSWER, NO_SERVER, Outcome, RunOptions, UNDECIDED, owned_names};
-use queue::{Order, Queue, Task};
-pub use record::{Plan, Record, RecordError};
+pub use record_file::{Plan, Record, RecordError};
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
 pub use repro::{Expected, Program};
+use seed_queue::{Order, Queue, Task};
 pub use shard::{Shard, ShardError};
 pub use shrink::{ShrinkLimits, Shrinker, Shrunk, shrink};
 pub use subject::{Limits, Schedule, Subject};
@@ -302,7 +302,7 @@ fn run_task(subject: &impl Subject, seed: Seed) -> Result<(Tally, Option<Failure
         Stream::new(NoiseSeed(seed.0), &format!("campaign/twice/{}", subject.name()), 0, 0);
     let one_in = subject.limits().twice_in;
     let twice = outcome.failure.is_some() || one_in > 0 && stream.below(one_in) == 0;
-    let differs = if twice { twice::compare(&schedule, &outcome)? } else { None };
+    let differs = if twice { nondeterminism::compare(&schedule, &outcome)? } else { None };
     let failure = differs.or_else(|| outcome.failure.clone());
     Ok((Tally::of(outcome, twice, failure.is_some(), cpu.elapsed()), failure))
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::queue::Task;
+use super::seed_queue::Task;
 use super::{ANSWERED, NO_ANSWER, NO_SERVER, UNDECIDED};
 use super::{CampaignOptions, Failure, FailureKind, Shard, Subject, Tally};
 use crate::{Count, Seed};

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Failure, FailureKind, Outcome, RunOptions, Schedule, twice};
+use super::{Failure, FailureKind, Outcome, RunOptions, Schedule, nondeterminism};
 use crate::stopwatch::Stopwatch;
 use crate::{Fault, Nanos, minimize};
 
@@ -78,7 +78,8 @@ pub fn shrink<S: Schedule>(
     let schedule = Arc::new(best);
     let outcome = schedule.run(RunOptions { trace: true })?;
     if repeats && outcome.failure.as_ref() != Some(&failure) {
-        failure = twice::nondeterminism(&schedule, [Some(&failure), outcome.failure.as_ref()]);
+        failure =
+            nondeterminism::nondeterminism(&schedule, [Some(&failure), outcome.failure.as_ref()]);
     }
     Ok(Shrunk { schedule, outcome, failure, reruns, passing })
 }

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use super::queue::{Queue, Task};
+use super::seed_queue::{Queue, Task};
 use super::{Failure, Tally};
 use crate::stopwatch::Stopwatch;
 

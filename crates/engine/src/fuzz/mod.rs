@@ -32,8 +32,8 @@
 //! plan that a failure has left.
 
 mod faults;
-mod hunt;
 mod subject;
+mod test_runner;
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -42,8 +42,8 @@ use quorate_checker::isolation;
 use quorate_history::{Consistency, History};
 
 pub use self::faults::{FaultMix, draw as draw_faults};
-pub use self::hunt::{find, run};
 pub use self::subject::{Failure, Found, Kind, Outcome, Plan, Subject};
+pub use self::test_runner::{find, run};
 use crate::campaign::{self, FailureKind, RunOptions};
 use crate::nemesis::EVENT_BUDGET;
 pub use crate::nemesis::FaultKind;
@@ -208,14 +208,14 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     /// replays it. And if the seeds [prove nothing](campaign::Report::proves_nothing).
     #[track_caller]
     pub fn run(&self, seeds: u64) {
-        hunt::run(self, seeds, self.within);
+        test_runner::run(self, seeds, self.within);
     }
 
     /// Finds the first seed that fails, and shrinks it. The same seeds give the same answer, at any
     /// number of processors.
     #[must_use]
     pub fn find(&self, first: u64, seeds: u64) -> Option<Found> {
-        hunt::find(self, first, seeds, self.within)
+        test_runner::find(self, first, seeds, self.within)
     }
 
     fn with_level(&self, history: History) -> History {

@@ -114,7 +114,7 @@ fn a_failure_names_its_test_and_the_saved_plan_fails_again() {
         "{said}"
     );
     let test = subject::Test { subject: &fuzz, name, is_test: true };
-    let failure = hunt::replay(test, file).expect("it fails again").failure;
+    let failure = test_runner::replay(test, file).expect("it fails again").failure;
     assert!(said.contains(&failure.message), "{failure:?}");
 }
 

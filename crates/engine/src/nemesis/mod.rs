@@ -32,24 +32,26 @@
 //! Every draw comes from a stream keyed by its purpose and its entity. So one more fault of one
 //! kind leaves all others as they were. This module runs nothing.
 
-mod check;
-mod faults;
-mod kinds;
-mod pattern;
-mod seeded;
+mod fault_generator;
+mod fault_patterns;
+mod fault_settings;
 mod swarm;
-mod tables;
+mod validation;
+mod world_generator;
+mod world_settings;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::check::MAX_DRIFT;
-pub use self::kinds::{
+pub use self::fault_settings::{
     BitRotSpec, ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec, Extent,
     FaultKind, FaultsSpec, InterceptSpec, MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec,
     PartitionShape, PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec,
 };
-pub use self::seeded::SeededNemesis;
-pub use self::tables::{ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec};
+pub use self::validation::MAX_DRIFT;
+pub use self::world_generator::SeededNemesis;
+pub use self::world_settings::{
+    ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
+};
 use crate::quantity::{Ppm, Within};
 use crate::{
     DiskConfig, Nanos, NetworkConfig, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Seed, System,

@@ -2,13 +2,15 @@
 //! system's unit of time.
 
 use super::Nemesis;
-use super::kinds::{
+use super::fault_settings::{
     ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec, Extent, FaultsSpec,
     NoiseSpec, OneWaySpec, PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec, all_directions,
     all_partitions, one_server,
 };
-use super::tables::{ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec};
-use super::tables::{ms, us};
+use super::world_settings::{
+    ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
+};
+use super::world_settings::{ms, us};
 use crate::Nanos;
 use crate::quantity::{Choices, Ppm, Within};
 

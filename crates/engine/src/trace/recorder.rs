@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_vfs::{DiskOp, MemDisk};
+use serde_json::Value;
 
 use super::disks::{describe, disk_changes, lost_at_power_loss};
 use super::{DiskFate, DiskOperation, Fate, Kind, Sent, TraceEvent};
+use crate::ids::{NodeId, TimerId};
 use crate::network;
-use crate::system::{Cause, NodeId, Step, System, TimerId};
+use crate::step::{Cause, Step};
 
 /// A message that was sent within the step that is being recorded.
 pub(crate) struct SentMessage<M> {
@@ -80,17 +82,18 @@ impl<M> Recorder<M> {
     }
 
     /// Begins a step's event, which stays in the trace even if the process panics in the middle.
+    /// `name` is that of the node at a boot, and that of the timer when one fires.
     #[cold]
-    pub(crate) fn begin(&mut self, step: &Step, system: &impl System) {
+    pub(crate) fn begin(&mut self, step: &Step, name: Option<String>) {
         let Step { index, time, node, cause } = *step;
         let record = self.nodes.entry(node).or_default();
         let mut caused_by = None;
         let kind = match cause {
-            Cause::Boot { incarnation } => Kind::Boot { incarnation, name: system.node_name(node) },
+            Cause::Boot { incarnation } => Kind::Boot { incarnation, name },
             Cause::Message { from, number } => Kind::message(from.0, number),
             Cause::Timer(timer) => {
                 caused_by = record.timers.get(&timer).copied();
-                Kind::Timer { timer: timer.0, name: system.timer_name(node, timer) }
+                Kind::Timer { timer: timer.0, name }
             }
             Cause::Disk { token } => {
                 if let Some(batch) = pop_batch(&mut record.completed, token) {
@@ -121,18 +124,22 @@ impl<M> Recorder<M> {
 
     /// Completes the current event with the outcome of the step.
     #[cold]
-    pub(crate) fn end<S: System<Message = M>>(&mut self, system: &S, process: Option<&S::Node>) {
+    pub(crate) fn end(
+        &mut self,
+        describe: impl Fn(&M) -> (Value, Option<String>),
+        state: Option<Value>,
+    ) {
         let described = self.sent.drain(..).map(|SentMessage { to, number, fate, message }| {
-            let mut sent =
-                Sent::new(to.0, number, to_fate(fate), system.describe_message(&message));
-            sent.text = system.message_text(&message);
+            let (json, text) = describe(&message);
+            let mut sent = Sent::new(to.0, number, to_fate(fate), json);
+            sent.text = text;
             sent
         });
         let (sent, marks) = (described.collect(), std::mem::take(&mut self.marks));
         self.is_in_step = false;
         let event = self.current();
         (event.sent, event.marks) = (sent, marks);
-        event.state = process.map(|process| system.describe_node(process));
+        event.state = state;
     }
 
     pub(crate) fn mark(&mut self, mark: &'static str) {

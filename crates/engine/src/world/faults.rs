@@ -3,15 +3,17 @@
 //! Overlaps are counted: a fault's end undoes exactly what its beginning did, so the order in which
 //! faults begin and end never matters.
 
-use super::super::clock::DriftPpm;
-use super::super::core::Event;
-use super::super::counters::Count;
-use super::super::disk::NodeDisk;
-use super::super::fault::{Fault, FileKind};
-use super::super::system::{Cause, Exposed, NodeId, System, View};
-use super::super::time::{Nanos, SignedNanos};
-use super::super::trace::{DiskFate, Kind};
 use super::{Stop, World};
+use crate::clock::DriftPpm;
+use crate::counters::Count;
+use crate::disk::NodeDisk;
+use crate::fault::{Exposed, Fault, FileKind};
+use crate::ids::NodeId;
+use crate::step::Cause;
+use crate::system::{System, View};
+use crate::time::{Nanos, SignedNanos};
+use crate::trace::{DiskFate, Kind};
+use crate::world_state::Event;
 
 impl<S: System> World<S> {
     /// Heals everything: see [`World::heal`].

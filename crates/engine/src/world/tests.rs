@@ -4,14 +4,14 @@ mod connections;
 mod disk_failures;
 mod disks;
 mod faults;
-mod probe;
 mod register;
+mod scripted_system;
 mod traces;
 mod triggers;
 
 use super::super::*;
 use super::World;
-use probe::{Probe, config, crash, ms, n, probe, scheduled};
+use scripted_system::{Probe, config, crash, ms, n, probe, scheduled};
 
 #[test]
 fn processes_start_in_order_and_talk() {

@@ -1,10 +1,12 @@
 //! Applies faults at once, even to healed nodes, for callers that test a world after its scheduled
 //! faults.
 
-use super::super::counters::Count;
-use super::super::fault::Fault;
-use super::super::system::{Cause, NodeId, System};
 use super::{Stop, World};
+use crate::counters::Count;
+use crate::fault::Fault;
+use crate::ids::NodeId;
+use crate::step::Cause;
+use crate::system::System;
 
 impl<S: System> World<S> {
     /// Kills a node's process, and keeps it down until it is [let go](World::let_go) or

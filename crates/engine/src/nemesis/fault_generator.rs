@@ -2,14 +2,14 @@
 //!
 //! Each fault has a stream of its own, keyed by its kind and its number among its kind.
 
-use super::kinds::{
+use super::fault_patterns::FaultPattern;
+use super::fault_settings::{
     BitRotSpec, ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec, Extent,
     InterceptSpec, MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec, PartitionShape,
     PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec,
 };
-use super::pattern::FaultPattern;
-use super::seeded::{SeededNemesis, drift, signed};
-use super::tables::TriggersSpec;
+use super::world_generator::{SeededNemesis, drift, signed};
+use super::world_settings::TriggersSpec;
 use crate::quantity::{Choices, Within};
 use crate::{Fault, FileKind, Nanos, NodeId, Noise, ScheduledFault, Stream, Trigger, WorldTime};
 

@@ -2,7 +2,7 @@
 //!
 //! Two nodes are connected while both processes run, and no fault blocks either direction.
 
-use crate::core::Core;
+use super::Core;
 use crate::{Nanos, NodeId, TimerId};
 
 /// The state of the connections that a process watches.

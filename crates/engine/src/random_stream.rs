@@ -9,7 +9,7 @@
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use super::time::Nanos;
+use crate::time::Nanos;
 
 /// The seed that all draws of a world derive from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

@@ -8,7 +8,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use super::time::WorldTime;
+use crate::time::WorldTime;
 
 /// Bits of a key that name the payload's slot: up to 16 million events in flight.
 const SLOT_BITS: u32 = 24;

@@ -6,10 +6,10 @@
 use quorate_history::Time;
 use quorate_vfs::{DiskOp, MemDisk};
 
-use super::core::Core;
-use super::stream::Stream;
-use super::system::{NodeId, TimerId};
-use super::time::{LocalTime, Nanos};
+use crate::ids::{NodeId, TimerId};
+use crate::random_stream::Stream;
+use crate::time::{LocalTime, Nanos};
+use crate::world_state::Core;
 
 /// All that a process can do and see during one call.
 pub struct Io<'a, M> {
@@ -107,7 +107,7 @@ impl<'a, M: Clone> Io<'a, M> {
     }
 
     /// Hands operations to the disk. They are carried out in order, after all that was submitted
-    /// before, and [`Input::Disk`](super::Input::Disk) with `token` reports when all are done. A
+    /// before, and [`Input::Disk`](crate::Input::Disk) with `token` reports when all are done. A
     /// failed operation cancels all later ones, also those of other batches. A crash in between
     /// leaves the first few of them carried out, and the process is not notified.
     ///
@@ -134,7 +134,7 @@ impl<'a, M: Clone> Io<'a, M> {
         assert!(!process.between_machines, "the machine of {node} is being replaced already");
         process.between_machines = true;
         let now = self.core.now;
-        self.core.queue.push(now, super::core::Event::Replace { node, takes });
+        self.core.queue.push(now, crate::world_state::Event::Replace { node, takes });
     }
 
     /// The node's own stream of draws for `purpose`. It runs on across restarts.
@@ -156,7 +156,7 @@ impl<'a, M: Clone> Io<'a, M> {
     }
 
     /// Reports that something has just happened here, by a name of the system's own. A fault whose
-    /// [`Trigger`](super::Trigger) waits for it strikes right after this step.
+    /// [`Trigger`](crate::Trigger) waits for it strikes right after this step.
     pub fn moment(&mut self, moment: &str) {
         self.core.moment(self.node, moment);
     }

@@ -3,35 +3,35 @@
 //! A message is intercepted when it arrives. One that was held back arrives once more when its
 //! fault is over or its link is healed, and then meets the faults of that time.
 
-use super::core::{Core, Envelope, Event};
-use super::counters::Count;
-use super::fault::Fault;
+use super::{Core, Envelope, Event};
+use crate::counters::Count;
+use crate::fault::Fault;
 
 /// An active [`Fault::Intercept`], and the messages that it holds, oldest first.
-pub(super) struct Intercept<M> {
+pub(crate) struct Intercept<M> {
     fault: u32,
     held: Vec<Envelope<M>>,
 }
 
 impl<M: Clone> Core<M> {
-    pub(super) fn begin_intercept(&mut self, fault: u32) {
+    pub(crate) fn begin_intercept(&mut self, fault: u32) {
         self.intercepts.push(Intercept { fault, held: Vec::new() });
     }
 
-    pub(super) fn end_intercept(&mut self, fault: u32) {
+    pub(crate) fn end_intercept(&mut self, fault: u32) {
         self.release_held();
         self.intercepts.retain(|intercept| intercept.fault != fault);
     }
 
     /// Lets all held messages arrive now. A fault that still applies to one takes it again.
-    pub(super) fn release_held(&mut self) {
+    pub(crate) fn release_held(&mut self) {
         for envelope in self.intercepts.iter_mut().flat_map(|intercept| intercept.held.drain(..)) {
             self.queue.push(self.now, Event::Message(envelope));
         }
     }
 
     /// The index of the first intercept that applies to an arriving message of this kind.
-    pub(super) fn intercept_for(&self, envelope: &Envelope<M>, kind: &str) -> Option<usize> {
+    pub(crate) fn intercept_for(&self, envelope: &Envelope<M>, kind: &str) -> Option<usize> {
         let applies = |intercept: &Intercept<M>| {
             let fault = &self.faults[intercept.fault as usize].scheduled.fault;
             matches!(fault, Fault::Intercept { messages, to, .. } if messages == kind && to.contains(&envelope.to))
@@ -41,7 +41,7 @@ impl<M: Clone> Core<M> {
     }
 
     /// Hands a message to the intercept at this index.
-    pub(super) fn intercept(&mut self, place: usize, envelope: Envelope<M>) {
+    pub(crate) fn intercept(&mut self, place: usize, envelope: Envelope<M>) {
         let fault = self.intercepts[place].fault;
         if !self.faults[fault as usize].took_effect {
             self.count_effect(fault);

@@ -3,25 +3,29 @@
 //! The core sends messages, arms timers, submits disk batches and counts. Only the world runs
 //! processes, so that a running process can borrow the core.
 
+mod connections;
+mod intercept;
+mod trigger;
+
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_vfs::{DiskError, DiskOp, Struck};
 
-use super::clock::{Clock, DriftPpm};
-use super::config::WorldConfig;
-use super::connections::ConnectionWatch;
-use super::counters::{Count, Counters};
-use super::disk::{DiskConfig, DiskEpoch, NodeDisk};
-use super::fault::{Fault, ScheduledFault};
-use super::intercept::Intercept;
-use super::network::{Fate, Link, NetworkConfig, Noise};
-use super::queue::EventQueue;
-use super::stream::{NameTable, NoiseSeed, Stream};
-use super::system::{NodeId, TimerId};
-use super::time::{Nanos, WorldTime};
-use super::timers::{TimerEntry, Timers, Wanted};
-use super::trace::{DiskFate, Kind, Recorder, SentMessage, TraceEvent, TraceHash};
-use super::trigger::Waiting;
+use self::connections::ConnectionWatch;
+use self::intercept::Intercept;
+use self::trigger::Waiting;
+use crate::clock::{Clock, DriftPpm};
+use crate::config::WorldConfig;
+use crate::counters::{Count, Counters};
+use crate::disk::{DiskConfig, DiskEpoch, NodeDisk};
+use crate::event_queue::EventQueue;
+use crate::fault::{Fault, ScheduledFault};
+use crate::ids::{NodeId, TimerId};
+use crate::network::{Fate, Link, NetworkConfig, Noise};
+use crate::random_stream::{NameTable, NoiseSeed, Stream};
+use crate::time::{Nanos, WorldTime};
+use crate::timers::{TimerEntry, Timers, Wanted};
+use crate::trace::{DiskFate, Kind, Recorder, SentMessage, TraceEvent, TraceHash};
 
 /// Which copy of a message this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,7 +120,7 @@ pub(crate) struct Process<M> {
     pub(crate) busy_until: WorldTime,
     /// Whether the node is healed, so that faults no longer affect it.
     pub(crate) healed: bool,
-    /// Set by [`World::keep_down`](super::World::keep_down), independently of the schedule's
+    /// Set by [`World::keep_down`](crate::World::keep_down), independently of the schedule's
     /// faults.
     pub(crate) kept_down: bool,
     pub(crate) waiting: VecDeque<Pending<M>>,
@@ -163,9 +167,9 @@ pub(crate) struct Core<M> {
     /// Active faults that have not taken effect yet. The list is mostly empty, so checks are cheap.
     pub(crate) without_effect: Vec<u32>,
     /// Faults that wait for a moment.
-    pub(super) waiting: Vec<Waiting>,
+    pub(crate) waiting: Vec<Waiting>,
     /// The active faults that intercept messages.
-    pub(super) intercepts: Vec<Intercept<M>>,
+    pub(crate) intercepts: Vec<Intercept<M>>,
     pub(crate) counters: Counters,
     marks: NameTable<u64>,
     pub(crate) hash: TraceHash,
@@ -175,7 +179,7 @@ pub(crate) struct Core<M> {
 impl<M: Clone> Core<M> {
     pub(crate) fn new(config: &WorldConfig) -> Core<M> {
         let seed = config.noise_seed;
-        let process = |(index, node): (usize, &super::config::NodeConfig)| Process {
+        let process = |(index, node): (usize, &crate::config::NodeConfig)| Process {
             clock: Clock::new(node.clock_offset, node.clock_drift),
             own_drift: node.clock_drift,
             added_drift: 0,
@@ -295,7 +299,7 @@ impl<M: Clone> Core<M> {
         true
     }
 
-    pub(super) fn note_drop(&mut self, envelope: &Envelope<M>, why: Count) {
+    pub(crate) fn note_drop(&mut self, envelope: &Envelope<M>, why: Count) {
         self.counters.one(why);
         let Envelope { from: NodeId(from), to: NodeId(to), number, .. } = *envelope;
         self.record(|| Kind::Dropped { why: why.name().to_owned(), from, to, number });

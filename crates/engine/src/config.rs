@@ -93,7 +93,7 @@ impl WorldConfig {
     /// # Errors
     /// The first value that makes no sense.
     pub fn check(&self) -> Result<(), ConfigError> {
-        const FARTHEST_OFFSET_NS: u64 = 500_000_000_000;
+        const MAX_OFFSET_NS: u64 = 500_000_000_000;
         if self.nodes.is_empty() {
             return Err(ConfigError::NoNodes);
         }
@@ -103,7 +103,7 @@ impl WorldConfig {
                 return Err(ConfigError::Drift { node, drift });
             }
             let offset = config.clock_offset;
-            if offset.as_nanos().unsigned_abs() > FARTHEST_OFFSET_NS {
+            if offset.as_nanos().unsigned_abs() > MAX_OFFSET_NS {
                 return Err(ConfigError::Offset { node, offset });
             }
         }

@@ -53,7 +53,7 @@ impl Default for DiskConfig {
 }
 
 /// A write error strikes one of this many operations: a batch or two has about as many.
-const NEXT_OPERATIONS: u64 = 6;
+const WRITE_ERROR_WINDOW: u64 = 6;
 /// The distance of bits that rot together: a prime, so that they lie in several bytes.
 const ROT_STRIDE_BITS: u64 = 11;
 
@@ -67,14 +67,14 @@ struct Batch {
 
 /// The batch at the front of the queue, once its time is known.
 #[derive(Clone, Copy, Debug)]
-struct Running {
+struct RunningBatch {
     since: WorldTime,
     takes: Nanos,
 }
 
 /// The operations in the queue that a crash left undone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Cut {
+pub(crate) struct CancelledOperations {
     /// Operations that will never be carried out.
     pub(crate) operations: u64,
 }
@@ -97,7 +97,7 @@ pub(crate) struct DiskEpoch(u32);
 pub(crate) struct NodeDisk {
     contents: MemDisk,
     queue: VecDeque<Batch>,
-    running: Option<Running>,
+    running: Option<RunningBatch>,
     epoch: DiskEpoch,
     latency: Stream,
     crash: Stream,
@@ -166,7 +166,7 @@ impl NodeDisk {
         let nominal = nominal.fold(Nanos::ZERO, Nanos::saturating_add);
         let takes = nominal.saturating_add(config.variation(batch.bits)).as_nanos();
         let takes = Nanos::from_nanos(takes.saturating_mul(factor));
-        self.running = Some(Running { since: now, takes });
+        self.running = Some(RunningBatch { since: now, takes });
         Some((now.saturating_add(takes), self.epoch))
     }
 
@@ -254,7 +254,7 @@ impl NodeDisk {
 
     /// Kills the process at `now`. Of the running batch, the operations whose time has passed are
     /// carried out, and a coin decides about the one in the middle. The rest is forgotten.
-    pub(crate) fn cut(&mut self, config: &DiskConfig, now: WorldTime) -> Cut {
+    pub(crate) fn cut(&mut self, config: &DiskConfig, now: WorldTime) -> CancelledOperations {
         let coin = self.crash.chance(500_000);
         let mut operations = self.queue.iter().map(|batch| batch.operations.len() as u64).sum();
         if let (Some(running), Some(batch)) = (self.running, self.queue.front()) {
@@ -283,7 +283,7 @@ impl NodeDisk {
         self.queue.clear();
         self.running = None;
         self.epoch = DiskEpoch(self.epoch.0.wrapping_add(1));
-        Cut { operations }
+        CancelledOperations { operations }
     }
 
     /// Cuts the machine's power: a random part of the unsynced data survives. Each power loss has
@@ -297,7 +297,8 @@ impl NodeDisk {
 
     /// Makes one of the next operations fail.
     pub(crate) fn fail_operation(&mut self) {
-        let (after, spared) = (self.failure.below(NEXT_OPERATIONS) as u32, self.failure.next_u64());
+        let (after, spared) =
+            (self.failure.below(WRITE_ERROR_WINDOW) as u32, self.failure.next_u64());
         self.contents.arm(DiskFailure::Operation { after, spared });
     }
 
@@ -321,12 +322,12 @@ impl NodeDisk {
 
     /// Arms the misdirected reads before the process reads, so that only its reads go astray and
     /// not those of observers.
-    pub(crate) fn process_reads(&mut self) {
+    pub(crate) fn arm_misdirected_reads(&mut self) {
         self.misreads.drain(..).for_each(|failure| self.contents.arm(failure));
     }
 
     /// Disarms the misdirected reads that are left, now that the process has read what it wanted.
-    pub(crate) fn process_has_read(&mut self) {
+    pub(crate) fn disarm_misdirected_reads(&mut self) {
         self.misreads = self.contents.disarm_reads();
     }
 

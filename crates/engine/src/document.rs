@@ -18,7 +18,7 @@ pub use all_errors::{Misfit, misfit, mismatch, read_all};
 #[error("{place}: {what}; {remedy}")]
 pub struct DocumentError {
     /// The location of the mistake.
-    pub place: Place,
+    pub place: Location,
     /// The mistake.
     pub what: String,
     /// The remedy.
@@ -29,7 +29,7 @@ pub struct DocumentError {
 
 /// A location in a text file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct Location {
     /// The file, by the name that the caller gave.
     pub file: String,
     /// The line, counted from 1.
@@ -38,18 +38,22 @@ pub struct Place {
     pub column: usize,
 }
 
-impl fmt::Display for Place {
+/// The old name of [`Location`].
+#[deprecated(note = "use `Location`")]
+pub type Place = Location;
+
+impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}:{}", self.file, self.line, self.column)
     }
 }
 
-impl Place {
+impl Location {
     /// The location of the byte `offset` in `text`.
-    fn of_offset(file: &str, text: &str, offset: usize) -> Place {
+    fn of_offset(file: &str, text: &str, offset: usize) -> Location {
         let before = text.get(..offset).unwrap_or(text);
         let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
-        Place {
+        Location {
             file: file.to_owned(),
             line: before.matches('\n').count() + 1,
             column: before[line_start..].chars().count() + 1,
@@ -65,7 +69,7 @@ pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentEr
         let offset = error.span().map_or(0, |span: Range<usize>| span.start);
         let (what, remedy) = explain(error.message());
         DocumentError {
-            place: Place::of_offset(file, text, offset),
+            place: Location::of_offset(file, text, offset),
             what,
             remedy,
             others: Vec::new(),
@@ -79,7 +83,12 @@ pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentEr
 /// may be a default.
 pub fn error_at(file: &str, text: &str, path: &str, what: String, remedy: String) -> DocumentError {
     let offset = offset_of(text, path);
-    DocumentError { place: Place::of_offset(file, text, offset), what, remedy, others: Vec::new() }
+    DocumentError {
+        place: Location::of_offset(file, text, offset),
+        what,
+        remedy,
+        others: Vec::new(),
+    }
 }
 
 fn offset_of(text: &str, path: &str) -> usize {
@@ -99,11 +108,11 @@ fn offset_of(text: &str, path: &str) -> usize {
     offset
 }
 
-const MISSING: &str = "the field '";
+const MISSING_FIELD_PREFIX: &str = "the field '";
 
 /// Extracts the field's name from a message about a missing field.
 fn missing_field(what: &str) -> Option<&str> {
-    what.strip_prefix(MISSING)?.strip_suffix("' is missing")
+    what.strip_prefix(MISSING_FIELD_PREFIX)?.strip_suffix("' is missing")
 }
 
 /// Splits a parser's message into the mistake and the remedy.
@@ -114,7 +123,7 @@ fn explain(message: &str) -> (String, String) {
         return (format!("unknown {noun} '{unknown}'"), remedy_for_unknown(unknown, known));
     }
     if let (true, [missing, ..]) = (message.starts_with("missing field"), names.as_slice()) {
-        return (format!("{MISSING}{missing}' is missing"), "add it".to_owned());
+        return (format!("{MISSING_FIELD_PREFIX}{missing}' is missing"), "add it".to_owned());
     }
     if let Some((what, remedy)) = message.split_once("; ") {
         return (what.to_owned(), remedy.to_owned());

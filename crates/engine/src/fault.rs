@@ -214,13 +214,13 @@ impl fmt::Display for FileKind {
 
 /// The longest delay that a fault may add to a message. Sums of such delays stay far from an
 /// overflow.
-const LONGEST_DELAY: Nanos = Nanos::from_secs(3_600);
+const MAX_DELAY: Nanos = Nanos::from_secs(3_600);
 
 /// The bits of a sector. Larger damage does not count as rot.
-const MOST_ROTTEN_BITS: u32 = 4_096;
+const MAX_ROTTEN_BITS: u32 = 4_096;
 /// At the end of a log, more flipped bits could turn a sector into zeros, which recovery takes for
 /// the end.
-pub const MOST_ROTTEN_BITS_AT_THE_END: u32 = 8;
+pub const MAX_ROTTEN_BITS_AT_LOG_END: u32 = 8;
 
 /// A fault and when it begins, or begins to wait: one entry of a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -452,7 +452,7 @@ impl Fault {
     }
 
     /// Why the fault's values are invalid in any world, if they are.
-    fn nonsense(&self) -> Option<&'static str> {
+    fn invalid_reason(&self) -> Option<&'static str> {
         match self {
             Fault::PowerLoss { nodes, .. } if has_duplicates(nodes) => {
                 Some("a node is listed twice; list it once")
@@ -467,18 +467,18 @@ impl Fault {
             }
             Fault::SlowLink { extra: delay, .. }
             | Fault::Noise { noise: Noise { delay, .. }, .. }
-                if *delay > LONGEST_DELAY =>
+                if *delay > MAX_DELAY =>
             {
                 Some("no message takes an hour longer; give at most 3600000000000 ns")
             }
             Fault::SlowDisk { factor, .. } if *factor < 2 => {
                 Some("a slow disk's factor must be at least 2")
             }
-            Fault::BitRot { bits, .. } if !(1..=MOST_ROTTEN_BITS).contains(bits) => {
+            Fault::BitRot { bits, .. } if !(1..=MAX_ROTTEN_BITS).contains(bits) => {
                 Some("rot is of at least one bit, and of at most 4096")
             }
             Fault::BitRot { files: FileKind::LogEnd, bits, .. }
-                if *bits > MOST_ROTTEN_BITS_AT_THE_END =>
+                if *bits > MAX_ROTTEN_BITS_AT_LOG_END =>
             {
                 Some("rot at the end of a log is of at most 8 bits")
             }
@@ -521,7 +521,7 @@ impl ScheduledFault {
         if self.at < now {
             return Err(FaultError::InThePast { fault: fault(), now });
         }
-        match self.fault.nonsense() {
+        match self.fault.invalid_reason() {
             Some(reason) => Err(FaultError::Senseless { fault: fault(), reason }),
             None => Ok(()),
         }

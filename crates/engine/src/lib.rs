@@ -8,11 +8,23 @@
 //! Around the world, the [`nemesis`] draws faults and a [`workload`] draws operations. A
 //! [`campaign`] runs many seeds of any subject, and reports a failure. [`fuzz`] does that for a
 //! system in one call, and [`service`] for a replicated store of which you write only the server.
+//!
+//! | part | modules |
+//! | --- | --- |
+//! | a system's interface | `system`, `process_io`, `step`, `ids` |
+//! | the event loop | `world`, `world_state`, `event_queue`, `config` |
+//! | simulated hardware | `network`, `disk`, `clock`, `timers`, `time` |
+//! | randomness and faults | `seed`, `random_stream`, `fault`, [`nemesis`] |
+//! | the record of a run | [`trace`], `digest`, `counters` |
+//! | many runs | [`campaign`], `minimize`, [`panics`], [`stopwatch`] |
+//! | tests of your own system | [`fuzz`], [`service`], [`workload`] |
+//! | input files | [`document`], [`quantity`], [`files`] |
 
 pub mod campaign;
 mod clock;
 mod config;
 mod counters;
+mod deprecated;
 mod digest;
 mod disk;
 pub mod document;
@@ -43,14 +55,15 @@ mod world_state;
 pub use clock::{Clock, DriftPpm};
 pub use config::{ConfigError, NodeConfig, WorldConfig};
 pub use counters::{Count, Counters};
+pub use deprecated::*;
 pub use digest::DigestHasher;
 pub use disk::DiskConfig;
 pub use event_queue::EventQueue;
-pub use fault::MOST_ROTTEN_BITS_AT_THE_END;
+pub use fault::MAX_ROTTEN_BITS_AT_LOG_END;
 pub use fault::{Exposed, Fault, FaultError, FileKind, ScheduledFault, Trigger};
 pub use ids::{NodeId, TimerId};
 pub use minimize::minimize;
-pub use network::{Fate, NetworkConfig, Noise};
+pub use network::{Delivery, NetworkConfig, Noise};
 pub use process_io::Io;
 pub use random_stream::scale;
 pub use random_stream::{NoiseSeed, Stream};

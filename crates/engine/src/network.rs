@@ -147,7 +147,7 @@ impl fmt::Display for Noise {
 /// How the network delivers one message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Fate {
+pub struct Delivery {
     /// The delay after which the message arrives; `None` when it is lost.
     pub arrives: Option<Nanos>,
     /// The delay of a second copy.
@@ -164,50 +164,51 @@ impl NetworkConfig {
     /// The four words decide loss, copies, jitter and delays. The delays of rare cases (a message
     /// that is held back, a late copy) are mixed out of the same words instead of being drawn, so
     /// that every message takes equally many.
-    pub fn fate(&self, bits: u128, noise: Noise) -> Fate {
+    pub fn delivery(&self, bits: u128, noise: Noise) -> Delivery {
         let words = [bits as u32, (bits >> 32) as u32, (bits >> 64) as u32, (bits >> 96) as u32];
         let picks = |word: u32| scale_u32(word, 1_000_000);
         let jitter = scale_u32(words[2], self.jitter.as_nanos() + 1);
         let usual =
             (self.base.saturating_add(Nanos::from_nanos(jitter))).saturating_add(noise.delay);
-        let mut fate = Fate { arrives: Some(usual), ..Fate::default() };
+        let mut delivery = Delivery { arrives: Some(usual), ..Delivery::default() };
 
         // One pick decides between the tail and being held back, one between the two copies.
         let (delay_pick, copy_pick) = (picks(words[3]), picks(words[1]));
         let held_ppm = self.reorder_ppm.saturating_add(noise.reorder_ppm);
         let delayed_ppm = u64::from(held_ppm) + u64::from(self.tail_ppm);
         if delay_pick < delayed_ppm {
-            fate.held_back = delay_pick < u64::from(held_ppm);
-            let longest = if fate.held_back { self.reorder } else { self.tail };
-            fate.arrives = Some(usual.saturating_add(rare(bits, 1, Nanos::ZERO, longest)));
+            delivery.held_back = delay_pick < u64::from(held_ppm);
+            let longest = if delivery.held_back { self.reorder } else { self.tail };
+            delivery.arrives = Some(usual.saturating_add(rare(bits, 1, Nanos::ZERO, longest)));
         }
         let replay_ppm = self.replay_ppm.saturating_add(noise.replay_ppm);
         let duplicate_ppm = self.duplicate_ppm.saturating_add(noise.duplicate_ppm);
         if copy_pick < u64::from(replay_ppm) {
-            let least = Nanos::from_nanos(self.replay.as_nanos() / 2);
-            fate.replay = Some(rare(bits, 2, least, self.replay));
+            let min = Nanos::from_nanos(self.replay.as_nanos() / 2);
+            delivery.replay = Some(rare(bits, 2, min, self.replay));
         } else if copy_pick < u64::from(replay_ppm) + u64::from(duplicate_ppm) {
-            fate.duplicate = Some(usual.saturating_add(rare(bits, 3, Nanos::ZERO, self.reorder)));
+            delivery.duplicate =
+                Some(usual.saturating_add(rare(bits, 3, Nanos::ZERO, self.reorder)));
         }
         if picks(words[0]) < u64::from(self.loss_ppm.saturating_add(noise.loss_ppm)) {
-            fate.arrives = None;
-            fate.duplicate = None;
-            fate.replay = None;
+            delivery.arrives = None;
+            delivery.duplicate = None;
+            delivery.replay = None;
         }
-        fate
+        delivery
     }
 }
 
 /// A duration for a rare case, mixed out of bits that were drawn already.
-fn rare(bits: u128, case: u64, least: Nanos, most: Nanos) -> Nanos {
+fn rare(bits: u128, case: u64, min: Nanos, max: Nanos) -> Nanos {
     let seed = (bits as u64) ^ ((bits >> 64) as u64).rotate_left(32);
     // SplitMix64's finaliser: every input bit reaches every output bit.
     let mut mixed = seed.wrapping_add(case.wrapping_mul(0x9e37_79b9_7f4a_7c15));
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     mixed ^= mixed >> 31;
-    let width = most.saturating_sub(least).as_nanos().saturating_add(1);
-    least + Nanos::from_nanos(crate::random_stream::scale(mixed, width))
+    let width = max.saturating_sub(min).as_nanos().saturating_add(1);
+    min + Nanos::from_nanos(crate::random_stream::scale(mixed, width))
 }
 
 /// One direction between two nodes.
@@ -251,10 +252,10 @@ impl Link {
 mod tests {
     use super::*;
 
-    fn fates(config: &NetworkConfig, noise: Noise, count: usize) -> Vec<Fate> {
+    fn fates(config: &NetworkConfig, noise: Noise, count: usize) -> Vec<Delivery> {
         let mut link = Link::default();
         let mut draw = || link.draw(NoiseSeed(5), NodeId(0), NodeId(1));
-        (0..count).map(|_| config.fate(draw(), noise)).collect()
+        (0..count).map(|_| config.delivery(draw(), noise)).collect()
     }
 
     #[test]
@@ -268,17 +269,19 @@ mod tests {
             ..NetworkConfig::default()
         };
         let fates = fates(&config, Noise::default(), 100_000);
-        let share = |is: &dyn Fn(&Fate) -> bool| fates.iter().filter(|fate| is(fate)).count();
-        assert!((9_500..10_500).contains(&share(&|fate| fate.arrives.is_none())));
-        assert!((19_000..21_000).contains(&share(&|fate| fate.held_back)));
+        let share =
+            |is: &dyn Fn(&Delivery) -> bool| fates.iter().filter(|delivery| is(delivery)).count();
+        assert!((9_500..10_500).contains(&share(&|delivery| delivery.arrives.is_none())));
+        assert!((19_000..21_000).contains(&share(&|delivery| delivery.held_back)));
         // A tenth of the copies is lost together with its original.
-        assert!((4_200..4_800).contains(&share(&|fate| fate.duplicate.is_some())));
-        assert!((800..1_000).contains(&share(&|fate| fate.replay.is_some())));
-        for fate in &fates {
+        assert!((4_200..4_800).contains(&share(&|delivery| delivery.duplicate.is_some())));
+        assert!((800..1_000).contains(&share(&|delivery| delivery.replay.is_some())));
+        for delivery in &fates {
             let longest = config.base + config.jitter + config.reorder;
-            assert!(fate.arrives.is_none_or(|delay| delay >= config.base && delay <= longest));
+            assert!(delivery.arrives.is_none_or(|delay| delay >= config.base && delay <= longest));
             assert!(
-                fate.replay
+                delivery
+                    .replay
                     .is_none_or(|delay| { delay >= Nanos::from_secs(2) && delay <= config.replay })
             );
         }
@@ -289,7 +292,7 @@ mod tests {
         let config = NetworkConfig { loss_ppm: 0, ..NetworkConfig::default() };
         let delay = Nanos::from_millis(3);
         let noise = Noise { loss_ppm: 1_000_000, ..Noise::default() };
-        assert!(fates(&config, noise, 1_000).iter().all(|fate| fate.arrives.is_none()));
+        assert!(fates(&config, noise, 1_000).iter().all(|delivery| delivery.arrives.is_none()));
         let noise = Noise { delay, ..Noise::default() };
         for (calm, noisy) in
             fates(&config, Noise::default(), 1_000).iter().zip(fates(&config, noise, 1_000))

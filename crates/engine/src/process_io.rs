@@ -9,18 +9,18 @@ use quorate_vfs::{DiskOp, MemDisk};
 use crate::ids::{NodeId, TimerId};
 use crate::random_stream::Stream;
 use crate::time::{LocalTime, Nanos};
-use crate::world_state::Core;
+use crate::world_state::WorldState;
 
 /// All that a process can do and see during one call.
 pub struct Io<'a, M> {
-    core: &'a mut Core<M>,
+    state: &'a mut WorldState<M>,
     node: NodeId,
     booting: bool,
 }
 
 impl<'a, M: Clone> Io<'a, M> {
-    pub(crate) fn new(core: &'a mut Core<M>, node: NodeId, booting: bool) -> Io<'a, M> {
-        Io { core, node, booting }
+    pub(crate) fn new(state: &'a mut WorldState<M>, node: NodeId, booting: bool) -> Io<'a, M> {
+        Io { state, node, booting }
     }
 
     /// The node whose process this is.
@@ -30,18 +30,18 @@ impl<'a, M: Clone> Io<'a, M> {
 
     /// How often the process has been started, this time included.
     pub fn incarnation(&self) -> u32 {
-        self.core.processes[self.node.index()].incarnation
+        self.state.processes[self.node.index()].incarnation
     }
 
     /// The reading of the node's clock, which a jump may set back.
     pub fn now(&self) -> LocalTime {
-        self.core.processes[self.node.index()].clock.local(self.core.now)
+        self.state.processes[self.node.index()].clock.local(self.state.now)
     }
 
     /// The world's time, for a client's [`Recorder`](quorate_history::Recorder). A process must not
     /// base decisions on it: a history has one clock, but real machines do not.
     pub fn recorded_at(&self) -> Time {
-        Time(self.core.now.as_nanos())
+        Time(self.state.now.as_nanos())
     }
 
     /// Sends a message to any node, this one included. The network may lose, delay, reorder or
@@ -50,7 +50,7 @@ impl<'a, M: Clone> Io<'a, M> {
     /// # Panics
     /// When there is no such node.
     pub fn send(&mut self, to: NodeId, message: M) {
-        self.core.send(self.node, to, message);
+        self.state.send(self.node, to, message);
     }
 
     /// Arms a timer that fires once `after` has passed on the node's clock. An armed timer gets the
@@ -59,18 +59,19 @@ impl<'a, M: Clone> Io<'a, M> {
     /// # Panics
     /// When the timer's number is above [`TimerId::MAX`].
     pub fn set_timer(&mut self, timer: TimerId, after: Nanos) {
-        self.core.set_timer(self.node, timer, after);
+        self.state.set_timer(self.node, timer, after);
     }
 
     /// Makes this step take time. Inputs that arrive meanwhile wait in order. The step's messages
     /// leave at its start.
     pub fn work_for(&mut self, duration: Nanos) {
-        self.core.processes[self.node.index()].busy_until = self.core.now.saturating_add(duration);
+        self.state.processes[self.node.index()].busy_until =
+            self.state.now.saturating_add(duration);
     }
 
     /// Disarms a timer; nothing happens when it is not armed.
     pub fn cancel_timer(&mut self, timer: TimerId) {
-        self.core.processes[self.node.index()].timers.cancel(timer);
+        self.state.processes[self.node.index()].timers.cancel(timer);
     }
 
     /// From now on, `timer` fires whenever a connection to another node breaks or is back, and
@@ -78,13 +79,13 @@ impl<'a, M: Clone> Io<'a, M> {
     /// fault blocks either direction. The process begins without connections, so it hears of each
     /// at once.
     pub fn watch_connections(&mut self, timer: TimerId) {
-        self.core.watch_connections(self.node, timer);
+        self.state.watch_connections(self.node, timer);
     }
 
     /// The changes of [watched](Io::watch_connections) connections since the last call, in their
     /// order: the other node, and whether it is connected.
     pub fn take_connection_changes(&mut self) -> Vec<(NodeId, bool)> {
-        let watch = self.core.processes[self.node.index()].watch.as_mut();
+        let watch = self.state.processes[self.node.index()].watch.as_mut();
         watch.map(|watch| std::mem::take(&mut watch.changes)).unwrap_or_default()
     }
 
@@ -94,7 +95,7 @@ impl<'a, M: Clone> Io<'a, M> {
     /// Outside of a boot, where a process submits batches instead, and on a node without a disk.
     pub fn disk(&mut self) -> &mut MemDisk {
         assert!(self.booting, "{} used its disk directly outside of a boot", self.node);
-        self.core.disk(self.node).contents_mut()
+        self.state.disk(self.node).contents_mut()
     }
 
     /// The node's disk, for reads, which take no time. A batch's changes appear only when it
@@ -103,7 +104,7 @@ impl<'a, M: Clone> Io<'a, M> {
     /// # Panics
     /// On a node without a disk.
     pub fn contents(&mut self) -> &MemDisk {
-        self.core.disk(self.node).contents()
+        self.state.disk(self.node).contents()
     }
 
     /// Hands operations to the disk. They are carried out in order, after all that was submitted
@@ -114,13 +115,13 @@ impl<'a, M: Clone> Io<'a, M> {
     /// # Panics
     /// On a node without a disk.
     pub fn submit(&mut self, token: u64, operations: Vec<DiskOp>) {
-        self.core.submit(self.node, token, operations);
+        self.state.submit(self.node, token, operations);
     }
 
     /// Stops this process because its disk has failed: right after this step it is gone, and some
     /// time later a service manager starts it again.
     pub fn halt(&mut self) {
-        self.core.processes[self.node.index()].halting = true;
+        self.state.processes[self.node.index()].halting = true;
     }
 
     /// Replaces a node's machine, as an operator would. The process and the disk are gone right
@@ -130,47 +131,47 @@ impl<'a, M: Clone> Io<'a, M> {
     /// # Panics
     /// When there is no such node, or its machine is being replaced already.
     pub fn replace_machine(&mut self, node: NodeId, takes: Nanos) {
-        let process = &mut self.core.processes[node.index()];
+        let process = &mut self.state.processes[node.index()];
         assert!(!process.between_machines, "the machine of {node} is being replaced already");
         process.between_machines = true;
-        let now = self.core.now;
-        self.core.queue.push(now, crate::world_state::Event::Replace { node, takes });
+        let now = self.state.now;
+        self.state.queue.push(now, crate::world_state::Event::Replace { node, takes });
     }
 
     /// The node's own stream of draws for `purpose`. It runs on across restarts.
     pub fn stream(&mut self, purpose: &'static str) -> &mut Stream {
-        let (seed, node) = (self.core.seed, u64::from(self.node.0));
-        let streams = &mut self.core.processes[self.node.index()].streams;
+        let (seed, node) = (self.state.seed, u64::from(self.node.0));
+        let streams = &mut self.state.processes[self.node.index()].streams;
         streams.entry(purpose, || Stream::new(seed, purpose, node, 0))
     }
 
     /// Counts that the run has reached a situation which every worthwhile test has to reach (a
     /// `sometimes` mark).
     pub fn mark(&mut self, mark: &'static str) {
-        self.core.mark(mark);
+        self.state.mark(mark);
     }
 
     /// Whether a fault waits for a moment. If none does, [`Io::moment`] need not be called.
     pub fn is_moment_awaited(&self) -> bool {
-        !self.core.waiting.is_empty()
+        !self.state.waiting.is_empty()
     }
 
     /// Reports that something has just happened here, by a name of the system's own. A fault whose
     /// [`Trigger`](crate::Trigger) waits for it strikes right after this step.
     pub fn moment(&mut self, moment: &str) {
-        self.core.moment(self.node, moment);
+        self.state.moment(self.node, moment);
     }
 
     /// Whether a trace is recorded. Nothing but the trace may depend on it.
     pub fn is_traced(&self) -> bool {
-        self.core.recorder.is_some()
+        self.state.recorder.is_some()
     }
 
     /// Adds something to the step's trace line. `describe` is called only while a trace is
     /// recorded. The explanation of a failure quotes a text such as `applies entry 7` after the
     /// node's name.
     pub fn note(&mut self, describe: impl FnOnce() -> serde_json::Value) {
-        if let Some(recorder) = &mut self.core.recorder {
+        if let Some(recorder) = &mut self.state.recorder {
             recorder.current().notes.push(describe());
         }
     }

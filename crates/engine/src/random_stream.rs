@@ -60,9 +60,9 @@ impl Stream {
     }
 
     /// A duration from `min` to `max`, both included; `min` if `max` is shorter.
-    pub fn between(&mut self, least: Nanos, most: Nanos) -> Nanos {
-        let width = most.saturating_sub(least).as_nanos().saturating_add(1);
-        least + Nanos::from_nanos(self.below(width))
+    pub fn between(&mut self, min: Nanos, max: Nanos) -> Nanos {
+        let width = max.saturating_sub(min).as_nanos().saturating_add(1);
+        min + Nanos::from_nanos(self.below(width))
     }
 
     /// True in `ppm` of a million cases.
@@ -161,12 +161,12 @@ mod tests {
         let mut stream = Stream::new(NoiseSeed(7), "test", 0, 0);
         let hits = (0..100_000).filter(|_| stream.chance(250_000)).count();
         assert!((24_000..26_000).contains(&hits), "{hits} of 100,000 at a chance of a quarter");
-        let (least, most) = (Nanos::from_nanos(10), Nanos::from_nanos(12));
-        let drawn: Vec<u64> = (0..64).map(|_| stream.between(least, most).as_nanos()).collect();
+        let (min, max) = (Nanos::from_nanos(10), Nanos::from_nanos(12));
+        let drawn: Vec<u64> = (0..64).map(|_| stream.between(min, max).as_nanos()).collect();
         for value in 10..=12 {
             assert!(drawn.contains(&value));
         }
         assert!(drawn.iter().all(|value| (10..=12).contains(value)));
-        assert_eq!(stream.between(most, least), most);
+        assert_eq!(stream.between(max, min), max);
     }
 }

@@ -14,7 +14,7 @@ use crate::ids::{NodeId, TimerId};
 use crate::process_io::Io;
 use crate::step::Step;
 use crate::time::{LocalTime, WorldTime};
-use crate::world_state::Core;
+use crate::world_state::WorldState;
 
 /// An input that a process has to handle.
 #[derive(Clone, Debug)]
@@ -143,13 +143,13 @@ pub enum NoStart {
 /// A read-only view of the whole world.
 pub struct View<'a, S: System> {
     pub(crate) nodes: &'a [Option<S::Node>],
-    pub(crate) core: &'a Core<S::Message>,
+    pub(crate) state: &'a WorldState<S::Message>,
 }
 
 impl<'a, S: System> View<'a, S> {
     /// The world's time.
     pub fn now(&self) -> WorldTime {
-        self.core.now
+        self.state.now
     }
 
     /// A running process; `None` while it is down.
@@ -166,26 +166,26 @@ impl<'a, S: System> View<'a, S> {
     /// A node's disk; `None` where it has none. Operations of a batch appear when the batch
     /// completes, or when a crash cuts it off.
     pub fn disk(&self, node: NodeId) -> Option<&'a MemDisk> {
-        self.core.processes[node.index()].disk.as_ref().map(|disk| disk.contents())
+        self.state.processes[node.index()].disk.as_ref().map(|disk| disk.contents())
     }
 
     /// How often a node's process has been started.
     pub fn incarnation(&self, node: NodeId) -> u32 {
-        self.core.processes[node.index()].incarnation
+        self.state.processes[node.index()].incarnation
     }
 
     /// The reading of a node's clock.
     pub fn local_time(&self, node: NodeId) -> LocalTime {
-        self.core.processes[node.index()].clock.local(self.core.now)
+        self.state.processes[node.index()].clock.local(self.state.now)
     }
 
     /// Whether a fault makes the process stand still.
     pub fn is_paused(&self, node: NodeId) -> bool {
-        self.core.processes[node.index()].is_paused()
+        self.state.processes[node.index()].is_paused()
     }
 
     /// Whether no fault blocks messages from `from` to `to`.
     pub fn is_open(&self, from: NodeId, to: NodeId) -> bool {
-        !self.core.link(from, to).is_blocked()
+        !self.state.link(from, to).is_blocked()
     }
 }

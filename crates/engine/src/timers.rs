@@ -10,7 +10,7 @@ use crate::time::{LocalTime, SignedNanos, WorldTime};
 
 /// An entry that has to be queued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Wanted {
+pub(crate) struct TimerWakeup {
     pub(crate) at: WorldTime,
     pub(crate) entry: TimerEntry,
 }
@@ -24,11 +24,11 @@ pub(crate) struct TimerEntry {
 
 /// The result of [`Timers::check`] for a queue entry whose time has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Checked {
+pub(crate) enum TimerStatus {
     /// The deadline has passed.
     Due,
     /// The deadline has moved, so the entry has to be queued again.
-    Later(Wanted),
+    Later(TimerWakeup),
     /// The entry is outdated, or the timer was cancelled.
     Stale,
 }
@@ -43,14 +43,14 @@ struct Slot {
 
 impl Slot {
     /// Makes sure that an entry is queued for no later than the deadline.
-    fn queue(&mut self, timer: TimerId, clock: &Clock, now: WorldTime) -> Option<Wanted> {
+    fn queue(&mut self, timer: TimerId, clock: &Clock, now: WorldTime) -> Option<TimerWakeup> {
         let at = clock.world_at(self.deadline?).max(now);
         if self.queued.is_some_and(|queued| queued <= at) {
             return None;
         }
         self.generation = self.generation.wrapping_add(1);
         self.queued = Some(at);
-        Some(Wanted { at, entry: TimerEntry { timer, generation: self.generation } })
+        Some(TimerWakeup { at, entry: TimerEntry { timer, generation: self.generation } })
     }
 }
 
@@ -68,7 +68,7 @@ impl Timers {
         deadline: LocalTime,
         clock: &Clock,
         now: WorldTime,
-    ) -> Option<Wanted> {
+    ) -> Option<TimerWakeup> {
         assert!(timer <= TimerId::MAX, "timer {} is above {}", timer.0, TimerId::MAX.0);
         let index = timer.0 as usize;
         if index >= self.slots.len() {
@@ -96,17 +96,22 @@ impl Timers {
     }
 
     /// Checks a queue entry whose time has come.
-    pub(crate) fn check(&mut self, entry: TimerEntry, clock: &Clock, now: WorldTime) -> Checked {
+    pub(crate) fn check(
+        &mut self,
+        entry: TimerEntry,
+        clock: &Clock,
+        now: WorldTime,
+    ) -> TimerStatus {
         let slot = &mut self.slots[entry.timer.0 as usize];
         if slot.generation != entry.generation {
-            return Checked::Stale;
+            return TimerStatus::Stale;
         }
         slot.queued = None;
         match slot.deadline {
-            None => Checked::Stale,
-            Some(deadline) if clock.local(now) >= deadline => Checked::Due,
+            None => TimerStatus::Stale,
+            Some(deadline) if clock.local(now) >= deadline => TimerStatus::Due,
             Some(_) => match slot.queue(entry.timer, clock, now) {
-                Some(wanted) => Checked::Later(wanted),
+                Some(wakeup) => TimerStatus::Later(wakeup),
                 None => unreachable!("a timer without an entry was not queued"),
             },
         }
@@ -132,7 +137,7 @@ impl Timers {
 
     /// The entries to queue after a change of the clock: those of timers that are now due earlier
     /// than their queued entries.
-    pub(crate) fn after_clock_change(&mut self, clock: &Clock, now: WorldTime) -> Vec<Wanted> {
+    pub(crate) fn after_clock_change(&mut self, clock: &Clock, now: WorldTime) -> Vec<TimerWakeup> {
         let slots = self.slots.iter_mut().enumerate();
         slots.filter_map(|(index, slot)| slot.queue(TimerId(index as u32), clock, now)).collect()
     }
@@ -160,11 +165,11 @@ mod tests {
         for now in 1..100 {
             assert_eq!(timers.set(TIMER, deadline(now), &clock, ms(now)), None);
         }
-        let Checked::Later(second) = timers.check(first.entry, &clock, ms(100)) else {
+        let TimerStatus::Later(second) = timers.check(first.entry, &clock, ms(100)) else {
             panic!("the deadline was moved to 199 ms");
         };
         assert_eq!(second.at, ms(199));
-        assert_eq!(timers.check(second.entry, &clock, ms(199)), Checked::Due);
+        assert_eq!(timers.check(second.entry, &clock, ms(199)), TimerStatus::Due);
         assert!(timers.take_due(TIMER, &clock, ms(199)));
         assert!(!timers.take_due(TIMER, &clock, ms(199)), "a timer fires once");
     }
@@ -180,12 +185,12 @@ mod tests {
         let late = set(&mut timers, 100);
         let early = set(&mut timers, 50);
         assert_eq!(early.at, ms(50));
-        assert_eq!(timers.check(early.entry, &clock, ms(50)), Checked::Due);
-        assert_eq!(timers.check(late.entry, &clock, ms(100)), Checked::Stale);
+        assert_eq!(timers.check(early.entry, &clock, ms(50)), TimerStatus::Due);
+        assert_eq!(timers.check(late.entry, &clock, ms(100)), TimerStatus::Stale);
         timers.clear();
         let next_life = set(&mut timers, 30);
-        assert_eq!(timers.check(early.entry, &clock, ms(50)), Checked::Stale);
+        assert_eq!(timers.check(early.entry, &clock, ms(50)), TimerStatus::Stale);
         timers.cancel(TIMER);
-        assert_eq!(timers.check(next_life.entry, &clock, ms(30)), Checked::Stale);
+        assert_eq!(timers.check(next_life.entry, &clock, ms(30)), TimerStatus::Stale);
     }
 }

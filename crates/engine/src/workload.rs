@@ -14,7 +14,7 @@ pub use self::transactions::{TransactionKind, Transactions};
 use crate::Stream;
 
 /// The maximum number of operations in a transaction.
-const MAX_TRANSACTION: u64 = 4;
+const MAX_TRANSACTION_OPERATIONS: u64 = 4;
 
 /// A kind of operations, named as the field `f` of a history names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -151,7 +151,7 @@ impl Workload {
             OperationKind::Put => KvOp::Put { key, value: text.into() }.into(),
             OperationKind::Append => KvOp::Append { key, value: text.into() }.into(),
             OperationKind::Txn => {
-                let ops = (0..=stream.below(MAX_TRANSACTION)).map(|_| {
+                let ops = (0..=stream.below(MAX_TRANSACTION_OPERATIONS)).map(|_| {
                     let kind = *stream.pick(&[OperationKind::Get, OperationKind::Append]);
                     match self.draw_on(kind, stream.below(self.keys.into()) as u32, stream) {
                         Op::Kv(op) => op,

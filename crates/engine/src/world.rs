@@ -21,13 +21,13 @@ use crate::process_io::Io;
 use crate::step::{Cause, Step};
 use crate::system::{Input, NoStart, System, View};
 use crate::time::{Nanos, WorldTime};
-use crate::timers::Checked;
+use crate::timers::TimerStatus;
 use crate::trace::{self, Kind, Recorder, TraceEvent, TraceHash};
-use crate::world_state::{Core, Envelope, Event, FaultEntry, Pending};
+use crate::world_state::{Envelope, Event, FaultEntry, PendingInput, WorldState};
 
 /// How long a process stays down after it stopped, or failed to start, because of its disk: the
 /// time that service managers wait by default.
-const RESTART_AFTER: Nanos = Nanos::from_millis(100);
+const RESTART_DELAY: Nanos = Nanos::from_millis(100);
 
 /// A seeded world in which a system lives.
 ///
@@ -36,7 +36,7 @@ const RESTART_AFTER: Nanos = Nanos::from_millis(100);
 pub struct World<S: System> {
     system: S,
     nodes: Vec<Option<S::Node>>,
-    core: Core<S::Message>,
+    state: WorldState<S::Message>,
     event_budget: u64,
     steps: u64,
     last_step: Option<Step>,
@@ -84,14 +84,14 @@ impl<S: System> World<S> {
     /// When the configuration makes no sense.
     pub fn new(config: &WorldConfig, system: S) -> Result<World<S>, ConfigError> {
         config.check()?;
-        let mut core = Core::new(config);
+        let mut state = WorldState::new(config);
         for index in 0..config.nodes.len() {
-            core.queue.push(WorldTime::ZERO, Event::Wake { node: NodeId(index as u32) });
+            state.queue.push(WorldTime::ZERO, Event::Wake { node: NodeId(index as u32) });
         }
         Ok(World {
             system,
             nodes: config.nodes.iter().map(|_| None).collect(),
-            core,
+            state,
             event_budget: config.event_budget,
             steps: 0,
             last_step: None,
@@ -124,11 +124,11 @@ impl<S: System> World<S> {
     /// # Errors
     /// When it lies in the past or does not fit this world.
     pub fn inject(&mut self, fault: ScheduledFault) -> Result<(), FaultError> {
-        let has_disk: Vec<bool> = self.core.processes.iter().map(|p| p.disk.is_some()).collect();
-        fault.check(self.core.now, &has_disk)?;
-        let index = u32::try_from(self.core.faults.len()).expect("fewer than 2^32 faults");
-        self.core.queue.push(fault.at, Event::FaultBegins(index));
-        self.core.faults.push(FaultEntry {
+        let has_disk: Vec<bool> = self.state.processes.iter().map(|p| p.disk.is_some()).collect();
+        fault.check(self.state.now, &has_disk)?;
+        let index = u32::try_from(self.state.faults.len()).expect("fewer than 2^32 faults");
+        self.state.queue.push(fault.at, Event::FaultBegins(index));
+        self.state.faults.push(FaultEntry {
             scheduled: fault,
             active: false,
             took_effect: false,
@@ -154,13 +154,13 @@ impl<S: System> World<S> {
     pub fn step_until(&mut self, until: WorldTime) -> Result<bool, Stop<S::Violation>> {
         let steps = self.steps;
         while steps == self.steps {
-            let Some((time, event)) = self.core.queue.pop_until(until) else {
-                self.core.now = self.core.now.max(until);
+            let Some((time, event)) = self.state.queue.pop_until(until) else {
+                self.state.now = self.state.now.max(until);
                 return Ok(false);
             };
-            debug_assert!(time >= self.core.now, "world time went back");
-            self.core.now = time;
-            self.carry_out(event)?;
+            debug_assert!(time >= self.state.now, "world time went back");
+            self.state.now = time;
+            self.dispatch(event)?;
         }
         Ok(true)
     }
@@ -172,12 +172,12 @@ impl<S: System> World<S> {
 
     /// Counts a mark for a situation that no single process can see.
     pub fn mark(&mut self, mark: &'static str) {
-        self.core.mark(mark);
+        self.state.mark(mark);
     }
 
     /// The world's current time.
     pub fn now(&self) -> WorldTime {
-        self.core.now
+        self.state.now
     }
 
     /// How many steps were taken.
@@ -192,22 +192,22 @@ impl<S: System> World<S> {
 
     /// The hash of all steps so far.
     pub fn trace_hash(&self) -> TraceHash {
-        self.core.hash
+        self.state.hash
     }
 
     /// The counters of all that took effect so far.
     pub fn counters(&self) -> &Counters {
-        &self.core.counters
+        &self.state.counters
     }
 
     /// The `sometimes` marks that were reached, and how often.
     pub fn marks(&self) -> BTreeMap<&'static str, u64> {
-        self.core.marks()
+        self.state.marks()
     }
 
     /// All faults that were injected, in that order, and whether each took effect so far.
     pub fn faults(&self) -> impl Iterator<Item = (&ScheduledFault, bool)> {
-        self.core.faults.iter().map(|entry| (&entry.scheduled, entry.took_effect))
+        self.state.faults.iter().map(|entry| (&entry.scheduled, entry.took_effect))
     }
 
     /// The system.
@@ -227,18 +227,18 @@ impl<S: System> World<S> {
 
     /// A read-only view of the whole world.
     pub fn view(&self) -> View<'_, S> {
-        View { nodes: &self.nodes, core: &self.core }
+        View { nodes: &self.nodes, state: &self.state }
     }
 
     /// Records an event for each step and fault from now on.
     pub fn record_trace(&mut self) {
-        self.core.recorder.get_or_insert_with(Recorder::new);
+        self.state.recorder.get_or_insert_with(Recorder::new);
     }
 
     /// Takes the events that were recorded since the last call. After a panic, the last one is the
     /// step in which it happened.
     pub fn take_events(&mut self) -> Vec<TraceEvent> {
-        self.core.recorder.as_mut().map(Recorder::take).unwrap_or_default()
+        self.state.recorder.as_mut().map(Recorder::take).unwrap_or_default()
     }
 
     /// Takes the [events](World::take_events) as lines of `trace.jsonl`.
@@ -246,74 +246,74 @@ impl<S: System> World<S> {
         trace::to_lines(&self.take_events())
     }
 
-    fn carry_out(&mut self, event: Event<S::Message>) -> Result<(), Stop<S::Violation>> {
+    fn dispatch(&mut self, event: Event<S::Message>) -> Result<(), Stop<S::Violation>> {
         match event {
             Event::Message(envelope) => {
-                if self.core.drops(&envelope) {
+                if self.state.drops(&envelope) {
                     return Ok(());
                 }
-                if !self.core.intercepts.is_empty() {
+                if !self.state.intercepts.is_empty() {
                     let kind = self.system.message_kind(&envelope.message);
-                    if let Some(place) = self.core.intercept_for(&envelope, kind) {
-                        self.core.intercept(place, envelope);
+                    if let Some(index) = self.state.intercept_for(&envelope, kind) {
+                        self.state.intercept(index, envelope);
                         return Ok(());
                     }
                 }
                 // A ready process gets the message directly: messages are most of the events, and
                 // each move of one costs time.
-                match self.core.is_ready(envelope.to) {
+                match self.state.is_ready(envelope.to) {
                     true => self.handle_message(envelope),
-                    false => self.offer(envelope.to, Pending::Message(envelope)),
+                    false => self.offer(envelope.to, PendingInput::Message(envelope)),
                 }
             }
             Event::Timer { node, entry } => {
-                let now = self.core.now;
-                let process = &mut self.core.processes[node.index()];
+                let now = self.state.now;
+                let process = &mut self.state.processes[node.index()];
                 match process.timers.check(entry, &process.clock, now) {
-                    Checked::Due => self.offer(node, Pending::Timer(entry.timer)),
-                    Checked::Later(wanted) => {
-                        self.core.queue_timer(node, wanted);
+                    TimerStatus::Due => self.offer(node, PendingInput::Timer(entry.timer)),
+                    TimerStatus::Later(wakeup) => {
+                        self.state.queue_timer(node, wakeup);
                         Ok(())
                     }
-                    Checked::Stale => Ok(()),
+                    TimerStatus::Stale => Ok(()),
                 }
             }
             Event::Disk { node, epoch } => {
-                let is_current = self.core.disk(node).is_current(epoch);
-                let may_misdirect = is_current && !self.core.without_effect.is_empty();
+                let is_current = self.state.disk(node).is_current(epoch);
+                let may_misdirect = is_current && !self.state.without_effect.is_empty();
                 let misdirected = if may_misdirect { self.misdirect_write(node) } else { None };
-                let completion = self.core.disk(node).complete(epoch);
+                let completion = self.state.disk(node).complete(epoch);
                 let Some(Completion { token, result, undone }) = completion else { return Ok(()) };
-                if let Some(recorder) = &mut self.core.recorder {
+                if let Some(recorder) = &mut self.state.recorder {
                     recorder.completed(node, token, undone);
                 }
-                self.core.count_disk_effects(node);
-                self.core.counters.one(Count::DiskBatch);
-                self.core.counters.add(Count::DiskFailure, u64::from(result.is_err()));
-                self.core.start_disk(node);
+                self.state.count_disk_effects(node);
+                self.state.counters.one(Count::DiskBatch);
+                self.state.counters.add(Count::DiskFailure, u64::from(result.is_err()));
+                self.state.start_disk(node);
                 if let Some((files, into)) = misdirected {
                     self.damaged(node, files)?;
                     if into != files {
                         self.damaged(node, into)?;
                     }
                 }
-                self.offer(node, Pending::Disk { token, result })
+                self.offer(node, PendingInput::Disk { token, result })
             }
             Event::Wake { node } => self.wake(node),
-            Event::FaultBegins(index) if self.core.waits_for_moment(index) => Ok(()),
+            Event::FaultBegins(index) if self.state.waits_for_moment(index) => Ok(()),
             Event::FaultBegins(index) => self.begin_fault(index),
             Event::FaultEnds(index) => {
                 self.end_fault(index);
                 Ok(())
             }
-            Event::Rested { node } => {
-                self.core.processes[node.index()].resting = false;
+            Event::Restart { node } => {
+                self.state.processes[node.index()].awaits_restart = false;
                 self.wake_now(node);
                 Ok(())
             }
             Event::Replace { node, takes } => self.replace(node, takes),
             Event::Replaced { node } => {
-                self.core.processes[node.index()].between_machines = false;
+                self.state.processes[node.index()].between_machines = false;
                 self.wake_now(node);
                 Ok(())
             }
@@ -324,17 +324,17 @@ impl<S: System> World<S> {
     fn offer(
         &mut self,
         node: NodeId,
-        pending: Pending<S::Message>,
+        pending: PendingInput<S::Message>,
     ) -> Result<(), Stop<S::Violation>> {
-        if self.core.is_ready(node) {
+        if self.state.is_ready(node) {
             return self.handle(node, pending);
         }
-        let process = &mut self.core.processes[node.index()];
-        if process.waiting.is_empty() && process.busy_until > self.core.now {
-            self.core.queue.push(process.busy_until, Event::Wake { node });
+        let process = &mut self.state.processes[node.index()];
+        if process.waiting.is_empty() && process.busy_until > self.state.now {
+            self.state.queue.push(process.busy_until, Event::Wake { node });
         }
         process.waiting.push_back(pending);
-        self.core
+        self.state
             .count_effects(|fault| matches!(fault, Fault::Pause { node: n, .. } if *n == node));
         Ok(())
     }
@@ -342,58 +342,58 @@ impl<S: System> World<S> {
     /// Starts a process that is no longer held down, or lets it handle the first of the inputs that
     /// had to wait. The others follow at the same instant, before any input that comes later.
     fn wake(&mut self, node: NodeId) -> Result<(), Stop<S::Violation>> {
-        let process = &mut self.core.processes[node.index()];
+        let process = &mut self.state.processes[node.index()];
         if !process.running {
             return if process.is_held_down() { Ok(()) } else { self.boot(node) };
         }
         if process.is_paused() {
             return Ok(());
         }
-        if process.busy_until > self.core.now && !process.waiting.is_empty() {
-            self.core.queue.push(process.busy_until, Event::Wake { node });
+        if process.busy_until > self.state.now && !process.waiting.is_empty() {
+            self.state.queue.push(process.busy_until, Event::Wake { node });
             return Ok(());
         }
         let Some(pending) = process.waiting.pop_front() else { return Ok(()) };
         if !process.waiting.is_empty() {
-            let now = self.core.now;
-            self.core.queue.push(now, Event::Wake { node });
+            let now = self.state.now;
+            self.state.queue.push(now, Event::Wake { node });
         }
         self.handle(node, pending)
     }
 
     fn boot(&mut self, node: NodeId) -> Result<(), Stop<S::Violation>> {
-        let process = &mut self.core.processes[node.index()];
+        let process = &mut self.state.processes[node.index()];
         assert!(!process.running, "{node} was started while it was running");
         process.running = true;
         process.incarnation += 1;
         let incarnation = process.incarnation;
         if incarnation > 1 {
-            self.core.counters.one(Count::Restart);
+            self.state.counters.one(Count::Restart);
         }
         let step = self.begin_step(node, Cause::Boot { incarnation }, 0)?;
-        self.core.process_reads(node);
-        let boot = |core: &mut Core<_>| self.system.boot(&mut Io::new(core, node, true));
-        let booted = self.core.change_disk(node, None, boot);
-        self.core.count_disk_effects(node);
+        self.state.arm_misdirected_reads(node);
+        let boot = |state: &mut WorldState<_>| self.system.boot(&mut Io::new(state, node, true));
+        let booted = self.state.change_disk(node, None, boot);
+        self.state.count_disk_effects(node);
         match booted {
             Ok(process) => {
                 self.nodes[node.index()] = Some(process);
-                self.core.update_connections();
+                self.state.update_connections();
                 self.end_step(step)?;
                 self.stop_if_halting(node)
             }
             Err(NoStart::DiskFailed) => {
-                self.core.counters.one(Count::StartFailed);
+                self.state.counters.one(Count::StartFailed);
                 self.record_error(&"its disk fails");
                 self.end_process(node);
                 self.start_later(node);
                 self.end_step(step)
             }
             Err(NoStart::Refused) => {
-                self.core.counters.one(Count::StartRefused);
+                self.state.counters.one(Count::StartRefused);
                 self.record_error(&"it refuses what its disk holds");
                 self.end_process(node);
-                self.core.processes[node.index()].refused = true;
+                self.state.processes[node.index()].refused = true;
                 self.end_step(step)
             }
         }
@@ -402,12 +402,12 @@ impl<S: System> World<S> {
     /// Stops a process that has asked for it in the last step.
     #[inline]
     fn stop_if_halting(&mut self, node: NodeId) -> Result<(), Stop<S::Violation>> {
-        if self.core.processes[node.index()].halting { self.stop(node) } else { Ok(()) }
+        if self.state.processes[node.index()].halting { self.stop(node) } else { Ok(()) }
     }
 
     #[cold]
     fn stop(&mut self, node: NodeId) -> Result<(), Stop<S::Violation>> {
-        self.core.counters.one(Count::Halt);
+        self.state.counters.one(Count::Halt);
         self.end_process(node);
         self.start_later(node);
         let step = self.begin_step(node, Cause::Halt, 0)?;
@@ -416,32 +416,32 @@ impl<S: System> World<S> {
 
     /// Starts a process again after the time that a service manager waits.
     fn start_later(&mut self, node: NodeId) {
-        let process = &mut self.core.processes[node.index()];
-        assert!(!process.resting, "{node} was not started before it was time");
-        process.resting = true;
-        let at = self.core.now.saturating_add(RESTART_AFTER);
-        self.core.queue.push(at, Event::Rested { node });
+        let process = &mut self.state.processes[node.index()];
+        assert!(!process.awaits_restart, "{node} was not started before it was time");
+        process.awaits_restart = true;
+        let at = self.state.now.saturating_add(RESTART_DELAY);
+        self.state.queue.push(at, Event::Restart { node });
     }
 
     fn handle(
         &mut self,
         node: NodeId,
-        pending: Pending<S::Message>,
+        pending: PendingInput<S::Message>,
     ) -> Result<(), Stop<S::Violation>> {
         match pending {
-            Pending::Message(envelope) => self.handle_message(envelope),
-            Pending::Timer(timer) => {
-                let now = self.core.now;
-                let process = &mut self.core.processes[node.index()];
+            PendingInput::Message(envelope) => self.handle_message(envelope),
+            PendingInput::Timer(timer) => {
+                let now = self.state.now;
+                let process = &mut self.state.processes[node.index()];
                 // The timer may have been armed anew or cancelled while the input waited.
                 if !process.timers.take_due(timer, &process.clock, now) {
                     return Ok(());
                 }
-                self.core.counters.one(Count::Timer);
+                self.state.counters.one(Count::Timer);
                 let step = self.begin_step(node, Cause::Timer(timer), 0)?;
                 self.run_process(step, Input::Timer(timer))
             }
-            Pending::Disk { token, result } => {
+            PendingInput::Disk { token, result } => {
                 let digest = token.wrapping_mul(2) | u64::from(result.is_err());
                 let step = self.begin_step(node, Cause::Disk { token }, digest)?;
                 if let Err(error) = &result {
@@ -454,11 +454,11 @@ impl<S: System> World<S> {
 
     #[inline]
     fn handle_message(&mut self, envelope: Envelope<S::Message>) -> Result<(), Stop<S::Violation>> {
-        self.core.count_handled(&envelope);
+        self.state.count_handled(&envelope);
         let Envelope { from, to, number, message, .. } = envelope;
         let digest = self.system.message_digest(&message);
         let step = self.begin_step(to, Cause::Message { from, number }, digest)?;
-        if self.core.recorder.is_some() {
+        if self.state.recorder.is_some() {
             self.record_message(&message);
         }
         self.run_process(step, Input::Message { from, message })
@@ -472,13 +472,13 @@ impl<S: System> World<S> {
     ) -> Result<(), Stop<S::Violation>> {
         let process = self.nodes[step.node.index()].as_mut().expect("only a running process runs");
         // A waiting fault may strike one of the process's reads.
-        let may_misread = !self.core.without_effect.is_empty();
+        let may_misread = !self.state.without_effect.is_empty();
         if may_misread {
-            self.core.process_reads(step.node);
+            self.state.arm_misdirected_reads(step.node);
         }
-        self.system.handle(process, input, &mut Io::new(&mut self.core, step.node, false));
+        self.system.handle(process, input, &mut Io::new(&mut self.state, step.node, false));
         if may_misread {
-            self.core.count_disk_effects(step.node);
+            self.state.count_disk_effects(step.node);
         }
         self.end_step(step)?;
         self.stop_if_halting(step.node)
@@ -493,13 +493,13 @@ impl<S: System> World<S> {
         digest: u64,
     ) -> Result<Step, Stop<S::Violation>> {
         if self.steps >= self.event_budget {
-            return Err(Stop::EventBudget { budget: self.event_budget, at: self.core.now });
+            return Err(Stop::EventBudget { budget: self.event_budget, at: self.state.now });
         }
-        let step = Step { index: self.steps, time: self.core.now, node, cause };
+        let step = Step { index: self.steps, time: self.state.now, node, cause };
         self.steps += 1;
         self.last_step = Some(step);
-        self.core.hash.mix_step(&step, digest);
-        if self.core.recorder.is_some() {
+        self.state.hash.mix_step(&step, digest);
+        if self.state.recorder.is_some() {
             self.record_begin(&step);
         }
         Ok(step)
@@ -508,10 +508,10 @@ impl<S: System> World<S> {
     /// Completes the step's trace line and lets the system check its invariants.
     #[inline]
     fn end_step(&mut self, step: Step) -> Result<(), Stop<S::Violation>> {
-        if self.core.recorder.is_some() {
+        if self.state.recorder.is_some() {
             self.record_end(step.node);
         }
-        let view = View { nodes: &self.nodes, core: &self.core };
+        let view = View { nodes: &self.nodes, state: &self.state };
         match self.system.observe(&step, &view) {
             Ok(()) => Ok(()),
             Err(violation) => Err(Stop::Violation { step, violation }),
@@ -520,7 +520,7 @@ impl<S: System> World<S> {
 
     #[cold]
     fn record_begin(&mut self, step: &Step) {
-        let Some(recorder) = &mut self.core.recorder else { return };
+        let Some(recorder) = &mut self.state.recorder else { return };
         let name = match step.cause {
             Cause::Boot { .. } => self.system.node_name(step.node),
             Cause::Timer(timer) => self.system.timer_name(step.node, timer),
@@ -531,7 +531,7 @@ impl<S: System> World<S> {
 
     #[cold]
     fn record_end(&mut self, node: NodeId) {
-        let Some(recorder) = &mut self.core.recorder else { return };
+        let Some(recorder) = &mut self.state.recorder else { return };
         let system = &self.system;
         let state = self.nodes[node.index()].as_ref().map(|process| system.describe_node(process));
         recorder
@@ -540,7 +540,7 @@ impl<S: System> World<S> {
 
     #[cold]
     fn record_message(&mut self, message: &S::Message) {
-        if let Some(recorder) = &mut self.core.recorder
+        if let Some(recorder) = &mut self.state.recorder
             && let Kind::Message { message: described, .. } = &mut recorder.current().kind
         {
             *described = self.system.describe_message(message);
@@ -549,19 +549,19 @@ impl<S: System> World<S> {
 
     #[cold]
     fn record_error(&mut self, error: &dyn fmt::Display) {
-        if let Some(recorder) = &mut self.core.recorder {
+        if let Some(recorder) = &mut self.state.recorder {
             recorder.current().error = Some(error.to_string());
         }
     }
 
     fn wake_now(&mut self, node: NodeId) {
-        let now = self.core.now;
-        self.core.queue.push(now, Event::Wake { node });
+        let now = self.state.now;
+        self.state.queue.push(now, Event::Wake { node });
     }
 
     fn ends_after(&mut self, index: u32, duration: Nanos) {
-        let end = self.core.now.saturating_add(duration);
-        self.core.queue.push(end, Event::FaultEnds(index));
+        let end = self.state.now.saturating_add(duration);
+        self.state.queue.push(end, Event::FaultEnds(index));
     }
 }
 

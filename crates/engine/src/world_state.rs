@@ -1,7 +1,7 @@
 //! The world's state without the processes: time, event queue, links, clocks, timers and disks.
 //!
-//! The core sends messages, arms timers, submits disk batches and counts. Only the world runs
-//! processes, so that a running process can borrow the core.
+//! This state sends messages, arms timers, submits disk batches and counts. Only the world runs
+//! processes, so that a running process can borrow the state.
 
 mod connections;
 mod intercept;
@@ -13,7 +13,7 @@ use quorate_vfs::{DiskError, DiskOp, Struck};
 
 use self::connections::ConnectionWatch;
 use self::intercept::Intercept;
-use self::trigger::Waiting;
+use self::trigger::ArmedTrigger;
 use crate::clock::{Clock, DriftPpm};
 use crate::config::WorldConfig;
 use crate::counters::{Count, Counters};
@@ -21,15 +21,15 @@ use crate::disk::{DiskConfig, DiskEpoch, NodeDisk};
 use crate::event_queue::EventQueue;
 use crate::fault::{Fault, ScheduledFault};
 use crate::ids::{NodeId, TimerId};
-use crate::network::{Fate, Link, NetworkConfig, Noise};
+use crate::network::{Delivery, Link, NetworkConfig, Noise};
 use crate::random_stream::{NameTable, NoiseSeed, Stream};
 use crate::time::{Nanos, WorldTime};
-use crate::timers::{TimerEntry, Timers, Wanted};
+use crate::timers::{TimerEntry, TimerWakeup, Timers};
 use crate::trace::{DiskFate, Kind, Recorder, SentMessage, TraceEvent, TraceHash};
 
 /// Which copy of a message this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Copy {
+pub(crate) enum MessageCopy {
     Original,
     Duplicate,
     Replay,
@@ -41,7 +41,7 @@ pub(crate) struct Envelope<M> {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
     pub(crate) number: u64,
-    pub(crate) copy: Copy,
+    pub(crate) copy: MessageCopy,
     /// The receiver's incarnation when the message was sent; 1 if the receiver had not started yet.
     pub(crate) incarnation: u32,
     pub(crate) message: M,
@@ -66,7 +66,7 @@ pub(crate) enum Event<M> {
     FaultBegins(u32),
     FaultEnds(u32),
     /// The restart delay of a halted process is over.
-    Rested {
+    Restart {
         node: NodeId,
     },
     /// The node's machine is replaced; the new machine is ready after this time.
@@ -82,7 +82,7 @@ pub(crate) enum Event<M> {
 
 /// An input that waits for its process.
 #[derive(Clone, Debug)]
-pub(crate) enum Pending<M> {
+pub(crate) enum PendingInput<M> {
     Message(Envelope<M>),
     Timer(TimerId),
     Disk { token: u64, result: Result<(), DiskError> },
@@ -108,7 +108,7 @@ pub(crate) struct Process<M> {
     /// The process has asked to halt after this step.
     pub(crate) halting: bool,
     /// The process has halted, and waits for its restart.
-    pub(crate) resting: bool,
+    pub(crate) awaits_restart: bool,
     /// The process refused to start from its disk.
     pub(crate) refused: bool,
     /// The number of active faults that fill the disk.
@@ -123,7 +123,7 @@ pub(crate) struct Process<M> {
     /// Set by [`World::keep_down`](crate::World::keep_down), independently of the schedule's
     /// faults.
     pub(crate) kept_down: bool,
-    pub(crate) waiting: VecDeque<Pending<M>>,
+    pub(crate) waiting: VecDeque<PendingInput<M>>,
     /// Present while the running process watches its connections.
     pub(crate) watch: Option<Box<ConnectionWatch>>,
 }
@@ -134,7 +134,8 @@ impl<M> Process<M> {
     }
 
     pub(crate) fn is_held_down(&self) -> bool {
-        let is_kept = self.between_machines || self.resting || self.refused || self.kept_down;
+        let is_kept =
+            self.between_machines || self.awaits_restart || self.refused || self.kept_down;
         is_kept || self.down > 0 && !self.healed
     }
 
@@ -153,7 +154,7 @@ pub(crate) struct FaultEntry {
     pub(crate) has_waited: bool,
 }
 
-pub(crate) struct Core<M> {
+pub(crate) struct WorldState<M> {
     pub(crate) seed: NoiseSeed,
     network: NetworkConfig,
     pub(crate) disk_config: DiskConfig,
@@ -167,7 +168,7 @@ pub(crate) struct Core<M> {
     /// Active faults that have not taken effect yet. The list is mostly empty, so checks are cheap.
     pub(crate) without_effect: Vec<u32>,
     /// Faults that wait for a moment.
-    pub(crate) waiting: Vec<Waiting>,
+    pub(crate) waiting: Vec<ArmedTrigger>,
     /// The active faults that intercept messages.
     pub(crate) intercepts: Vec<Intercept<M>>,
     pub(crate) counters: Counters,
@@ -176,8 +177,8 @@ pub(crate) struct Core<M> {
     pub(crate) recorder: Option<Recorder<M>>,
 }
 
-impl<M: Clone> Core<M> {
-    pub(crate) fn new(config: &WorldConfig) -> Core<M> {
+impl<M: Clone> WorldState<M> {
+    pub(crate) fn new(config: &WorldConfig) -> WorldState<M> {
         let seed = config.noise_seed;
         let process = |(index, node): (usize, &crate::config::NodeConfig)| Process {
             clock: Clock::new(node.clock_offset, node.clock_drift),
@@ -191,7 +192,7 @@ impl<M: Clone> Core<M> {
             running: false,
             between_machines: false,
             halting: false,
-            resting: false,
+            awaits_restart: false,
             refused: false,
             full: 0,
             down: 0,
@@ -203,7 +204,7 @@ impl<M: Clone> Core<M> {
             watch: None,
         };
         let count = config.nodes.len();
-        Core {
+        WorldState {
             seed,
             network: config.network.clone(),
             disk_config: config.disk.clone(),
@@ -248,24 +249,26 @@ impl<M: Clone> Core<M> {
         let (blocked, extra, healed) = (link.is_blocked(), link.extra_delay(), link.healed);
         self.counters.one(Count::Sent);
         let noise = if healed { Noise::default() } else { self.noise };
-        let fate = (!blocked).then(|| self.network.fate(bits, noise));
+        let delivery = (!blocked).then(|| self.network.delivery(bits, noise));
         if let Some(recorder) = &mut self.recorder {
-            recorder.sent(SentMessage { to, number, fate, message: message.clone() });
+            recorder.sent(SentMessage { to, number, delivery, message: message.clone() });
         }
         if !self.without_effect.is_empty() {
-            self.count_network_effects(from, to, bits, fate, extra);
+            self.count_network_effects(from, to, bits, delivery, extra);
         }
-        let Some(fate) = fate else {
+        let Some(delivery) = delivery else {
             self.counters.one(Count::MessageBlocked);
             return;
         };
-        let Some(delay) = fate.arrives else {
+        let Some(delay) = delivery.arrives else {
             self.counters.one(Count::MessageLost);
             return;
         };
         let base = self.now.saturating_add(extra);
         let incarnation = self.processes[to.index()].incarnation.max(1);
-        for (delay, copy) in [(fate.duplicate, Copy::Duplicate), (fate.replay, Copy::Replay)] {
+        for (delay, copy) in
+            [(delivery.duplicate, MessageCopy::Duplicate), (delivery.replay, MessageCopy::Replay)]
+        {
             if let Some(delay) = delay {
                 let message = message.clone();
                 let envelope = Envelope { from, to, number, copy, incarnation, message };
@@ -278,7 +281,8 @@ impl<M: Clone> Core<M> {
             arrives = arrives.max(link.latest);
             link.latest = arrives;
         }
-        let envelope = Envelope { from, to, number, copy: Copy::Original, incarnation, message };
+        let envelope =
+            Envelope { from, to, number, copy: MessageCopy::Original, incarnation, message };
         self.queue.push(arrives, Event::Message(envelope));
     }
 
@@ -320,9 +324,11 @@ impl<M: Clone> Core<M> {
         link.arrived = link.arrived.max(envelope.number + 1);
         match envelope.copy {
             // Adding zero avoids an unpredictable branch.
-            Copy::Original => self.counters.add(Count::MessageReordered, u64::from(overtaken)),
-            Copy::Duplicate => self.counters.one(Count::MessageDuplicated),
-            Copy::Replay => self.counters.one(Count::MessageReplayed),
+            MessageCopy::Original => {
+                self.counters.add(Count::MessageReordered, u64::from(overtaken))
+            }
+            MessageCopy::Duplicate => self.counters.one(Count::MessageDuplicated),
+            MessageCopy::Replay => self.counters.one(Count::MessageReplayed),
         }
     }
 
@@ -332,14 +338,14 @@ impl<M: Clone> Core<M> {
         }
         let process = &mut self.processes[node.index()];
         let deadline = process.clock.local(self.now).saturating_add(after);
-        let wanted = process.timers.set(timer, deadline, &process.clock, self.now);
-        if let Some(wanted) = wanted {
-            self.queue_timer(node, wanted);
+        let wakeup = process.timers.set(timer, deadline, &process.clock, self.now);
+        if let Some(wakeup) = wakeup {
+            self.queue_timer(node, wakeup);
         }
     }
 
-    pub(crate) fn queue_timer(&mut self, node: NodeId, wanted: Wanted) {
-        self.queue.push(wanted.at, Event::Timer { node, entry: wanted.entry });
+    pub(crate) fn queue_timer(&mut self, node: NodeId, wakeup: TimerWakeup) {
+        self.queue.push(wakeup.at, Event::Timer { node, entry: wakeup.entry });
     }
 
     /// Sets a clock's rate to its own drift and that of the active faults.
@@ -354,8 +360,8 @@ impl<M: Clone> Core<M> {
     /// Queues again the timers that a change of the clock made due earlier.
     pub(crate) fn requeue_timers(&mut self, node: NodeId) {
         let process = &mut self.processes[node.index()];
-        for wanted in process.timers.after_clock_change(&process.clock, self.now) {
-            self.queue_timer(node, wanted);
+        for wakeup in process.timers.after_clock_change(&process.clock, self.now) {
+            self.queue_timer(node, wakeup);
         }
     }
 
@@ -411,7 +417,7 @@ impl<M: Clone> Core<M> {
     pub(crate) fn change_disk<T>(
         &mut self,
         node: NodeId,
-        fate: Option<DiskFate>,
+        outcome: Option<DiskFate>,
         change: impl FnOnce(&mut Self) -> T,
     ) -> T {
         let disk = self.processes[node.index()].disk.as_ref().filter(|_| self.recorder.is_some());
@@ -419,7 +425,7 @@ impl<M: Clone> Core<M> {
         let result = change(self);
         let after = &self.processes[node.index()].disk;
         if let (Some(recorder), Some(before), Some(after)) = (&mut self.recorder, before, after) {
-            recorder.disk_changed(node, &before, after.contents(), fate);
+            recorder.disk_changed(node, &before, after.contents(), outcome);
         }
         result
     }
@@ -459,16 +465,16 @@ impl<M: Clone> Core<M> {
     }
 
     /// Arms the waiting misdirected reads: the process is about to read from its disk.
-    pub(crate) fn process_reads(&mut self, node: NodeId) {
+    pub(crate) fn arm_misdirected_reads(&mut self, node: NodeId) {
         if let Some(disk) = &mut self.processes[node.index()].disk {
-            disk.process_reads();
+            disk.arm_misdirected_reads();
         }
     }
 
     /// Counts the disk faults that took effect since the last call.
     pub(crate) fn count_disk_effects(&mut self, node: NodeId) {
         let Some(disk) = &mut self.processes[node.index()].disk else { return };
-        disk.process_has_read();
+        disk.disarm_misdirected_reads();
         let struck = disk.contents_mut().take_struck();
         if struck == Struck::default() {
             return;
@@ -535,13 +541,13 @@ impl<M: Clone> Core<M> {
         from: NodeId,
         to: NodeId,
         bits: u128,
-        fate: Option<Fate>,
+        delivery: Option<Delivery>,
         extra: Nanos,
     ) {
-        match fate {
+        match delivery {
             None => self.count_effects(|fault| fault.blocks(from, to)),
-            Some(fate) => {
-                let noisy = fate != self.network.fate(bits, Noise::default());
+            Some(delivery) => {
+                let noisy = delivery != self.network.delivery(bits, Noise::default());
                 self.count_effects(|fault| match fault {
                     Fault::Noise { noise, .. } => noisy && !noise.is_none(),
                     Fault::SlowLink { from: a, to: b, .. } => {

@@ -11,7 +11,7 @@ use crate::engine::trace::{self, Kind, TraceEvent};
 use crate::engine::{NodeId, WorldTime};
 
 /// Marks that change the state of a member, and their wording in the chronicle.
-const TELLING: [(&str, &str); 8] = [
+const MARK_DESCRIPTIONS: [(&str, &str); 8] = [
     ("snapshot-installed", "takes a snapshot over"),
     ("configuration-rolled-back", "takes back a change of the group"),
     ("log-repaired", "has its lost entries again"),
@@ -36,7 +36,7 @@ pub(crate) fn of_events(trace: &[TraceEvent]) -> Vec<Happening> {
 
 /// A member's state after its last step.
 #[derive(Clone, Debug, Default)]
-struct Known {
+struct MemberState {
     term: u64,
     role: String,
     vote: Option<u64>,
@@ -48,7 +48,7 @@ struct Known {
 #[derive(Default)]
 struct Writer {
     happenings: Vec<Happening>,
-    members: BTreeMap<u64, Known>,
+    members: BTreeMap<u64, MemberState>,
     /// The latest line about commits: its leader, its first entry, and its index in `happenings`.
     committing: Option<(u64, u64, usize)>,
 }
@@ -69,18 +69,18 @@ impl Writer {
             _ => {}
         }
         for mark in &event.marks {
-            let told = TELLING.iter().find(|(telling, _)| mark == telling);
-            if let Some((_, reads)) = told {
-                self.write(time, format!("{name} {reads}"));
+            let described = MARK_DESCRIPTIONS.iter().find(|(name, _)| mark == name);
+            if let Some((_, description)) = described {
+                self.write(time, format!("{name} {description}"));
             }
         }
-        if let Some(now) = event.state.as_ref().and_then(Known::read) {
+        if let Some(now) = event.state.as_ref().and_then(MemberState::read) {
             let starts_again = matches!(event.kind, Kind::Boot { incarnation: 2.., .. });
             self.compare(time, name.0.into(), now, starts_again);
         }
     }
 
-    fn compare(&mut self, time: WorldTime, node: u64, now: Known, starts_again: bool) {
+    fn compare(&mut self, time: WorldTime, node: u64, now: MemberState, starts_again: bool) {
         let name = NodeId(node as u32);
         let before = self.members.insert(node, now.clone()).unwrap_or_default();
         if starts_again {
@@ -92,8 +92,9 @@ impl Writer {
         }
         let (leads, led) = (now.role == "leader", before.role == "leader" && !starts_again);
         if leads && (!led || now.term != before.term) {
-            let for_it =
-                |(_, voter): &(&u64, &Known)| voter.term == now.term && voter.vote == Some(node);
+            let for_it = |(_, voter): &(&u64, &MemberState)| {
+                voter.term == now.term && voter.vote == Some(node)
+            };
             let voters: Vec<String> = (self.members.iter().filter(for_it))
                 .map(|(voter, _)| NodeId(*voter as u32).to_string())
                 .collect();
@@ -112,7 +113,7 @@ impl Writer {
     }
 
     /// Extends the previous line if it reports commits by the same leader.
-    fn commit(&mut self, time: WorldTime, leader: u64, before: &Known, now: &Known) {
+    fn commit(&mut self, time: WorldTime, leader: u64, before: &MemberState, now: &MemberState) {
         let line = self.happenings.len();
         let (first, at) = match self.committing {
             Some((by, first, at)) if by == leader && at + 1 == line => (first, at),
@@ -142,10 +143,10 @@ pub(crate) fn with_names(configuration: &str) -> String {
     configuration.split(' ').map(name).collect::<Vec<_>>().join(" ")
 }
 
-impl Known {
+impl MemberState {
     /// `None` if the state does not belong to a member.
-    fn read(state: &Value) -> Option<Known> {
-        Some(Known {
+    fn read(state: &Value) -> Option<MemberState> {
+        Some(MemberState {
             term: state["term"].as_u64()?,
             role: state["role"].as_str()?.to_owned(),
             vote: state["vote"].as_u64(),
@@ -191,9 +192,10 @@ mod tests {
             step(7, 0, "boot", [2, 0, 3, 1], "follower"),
             step(8, 1, "message", [3, 1, 2, 3], "follower"),
         ];
-        let told: Vec<String> = chronicle(&trace).iter().map(|line| line.text.clone()).collect();
+        let described: Vec<String> =
+            chronicle(&trace).iter().map(|line| line.text.clone()).collect();
         assert_eq!(
-            told,
+            described,
             [
                 "n0 leads in term 2, with votes of n0, n1",
                 "n0 commits entries 2 to 3",

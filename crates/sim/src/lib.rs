@@ -44,5 +44,7 @@ pub use quorate_vfs as disk;
 
 use quorate_engine::files;
 
-pub use document::{DocumentError, Place};
+#[expect(deprecated, reason = "a released path")]
+pub use document::Place;
+pub use document::{DocumentError, Location};
 pub use generate::generate;

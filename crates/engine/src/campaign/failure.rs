@@ -141,7 +141,7 @@ impl Failure {
                 violation.clone()
             }
             // A panic's message ends with its source location.
-            (FailureKind::Panic, Some((_, place))) => format!("{violation}: {place}"),
+            (FailureKind::Panic, Some((_, location))) => format!("{violation}: {location}"),
             _ => format!("{violation}: {}", without_numbers(message)),
         }
     }

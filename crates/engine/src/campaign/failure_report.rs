@@ -9,7 +9,7 @@ use super::{Artifacts, Failure, FailureKind, Program, Schedule};
 use crate::WorldTime;
 
 /// A report lists only this many events of the passing run.
-const MAX_INSTEAD: usize = 6;
+const MAX_PASSING_EVENTS_LISTED: usize = 6;
 
 /// A failing run that has not been shrunk yet.
 #[derive(Clone, Debug)]
@@ -157,7 +157,8 @@ impl<S: Schedule> FailureReport<S> {
         writeln!(f, "\nWhat happened:")?;
         self.happened.iter().try_for_each(|happening| writeln!(f, "  {happening}"))?;
         let Some((without, instead)) = &self.without else { return Ok(()) };
-        let instead = instead.iter().filter(|it| it.at <= self.failure.at).take(MAX_INSTEAD);
+        let instead =
+            instead.iter().filter(|it| it.at <= self.failure.at).take(MAX_PASSING_EVENTS_LISTED);
         let instead: String = instead.map(|happening| format!("  {happening}\n")).collect();
         let now = self.schedule.size();
         if !instead.is_empty() || now.faults + now.changes + now.operations > 1 {

@@ -10,7 +10,7 @@ use super::{Record, Shard, Tally};
 use crate::Seed;
 
 /// A merge names at most this many missing shards.
-const MOST_MISSING_NAMED: usize = 10;
+const MAX_MISSING_SHARDS_LISTED: usize = 10;
 
 /// The sum of several campaigns, which it identifies by their indexes in the input.
 #[derive(Debug)]
@@ -57,10 +57,10 @@ pub struct MergeError {
 /// If a scenario is not the same in all of them.
 pub fn merge(reports: &[Report]) -> Result<Merged, MergeError> {
     let mut scenarios: Vec<ScenarioReport> = Vec::new();
-    let mut parts: Vec<Part<'_>> = Vec::new();
+    let mut parts: Vec<ScenarioRuns<'_>> = Vec::new();
     for (campaign, report) in reports.iter().enumerate() {
         for scenario in &report.scenarios {
-            let same_name = |part: &&Part<'_>| part.scenario.name == scenario.name;
+            let same_name = |part: &&ScenarioRuns<'_>| part.scenario.name == scenario.name;
             match parts.iter().find(same_name) {
                 None => {
                     scenarios.push(ScenarioReport { runs: Tally::default(), ..scenario.clone() })
@@ -71,13 +71,13 @@ pub fn merge(reports: &[Report]) -> Result<Merged, MergeError> {
                     return Err(MergeError { scenario: scenario.name.clone(), campaigns });
                 }
             }
-            parts.push(Part { campaign, report, scenario });
+            parts.push(ScenarioRuns { campaign, report, scenario });
         }
     }
     sort_by_size(&mut parts);
     let overlaps = add_parts(&parts, &mut scenarios);
     let missing = missing_shards(reports, &overlaps);
-    let counted = (0..reports.len()).filter(|campaign| counts(*campaign, reports, &overlaps));
+    let counted = (0..reports.len()).filter(|at| counts(*at, &reports[*at], &overlaps));
     let stopped = counted.clone().filter(|at| reports[*at].ended == Ended::Stopped).collect();
     let ended = counted.map(|campaign| reports[campaign].ended).max().unwrap_or(Ended::Complete);
     let mut report = Report {
@@ -94,18 +94,18 @@ pub fn merge(reports: &[Report]) -> Result<Merged, MergeError> {
 }
 
 /// A campaign's runs of one scenario.
-struct Part<'a> {
+struct ScenarioRuns<'a> {
     campaign: usize,
     report: &'a Report,
     scenario: &'a ScenarioReport,
 }
 
-impl Part<'_> {
+impl ScenarioRuns<'_> {
     /// A seed that both have run.
-    fn common_seed(&self, other: &Part<'_>) -> Option<Seed> {
+    fn common_seed(&self, other: &ScenarioRuns<'_>) -> Option<Seed> {
         let (report, theirs) = (self.report, other.report);
         // Two shards of one campaign share no seed. There may be many of them.
-        if report.from == theirs.from && report.shard.is_beside(theirs.shard) {
+        if report.from == theirs.from && report.shard.is_sibling(theirs.shard) {
             return None;
         }
         self.first_common_seed(other).or_else(|| other.first_common_seed(self))
@@ -114,21 +114,21 @@ impl Part<'_> {
     /// The first seed of the other part that this part has run as well, if the other part begins
     /// later. The remainders by which shards divide the seeds repeat, so only a few seeds have to
     /// be looked at.
-    fn first_common_seed(&self, other: &Part<'_>) -> Option<Seed> {
+    fn first_common_seed(&self, other: &ScenarioRuns<'_>) -> Option<Seed> {
         let (report, theirs) = (self.report, other.report);
         let has_run = |seed: &Seed| {
-            let place = report.shard.place(report.from, *seed);
-            place.is_some_and(|place| place < self.scenario.runs.seeds)
+            let position = report.shard.index(report.from, *seed);
+            position.is_some_and(|position| position < self.scenario.runs.seeds)
         };
-        let places = 0..other.scenario.runs.seeds.min(report.shard.count());
-        places.map(|place| theirs.shard.seed(theirs.from, place)).find(has_run)
+        let positions = 0..other.scenario.runs.seeds.min(report.shard.count());
+        positions.map(|position| theirs.shard.seed(theirs.from, position)).find(has_run)
     }
 }
 
 /// Puts the largest parts first. The shards of one campaign are as large as all of them together,
 /// without the copies of any.
-fn sort_by_size<'a>(parts: &mut [Part<'a>]) {
-    let whole = |part: &Part<'a>| (whole_of(part.report), &part.scenario.name);
+fn sort_by_size<'a>(parts: &mut [ScenarioRuns<'a>]) {
+    let whole = |part: &ScenarioRuns<'a>| (campaign_key(part.report), &part.scenario.name);
     parts.sort_by_key(|part| Reverse(part.scenario.runs.seeds));
     let (mut sizes, mut seen) = (BTreeMap::new(), BTreeSet::new());
     for part in parts.iter().filter(|part| seen.insert((whole(part), part.report.shard))) {
@@ -139,12 +139,13 @@ fn sort_by_size<'a>(parts: &mut [Part<'a>]) {
 
 /// Adds the parts to their scenarios' sums. A part is left out if the sum already has some of its
 /// seeds.
-fn add_parts(parts: &[Part<'_>], scenarios: &mut [ScenarioReport]) -> Vec<Overlap> {
+fn add_parts(parts: &[ScenarioRuns<'_>], scenarios: &mut [ScenarioReport]) -> Vec<Overlap> {
     let mut overlaps = BTreeMap::new();
     for sum in scenarios {
-        let mut counted: Vec<&Part<'_>> = Vec::new();
+        let mut counted: Vec<&ScenarioRuns<'_>> = Vec::new();
         for part in parts.iter().filter(|part| part.scenario.name == sum.name) {
-            let common = |other: &&Part<'_>| Some((other.campaign, part.common_seed(other)?));
+            let common =
+                |other: &&ScenarioRuns<'_>| Some((other.campaign, part.common_seed(other)?));
             if let Some((other, seed)) = counted.iter().find_map(common) {
                 let (_, scenarios) =
                     overlaps.entry((part.campaign, other)).or_insert((seed, Vec::new()));
@@ -166,13 +167,13 @@ fn add_parts(parts: &[Part<'_>], scenarios: &mut [ScenarioReport]) -> Vec<Overla
 }
 
 /// Whether the sum has any runs of a campaign.
-fn counts(campaign: usize, reports: &[Report], overlaps: &[Overlap]) -> bool {
+fn counts(campaign: usize, report: &Report, overlaps: &[Overlap]) -> bool {
     let own = overlaps.iter().filter(|overlap| overlap.left_out == campaign);
-    own.map(|overlap| overlap.scenarios.len()).sum::<usize>() < reports[campaign].scenarios.len()
+    own.map(|overlap| overlap.scenarios.len()).sum::<usize>() < report.scenarios.len()
 }
 
 /// The key that all shards of one campaign share.
-fn whole_of(report: &Report) -> impl Ord {
+fn campaign_key(report: &Report) -> impl Ord {
     let names: Vec<&String> = report.scenarios.iter().map(|scenario| &scenario.name).collect();
     (report.from, report.shard.count(), names)
 }
@@ -183,11 +184,10 @@ fn whole_of(report: &Report) -> impl Ord {
 pub fn uneven_shards(records: &[Record], overlaps: &[Overlap]) -> Option<[usize; 2]> {
     let mut first = BTreeMap::new();
     records.iter().enumerate().find_map(|(at, record)| {
-        let is_left_out = overlaps.iter().any(|overlap| overlap.left_out == at);
-        if record.report.shard == Shard::WHOLE || is_left_out {
+        if record.report.shard == Shard::WHOLE || !counts(at, &record.report, overlaps) {
             return None;
         }
-        let first = *first.entry(whole_of(&record.report)).or_insert(at);
+        let first = *first.entry(campaign_key(&record.report)).or_insert(at);
         (records[first].plan.seeds != record.plan.seeds).then_some([first, at])
     })
 }
@@ -197,15 +197,15 @@ fn missing_shards(reports: &[Report], overlaps: &[Overlap]) -> Vec<Shard> {
     let mut missing = Vec::new();
     let mut known: BTreeMap<_, (BTreeSet<Shard>, bool)> = BTreeMap::new();
     for (campaign, report) in reports.iter().enumerate() {
-        let (shards, any_counts) = known.entry(whole_of(report)).or_default();
+        let (shards, any_counts) = known.entry(campaign_key(report)).or_default();
         shards.insert(report.shard);
-        *any_counts |= counts(campaign, reports, overlaps);
+        *any_counts |= counts(campaign, report, overlaps);
     }
     for (shards, _) in known.into_values().filter(|(_, counts)| *counts) {
         let all = shards.first().into_iter().flat_map(|shard| shard.all());
-        missing.extend(all.filter(|shard| !shards.contains(shard)).take(MOST_MISSING_NAMED));
+        missing.extend(all.filter(|shard| !shards.contains(shard)).take(MAX_MISSING_SHARDS_LISTED));
     }
-    missing.truncate(MOST_MISSING_NAMED);
+    missing.truncate(MAX_MISSING_SHARDS_LISTED);
     missing
 }
 
@@ -216,16 +216,16 @@ fn merge_failures(reports: &[Report], sum: &Report) -> Vec<Finding> {
     for finding in reports.iter().flat_map(|report| &report.failures) {
         alike.entry(&finding.signature).or_default().push(finding);
     }
-    let place = |finding: &Finding| sum.place(&finding.scenario, finding.seed);
+    let position = |finding: &Finding| sum.position(&finding.scenario, finding.seed);
     let join = |findings: Vec<&Finding>| {
         let runs = findings.iter().flat_map(|finding| finding.runs());
-        let runs: BTreeMap<_, _> = runs.map(|run| (sum.place(run.0, run.1), run)).collect();
-        let first = findings.into_iter().min_by_key(|finding| place(finding))?;
+        let runs: BTreeMap<_, _> = runs.map(|run| (sum.position(run.0, run.1), run)).collect();
+        let first = findings.into_iter().min_by_key(|finding| position(finding))?;
         let others = runs.into_values().filter(|run| *run != (&first.scenario, first.seed));
         let others = others.map(|(scenario, seed)| (scenario.to_owned(), seed)).collect();
         Some(Finding { others, ..first.clone() })
     };
     let mut joined: Vec<Finding> = alike.into_values().filter_map(join).collect();
-    joined.sort_by_key(place);
+    joined.sort_by_key(position);
     joined
 }

@@ -105,7 +105,8 @@ impl<S: Subject> CampaignOptions<S> {
         let queue = |seeds: &[u64]| Queue::new(seeds, self.from, self.shard, order, done());
         let mut seeds: Vec<u64> = self.batches.iter().map(|batch| batch.seeds).collect();
         if queue(&seeds).left() == Some(0)
-            && let Some(batch) = (0..seeds.len()).find(|batch| self.goes_on(*batch, report))
+            && let Some(batch) =
+                (0..seeds.len()).find(|batch| self.needs_more_seeds(*batch, report))
         {
             seeds[batch] = MAX_RUNS_FOR_MARKS;
         }
@@ -114,7 +115,7 @@ impl<S: Subject> CampaignOptions<S> {
 
     /// Whether a batch needs extra seeds: it has not failed, but falls short, perhaps by chance. A
     /// shard cannot see the others' marks, so it continues until it has reached each mark itself.
-    fn goes_on(&self, batch: usize, report: &Report) -> bool {
+    fn needs_more_seeds(&self, batch: usize, report: &Report) -> bool {
         let scenario = &report.scenarios[batch];
         scenario.falls_short()
             && report.failures.is_empty()
@@ -166,7 +167,7 @@ pub fn try_resume<S: Subject + 'static>(
     stop: &AtomicBool,
     observer: Observer<'_, S::Schedule>,
 ) -> Result<(), String> {
-    carry_out(report, options, stop, observer, &|work| drop(thread::spawn(work))).map(drop)
+    run_batches(report, options, stop, observer, &|work| drop(thread::spawn(work))).map(drop)
 }
 
 /// Runs seeds on all processors until one fails, and begins none after `within`. A hanging run ends
@@ -204,7 +205,7 @@ pub fn until_failure<S: Subject>(
     };
     thread::scope(|scope| {
         let (stop, spawn) = (AtomicBool::new(false), |work| drop(scope.spawn(work)));
-        let ended = carry_out(&mut report, &options, &stop, &mut observer, &spawn);
+        let ended = run_batches(&mut report, &options, &stop, &mut observer, &spawn);
         if !ended.unwrap_or_else(|error| panic!("{error}")) {
             for Finding { scenario, seed, violation, message, .. } in &report.failures {
                 say(format!("{scenario}: seed {seed} fails with {violation}: {message}"));
@@ -217,7 +218,7 @@ pub fn until_failure<S: Subject>(
 }
 
 /// Returns whether all runs that were begun have ended.
-fn carry_out<'a, S: Subject + 'a>(
+fn run_batches<'a, S: Subject + 'a>(
     report: &mut Report,
     options: &CampaignOptions<S>,
     stop: &AtomicBool,
@@ -263,7 +264,7 @@ fn carry_out<'a, S: Subject + 'a>(
             report.count(task, &tally);
             let failed =
                 failure.map(|it| match report.note(task, &it, S::Schedule::signature(&it)) {
-                    Some(place) => Failed::Again(place),
+                    Some(index) => Failed::Again(index),
                     None => Failed::Anew(Found::new(Arc::new(subject.schedule(task.seed)), it)),
                 });
             report.wall_ns = took();
@@ -273,7 +274,7 @@ fn carry_out<'a, S: Subject + 'a>(
             }
             observer(report, failed);
             let is_further = report.scenarios[task.batch].runs.seeds > options.share(task.batch);
-            if is_further && !options.goes_on(task.batch, report) {
+            if is_further && !options.needs_more_seeds(task.batch, report) {
                 break;
             }
         }

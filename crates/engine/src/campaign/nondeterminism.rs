@@ -26,14 +26,11 @@ pub(super) fn compare<S: Schedule>(
     let second = schedule.run(RunOptions::default())?;
     let [one, other] = [first, &second]
         .map(|run| (run.trace_hash, &run.failure, run.history.as_ref().map(|it| it.events())));
-    Ok((one != other).then(|| nondeterminism(schedule, [one.1.as_ref(), other.1.as_ref()])))
+    Ok((one != other).then(|| explain(schedule, [one.1.as_ref(), other.1.as_ref()])))
 }
 
 /// The failure of a schedule whose runs differed, and ended with these failures.
-pub(super) fn nondeterminism<S: Schedule>(
-    schedule: &Arc<S>,
-    ends: [Option<&Failure>; 2],
-) -> Failure {
+pub(super) fn explain<S: Schedule>(schedule: &Arc<S>, ends: [Option<&Failure>; 2]) -> Failure {
     let trace =
         || schedule.run(RunOptions { trace: true }).map(|run| run.trace).unwrap_or_default();
     let (first, watch) = (trace(), Stopwatch::start());

@@ -16,9 +16,9 @@ use crate::{Count, Seed};
 /// is missed that long in two of a billion campaigns.
 pub const MAX_RUNS_FOR_MARKS: u64 = 2_000;
 /// The share of a scenario's empty runs is judged only from this many runs on.
-const ENOUGH_TO_JUDGE_EMPTY: u64 = 100;
+const MIN_RUNS_TO_JUDGE_EMPTY: u64 = 100;
 /// The largest share of empty runs, in percent.
-const MOST_EMPTY_PERCENT: u64 = 2;
+const MAX_EMPTY_PERCENT: u64 = 2;
 
 /// The results of a campaign.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -132,7 +132,7 @@ impl fmt::Display for Shortcoming {
                 write!(
                     f,
                     "{scenario}: {empty} of {seeds} runs tested too little (missed floors: {}); at \
-                     most {MOST_EMPTY_PERCENT} % may",
+                     most {MAX_EMPTY_PERCENT} % may",
                     floors.join(", ")
                 )
             }
@@ -147,9 +147,9 @@ impl fmt::Display for Shortcoming {
 /// deviations. Otherwise a small campaign of a scenario that is empty in 1.5 % of its runs would
 /// fail now and then.
 fn too_many_empty(empty: u64, seeds: u64) -> bool {
-    let [empty, seeds, most] = [empty, seeds, MOST_EMPTY_PERCENT].map(u128::from);
-    let excess = (empty * 100).saturating_sub(seeds * most);
-    let variance = seeds * most * (100 - most);
+    let [empty, seeds, max] = [empty, seeds, MAX_EMPTY_PERCENT].map(u128::from);
+    let excess = (empty * 100).saturating_sub(seeds * max);
+    let variance = seeds * max * (100 - max);
     excess.saturating_mul(excess) > 9 * variance
 }
 
@@ -163,7 +163,7 @@ impl ScenarioReport {
 
     fn has_too_many_empty(&self) -> bool {
         let seeds = self.runs.seeds;
-        let is_judged = seeds >= ENOUGH_TO_JUDGE_EMPTY;
+        let is_judged = seeds >= MIN_RUNS_TO_JUDGE_EMPTY;
         self.proves_nothing() || is_judged && too_many_empty(self.runs.empty_runs(), seeds)
     }
 
@@ -198,14 +198,16 @@ impl Report {
     /// Notes the campaign's progress, each second at first and more rarely the longer it takes.
     pub(super) fn note_pace(&mut self) {
         const FIRST_STEP_NS: u64 = 1_000_000_000;
-        const MOST: usize = 128;
+        const MAX_PACE_SAMPLES: usize = 128;
         let last = self.pace.last().map_or(0, |(wall, _)| *wall);
-        if self.wall_ns.saturating_sub(last) < FIRST_STEP_NS.max(self.wall_ns / MOST as u64) {
+        if self.wall_ns.saturating_sub(last)
+            < FIRST_STEP_NS.max(self.wall_ns / MAX_PACE_SAMPLES as u64)
+        {
             return;
         }
         let runs = self.scenarios.iter().map(|scenario| scenario.runs.seeds).sum();
         self.pace.push((self.wall_ns, runs));
-        if self.pace.len() > MOST {
+        if self.pace.len() > MAX_PACE_SAMPLES {
             let mut is_odd = false;
             self.pace.retain(|_| {
                 is_odd = !is_odd;
@@ -233,8 +235,8 @@ impl Report {
     ) -> Option<usize> {
         let scenario = &self.scenarios[task.batch];
         let known = self.failures.iter().position(|finding| finding.signature == signature);
-        if let Some(place) = known {
-            self.failures[place].others.push((scenario.name.clone(), task.seed));
+        if let Some(position) = known {
+            self.failures[position].others.push((scenario.name.clone(), task.seed));
             return known;
         }
         self.failures.push(Finding {
@@ -323,12 +325,12 @@ impl Report {
     pub fn failed_runs(&self) -> Vec<(&Finding, &str, Seed)> {
         let runs = |finding| Finding::runs(finding).map(move |(name, seed)| (finding, name, seed));
         let mut runs: Vec<_> = self.failures.iter().flat_map(runs).collect();
-        runs.sort_by_key(|(_, scenario, seed)| self.place(scenario, *seed));
+        runs.sort_by_key(|(_, scenario, seed)| self.position(scenario, *seed));
         runs
     }
 
     /// A run's sort key in the campaign's order.
-    pub(super) fn place(&self, scenario: &str, seed: Seed) -> (u64, Option<usize>) {
+    pub(super) fn position(&self, scenario: &str, seed: Seed) -> (u64, Option<usize>) {
         let turn = self.scenarios.iter().position(|known| known.name == scenario);
         (seed.0.wrapping_sub(self.from.0), turn)
     }
@@ -397,9 +399,9 @@ mod tests {
     #[test]
     fn more_than_two_percent_of_empty_runs_are_too_many_unless_by_chance() {
         // 340 runs at 2 % have 6.8 empty ones, give or take 2.6.
-        let most = |seeds| (0..=seeds).take_while(|&empty| !too_many_empty(empty, seeds)).last();
-        assert_eq!(most(340), Some(14));
-        assert_eq!(most(100), Some(6));
-        assert_eq!(most(20_000), Some(459));
+        let max = |seeds| (0..=seeds).take_while(|&empty| !too_many_empty(empty, seeds)).last();
+        assert_eq!(max(340), Some(14));
+        assert_eq!(max(100), Some(6));
+        assert_eq!(max(20_000), Some(459));
     }
 }

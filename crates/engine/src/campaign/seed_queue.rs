@@ -20,7 +20,7 @@ pub(super) struct Queue {
     from: Seed,
     shard: Shard,
     order: Order,
-    turns: Vec<Turn>,
+    turns: Vec<BatchProgress>,
     handed_out: u64,
 }
 
@@ -35,7 +35,7 @@ pub(super) enum Order {
 
 /// The progress of one batch.
 #[derive(Clone, Debug)]
-struct Turn {
+struct BatchProgress {
     /// The number of its seeds in this shard that were handed out, now or earlier.
     done: u64,
     /// The number of all its seeds in this shard; `u64::MAX` without an end.
@@ -51,7 +51,7 @@ impl Queue {
         order: Order,
         done: impl IntoIterator<Item = u64>,
     ) -> Queue {
-        let turn = |(seeds, done): (&u64, u64)| Turn { done, share: shard.share(*seeds) };
+        let turn = |(seeds, done): (&u64, u64)| BatchProgress { done, share: shard.share(*seeds) };
         let turns = seeds.iter().zip(done).map(turn).collect();
         Queue { from, shard, order, turns, handed_out: 0 }
     }

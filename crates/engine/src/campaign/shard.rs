@@ -65,7 +65,7 @@ impl Shard {
     }
 
     /// Whether both shards belong to a division into the same number of shards, and differ.
-    pub(super) fn is_beside(self, other: Shard) -> bool {
+    pub(super) fn is_sibling(self, other: Shard) -> bool {
         self.of == other.of && self.number != other.number
     }
 
@@ -78,12 +78,12 @@ impl Shard {
     }
 
     /// The seed at an index in this shard, in a campaign whose first seed is `from`.
-    pub(super) fn seed(self, from: Seed, place: u64) -> Seed {
-        Seed(from.0.wrapping_add(place.wrapping_mul(self.of)).wrapping_add(self.number - 1))
+    pub(super) fn seed(self, from: Seed, index: u64) -> Seed {
+        Seed(from.0.wrapping_add(index.wrapping_mul(self.of)).wrapping_add(self.number - 1))
     }
 
     /// The index of a seed in this shard, if the shard contains it.
-    pub(super) fn place(self, from: Seed, seed: Seed) -> Option<u64> {
+    pub(super) fn index(self, from: Seed, seed: Seed) -> Option<u64> {
         let offset = seed.0.wrapping_sub(from.0);
         (offset % self.of == self.number - 1).then_some(offset / self.of)
     }
@@ -104,11 +104,11 @@ mod tests {
     #[test]
     fn the_place_of_a_seed_in_a_shard_is_the_inverse_of_the_seed_at_a_place() {
         let (from, shard) = (Seed(u64::MAX - 4), Shard { of: 3, number: 2 });
-        let seeds: Vec<Seed> = (0..3).map(|place| shard.seed(from, place)).collect();
+        let seeds: Vec<Seed> = (0..3).map(|index| shard.seed(from, index)).collect();
         assert_eq!(seeds, [Seed(u64::MAX - 3), Seed(u64::MAX), Seed(2)]);
-        for (place, seed) in (0..).zip(seeds) {
-            assert_eq!(shard.place(from, seed), Some(place));
-            assert_eq!(shard.place(from, Seed(seed.0.wrapping_add(1))), None);
+        for (index, seed) in (0..).zip(seeds) {
+            assert_eq!(shard.index(from, seed), Some(index));
+            assert_eq!(shard.index(from, Seed(seed.0.wrapping_add(1))), None);
         }
     }
 }

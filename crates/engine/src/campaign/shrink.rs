@@ -12,7 +12,7 @@ use crate::stopwatch::Stopwatch;
 use crate::{Fault, Nanos, minimize};
 
 /// At most this many schedules that lack one entry are run to find one that passes.
-const MAX_COMPARED: usize = 4;
+const MAX_PASSING_CANDIDATES: usize = 4;
 
 /// The limits of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,8 +78,7 @@ pub fn shrink<S: Schedule>(
     let schedule = Arc::new(best);
     let outcome = schedule.run(RunOptions { trace: true })?;
     if repeats && outcome.failure.as_ref() != Some(&failure) {
-        failure =
-            nondeterminism::nondeterminism(&schedule, [Some(&failure), outcome.failure.as_ref()]);
+        failure = nondeterminism::explain(&schedule, [Some(&failure), outcome.failure.as_ref()]);
     }
     Ok(Shrunk { schedule, outcome, failure, reruns, passing })
 }
@@ -188,7 +187,7 @@ fn longest_passing<S: Schedule>(schedule: &S) -> Option<(String, Arc<S>)> {
         let mut less = schedule.clone();
         (less.faults_mut().remove(at).to_string(), less)
     });
-    let candidates = without_fault.chain(schedule.without_one_entry()).take(MAX_COMPARED);
+    let candidates = without_fault.chain(schedule.without_one_entry()).take(MAX_PASSING_CANDIDATES);
     candidates
         .map(|(without, less)| (without, Arc::new(less)))
         .find(|(_, less)| less.run(RunOptions::default()).is_ok_and(|run| run.failure.is_none()))

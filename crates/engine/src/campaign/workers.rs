@@ -20,12 +20,12 @@ use crate::stopwatch::Stopwatch;
 
 /// The number of runs that may wait to be counted while the campaign looks into a failure. Each
 /// takes a few kilobytes.
-const MAX_WAITING: usize = 10_000;
+const MAX_WAITING_RESULTS: usize = 10_000;
 /// How often a campaign looks at its runs when no result comes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A run that is to be counted, or the reason why it could not be run.
-type Done = (Task, Result<(Tally, Option<Failure>), String>);
+type TaskResult = (Task, Result<(Tally, Option<Failure>), String>);
 /// The time after which a run hangs, given how long it has taken so far.
 type HangAfter<'a> = &'a dyn Fn(Task, Duration) -> Duration;
 /// Starts a thread, which may borrow for `'a`.
@@ -37,11 +37,11 @@ pub(super) struct Workers {
     over: Arc<AtomicBool>,
     /// How many of the threads share a processor.
     sharing: u32,
-    results: Receiver<thread::Result<Done>>,
+    results: Receiver<thread::Result<TaskResult>>,
     /// The tasks whose results are still due, in order.
     expected: Queue,
     /// Results that arrived before those of earlier tasks.
-    waiting: BTreeMap<u64, Done>,
+    waiting: BTreeMap<u64, TaskResult>,
 }
 
 impl Workers {
@@ -51,10 +51,10 @@ impl Workers {
         jobs: NonZeroUsize,
         spawn: Spawn<'_, 'a>,
         is_time: impl Fn() -> bool + Copy + Send + 'a,
-        run: impl Fn(Task) -> Done + Clone + Send + 'a,
+        run: impl Fn(Task) -> TaskResult + Clone + Send + 'a,
     ) -> Workers {
         let (over, tasks) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(queue.clone())));
-        let (sender, results) = mpsc::sync_channel(MAX_WAITING);
+        let (sender, results) = mpsc::sync_channel(MAX_WAITING_RESULTS);
         for _ in 0..jobs.get() {
             let (over, tasks, sender, run) =
                 (over.clone(), tasks.clone(), sender.clone(), run.clone());
@@ -82,7 +82,11 @@ impl Workers {
     ///
     /// # Panics
     /// If a worker thread has panicked.
-    pub(super) fn next(&mut self, stop: &AtomicBool, hang_after: HangAfter<'_>) -> Option<Done> {
+    pub(super) fn next(
+        &mut self,
+        stop: &AtomicBool,
+        hang_after: HangAfter<'_>,
+    ) -> Option<TaskResult> {
         let task = self.expected.next()?;
         let mut waited = Duration::ZERO;
         while waited <= hang_after(task, waited) {

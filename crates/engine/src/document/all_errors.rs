@@ -51,9 +51,9 @@ pub fn mismatch<T>(
 }
 
 /// The largest number of mistakes that are reported.
-const MOST_ERRORS: usize = 10;
+const MAX_ERRORS: usize = 10;
 /// The limit on attempts to parse the document.
-const MOST_READS: usize = 100;
+const MAX_PARSE_ATTEMPTS: usize = 100;
 /// One value of each type that an entry can have.
 const STAND_INS: [&str; 4] = ["1", "'1s'", "'1%'", "''"];
 
@@ -71,7 +71,7 @@ pub fn read_all<T: DeserializeOwned>(
     let text = format!("\n{text}");
     let mut draft = Draft { text, stand_ins: Vec::new(), changed: Vec::new() };
     let mut found = Vec::new();
-    for _ in 0..MOST_READS {
+    for _ in 0..MAX_PARSE_ATTEMPTS {
         let (mut error, next) = match read(file, &draft.text) {
             Ok(value) => match check(&value) {
                 Ok(()) if found.is_empty() => return Ok(value),
@@ -92,7 +92,7 @@ pub fn read_all<T: DeserializeOwned>(
             found.push(error);
         }
         match next.draft {
-            Some(next) if found.len() < MOST_ERRORS => draft = next,
+            Some(next) if found.len() < MAX_ERRORS => draft = next,
             _ => break,
         }
     }
@@ -121,7 +121,7 @@ struct StandIn {
 }
 
 /// How to go on after a mistake.
-struct Next {
+struct Continuation {
     /// Whether the original document has the error, and not only the draft.
     is_genuine: bool,
     /// The draft without the error; `None` if the rest cannot be parsed.
@@ -139,7 +139,7 @@ struct Entry {
 }
 
 impl Draft {
-    fn without_mistake(&self, error: &DocumentError) -> Next {
+    fn without_mistake(&self, error: &DocumentError) -> Continuation {
         let place = &error.place;
         let offset = self.offset_of_line(place.line)
             + self
@@ -157,10 +157,10 @@ impl Draft {
                 Some(table) => self.with_stand_in(name, self.line_of(table.name.start) + 1, &path),
                 None => self.with_stand_in(name, 2, &path),
             };
-            return Next { is_genuine: !self.has_changed(&path), draft };
+            return Continuation { is_genuine: !self.has_changed(&path), draft };
         }
         if let Some(place) = self.stand_ins.iter().position(|added| added.line == place.line) {
-            return Next { is_genuine: false, draft: self.with_next_value(place) };
+            return Continuation { is_genuine: false, draft: self.with_next_value(place) };
         }
         let entries = self.entries();
         let is_there = |entry: &&Entry| match entry.is_table {
@@ -168,14 +168,15 @@ impl Draft {
             false => (entry.name.start..entry.end).contains(&offset),
         };
         match entries.iter().filter(is_there).max_by_key(|entry| entry.path.len()) {
-            Some(entry) => {
-                Next { is_genuine: !self.has_changed(&entry.path), draft: self.without(entry) }
-            }
-            None => Next { is_genuine: true, draft: None },
+            Some(entry) => Continuation {
+                is_genuine: !self.has_changed(&entry.path),
+                draft: self.without(entry),
+            },
+            None => Continuation { is_genuine: true, draft: None },
         }
     }
 
-    fn without_misfit(&self, misfit: &Misfit) -> Next {
+    fn without_misfit(&self, misfit: &Misfit) -> Continuation {
         let mut paths = std::iter::once(&misfit.path[..]).chain(misfit.compared.iter().copied());
         let is_genuine = !paths.clone().any(|path| self.has_changed(path));
         let entries = self.entries();
@@ -187,7 +188,7 @@ impl Draft {
                 None => self.without(entry),
             }
         });
-        Next { is_genuine, draft }
+        Continuation { is_genuine, draft }
     }
 
     /// Leaves out all lines of an entry. They are blank then, so that the others keep their

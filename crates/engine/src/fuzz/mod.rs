@@ -230,7 +230,7 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     }
 
     /// Carries a plan out, and returns the system that is still to be judged.
-    fn carry_out(&self, plan: &Plan, wants_trace: bool) -> (campaign::Outcome, S) {
+    fn run_plan(&self, plan: &Plan, wants_trace: bool) -> (campaign::Outcome, S) {
         let disk = |_| NodeConfig { has_disk: !self.faults.diskless, ..NodeConfig::default() };
         let clients = (0..self.clients).map(|_| NodeConfig::diskless());
         let config = WorldConfig {
@@ -272,13 +272,13 @@ impl<S: System<Violation: Display>> Subject for Fuzz<S> {
     }
 
     fn outcome(&self, plan: &Plan, options: RunOptions) -> campaign::Outcome {
-        let (mut outcome, system) = self.carry_out(plan, options.trace);
+        let (mut outcome, system) = self.run_plan(plan, options.trace);
         // A panic may leave the system half changed, so its history proves nothing.
         if outcome.failure.as_ref().is_some_and(|failure| failure.kind == FailureKind::Panic) {
             return outcome;
         }
         let mut first = Some(system);
-        let mut system = || first.take().unwrap_or_else(|| self.carry_out(plan, false).1);
+        let mut system = || first.take().unwrap_or_else(|| self.run_plan(plan, false).1);
         if let Some(history) = &self.history {
             outcome.judge(self.with_level(history(system())), plan.faults_end());
         }

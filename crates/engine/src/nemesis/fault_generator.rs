@@ -27,7 +27,7 @@ impl SeededNemesis {
         clients: u32,
         members_at: &dyn Fn(Nanos) -> Vec<NodeId>,
     ) -> Vec<ScheduledFault> {
-        let mut mix = Mix {
+        let mut mix = FaultGenerator {
             seeded: self,
             pattern: &self.pattern,
             members_at,
@@ -57,7 +57,7 @@ impl SeededNemesis {
             for number in 0..faults.len() {
                 let (before, rest) = faults.split_at_mut(number);
                 let mut stream = self.stream("triggers", number as u64, 1);
-                match before.last().filter(|death| is_half_of(&rest[0], death)) {
+                match before.last().filter(|death| drops_last_messages_of(&rest[0], death)) {
                     Some(death) => rest[0].on.clone_from(&death.on),
                     None if stream.chance(triggers.share.0) && may_wait(&rest[0].fault) => {
                         rest[0].on = self.trigger(triggers, &mut stream);
@@ -89,7 +89,7 @@ impl SeededNemesis {
         let mut faults = vec![Fault::Crash { node, down_for: end }];
         let to: Vec<NodeId> = (1..servers).map(NodeId).filter(|_| stream.chance(500_000)).collect();
         if !to.is_empty() {
-            let lasts = LAST_MESSAGES.draw(&mut stream);
+            let lasts = LAST_MESSAGES_LOSS_TIME.draw(&mut stream);
             faults.push(Fault::OneWay { from: vec![node], to, lasts });
         }
         faults.into_iter().map(|fault| ScheduledFault { at, on: on.clone(), fault }).collect()
@@ -145,7 +145,7 @@ fn may_wait(fault: &Fault) -> bool {
 }
 
 /// Whether `fault` drops the last messages of the processes that `death` kills.
-fn is_half_of(fault: &ScheduledFault, death: &ScheduledFault) -> bool {
+fn drops_last_messages_of(fault: &ScheduledFault, death: &ScheduledFault) -> bool {
     let dead = match &death.fault {
         Fault::Crash { node, .. } => std::slice::from_ref(node),
         Fault::PowerLoss { nodes, .. } => nodes,
@@ -160,10 +160,11 @@ fn is_repeatable(fault: &Fault) -> bool {
 }
 
 /// How long a dead process's messages are dropped: long enough for those in flight.
-const LAST_MESSAGES: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(100));
+const LAST_MESSAGES_LOSS_TIME: Within<Nanos> =
+    Within::new(Nanos::from_millis(1), Nanos::from_millis(100));
 
 /// The shortest planned time between damage to the disks of two members.
-const DAMAGE_APART: Nanos = Nanos::from_millis(500);
+const MIN_DAMAGE_INTERVAL: Nanos = Nanos::from_millis(500);
 
 /// Leaves out damage to a disk when the disk of another member was damaged only just before.
 /// Whether that member has recovered by then is checked again when the fault is due.
@@ -173,8 +174,8 @@ fn drop_close_damage(faults: &mut Vec<ScheduledFault>) {
         let Some(node) = planned.fault.disk().filter(|_| planned.fault.destroys()) else {
             return true;
         };
-        let close =
-            last.is_some_and(|(at, other)| other != node && planned.at.since(at) < DAMAGE_APART);
+        let close = last
+            .is_some_and(|(at, other)| other != node && planned.at.since(at) < MIN_DAMAGE_INTERVAL);
         if !close {
             last = Some((planned.at, node));
         }
@@ -183,7 +184,7 @@ fn drop_close_damage(faults: &mut Vec<ScheduledFault>) {
 }
 
 /// The input of the draws, and the faults drawn so far.
-struct Mix<'a> {
+struct FaultGenerator<'a> {
     seeded: &'a SeededNemesis,
     pattern: &'a FaultPattern,
     members_at: &'a dyn Fn(Nanos) -> Vec<NodeId>,
@@ -196,13 +197,13 @@ struct Mix<'a> {
     faults: Vec<ScheduledFault>,
 }
 
-impl Mix<'_> {
+impl FaultGenerator<'_> {
     fn draw_faults<K>(
         &mut self,
         name: &'static str,
         kind: &Option<K>,
         count: impl Fn(&K) -> Within<u32>,
-        one: impl Fn(&K, WorldTime, &mut Stream, &mut Mix<'_>),
+        one: impl Fn(&K, WorldTime, &mut Stream, &mut FaultGenerator<'_>),
     ) {
         let Some(kind) = kind else { return };
         let mut stream = self.seeded.stream(name, 0, 0);
@@ -244,13 +245,13 @@ impl Mix<'_> {
                 continue;
             }
             let victim = self.any_member(stream);
-            let mut things: Vec<Fault> =
+            let mut repeated: Vec<Fault> =
                 (0..series.kinds).map(|_| stream.pick(&possible).clone()).collect();
-            things.iter_mut().flat_map(Fault::nodes_mut).for_each(|node| *node = victim);
+            repeated.iter_mut().flat_map(Fault::nodes_mut).for_each(|node| *node = victim);
             for _ in 0..series.rounds {
-                for thing in &things {
-                    self.push(at, thing.clone());
-                    at = at + thing.duration().unwrap_or(Nanos::ZERO) + series.apart;
+                for fault in &repeated {
+                    self.push(at, fault.clone());
+                    at = at + fault.duration().unwrap_or(Nanos::ZERO) + series.apart;
                 }
                 at = at + series.rest;
             }
@@ -298,7 +299,7 @@ impl Mix<'_> {
     fn victims(&self, extent: Extent, stream: &mut Stream) -> Vec<NodeId> {
         let members = self.members.len() as u64;
         let bits = stream.next_u64();
-        let between = |least: u64, most: u64| least + bits % (most.max(least) - least + 1);
+        let between = |min: u64, max: u64| min + bits % (max.max(min) - min + 1);
         let number = match extent {
             Extent::One => 1,
             Extent::Minority => between(1, (members - 1) / 2),
@@ -323,7 +324,7 @@ fn middle_of_down(planned: &ScheduledFault) -> Vec<(NodeId, WorldTime)> {
     nodes.iter().map(|node| (*node, middle)).collect()
 }
 
-fn crash(kind: &DownSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn crash(kind: &DownSpec, at: WorldTime, stream: &mut Stream, mix: &mut FaultGenerator<'_>) {
     let victims = mix.victims(*kind.victims.draw(stream), stream);
     let times = kind.times.draw(stream);
     for node in victims {
@@ -331,31 +332,31 @@ fn crash(kind: &DownSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>)
         for _ in 0..times {
             let down_for = kind.down.draw(stream);
             mix.push(at, Fault::Crash { node, down_for });
-            half_send(kind, at, &[node], stream, mix);
+            drop_last_messages(kind, at, &[node], stream, mix);
             at = at + down_for + kind.up.draw(stream);
         }
     }
 }
 
-fn power_loss(kind: &DownSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn power_loss(kind: &DownSpec, at: WorldTime, stream: &mut Stream, mix: &mut FaultGenerator<'_>) {
     let nodes = mix.victims(*kind.victims.draw(stream), stream);
     let mut at = at;
     for _ in 0..kind.times.draw(stream) {
         let down_for = kind.down.draw(stream);
         mix.push(at, Fault::PowerLoss { nodes: nodes.clone(), down_for });
-        half_send(kind, at, &nodes, stream, mix);
+        drop_last_messages(kind, at, &nodes, stream, mix);
         at = at + down_for + kind.up.draw(stream);
     }
 }
 
 /// Drops the last messages of dying processes to some of the others. A process sends its messages
 /// one by one, and a machine loses unsent packets with its power.
-fn half_send(
+fn drop_last_messages(
     kind: &DownSpec,
     at: WorldTime,
     from: &[NodeId],
     stream: &mut Stream,
-    mix: &mut Mix<'_>,
+    mix: &mut FaultGenerator<'_>,
 ) {
     // Without such losses nothing is drawn, so that the seeds of other scenarios keep their
     // schedules.
@@ -366,18 +367,23 @@ fn half_send(
     to.retain(|node| !from.contains(node));
     if !to.is_empty() {
         to.truncate(1 + stream.below(to.len() as u64) as usize);
-        let lasts = LAST_MESSAGES.draw(stream);
+        let lasts = LAST_MESSAGES_LOSS_TIME.draw(stream);
         mix.push(at, Fault::OneWay { from: from.to_vec(), to, lasts });
     }
 }
 
-fn pause(kind: &PauseSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn pause(kind: &PauseSpec, at: WorldTime, stream: &mut Stream, mix: &mut FaultGenerator<'_>) {
     for node in mix.victims(*kind.victims.draw(stream), stream) {
         mix.push(at, Fault::Pause { node, lasts: kind.lasts.draw(stream) });
     }
 }
 
-fn partition(kind: &PartitionSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn partition(
+    kind: &PartitionSpec,
+    at: WorldTime,
+    stream: &mut Stream,
+    mix: &mut FaultGenerator<'_>,
+) {
     if mix.members.len() < 2 {
         return;
     }
@@ -391,8 +397,8 @@ fn partition(kind: &PartitionSpec, at: WorldTime, stream: &mut Stream, mix: &mut
     let mut groups = match shape {
         PartitionShape::One => two_groups(1, 1),
         PartitionShape::Minority => {
-            let most = ((shuffled.len() - 1) / 2).max(1) as u64;
-            let size = 1 + stream.below(most) as usize;
+            let max = ((shuffled.len() - 1) / 2).max(1) as u64;
+            let size = 1 + stream.below(max) as usize;
             two_groups(size, size)
         }
         PartitionShape::Halves => {
@@ -426,10 +432,10 @@ fn partition(kind: &PartitionSpec, at: WorldTime, stream: &mut Stream, mix: &mut
 }
 
 /// Each member is cut off from all others but its two neighbours.
-fn ring(at: WorldTime, lasts: Nanos, members: &[NodeId], mix: &mut Mix<'_>) {
+fn ring(at: WorldTime, lasts: Nanos, members: &[NodeId], mix: &mut FaultGenerator<'_>) {
     let number = members.len();
-    for (place, member) in members.iter().enumerate() {
-        let far = (2..number.saturating_sub(1)).map(|step| members[(place + step) % number]);
+    for (index, member) in members.iter().enumerate() {
+        let far = (2..number.saturating_sub(1)).map(|step| members[(index + step) % number]);
         let to: Vec<NodeId> = far.collect();
         if !to.is_empty() {
             mix.push(at, Fault::OneWay { from: vec![*member], to, lasts });
@@ -437,7 +443,7 @@ fn ring(at: WorldTime, lasts: Nanos, members: &[NodeId], mix: &mut Mix<'_>) {
     }
 }
 
-fn one_way(kind: &OneWaySpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn one_way(kind: &OneWaySpec, at: WorldTime, stream: &mut Stream, mix: &mut FaultGenerator<'_>) {
     if mix.members.len() < 2 {
         return;
     }
@@ -456,7 +462,12 @@ fn one_way(kind: &OneWaySpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<
     mix.push(at, Fault::OneWay { from: from.to_vec(), to: to.to_vec(), lasts });
 }
 
-fn slow_link(kind: &SlowLinkSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn slow_link(
+    kind: &SlowLinkSpec,
+    at: WorldTime,
+    stream: &mut Stream,
+    mix: &mut FaultGenerator<'_>,
+) {
     if mix.members.len() < 2 {
         return;
     }
@@ -472,7 +483,12 @@ fn slow_link(kind: &SlowLinkSpec, at: WorldTime, stream: &mut Stream, mix: &mut 
     mix.push(at, Fault::SlowLink { from, to, extra, lasts });
 }
 
-fn intercept(kind: &InterceptSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn intercept(
+    kind: &InterceptSpec,
+    at: WorldTime,
+    stream: &mut Stream,
+    mix: &mut FaultGenerator<'_>,
+) {
     let nemesis = &mix.seeded.nemesis;
     let Some(messages) = pick_name(kind.messages.as_ref(), &nemesis.messages, stream) else {
         return;
@@ -485,7 +501,7 @@ fn intercept(kind: &InterceptSpec, at: WorldTime, stream: &mut Stream, mix: &mut
     mix.push(at, Fault::Intercept { messages, to, holds, lasts });
 }
 
-fn noise(kind: &NoiseSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn noise(kind: &NoiseSpec, at: WorldTime, stream: &mut Stream, mix: &mut FaultGenerator<'_>) {
     let lasts = kind.lasts.draw(stream);
     let noise = Noise {
         loss_ppm: kind.loss.draw(stream).0,
@@ -497,35 +513,60 @@ fn noise(kind: &NoiseSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>
     mix.push(at, Fault::Noise { noise, lasts });
 }
 
-fn clock_jump(kind: &ClockJumpSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn clock_jump(
+    kind: &ClockJumpSpec,
+    at: WorldTime,
+    stream: &mut Stream,
+    mix: &mut FaultGenerator<'_>,
+) {
     let node = mix.any_member(stream);
     let by = signed(kind.by.draw(stream), stream);
     mix.push(at, Fault::ClockJump { node, by });
 }
 
-fn clock_drift(kind: &ClockDriftSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn clock_drift(
+    kind: &ClockDriftSpec,
+    at: WorldTime,
+    stream: &mut Stream,
+    mix: &mut FaultGenerator<'_>,
+) {
     let node = mix.any_member(stream);
     let ppm = drift(kind.drift.draw(stream), stream);
     mix.push(at, Fault::ClockDrift { node, ppm, lasts: kind.lasts.draw(stream) });
 }
 
-fn slow_disk(kind: &SlowDiskSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn slow_disk(
+    kind: &SlowDiskSpec,
+    at: WorldTime,
+    stream: &mut Stream,
+    mix: &mut FaultGenerator<'_>,
+) {
     let node = mix.any_member(stream);
     let (factor, lasts) = (kind.factor.draw(stream), kind.lasts.draw(stream));
     mix.push(at, Fault::SlowDisk { node, factor, lasts });
 }
 
-fn write_error(_: &DiskErrorSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn write_error(
+    _: &DiskErrorSpec,
+    at: WorldTime,
+    stream: &mut Stream,
+    mix: &mut FaultGenerator<'_>,
+) {
     let node = mix.any_member(stream);
     mix.push(at, Fault::WriteError { node });
 }
 
-fn sync_error(_: &DiskErrorSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn sync_error(_: &DiskErrorSpec, at: WorldTime, stream: &mut Stream, mix: &mut FaultGenerator<'_>) {
     let node = mix.any_member(stream);
     mix.push(at, Fault::SyncError { node });
 }
 
-fn disk_full(kind: &DiskFullSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn disk_full(
+    kind: &DiskFullSpec,
+    at: WorldTime,
+    stream: &mut Stream,
+    mix: &mut FaultGenerator<'_>,
+) {
     let victims = mix.victims(*kind.victims.draw(stream), stream);
     let lasts = kind.lasts.draw(stream);
     for node in victims {
@@ -533,7 +574,7 @@ fn disk_full(kind: &DiskFullSpec, at: WorldTime, stream: &mut Stream, mix: &mut 
     }
 }
 
-fn bit_rot(kind: &BitRotSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn bit_rot(kind: &BitRotSpec, at: WorldTime, stream: &mut Stream, mix: &mut FaultGenerator<'_>) {
     let node = mix.any_member(stream);
     let (files, bits) = (*kind.files.draw(stream), kind.bits.draw(stream));
     let (node, at) = match files {
@@ -547,7 +588,12 @@ fn bit_rot(kind: &BitRotSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<
 
 /// A misdirected write never strikes the log. A log record that was not written, though the disk
 /// said so, looks like one that was never to be written, and a vote may be lost with it.
-fn misdirected_write(_: &MisdirectedSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn misdirected_write(
+    _: &MisdirectedSpec,
+    at: WorldTime,
+    stream: &mut Stream,
+    mix: &mut FaultGenerator<'_>,
+) {
     let node = mix.any_member(stream);
     let files = *stream.pick(&[FileKind::Store, FileKind::Store, FileKind::Snapshot]);
     let into = *stream.pick(&[FileKind::Store, FileKind::Snapshot, FileKind::Log]);
@@ -557,7 +603,12 @@ fn misdirected_write(_: &MisdirectedSpec, at: WorldTime, stream: &mut Stream, mi
 
 /// A misdirected read never strikes the log: nothing else checks the bytes that are read from the
 /// log.
-fn misdirected_read(_: &MisdirectedSpec, at: WorldTime, stream: &mut Stream, mix: &mut Mix<'_>) {
+fn misdirected_read(
+    _: &MisdirectedSpec,
+    at: WorldTime,
+    stream: &mut Stream,
+    mix: &mut FaultGenerator<'_>,
+) {
     let node = mix.any_member(stream);
     let files = *stream.pick(&[FileKind::Store, FileKind::Store, FileKind::Snapshot]);
     mix.push(at, Fault::MisdirectedRead { node, files });

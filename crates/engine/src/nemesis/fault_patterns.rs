@@ -4,20 +4,22 @@ use crate::quantity::Within;
 use crate::{Nanos, NodeId, Stream};
 
 /// The shares of random worlds whose faults come in storms, and that have a target.
-const STORMY: u32 = 500_000;
-const TARGETED: u32 = 400_000;
-const MOST_STORMS: u64 = 3;
+const STORMY_WORLDS_SHARE: u32 = 500_000;
+const TARGETED_WORLDS_SHARE: u32 = 400_000;
+const MAX_STORMS: u64 = 3;
 /// The share of faults that strike the target.
 const TARGET_SHARE: u32 = 600_000;
 /// A storm lasts for the fault time divided by this.
-const STORM: u64 = 12;
+const STORM_LENGTH_DIVISOR: u64 = 12;
 /// The limits on the different faults in a series, and on its rounds.
-const MOST_KINDS: u64 = 3;
-const MOST_ROUNDS: u64 = 4;
+const MAX_SERIES_FAULTS: u64 = 3;
+const MAX_SERIES_ROUNDS: u64 = 4;
 /// The share of series whose victim is isolated until the series ends.
-const CUT_OFF: u32 = 500_000;
-const APART: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(200));
-const REST: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(1_000));
+const ISOLATED_SERIES_SHARE: u32 = 500_000;
+const GAP_BETWEEN_FAULTS: Within<Nanos> =
+    Within::new(Nanos::from_millis(1), Nanos::from_millis(200));
+const GAP_BETWEEN_ROUNDS: Within<Nanos> =
+    Within::new(Nanos::from_millis(1), Nanos::from_millis(1_000));
 
 /// The times of a run's storms, and its target.
 #[derive(Clone, Debug, Default)]
@@ -46,10 +48,11 @@ pub(super) struct Series {
 impl FaultPattern {
     /// Draws the storms within `span`, and the target among `members`.
     pub(super) fn draw_storms(&mut self, span: Nanos, members: u32, stream: &mut Stream) {
-        let (is_stormy, has_target) = (stream.chance(STORMY), stream.chance(TARGETED));
-        let storms = (0..=stream.below(MOST_STORMS)).map(|_| stream.between(Nanos::ZERO, span));
+        let (is_stormy, has_target) =
+            (stream.chance(STORMY_WORLDS_SHARE), stream.chance(TARGETED_WORLDS_SHARE));
+        let storms = (0..=stream.below(MAX_STORMS)).map(|_| stream.between(Nanos::ZERO, span));
         self.storms = storms.filter(|_| is_stormy).collect();
-        self.storm_lasts = Nanos::from_nanos(span.as_nanos() / STORM);
+        self.storm_lasts = Nanos::from_nanos(span.as_nanos() / STORM_LENGTH_DIVISOR);
         let target = NodeId(stream.below(u64::from(members)) as u32);
         self.target = has_target.then_some(target);
     }
@@ -58,11 +61,11 @@ impl FaultPattern {
     pub(super) fn series(&self, span: Nanos, stream: &mut Stream) -> Vec<Series> {
         let one = |stream: &mut Stream| Series {
             begins: stream.between(Nanos::ZERO, span),
-            kinds: 1 + stream.below(MOST_KINDS),
-            rounds: 2 + stream.below(MOST_ROUNDS - 1),
-            apart: APART.draw_magnitude(stream),
-            rest: REST.draw_magnitude(stream),
-            is_cut_off: stream.chance(CUT_OFF),
+            kinds: 1 + stream.below(MAX_SERIES_FAULTS),
+            rounds: 2 + stream.below(MAX_SERIES_ROUNDS - 1),
+            apart: GAP_BETWEEN_FAULTS.draw_magnitude(stream),
+            rest: GAP_BETWEEN_ROUNDS.draw_magnitude(stream),
+            is_cut_off: stream.chance(ISOLATED_SERIES_SHARE),
         };
         (0..self.series).map(|_| one(stream)).collect()
     }
@@ -87,7 +90,7 @@ impl FaultPattern {
         let Some(target) = self.target.filter(|target| members.contains(target)) else { return };
         if stream.chance(TARGET_SHARE) {
             match victims.iter().position(|victim| *victim == target) {
-                Some(place) => victims.swap(0, place),
+                Some(index) => victims.swap(0, index),
                 None => victims[0] = target,
             }
         }

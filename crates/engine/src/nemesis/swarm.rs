@@ -32,9 +32,9 @@ impl Nemesis {
     pub fn swarm(unit: Nanos, fault_time: Nanos) -> Nemesis {
         let scale = Scale { unit, fault_time };
         // A slow world must not keep a sound system from answering within its time-outs.
-        let speed = |least: Nanos, most: Nanos| {
-            let most = most.min(scale.percent(5));
-            Within::new(least.min(most), most)
+        let speed = |min: Nanos, max: Nanos| {
+            let max = max.min(scale.percent(5));
+            Within::new(min.min(max), max)
         };
         Nemesis {
             faults: scale.faults(),
@@ -90,8 +90,8 @@ impl Scale {
     }
 
     /// A range in hundredths of the unit.
-    fn lasts(self, least: u64, most: u64) -> Within<Nanos> {
-        Within::new(self.percent(least), self.percent(most))
+    fn lasts(self, min: u64, max: u64) -> Within<Nanos> {
+        Within::new(self.percent(min), self.percent(max))
     }
 
     /// From one fault to as many as are `usual` in [`USUAL_UNITS`].
@@ -171,6 +171,6 @@ fn percent(percent: u32) -> Ppm {
     Ppm(percent * 10_000)
 }
 
-fn up_to(most: Ppm) -> Within<Ppm> {
-    Within::new(Ppm(0), most)
+fn up_to(max: Ppm) -> Within<Ppm> {
+    Within::new(Ppm(0), max)
 }

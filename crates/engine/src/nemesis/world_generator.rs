@@ -91,7 +91,7 @@ impl SeededNemesis {
     pub fn network(&self) -> NetworkConfig {
         let network = &self.nemesis.network;
         // In a swarm each kind of network trouble is there or not, like the faults.
-        let mischief = |name: &str, within: Within<Ppm>| {
+        let fault_rate = |name: &str, within: Within<Ppm>| {
             let mut stream = self.stream(name, 0, 0);
             let rate = within.draw(&mut stream).0;
             if self.is_present(&mut stream) { rate } else { 0 }
@@ -101,11 +101,11 @@ impl SeededNemesis {
             jitter: self.time("network-jitter", network.jitter),
             tail_ppm: network.tails.draw(&mut self.stream("network-tails", 0, 0)).0,
             tail: self.time("network-tail", network.tail),
-            loss_ppm: mischief("network-loss", network.loss),
-            duplicate_ppm: mischief("network-duplicate", network.duplicate),
-            reorder_ppm: mischief("network-reorder", network.reorder),
+            loss_ppm: fault_rate("network-loss", network.loss),
+            duplicate_ppm: fault_rate("network-duplicate", network.duplicate),
+            reorder_ppm: fault_rate("network-reorder", network.reorder),
             reorder: self.time("network-reorder-by", network.reorder_by),
-            replay_ppm: mischief("network-replay", network.replay),
+            replay_ppm: fault_rate("network-replay", network.replay),
             replay: self.time("network-replay-after", network.replay_after),
             connections: self.nemesis.connections,
         }

@@ -122,7 +122,7 @@ pub struct SwarmSpec {
 impl Default for SwarmSpec {
     fn default() -> SwarmSpec {
         let intensity = [(100_000, 300_000), (300_000, 600_000), (600_000, 1_000_000)];
-        let within = |(least, most)| Within::new(Ppm(least), Ppm(most));
+        let within = |(min, max)| Within::new(Ppm(min), Ppm(max));
         SwarmSpec {
             kinds: Ppm(500_000),
             intensity: Choices::new(intensity.into_iter().map(within).collect()),

@@ -45,11 +45,11 @@ pub enum Packet<M> {
 pub struct Process<S: Server>(Role<S>);
 
 enum Role<S: Server> {
-    Server(Box<Running<S>>),
+    Server(Box<RunningServer<S>>),
     Client(Client),
 }
 
-struct Running<S: Server> {
+struct RunningServer<S: Server> {
     server: S,
     context: Context<S::Message>,
     waits_for_disk: bool,
@@ -92,8 +92,8 @@ impl<S: Server> Service<S> {
     }
 
     /// Carries out a server's effects and lets it handle its events, until it has to wait.
-    fn advance(&mut self, running: &mut Running<S>, io: &mut Io<'_, Packet<S::Message>>) {
-        let Running { server, context, waits_for_disk, inbox } = running;
+    fn advance(&mut self, running: &mut RunningServer<S>, io: &mut Io<'_, Packet<S::Message>>) {
+        let RunningServer { server, context, waits_for_disk, inbox } = running;
         while !*waits_for_disk {
             context.collect_disk_operations();
             match context.effects.pop_front() {
@@ -126,7 +126,7 @@ impl<S: Server> Service<S> {
         if known.is_none() {
             self.timers.push(name);
         }
-        TimerId(known.map_or(self.timers.len() - 1, |place| place + 1) as u32)
+        TimerId(known.map_or(self.timers.len() - 1, |index| index + 1) as u32)
     }
 }
 
@@ -151,7 +151,7 @@ impl<S: Server> System for Service<S> {
         };
         let server = (self.boot)(&mut context);
         let mut running =
-            Running { server, context, waits_for_disk: false, inbox: VecDeque::new() };
+            RunningServer { server, context, waits_for_disk: false, inbox: VecDeque::new() };
         io.watch_connections(CONNECTIONS);
         self.advance(&mut running, io);
         Ok(Process(Role::Server(Box::new(running))))

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::disks::{describe, disk_changes, lost_at_power_loss};
 use super::{DiskFate, DiskOperation, Fate, Kind, Sent, TraceEvent};
 use crate::ids::{NodeId, TimerId};
-use crate::network;
+use crate::network::Delivery;
 use crate::step::{Cause, Step};
 
 /// A message that was sent within the step that is being recorded.
@@ -16,7 +16,7 @@ pub(crate) struct SentMessage<M> {
     pub(crate) to: NodeId,
     pub(crate) number: u64,
     /// `None` when the link was blocked.
-    pub(crate) fate: Option<network::Fate>,
+    pub(crate) delivery: Option<Delivery>,
     pub(crate) message: M,
 }
 
@@ -129,9 +129,9 @@ impl<M> Recorder<M> {
         describe: impl Fn(&M) -> (Value, Option<String>),
         state: Option<Value>,
     ) {
-        let described = self.sent.drain(..).map(|SentMessage { to, number, fate, message }| {
+        let described = self.sent.drain(..).map(|SentMessage { to, number, delivery, message }| {
             let (json, text) = describe(&message);
-            let mut sent = Sent::new(to.0, number, to_fate(fate), json);
+            let mut sent = Sent::new(to.0, number, to_trace(delivery), json);
             sent.text = text;
             sent
         });
@@ -208,13 +208,13 @@ impl<M> Recorder<M> {
     }
 }
 
-fn to_fate(fate: Option<network::Fate>) -> Fate {
-    match fate {
+fn to_trace(delivery: Option<Delivery>) -> Fate {
+    match delivery {
         None => Fate::Blocked,
-        Some(network::Fate { arrives: None, .. }) => Fate::Lost,
-        Some(network::Fate { replay: Some(_), .. }) => Fate::ReplayedLater,
-        Some(network::Fate { duplicate: Some(_), .. }) => Fate::Duplicated,
-        Some(network::Fate { held_back: true, .. }) => Fate::HeldBack,
+        Some(Delivery { arrives: None, .. }) => Fate::Lost,
+        Some(Delivery { replay: Some(_), .. }) => Fate::ReplayedLater,
+        Some(Delivery { duplicate: Some(_), .. }) => Fate::Duplicated,
+        Some(Delivery { held_back: true, .. }) => Fate::HeldBack,
         Some(_) => Fate::Sent,
     }
 }

@@ -3,7 +3,7 @@
 use quorate_history::{Data, KvOp};
 use serde::{Deserialize, Serialize};
 
-use super::MAX_TRANSACTION;
+use super::MAX_TRANSACTION_OPERATIONS;
 use crate::Stream;
 
 /// After this many writes a new key replaces the old one, so that lists stay short.
@@ -38,7 +38,7 @@ impl Transactions {
 
     /// Draws a transaction of one to four reads and writes.
     pub fn draw(&mut self, stream: &mut Stream) -> KvOp {
-        let ops = (0..=stream.below(MAX_TRANSACTION)).map(|_| {
+        let ops = (0..=stream.below(MAX_TRANSACTION_OPERATIONS)).map(|_| {
             let slot = stream.below(self.writes.len() as u64) as usize;
             match stream.below(2) {
                 0 => KvOp::Get { key: self.key(slot, self.generation(slot)) },
@@ -56,7 +56,7 @@ impl Transactions {
             0 => vec![self.write(0)],
             _ => (0..=self.generation(slot))
                 .rev()
-                .take(MAX_TRANSACTION as usize)
+                .take(MAX_TRANSACTION_OPERATIONS as usize)
                 .map(|generation| KvOp::Get { key: self.key(slot, generation) })
                 .collect(),
         };

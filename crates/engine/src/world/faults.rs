@@ -32,87 +32,87 @@ impl<S: System> World<S> {
     /// When there is no such node.
     pub fn heal(&mut self, nodes: &[NodeId]) {
         for node in nodes {
-            let process = &mut self.core.processes[node.index()];
+            let process = &mut self.state.processes[node.index()];
             (process.healed, process.kept_down) = (true, false);
         }
-        for (from, to) in self.core.pairs() {
-            let healed = [from, to].iter().all(|node| self.core.processes[node.index()].healed);
-            self.core.link_mut(from, to).healed = healed;
+        for (from, to) in self.state.pairs() {
+            let healed = [from, to].iter().all(|node| self.state.processes[node.index()].healed);
+            self.state.link_mut(from, to).healed = healed;
         }
         for node in nodes {
-            self.core.apply_drift(*node);
-            self.core.apply_full(*node);
-            if let Some(disk) = &mut self.core.processes[node.index()].disk {
+            self.state.apply_drift(*node);
+            self.state.apply_full(*node);
+            if let Some(disk) = &mut self.state.processes[node.index()].disk {
                 disk.heal();
             }
             // Cancel misdirected writes that have not struck yet.
-            self.core.forget_waiting(
+            self.state.forget_waiting(
                 |fault| matches!(fault, Fault::MisdirectedWrite { node: n, .. } if n == node),
             );
             self.wake_now(*node);
         }
-        self.core.release_held();
-        self.core.update_connections();
-        self.core.record(|| Kind::Healed { nodes: nodes.iter().map(|node| node.0).collect() });
+        self.state.release_held();
+        self.state.update_connections();
+        self.state.record(|| Kind::Healed { nodes: nodes.iter().map(|node| node.0).collect() });
     }
 
     pub(super) fn begin_fault(&mut self, index: u32) -> Result<(), Stop<S::Violation>> {
-        let scheduled = self.core.faults[index as usize].scheduled.clone();
-        self.core.record(|| scheduled.begins());
-        self.core.faults[index as usize].active = true;
-        self.core.without_effect.push(index);
+        let scheduled = self.state.faults[index as usize].scheduled.clone();
+        self.state.record(|| scheduled.begins());
+        self.state.faults[index as usize].active = true;
+        self.state.without_effect.push(index);
         if let Some(duration) = scheduled.fault.duration() {
             self.ends_after(index, duration);
         }
         let mut hit = Vec::new();
         match &scheduled.fault {
             Fault::Crash { node, .. } => {
-                self.core.processes[node.index()].down += 1;
+                self.state.processes[node.index()].down += 1;
                 if self.kill(*node) {
                     hit.push((*node, Cause::Crash));
                 }
             }
             Fault::PowerLoss { nodes, .. } => {
                 for node in nodes {
-                    self.core.processes[node.index()].down += 1;
+                    self.state.processes[node.index()].down += 1;
                     if self.cut_power(*node) {
                         hit.push((*node, Cause::PowerLoss));
                     }
                 }
             }
             Fault::ClockJump { node, by } => {
-                let now = self.core.now;
-                let process = &mut self.core.processes[node.index()];
+                let now = self.state.now;
+                let process = &mut self.state.processes[node.index()];
                 if !process.healed {
                     process.clock.jump(now, *by);
                     if *by < SignedNanos::ZERO {
                         process.timers.set_back(*by);
                     }
                     let running = process.running;
-                    self.core.requeue_timers(*node);
+                    self.state.requeue_timers(*node);
                     if running {
-                        self.core.count_effect(index);
+                        self.state.count_effect(index);
                     }
                 }
-                self.core.deactivate(index);
+                self.state.deactivate(index);
             }
             Fault::ClockDrift { node, ppm, .. } => {
-                let process = &mut self.core.processes[node.index()];
+                let process = &mut self.state.processes[node.index()];
                 process.added_drift += ppm.0;
                 let felt = process.running && !process.healed && *ppm != DriftPpm(0);
-                self.core.apply_drift(*node);
+                self.state.apply_drift(*node);
                 if felt {
-                    self.core.count_effect(index);
+                    self.state.count_effect(index);
                 }
             }
-            Fault::Intercept { .. } => self.core.begin_intercept(index),
+            Fault::Intercept { .. } => self.state.begin_intercept(index),
             disk if disk.disk().is_some() && disk.duration().is_none() => {
                 self.begin_disk_fault(index, disk)?;
             }
             lasting => self.add_or_remove(lasting, true),
         }
         if !hit.is_empty() {
-            self.core.count_effect(index);
+            self.state.count_effect(index);
         }
         for (node, cause) in hit {
             let step = self.begin_step(node, cause, 0)?;
@@ -122,17 +122,17 @@ impl<S: System> World<S> {
     }
 
     pub(super) fn end_fault(&mut self, index: u32) {
-        let scheduled = self.core.faults[index as usize].scheduled.clone();
-        self.core.record(|| scheduled.ends());
-        self.core.deactivate(index);
+        let scheduled = self.state.faults[index as usize].scheduled.clone();
+        self.state.record(|| scheduled.ends());
+        self.state.deactivate(index);
         match &scheduled.fault {
             Fault::Crash { node, .. } => self.release(&[*node]),
             Fault::PowerLoss { nodes, .. } => self.release(nodes),
             Fault::ClockDrift { node, ppm, .. } => {
-                self.core.processes[node.index()].added_drift -= ppm.0;
-                self.core.apply_drift(*node);
+                self.state.processes[node.index()].added_drift -= ppm.0;
+                self.state.apply_drift(*node);
             }
-            Fault::Intercept { .. } => self.core.end_intercept(index),
+            Fault::Intercept { .. } => self.state.end_intercept(index),
             Fault::ClockJump { .. } => unreachable!("a jump has no end"),
             lasting => self.add_or_remove(lasting, false),
         }
@@ -143,28 +143,28 @@ impl<S: System> World<S> {
         let count = |count: &mut u32| if begins { *count += 1 } else { *count -= 1 };
         match fault {
             Fault::Pause { node, .. } => {
-                count(&mut self.core.processes[node.index()].paused);
+                count(&mut self.state.processes[node.index()].paused);
                 if !begins {
                     self.wake_now(*node);
                 }
             }
             Fault::Partition { .. } | Fault::OneWay { .. } => {
-                for (from, to) in self.core.pairs().filter(|(from, to)| fault.blocks(*from, *to)) {
-                    count(&mut self.core.link_mut(from, to).blocks);
+                for (from, to) in self.state.pairs().filter(|(from, to)| fault.blocks(*from, *to)) {
+                    count(&mut self.state.link_mut(from, to).blocks);
                 }
-                self.core.update_connections();
+                self.state.update_connections();
             }
             Fault::SlowLink { from, to, extra, .. } => {
-                let added = &mut self.core.link_mut(*from, *to).extra;
+                let added = &mut self.state.link_mut(*from, *to).extra;
                 *added = if begins { *added + *extra } else { added.saturating_sub(*extra) };
             }
-            Fault::Noise { .. } => self.core.sum_noise(),
+            Fault::Noise { .. } => self.state.sum_noise(),
             Fault::DiskFull { node, .. } => {
-                count(&mut self.core.processes[node.index()].full);
-                self.core.apply_full(*node);
+                count(&mut self.state.processes[node.index()].full);
+                self.state.apply_full(*node);
             }
             Fault::SlowDisk { node, factor, .. } => {
-                let slowness = &mut self.core.processes[node.index()].slowness;
+                let slowness = &mut self.state.processes[node.index()].slowness;
                 let added = u64::from(factor - 1);
                 *slowness = if begins { *slowness + added } else { *slowness - added };
             }
@@ -184,17 +184,17 @@ impl<S: System> World<S> {
     /// Begins a disk fault that strikes at one instant: now, or at the disk's next operation.
     fn begin_disk_fault(&mut self, index: u32, fault: &Fault) -> Result<(), Stop<S::Violation>> {
         let node = fault.disk().expect("it is about a disk");
-        let healed = self.core.processes[node.index()].healed;
+        let healed = self.state.processes[node.index()].healed;
         if healed {
-            self.core.deactivate(index);
+            self.state.deactivate(index);
             return Ok(());
         }
         match fault {
-            Fault::WriteError { .. } => self.core.disk(node).fail_operation(),
-            Fault::SyncError { .. } => self.core.disk(node).fail_sync(),
+            Fault::WriteError { .. } => self.state.disk(node).fail_operation(),
+            Fault::SyncError { .. } => self.state.disk(node).fail_sync(),
             Fault::MisdirectedRead { files, .. } => match self.system.directory(node, *files) {
-                Some(dir) => self.core.disk(node).misdirect_read(dir),
-                None => self.core.deactivate(index),
+                Some(dir) => self.state.disk(node).misdirect_read(dir),
+                None => self.state.deactivate(index),
             },
             Fault::BitRot { files, bits, .. } => return self.rot(index, node, *files, *bits),
             // The fault waits for a write.
@@ -213,14 +213,14 @@ impl<S: System> World<S> {
         bits: u32,
     ) -> Result<(), Stop<S::Violation>> {
         let Some(exposed) = self.exposed(node, files) else {
-            self.core.deactivate(index);
+            self.state.deactivate(index);
             return Ok(());
         };
         let changed = self.damage(node, |disk| disk.rot(&exposed, bits));
         if changed > 0 {
-            self.core.count_effect(index);
+            self.state.count_effect(index);
         }
-        self.core.deactivate(index);
+        self.state.deactivate(index);
         if changed > 0 { self.damaged(node, files) } else { Ok(()) }
     }
 
@@ -228,8 +228,8 @@ impl<S: System> World<S> {
     /// and the system allows it. Returns the kind of the files that the write was meant for, and
     /// the kind in which it landed.
     pub(super) fn misdirect_write(&mut self, node: NodeId) -> Option<(FileKind, FileKind)> {
-        let waits = self.core.without_effect.iter().find_map(|index| {
-            match self.core.faults[*index as usize].scheduled.fault {
+        let waits = self.state.without_effect.iter().find_map(|index| {
+            match self.state.faults[*index as usize].scheduled.fault {
                 Fault::MisdirectedWrite { node: n, files, into } if n == node => {
                     Some((*index, files, into.unwrap_or(files)))
                 }
@@ -238,33 +238,33 @@ impl<S: System> World<S> {
         });
         let (index, files, into) = waits?;
         let dir = self.system.directory(node, files)?;
-        if !self.core.disk(node).is_about_to_write(&dir) {
+        if !self.state.disk(node).is_about_to_write(&dir) {
             return None;
         }
         let exposed = self.exposed(node, into);
         let misdirected = exposed
             .is_some_and(|exposed| self.damage(node, |disk| disk.misdirect_write(&dir, &exposed)));
         if misdirected {
-            self.core.count_effect(index);
+            self.state.count_effect(index);
         }
-        self.core.deactivate(index);
+        self.state.deactivate(index);
         misdirected.then_some((files, into))
     }
 
     /// The parts of a node's files that a fault may destroy. Counts the fault as spared if there
     /// are none.
     pub(super) fn exposed(&mut self, node: NodeId, files: FileKind) -> Option<Vec<Exposed>> {
-        let view = View { nodes: &self.nodes, core: &self.core };
+        let view = View { nodes: &self.nodes, state: &self.state };
         let exposed = self.system.exposed(node, files, &view);
         if exposed.is_none() {
-            self.core.counters.one(Count::DamageSpared);
+            self.state.counters.one(Count::DamageSpared);
         }
         exposed
     }
 
     /// Lets a fault destroy durable data.
     pub(super) fn damage<T>(&mut self, node: NodeId, fault: impl FnOnce(&mut NodeDisk) -> T) -> T {
-        self.core.change_disk(node, Some(DiskFate::Damaged), |core| fault(core.disk(node)))
+        self.state.change_disk(node, Some(DiskFate::Damaged), |state| fault(state.disk(node)))
     }
 
     /// Reports a damaged disk to the system's invariants; no process is notified.
@@ -280,14 +280,14 @@ impl<S: System> World<S> {
     /// Ends a fault's hold on nodes that it kept down.
     fn release(&mut self, nodes: &[NodeId]) {
         for node in nodes {
-            self.core.processes[node.index()].down -= 1;
+            self.state.processes[node.index()].down -= 1;
             self.wake_now(*node);
         }
     }
 
     /// Kills a running process, unless the node is healed. Returns whether it did.
     fn kill(&mut self, node: NodeId) -> bool {
-        let process = &self.core.processes[node.index()];
+        let process = &self.state.processes[node.index()];
         let dies = process.running && !process.healed;
         if dies {
             self.end_process(node);
@@ -297,8 +297,8 @@ impl<S: System> World<S> {
 
     /// Ends a process, and cuts off the disk operations whose time had not come.
     pub(super) fn end_process(&mut self, node: NodeId) {
-        let now = self.core.now;
-        let process = &mut self.core.processes[node.index()];
+        let now = self.state.now;
+        let process = &mut self.state.processes[node.index()];
         process.running = false;
         process.halting = false;
         process.timers.clear();
@@ -306,29 +306,29 @@ impl<S: System> World<S> {
         process.busy_until = now;
         process.watch = None;
         if let Some(disk) = &mut process.disk {
-            let cut = disk.cut(&self.core.disk_config, now);
-            if let Some(recorder) = &mut self.core.recorder {
+            let cut = disk.cut(&self.state.disk_config, now);
+            if let Some(recorder) = &mut self.state.recorder {
                 recorder.cut(node, cut.operations);
             }
-            self.core.counters.add(Count::DiskOperationCut, cut.operations);
-            self.core.count_disk_effects(node);
+            self.state.counters.add(Count::DiskOperationCut, cut.operations);
+            self.state.count_disk_effects(node);
         }
         self.nodes[node.index()] = None;
-        self.core.update_connections();
+        self.state.update_connections();
     }
 
     /// Replaces the node's machine by one with an empty disk that is ready after `takes`.
     pub(super) fn replace(&mut self, node: NodeId, takes: Nanos) -> Result<(), Stop<S::Violation>> {
-        if self.core.processes[node.index()].running {
+        if self.state.processes[node.index()].running {
             self.end_process(node);
         }
-        if let Some(disk) = &mut self.core.processes[node.index()].disk {
+        if let Some(disk) = &mut self.state.processes[node.index()].disk {
             disk.replace();
         }
-        self.core.processes[node.index()].refused = false;
-        self.core.counters.one(Count::MachineReplaced);
-        let ready = self.core.now.saturating_add(takes);
-        self.core.queue.push(ready, Event::Replaced { node });
+        self.state.processes[node.index()].refused = false;
+        self.state.counters.one(Count::MachineReplaced);
+        let ready = self.state.now.saturating_add(takes);
+        self.state.queue.push(ready, Event::Replaced { node });
         let step = self.begin_step(node, Cause::Replaced, 0)?;
         self.end_step(step)
     }
@@ -336,7 +336,7 @@ impl<S: System> World<S> {
     /// Cuts a machine's power, unless the node is healed. Its process dies if it runs, and its disk
     /// loses some of what was not synced, even if the process was down. Returns whether it did.
     fn cut_power(&mut self, node: NodeId) -> bool {
-        if self.core.processes[node.index()].healed {
+        if self.state.processes[node.index()].healed {
             return false;
         }
         self.kill(node);
@@ -346,12 +346,12 @@ impl<S: System> World<S> {
 
     /// Drops a random part of the unsynced data of a machine that has lost power.
     pub(super) fn lose_unsynced(&mut self, node: NodeId) {
-        if self.core.processes[node.index()].disk.is_some() {
+        if self.state.processes[node.index()].disk.is_some() {
             let lost = Some(DiskFate::Lost);
-            let loss = self.core.change_disk(node, lost, |core| core.disk(node).power_loss());
-            self.core.counters.add(Count::UnsyncedWriteLost, loss.lost);
-            self.core.counters.add(Count::DirectoryEntryLost, loss.names_lost);
-            self.core.counters.add(Count::TornWrite, loss.torn_writes);
+            let loss = self.state.change_disk(node, lost, |state| state.disk(node).power_loss());
+            self.state.counters.add(Count::UnsyncedWriteLost, loss.lost);
+            self.state.counters.add(Count::DirectoryEntryLost, loss.names_lost);
+            self.state.counters.add(Count::TornWrite, loss.torn_writes);
         }
     }
 }

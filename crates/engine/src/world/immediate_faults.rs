@@ -27,7 +27,7 @@ impl<S: System> World<S> {
     /// When there is no such node.
     pub fn let_go(&mut self, nodes: &[NodeId]) {
         for node in nodes {
-            self.core.processes[node.index()].kept_down = false;
+            self.state.processes[node.index()].kept_down = false;
             self.wake_now(*node);
         }
     }
@@ -58,14 +58,14 @@ impl<S: System> World<S> {
                 let Some(exposed) = self.exposed(*node, *files) else { return Ok(false) };
                 let changed = self.damage(*node, |disk| disk.rot(&exposed, *bits)) > 0;
                 if changed {
-                    self.core.counters.one(Count::BitRot);
+                    self.state.counters.one(Count::BitRot);
                     self.damaged(*node, *files)?;
                 }
                 return Ok(changed);
             }
             Fault::MisdirectedRead { node, files } => {
                 let directory = self.system.directory(*node, *files);
-                let disk = self.core.disk(*node);
+                let disk = self.state.disk(*node);
                 directory.into_iter().for_each(|directory| disk.misdirect_read(directory));
             }
             other => panic!("{} does not strike at rest", other.kind()),
@@ -75,7 +75,7 @@ impl<S: System> World<S> {
 
     /// Takes a node down, and returns whether that killed a running process.
     fn take_down(&mut self, node: NodeId) -> bool {
-        let process = &mut self.core.processes[node.index()];
+        let process = &mut self.state.processes[node.index()];
         process.kept_down = true;
         let dies = process.running;
         if dies {

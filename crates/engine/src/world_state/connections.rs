@@ -2,7 +2,7 @@
 //!
 //! Two nodes are connected while both processes run, and no fault blocks either direction.
 
-use super::Core;
+use super::WorldState;
 use crate::{Nanos, NodeId, TimerId};
 
 /// The state of the connections that a process watches.
@@ -14,7 +14,7 @@ pub(crate) struct ConnectionWatch {
     pub(crate) changes: Vec<(NodeId, bool)>,
 }
 
-impl<M: Clone> Core<M> {
+impl<M: Clone> WorldState<M> {
     pub(crate) fn watch_connections(&mut self, node: NodeId, timer: TimerId) {
         let is_up = vec![false; self.processes.len()];
         let watch = ConnectionWatch { timer, is_up, changes: Vec::new() };

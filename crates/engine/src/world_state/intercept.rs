@@ -3,7 +3,7 @@
 //! A message is intercepted when it arrives. One that was held back arrives once more when its
 //! fault is over or its link is healed, and then meets the faults of that time.
 
-use super::{Core, Envelope, Event};
+use super::{Envelope, Event, WorldState};
 use crate::counters::Count;
 use crate::fault::Fault;
 
@@ -13,7 +13,7 @@ pub(crate) struct Intercept<M> {
     held: Vec<Envelope<M>>,
 }
 
-impl<M: Clone> Core<M> {
+impl<M: Clone> WorldState<M> {
     pub(crate) fn begin_intercept(&mut self, fault: u32) {
         self.intercepts.push(Intercept { fault, held: Vec::new() });
     }
@@ -36,18 +36,18 @@ impl<M: Clone> Core<M> {
             let fault = &self.faults[intercept.fault as usize].scheduled.fault;
             matches!(fault, Fault::Intercept { messages, to, .. } if messages == kind && to.contains(&envelope.to))
         };
-        let place = self.intercepts.iter().position(applies)?;
-        (!self.link(envelope.from, envelope.to).healed).then_some(place)
+        let index = self.intercepts.iter().position(applies)?;
+        (!self.link(envelope.from, envelope.to).healed).then_some(index)
     }
 
     /// Hands a message to the intercept at this index.
-    pub(crate) fn intercept(&mut self, place: usize, envelope: Envelope<M>) {
-        let fault = self.intercepts[place].fault;
+    pub(crate) fn intercept(&mut self, index: usize, envelope: Envelope<M>) {
+        let fault = self.intercepts[index].fault;
         if !self.faults[fault as usize].took_effect {
             self.count_effect(fault);
         }
         match self.faults[fault as usize].scheduled.fault {
-            Fault::Intercept { holds: true, .. } => self.intercepts[place].held.push(envelope),
+            Fault::Intercept { holds: true, .. } => self.intercepts[index].held.push(envelope),
             _ => self.note_drop(&envelope, Count::MessageBlocked),
         }
     }

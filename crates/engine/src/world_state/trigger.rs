@@ -6,26 +6,26 @@
 //! swapped in the fault. So a schedule can say 'cut the power of the next node that has appended
 //! and not synced' before it is known which node that will be.
 
-use super::{Core, Event};
+use super::{Event, WorldState};
 use crate::counters::Count;
 use crate::ids::NodeId;
 
 /// A fault that waits for a moment.
 #[derive(Debug)]
-pub(crate) struct Waiting {
+pub(crate) struct ArmedTrigger {
     fault: u32,
     /// How many such moments are still to come, this one included.
     left: u32,
 }
 
-impl<M: Clone> Core<M> {
+impl<M: Clone> WorldState<M> {
     /// Starts a fault's wait, once its time has come. Returns whether it has to wait.
     pub(crate) fn waits_for_moment(&mut self, index: u32) -> bool {
         let entry = &mut self.faults[index as usize];
         match &entry.scheduled.on {
             Some(trigger) if !entry.has_waited => {
                 entry.has_waited = true;
-                self.waiting.push(Waiting { fault: index, left: trigger.times });
+                self.waiting.push(ArmedTrigger { fault: index, left: trigger.times });
                 true
             }
             _ => false,

@@ -105,10 +105,10 @@ fn share_leases(draw: Draw, clients: &mut [ClientPlan]) {
     for (number, client) in (0..).zip(clients) {
         let mut stream = draw.stream("shared-leases", number, 0);
         let writes = client.operations.len().max(1);
-        for (place, planned) in client.operations.iter_mut().enumerate() {
+        for (index, planned) in client.operations.iter_mut().enumerate() {
             let borrows = stream.chance(BORROWING_WRITES_SHARE);
             // Leases are granted in order, so one from about this time may still exist.
-            let about = granted.len() * place / writes;
+            let about = granted.len() * index / writes;
             let lease = granted[(about + stream.below(3) as usize) % granted.len()];
             if let (true, Action::Put(key, value)) = (borrows, &planned.action) {
                 planned.action = Action::Lease(LeaseAction::Put(*key, *value, lease));

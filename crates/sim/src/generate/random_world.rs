@@ -8,7 +8,7 @@ use crate::scenario::{Bytes, Choices, Ppm, Spec, Within};
 
 const MEMBERS: [u32; 7] = [1, 2, 3, 3, 4, 5, 7];
 const CLIENTS: Within<u32> = Within::new(1, 12);
-const LOG_FILE: Within<Bytes> = Within::new(Bytes(4 << 10), Bytes(256 << 10));
+const WAL_SEGMENT_SIZE: Within<Bytes> = Within::new(Bytes(4 << 10), Bytes(256 << 10));
 /// The share of worlds in which a request can wait through several elections, as in etcd.
 const LONG_REQUESTS_SHARE: u32 = 300_000;
 
@@ -44,7 +44,7 @@ fn draw_sizes(spec: &mut Spec, stream: &mut Stream) {
         spec.cluster.members = Choices::new(vec![members]);
     }
     spec.cluster.clients = Within::exactly(CLIENTS.draw_magnitude(stream));
-    spec.cluster.wal_segment = Within::exactly(LOG_FILE.draw_magnitude(stream));
+    spec.cluster.wal_segment = Within::exactly(WAL_SEGMENT_SIZE.draw_magnitude(stream));
     let often = Within::new(1, 200);
     let (every, keep) = (often.draw_magnitude(stream), often.draw_magnitude(stream) - 1);
     if let Some(snapshots) = &mut spec.snapshots {
@@ -58,13 +58,13 @@ fn draw_sizes(spec: &mut Spec, stream: &mut Stream) {
 /// Lengthens the timeouts on a slow network, as an operator would.
 fn lengthen_timeouts(spec: &mut Spec, Nemesis { network, disk, .. }: &Nemesis) {
     let cluster = &mut spec.cluster;
-    let there_and_back = (network.base.most + network.jitter.most + disk.sync.most) * 2;
-    cluster.heartbeat = cluster.heartbeat.max(there_and_back);
-    let patience = cluster.heartbeat * 4;
+    let round_trip = (network.base.most + network.jitter.most + disk.sync.most) * 2;
+    cluster.heartbeat = cluster.heartbeat.max(round_trip);
+    let min_timeout = cluster.heartbeat * 4;
     let timeout = &mut cluster.election_timeout;
-    *timeout = Within::new(timeout.least.max(patience), timeout.most.max(patience * 2));
-    cluster.request_timeout = cluster.request_timeout.max(patience * 2);
-    cluster.client_timeout = cluster.client_timeout.max(patience * 3);
+    *timeout = Within::new(timeout.least.max(min_timeout), timeout.most.max(min_timeout * 2));
+    cluster.request_timeout = cluster.request_timeout.max(min_timeout * 2);
+    cluster.client_timeout = cluster.client_timeout.max(min_timeout * 3);
     if let Some(watchers) = &mut spec.watchers {
         let least = watchers.stays.least.max(cluster.client_timeout);
         watchers.stays = Within::new(least, watchers.stays.most.max(least));

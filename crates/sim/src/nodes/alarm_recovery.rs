@@ -22,19 +22,19 @@ const MAX_FAILURES: u32 = 8;
 /// The steps that are left to do.
 #[derive(Debug, Default)]
 pub(crate) struct AlarmRecovery {
-    steps: VecDeque<Step>,
+    steps: VecDeque<RecoveryStep>,
     failures: u32,
     /// Whether the client is root, as probers are, and so may delete the binary keys too.
     is_root: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum RecoveryStep {
     /// Deletes one of the [`KEY_RANGES`].
     Delete(usize),
     Compact,
     /// Lists all active alarms.
-    Look,
+    ListAll,
     /// Lists the active alarms of this kind.
     List(AlarmKind),
     Disarm(Alarm),
@@ -50,17 +50,18 @@ impl AlarmRecovery {
         if self.steps.is_empty() {
             if kind == AlarmKind::NoSpace {
                 let ranges = if self.is_root { KEY_RANGES.len() } else { 1 };
-                self.steps.extend((0..ranges).map(Step::Delete).chain([Step::Compact]));
+                self.steps
+                    .extend((0..ranges).map(RecoveryStep::Delete).chain([RecoveryStep::Compact]));
             }
-            self.steps.push_back(Step::List(kind));
+            self.steps.push_back(RecoveryStep::List(kind));
             self.failures = 0;
         }
     }
 
     /// Begins to check whether any alarm is active.
-    pub(crate) fn look(&mut self) {
+    pub(crate) fn poll_alarms(&mut self) {
         if self.steps.is_empty() {
-            self.steps.push_back(Step::Look);
+            self.steps.push_back(RecoveryStep::ListAll);
             self.failures = 0;
         }
     }
@@ -72,18 +73,18 @@ impl AlarmRecovery {
     /// The next request; `None` if all is done.
     pub(crate) fn request(&self, knowledge: &Knowledge) -> Option<Request> {
         Some(match self.steps.front()? {
-            Step::Delete(range) => {
+            RecoveryStep::Delete(range) => {
                 let (key, range_end) = KEY_RANGES[*range];
                 let (key, range_end) = (Bytes::from_static(key), Bytes::from_static(range_end));
                 Request::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })
             }
-            Step::Compact => {
+            RecoveryStep::Compact => {
                 let revision = Revision(knowledge.revision.max(1));
                 Request::Compact(CompactRequest { revision })
             }
-            Step::Look => Request::Alarm(AlarmRequest::List(None)),
-            Step::List(kind) => Request::Alarm(AlarmRequest::List(Some(*kind))),
-            Step::Disarm(alarm) => Request::Alarm(AlarmRequest::Disarm(*alarm)),
+            RecoveryStep::ListAll => Request::Alarm(AlarmRequest::List(None)),
+            RecoveryStep::List(kind) => Request::Alarm(AlarmRequest::List(Some(*kind))),
+            RecoveryStep::Disarm(alarm) => Request::Alarm(AlarmRequest::Disarm(*alarm)),
         })
     }
 
@@ -95,7 +96,7 @@ impl AlarmRecovery {
             Some(Err(Error::Store(_))) => None,
             // Two alarms are active, and this one refuses everything.
             Some(Err(Error::Corrupt)) => {
-                self.steps = VecDeque::from([Step::List(AlarmKind::Corrupt)]);
+                self.steps = VecDeque::from([RecoveryStep::List(AlarmKind::Corrupt)]);
                 return Nanos::ZERO;
             }
             _ => {
@@ -107,15 +108,15 @@ impl AlarmRecovery {
             }
         };
         match (self.steps.pop_front(), body) {
-            (Some(Step::Compact), _) => SWEEP_TIME,
-            (Some(Step::Look), Some(ResponseBody::Alarm { alarms, .. })) => {
+            (Some(RecoveryStep::Compact), _) => SWEEP_TIME,
+            (Some(RecoveryStep::ListAll), Some(ResponseBody::Alarm { alarms, .. })) => {
                 if let Some(alarm) = alarms.first() {
                     self.begin(alarm.kind);
                 }
                 Nanos::ZERO
             }
-            (Some(Step::List(_)), Some(ResponseBody::Alarm { alarms, .. })) => {
-                self.steps.extend(alarms.iter().map(|alarm| Step::Disarm(*alarm)));
+            (Some(RecoveryStep::List(_)), Some(ResponseBody::Alarm { alarms, .. })) => {
+                self.steps.extend(alarms.iter().map(|alarm| RecoveryStep::Disarm(*alarm)));
                 Nanos::ZERO
             }
             _ => Nanos::ZERO,

@@ -11,7 +11,7 @@ use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk};
 use quorate_wal::inspect::{self, Segment, What};
 
-use crate::engine::{Exposed, FileKind, MOST_ROTTEN_BITS_AT_THE_END};
+use crate::engine::{Exposed, FileKind, MAX_ROTTEN_BITS_AT_LOG_END};
 
 /// The directory in which a member keeps files of a kind.
 pub(crate) fn directory(files: FileKind) -> DiskPath {
@@ -128,7 +128,7 @@ fn end(disk: &MemDisk, segment: &Segment, batch: &Range<u64>) -> Vec<Exposed> {
             return Vec::new();
         };
         let bits: u32 = held.iter().map(|byte| byte.count_ones()).sum();
-        if bits == 0 || bits > MOST_ROTTEN_BITS_AT_THE_END {
+        if bits == 0 || bits > MAX_ROTTEN_BITS_AT_LOG_END {
             parts.push(Exposed { file: segment.file.clone(), bytes });
         }
     }

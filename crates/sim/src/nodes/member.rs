@@ -29,11 +29,11 @@ use crate::schedule::{MessageKind, Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
 
 /// How often a member maintains its store.
-const UPKEEP: Nanos = Nanos::from_millis(200);
+const MAINTENANCE_INTERVAL: Nanos = Nanos::from_millis(200);
 /// How long lagging watches yield to other requests.
-const WATCHES: Nanos = Nanos::from_millis(1);
+const WATCH_PAUSE: Nanos = Nanos::from_millis(1);
 /// The time between two steps of a compaction.
-const COMPACTION: Nanos = Nanos::from_millis(20);
+const COMPACTION_PAUSE: Nanos = Nanos::from_millis(20);
 
 /// A member, and the clients that wait for its answers.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ pub(crate) struct MemberNode {
     pub(crate) member: Member,
     /// The member's activity in the last step.
     pub(crate) activity: Activity,
-    sessions: BTreeMap<RequestToken, Session>,
+    pending: BTreeMap<RequestToken, PendingRequest>,
     streams: Streams,
     next_token: u64,
     /// The request that this step began with.
@@ -68,7 +68,7 @@ fn has_alarm(member: &Member) -> bool {
 
 /// A client request that has no answer yet.
 #[derive(Debug)]
-struct Session {
+struct PendingRequest {
     client: NodeId,
     id: u32,
     call: Arc<Call>,
@@ -262,8 +262,8 @@ impl MemberNode {
             config: config.clone(),
             heartbeat: plan.heartbeat.as_nanos(),
             housekeeping: plan.read_retry.as_nanos() / 2,
-            upkeep: UPKEEP.as_nanos(),
-            work_pause: COMPACTION.as_nanos(),
+            upkeep: MAINTENANCE_INTERVAL.as_nanos(),
+            work_pause: COMPACTION_PAUSE.as_nanos(),
         };
         let (mut member, report) = Member::start(config, io.disk(), now)
             .map_err(|error| (no_start(&error), error.to_string()))?;
@@ -298,7 +298,7 @@ impl MemberNode {
                 repaired_log: report.torn_tail.is_some() || !report.log_damage.is_empty(),
                 ..Activity::default()
             },
-            sessions: BTreeMap::new(),
+            pending: BTreeMap::new(),
             streams: Streams::default(),
             next_token: 0,
             opened: None,
@@ -312,7 +312,7 @@ impl MemberNode {
             is_short_of_space: false,
             is_alarmed: false,
         };
-        booted.carry_out(io);
+        booted.handle_outputs(io);
         Ok(booted)
     }
 
@@ -353,17 +353,17 @@ impl MemberNode {
             }
             Input::Message { from, message: Message::Request { id, credential, request } } => {
                 let token =
-                    self.open_session((from, id), &request, credential.clone(), acknowledged);
+                    self.accept_request((from, id), &request, credential.clone(), acknowledged);
                 MemberInput::Request { token, credential, request: *request }
             }
             Input::Message { from, message: Message::Stream { connection, number, frame } } => {
-                let asked = self.streams.receive(from, connection.number, number, frame, io);
-                for (stream, request) in asked {
+                let requests = self.streams.receive(from, connection.number, number, frame, io);
+                for (stream, request) in requests {
                     self.activity.watch_requests.push((stream, request.clone()));
                     let input = MemberInput::Watch { stream, request };
                     self.step(now, input, io);
                 }
-                self.carry_out(io);
+                self.handle_outputs(io);
                 return;
             }
             Input::Message { message: Message::Reply { .. }, .. } => {
@@ -376,7 +376,7 @@ impl MemberNode {
             }
         };
         self.step(now, input, io);
-        self.carry_out(io);
+        self.handle_outputs(io);
         if self.is_short_of_space {
             let alarm = Alarm { member: self.member.view().id, kind: AlarmKind::NoSpace };
             self.is_short_of_space = !self.member.cluster_state().alarms().is_active(alarm);
@@ -405,7 +405,7 @@ impl MemberNode {
     /// The time until the next step of long work.
     fn pause(&self, io: &Io<'_, Message>) -> Nanos {
         let pending = self.steps.filter(|_| self.member.has_pending_work());
-        pending.map_or(COMPACTION + self.delay(io), |steps| steps.pause)
+        pending.map_or(COMPACTION_PAUSE + self.delay(io), |steps| steps.pause)
     }
 
     /// The extra delay of background work. Like any fault, it ends at `heal_at` in world time.
@@ -414,7 +414,7 @@ impl MemberNode {
             .min(self.heal_at.saturating_sub(Nanos::from_nanos(io.recorded_at().0)))
     }
 
-    fn open_session(
+    fn accept_request(
         &mut self,
         (client, id): (NodeId, u32),
         request: &Request,
@@ -447,11 +447,11 @@ impl MemberNode {
             is_full: self.quota.is_some_and(|quota| self.member.store().taken_bytes() > quota),
         });
         self.activity.call = Some(Arc::clone(&call));
-        self.sessions.insert(token, Session { client, id, call, scan: None });
+        self.pending.insert(token, PendingRequest { client, id, call, scan: None });
         token
     }
 
-    fn carry_out(&mut self, io: &mut Io<'_, Message>) {
+    fn handle_outputs(&mut self, io: &mut Io<'_, Message>) {
         let is_moment_awaited = io.is_moment_awaited();
         while let Some(output) = self.member.poll() {
             self.monitor.note_output(&output);
@@ -462,29 +462,29 @@ impl MemberNode {
                 Output::Send(message) => {
                     let to = self.note_message(&message);
                     let message = Message::Peer(message);
-                    if let Some(id) = message.question() {
+                    if let Some(id) = message.request_id() {
                         self.activity.peer_requests.push((message.kind(), id));
                     }
                     io.send(to, message);
                 }
                 Output::Reply { token, result } => {
-                    let session =
-                        self.sessions.remove(&token).expect("each request is answered once");
+                    let pending =
+                        self.pending.remove(&token).expect("each request is answered once");
                     // Under another member's alarm, this one refuses writes despite free space.
                     let is_own = !self.is_alarmed && !has_alarm(&self.member);
                     self.is_short_of_space |= is_own && matches!(result, Err(Error::NoSpace));
                     if let Ok(response) = &result {
                         self.note_renewal(token, response, io);
                         let at_once = self.opened == Some(token);
-                        self.note_answer(&session, response, at_once, io);
+                        self.note_answer(&pending, response, at_once, io);
                     }
-                    let Session { client, id, call, .. } = session;
+                    let PendingRequest { client, id, call, .. } = pending;
                     self.activity.replies.push(Reply { call, result: result.clone() });
                     io.send(client, Message::Reply { id, result: Box::new(result) });
                 }
                 Output::Watch { stream, result } => {
-                    if let Ok(told) = &result {
-                        self.note_watch_response(stream, told);
+                    if let Ok(reply) = &result {
+                        self.note_watch_response(stream, reply);
                     }
                     self.streams.respond(stream, result, io);
                 }
@@ -496,14 +496,14 @@ impl MemberNode {
                             .between(Nanos::from_nanos(0), self.election_timeout),
                         Timer::Heartbeat => self.heartbeat,
                         Timer::Housekeeping => self.housekeeping,
-                        Timer::Upkeep => UPKEEP,
+                        Timer::Upkeep => MAINTENANCE_INTERVAL,
                         Timer::Compaction => self.pause(io),
-                        Timer::Watches => WATCHES + self.delay(io),
+                        Timer::Watches => WATCH_PAUSE + self.delay(io),
                     };
                     // Any further delay is the driver's, and uses up none of the member's bounds.
                     let due = match timer {
-                        Timer::Compaction => after.min(COMPACTION),
-                        Timer::Watches => WATCHES,
+                        Timer::Compaction => after.min(COMPACTION_PAUSE),
+                        Timer::Watches => WATCH_PAUSE,
                         _ => after,
                     };
                     self.monitor.note_timer(timer, due.as_nanos());
@@ -529,9 +529,9 @@ impl MemberNode {
 
     fn note_scans(&mut self) {
         for (token, revision) in self.member.scans() {
-            let session = self.sessions.get_mut(&token).expect("a scan is not answered yet");
-            if session.scan.is_none_or(|(known, _)| known != revision) {
-                session.scan = Some((revision, self.member.applied()));
+            let pending = self.pending.get_mut(&token).expect("a scan is not answered yet");
+            if pending.scan.is_none_or(|(known, _)| known != revision) {
+                pending.scan = Some((revision, self.member.applied()));
                 self.activity.scans_begun.push(revision);
             }
         }
@@ -587,16 +587,16 @@ impl MemberNode {
     /// `at_once`: the member answers in the step in which the request arrived.
     fn note_answer(
         &mut self,
-        session: &Session,
+        pending: &PendingRequest,
         response: &Response,
         at_once: bool,
         io: &mut Io<'_, Message>,
     ) {
         // A transfer's answer says nothing about the store, and a hash has its starting revision.
-        if matches!(Kind::of(&session.call.request), Kind::MoveLeader | Kind::Hash) {
+        if matches!(Kind::of(&pending.call.request), Kind::MoveLeader | Kind::Hash) {
             return;
         }
-        let kind = match session.call.route {
+        let kind = match pending.call.route {
             Route::Log | Route::Consensus => RequestKind::Write,
             Route::Linearizable | Route::Lessor => RequestKind::LinearizableRead,
             Route::Serializable => RequestKind::SerializableRead,
@@ -615,7 +615,7 @@ impl MemberNode {
                 io.mark("lease-read");
             }
         }
-        let scan = session.scan.filter(|(revision, _)| *revision == response.body.revision());
+        let scan = pending.scan.filter(|(revision, _)| *revision == response.body.revision());
         if let Some((revision, _)) = scan {
             let store = self.member.store();
             io.mark("read-in-steps");
@@ -631,22 +631,22 @@ impl MemberNode {
             term: response.term,
             revision: response.body.revision().0,
             applied: scan.map_or(self.member.applied(), |(_, applied)| applied),
-            acknowledged: session.call.acknowledged,
+            acknowledged: pending.call.acknowledged,
             ends_scan: scan.is_some(),
         });
     }
 
-    fn note_watch_response(&mut self, stream: StreamId, told: &StreamResponse) {
+    fn note_watch_response(&mut self, stream: StreamId, reply: &StreamResponse) {
         let applied = self.member.applied();
         self.activity.answers.push(Answer {
             kind: RequestKind::Watch,
-            term: told.term,
-            revision: told.response.revision.0,
+            term: reply.term,
+            revision: reply.response.revision.0,
             applied,
             acknowledged: LogIndex::ZERO,
             ends_scan: false,
         });
-        self.activity.watch_responses.push((stream, told.response.clone()));
+        self.activity.watch_responses.push((stream, reply.response.clone()));
     }
 
     pub(crate) fn describe(&self) -> Value {

@@ -87,7 +87,7 @@ impl Message {
     }
 
     /// The id that matches the answer to this message, if it is a request to another member.
-    pub(super) fn question(&self) -> Option<u64> {
+    pub(super) fn request_id(&self) -> Option<u64> {
         let Message::Peer(message) = self else { return None };
         match message {
             PeerMessage::Raft { message, .. } => match message.body {

@@ -67,7 +67,7 @@ pub use watch_streams::{Connection, Frame};
 pub(crate) use watcher::WatcherNode;
 
 /// How often clients check whether a quiet phase is over.
-pub(crate) const PAUSE: Nanos = Nanos::from_millis(100);
+pub(crate) const QUIET_POLL_INTERVAL: Nanos = Nanos::from_millis(100);
 
 /// A node of the cluster's world.
 #[derive(Debug)]

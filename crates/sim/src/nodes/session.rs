@@ -7,7 +7,7 @@ use quorate_auth::Error as AuthError;
 use quorate_history::{ClientId, OperationId, Recorder};
 use quorate_member::{AlarmRequest, Error, Request, Response};
 
-use super::login::{Login, Step, is_login, to_login};
+use super::login::{Login, LoginStep, is_login, to_login};
 use super::message::Message;
 use super::operator::FALSE_ALARM;
 use super::translate::{to_operation, to_result};
@@ -24,24 +24,24 @@ pub(super) type Reply = Result<Response, Error>;
 #[derive(Debug)]
 pub(super) struct ClientSession {
     pub(super) client: ClientId,
-    timeout: TimerId,
-    patience: Nanos,
+    timer: TimerId,
+    timeout: Nanos,
     schedule: Arc<Schedule>,
     pub(super) login: Login,
     /// The id of the next request.
     pub(super) next: u32,
     stride: u32,
-    pub(super) open: Option<Open>,
+    pub(super) pending: Option<PendingRequest>,
 }
 
 #[derive(Debug)]
-pub(super) struct Open {
+pub(super) struct PendingRequest {
     id: u32,
     member: NodeId,
     pub(super) operation: OperationId,
-    pub(super) asked: Request,
+    pub(super) request: Request,
     /// The request to send next, if this one only prepares it: by a login, or by disarming.
-    wanted: Option<Request>,
+    follow_up: Option<Request>,
 }
 
 impl ClientSession {
@@ -49,31 +49,31 @@ impl ClientSession {
     /// other users do not affect it.
     pub(super) fn new(
         client: ClientId,
-        timeout: TimerId,
+        timer: TimerId,
         number: u32,
         schedule: &Arc<Schedule>,
     ) -> ClientSession {
         assert!(number < MAX_SESSIONS_PER_NODE, "others have such numbers for their requests");
         let login = Login::of(Some(ROOT.to_owned()));
-        let (patience, schedule) = (schedule.cluster.client_timeout, Arc::clone(schedule));
+        let (timeout, schedule) = (schedule.cluster.client_timeout, Arc::clone(schedule));
         ClientSession {
             client,
+            timer,
             timeout,
-            patience,
             schedule,
             login,
             next: number,
             stride: MAX_SESSIONS_PER_NODE,
-            open: None,
+            pending: None,
         }
     }
 
-    pub(super) fn wait_for(&mut self, patience: Nanos) {
-        self.patience = patience;
+    pub(super) fn set_timeout(&mut self, timeout: Nanos) {
+        self.timeout = timeout;
     }
 
     /// Makes the client log in as another user, who may lack the permissions.
-    pub(super) fn by(self, user: Option<String>) -> ClientSession {
+    pub(super) fn with_user(self, user: Option<String>) -> ClientSession {
         ClientSession { login: user.map_or(self.login, |user| Login::of(Some(user))), ..self }
     }
 
@@ -82,12 +82,12 @@ impl ClientSession {
         ClientSession { login: Login::of(user), stride: 1, ..self }
     }
 
-    pub(super) fn is_open(&self) -> bool {
-        self.open.is_some()
+    pub(super) fn is_pending(&self) -> bool {
+        self.pending.is_some()
     }
 
     pub(super) fn waits_for(&self, id: u32) -> bool {
-        self.open.as_ref().is_some_and(|open| open.id == id)
+        self.pending.as_ref().is_some_and(|pending| pending.id == id)
     }
 
     /// The auth token of the last login.
@@ -96,7 +96,7 @@ impl ClientSession {
     }
 
     /// Sends a request to a member, after a login if one is due.
-    pub(super) fn ask(
+    pub(super) fn request(
         &mut self,
         member: NodeId,
         request: Request,
@@ -129,25 +129,26 @@ impl ClientSession {
         &mut self,
         member: NodeId,
 
-        asked: Request,
-        wanted: Option<Request>,
+        request: Request,
+        follow_up: Option<Request>,
         recorder: &mut Recorder,
         io: &mut Io<'_, Message>,
     ) {
-        assert!(self.open.is_none(), "one thing after the other");
-        let operation = if is_login(&asked) { to_login(&asked) } else { to_operation(&asked) };
+        assert!(self.pending.is_none(), "one thing after the other");
+        let operation =
+            if is_login(&request) { to_login(&request) } else { to_operation(&request) };
         let operation = recorder.invoke(world_time(io.now()), self.client, operation);
-        self.send(Open { id: 0, member, operation, asked, wanted }, io);
+        self.send(PendingRequest { id: 0, member, operation, request, follow_up }, io);
     }
 
-    fn send(&mut self, open: Open, io: &mut Io<'_, Message>) {
+    fn send(&mut self, pending: PendingRequest, io: &mut Io<'_, Message>) {
         let id = self.next;
         self.next += self.stride;
-        let credential = self.login.token.clone().filter(|_| !is_login(&open.asked));
-        let request = Box::new(open.asked.clone());
-        io.send(open.member, Message::Request { id, credential, request });
-        io.set_timer(self.timeout, self.patience);
-        self.open = Some(Open { id, ..open });
+        let credential = self.login.token.clone().filter(|_| !is_login(&pending.request));
+        let request = Box::new(pending.request.clone());
+        io.send(pending.member, Message::Request { id, credential, request });
+        io.set_timer(self.timer, self.timeout);
+        self.pending = Some(PendingRequest { id, ..pending });
     }
 
     /// Takes the answer to the pending request. Returns the outcome, unless a request follows.
@@ -160,31 +161,31 @@ impl ClientSession {
         recorder: &mut Recorder,
         io: &mut Io<'_, Message>,
     ) -> Option<Reply> {
-        let (open, result) = self.complete(result, recorder, io)?;
-        let is_login = is_login(&open.asked);
+        let (pending, result) = self.complete(result, recorder, io)?;
+        let is_login = is_login(&pending.request);
         if let Err(Error::Corrupt) = result {
             if !self.schedule.phases.handles_alarms(io.now().since(LocalTime::EPOCH), false) {
                 // The client retries when its timeout fires.
-                io.set_timer(self.timeout, self.patience);
+                io.set_timer(self.timer, self.timeout);
                 return None;
             }
             let disarm = Request::Alarm(AlarmRequest::Disarm(FALSE_ALARM));
-            let wanted = Some(open.asked);
-            self.begin(open.member, disarm, wanted, recorder, io);
+            let follow_up = Some(pending.request);
+            self.begin(pending.member, disarm, follow_up, recorder, io);
             return None;
         }
-        let next = match (&result, open.wanted) {
+        let next = match (&result, pending.follow_up) {
             // The client is logged in, or the cluster demands no login any more.
-            (Ok(_) | Err(Error::Auth(AuthError::NotEnabled)), Some(wanted)) => Some(wanted),
+            (Ok(_) | Err(Error::Auth(AuthError::NotEnabled)), Some(follow_up)) => Some(follow_up),
             (Err(error), None) if !is_login && self.login.is_demanded(*error) => {
                 io.mark("login-demanded");
-                Some(open.asked)
+                Some(pending.request)
             }
             _ => None,
         };
         match next {
             Some(request) => {
-                self.ask(open.member, request, recorder, io);
+                self.request(pending.member, request, recorder, io);
                 None
             }
             None => Some(result),
@@ -197,30 +198,30 @@ impl ClientSession {
         mut result: Reply,
         recorder: &mut Recorder,
         io: &mut Io<'_, Message>,
-    ) -> Option<(Open, Reply)> {
-        let open = self.open.take().expect("it waits for an answer");
-        io.cancel_timer(self.timeout);
-        if is_login(&open.asked) {
-            let nonce = format!("c{}n{}", self.client.0, open.id);
-            result = match self.login.take_answer(open.member, result, nonce, io) {
-                Step::Ask(asked) => {
-                    self.send(Open { asked, ..open }, io);
+    ) -> Option<(PendingRequest, Reply)> {
+        let pending = self.pending.take().expect("it waits for an answer");
+        io.cancel_timer(self.timer);
+        if is_login(&pending.request) {
+            let nonce = format!("c{}n{}", self.client.0, pending.id);
+            result = match self.login.take_answer(pending.member, result, nonce, io) {
+                LoginStep::Send(request) => {
+                    self.send(PendingRequest { request, ..pending }, io);
                     return None;
                 }
-                Step::In(response) => {
+                LoginStep::LoggedIn(response) => {
                     io.mark("logged-in");
                     Ok(response)
                 }
-                Step::Out(error) => Err(error),
+                LoginStep::Failed(error) => Err(error),
             };
         }
-        let (now, operation) = (world_time(io.now()), open.operation);
+        let (now, operation) = (world_time(io.now()), pending.operation);
         match &result {
-            Ok(response) => recorder.ok(now, operation, to_result(&open.asked, response)),
+            Ok(response) => recorder.ok(now, operation, to_result(&pending.request, response)),
             Err(error) if error.is_definite() => recorder.fail(now, operation, error.to_string()),
             Err(error) => recorder.info(now, operation, error.to_string()),
         }
-        Some((open, result))
+        Some((pending, result))
     }
 
     /// Abandons the pending request: it timed out, or the client no longer needs the answer.
@@ -228,10 +229,10 @@ impl ClientSession {
         &mut self,
         recorder: &mut Recorder,
         io: &mut Io<'_, Message>,
-    ) -> Option<Open> {
-        let open = self.open.take()?;
-        io.cancel_timer(self.timeout);
-        recorder.info(world_time(io.now()), open.operation, "the client gave up waiting");
-        Some(open)
+    ) -> Option<PendingRequest> {
+        let pending = self.pending.take()?;
+        io.cancel_timer(self.timer);
+        recorder.info(world_time(io.now()), pending.operation, "the client gave up waiting");
+        Some(pending)
     }
 }

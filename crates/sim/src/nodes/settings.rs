@@ -12,11 +12,11 @@ use crate::schedule::{ClusterPlan, Schedule};
 /// A hundredth of a real member's limit: larger requests would slow a run and fill its history.
 pub(crate) const MAX_REQUEST_BYTES: usize = 16 * 1024;
 /// Short enough for a leader to checkpoint leases that live for seconds.
-const LEASE_CHECKPOINT: Nanos = Nanos::from_millis(700);
+const LEASE_CHECKPOINT_INTERVAL: Nanos = Nanos::from_millis(700);
 /// How often a member sends progress notifications to idle watches.
-const WATCH_PROGRESS: Nanos = Nanos::from_millis(400);
+const WATCH_PROGRESS_INTERVAL: Nanos = Nanos::from_millis(400);
 /// How often members compare the hashes of their stores.
-const COMPARISON: Nanos = Nanos::from_millis(2_000);
+const HASH_CHECK_INTERVAL: Nanos = Nanos::from_millis(2_000);
 /// The cluster's id on its members' disks.
 const CLUSTER_ID: u64 = 0x71756f_72617465;
 
@@ -43,7 +43,7 @@ pub(crate) fn config(
             Some(lease) => lease.clock_drift_ppm,
             None => schedule.drift_bound().unwrap_or(0),
         },
-        lease_checkpoint_ns: LEASE_CHECKPOINT.as_nanos(),
+        lease_checkpoint_ns: LEASE_CHECKPOINT_INTERVAL.as_nanos(),
         leases_a_step: leases_per_step(schedule),
         max_ending_leases: work_per_step(plan),
         watches: WatchOptions {
@@ -52,7 +52,7 @@ pub(crate) fn config(
             response_bytes: (plan.wal_segment_bytes / 64) as usize,
             let_in_at_once: 1,
         },
-        watch_progress_ns: WATCH_PROGRESS.as_nanos(),
+        watch_progress_ns: WATCH_PROGRESS_INTERVAL.as_nanos(),
         snapshot_every: plan.snapshots.every,
         snapshot_keep: plan.snapshots.keep,
         snapshot_bytes: plan.wal_segment_bytes * 4,
@@ -63,7 +63,7 @@ pub(crate) fn config(
         max_request_bytes: MAX_REQUEST_BYTES,
         // With a longer interval, changes would wait for most of a run.
         health_interval_ns: plan.election_timeout.as_nanos() * 2,
-        compare_every_ns: COMPARISON.as_nanos(),
+        compare_every_ns: HASH_CHECK_INTERVAL.as_nanos(),
         raft: to_options(plan, node),
         attributes: attributes(schedule, node),
         ..Config::new(to_raft_id(node), CLUSTER_ID, founders, first_request_id)

@@ -196,14 +196,14 @@ impl Streams {
         frame: Frame,
         io: &mut Io<'_>,
     ) -> Vec<(StreamId, StreamRequest)> {
-        let mut asked = Vec::new();
+        let mut requests = Vec::new();
         let latest = self.open.get(&from).map(|open| open.connection.number);
         if latest.is_some_and(|latest| connection < latest) {
-            return asked;
+            return requests;
         }
         if latest != Some(connection) {
             if let Some(left) = self.open.remove(&from) {
-                asked.push((left.stream, StreamRequest::Close));
+                requests.push((left.stream, StreamRequest::Close));
             }
             let stream = StreamId(self.next);
             self.next += 1;
@@ -215,17 +215,17 @@ impl Streams {
         let open = self.open.get_mut(&from).expect("it is open");
         if open.has_ended {
             // If the error was lost, the silence tells the watcher that the stream has ended.
-            return asked;
+            return requests;
         }
         let stream = open.stream;
         for frame in open.inbox.receive(number, frame) {
             match frame {
-                Frame::Ask(request) => asked.push((stream, request)),
+                Frame::Ask(request) => requests.push((stream, request)),
                 Frame::Ping => open.send(from, Frame::Pong, io),
                 Frame::Tell(_) | Frame::Pong => unreachable!("only members send these"),
             }
         }
-        asked
+        requests
     }
 
     /// Sends a member's response on a stream, whose watcher may have left.

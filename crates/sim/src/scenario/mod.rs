@@ -26,7 +26,9 @@ use crate::files;
 use crate::schedule::is_name;
 
 pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
-pub(crate) use membership::{FalseAlarmsSpec, LimitsSpec, MembershipSpec, Project, TransfersSpec};
+pub(crate) use membership::{
+    FalseAlarmsSpec, LimitsSpec, MembershipSpec, Reconfiguration, TransfersSpec,
+};
 pub(crate) use spec::{ActionKind, HoldersSpec, Spec};
 
 /// The scenarios that come with the program, each with its file's text.

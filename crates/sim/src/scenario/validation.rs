@@ -4,16 +4,16 @@ use super::spec::Spec;
 use super::{auth, locks, membership, watches};
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
-use crate::schedule::{LEAST_TIME, WAL_SEGMENT_BYTES};
+use crate::schedule::{MIN_TIMEOUT, WAL_SEGMENT_BYTES};
 
-const MOST_MEMBERS: u32 = 9;
-const MOST_CLIENTS: u32 = 64;
-const MOST_KEYS: u32 = 1_000;
+const MAX_MEMBERS: u32 = 9;
+const MAX_CLIENTS: u32 = 64;
+const MAX_KEYS: u32 = 1_000;
 /// Each client has ten thousand numbers for its values, one per operation.
-const MOST_OPERATIONS: u32 = 9_999;
-const LONGEST: Nanos = Nanos::from_secs(3_600);
+const MAX_OPERATIONS: u32 = 9_999;
+const MAX_DURATION: Nanos = Nanos::from_secs(3_600);
 /// The longest TTL of a lease, in seconds.
-pub(super) const LONGEST_TTL: u32 = 600;
+pub(super) const MAX_TTL: u32 = 600;
 
 pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
     check_cluster(spec)?;
@@ -31,39 +31,39 @@ pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
 fn check_cluster(spec: &Spec) -> Result<(), Misfit> {
     let cluster = &spec.cluster;
     for &members in cluster.members.all() {
-        if members == 0 || members > MOST_MEMBERS {
+        if members == 0 || members > MAX_MEMBERS {
             return misfit(
                 "cluster.members",
                 format!("a cluster of {members} members is not possible"),
-                format!("give 1 to {MOST_MEMBERS}"),
+                format!("give 1 to {MAX_MEMBERS}"),
             );
         }
     }
     let clients = cluster.clients;
-    if clients.least == 0 || clients.most > MOST_CLIENTS {
+    if clients.least == 0 || clients.most > MAX_CLIENTS {
         return misfit(
             "cluster.clients",
             "without clients nothing is tested, and with too many the history is never judged",
-            format!("give 1 to {MOST_CLIENTS}"),
+            format!("give 1 to {MAX_CLIENTS}"),
         );
     }
     if let Some(holders) = &spec.holders {
-        if holders.clients.most > MOST_CLIENTS {
+        if holders.clients.most > MAX_CLIENTS {
             return misfit(
                 "holders.clients",
                 "with too many clients the history is never judged",
-                format!("give at most {MOST_CLIENTS}"),
+                format!("give at most {MAX_CLIENTS}"),
             );
         }
-        if holders.ttl.least == 0 || holders.ttl.most > LONGEST_TTL {
+        if holders.ttl.least == 0 || holders.ttl.most > MAX_TTL {
             return misfit(
                 "holders.ttl",
                 "no run sees the end of such a lease",
-                format!("give 1 to {LONGEST_TTL} seconds"),
+                format!("give 1 to {MAX_TTL} seconds"),
             );
         }
     }
-    if cluster.heartbeat < LEAST_TIME {
+    if cluster.heartbeat < MIN_TIMEOUT {
         return misfit("cluster.heartbeat", "heartbeats without a pause", "give at least 1ms");
     }
     let timeout = cluster.election_timeout.least;
@@ -84,7 +84,7 @@ fn check_cluster(spec: &Spec) -> Result<(), Misfit> {
         ("read_retry", cluster.read_retry),
         ("client_timeout", cluster.client_timeout),
     ] {
-        if time < LEAST_TIME {
+        if time < MIN_TIMEOUT {
             let path = format!("cluster.{name}");
             return misfit(&path, format!("{name} is no time at all"), "give at least 1ms");
         }
@@ -105,7 +105,7 @@ fn check_times(spec: &Spec) -> Result<(), Misfit> {
     for (path, time) in
         [("phases.fault_time", phases.fault_time), ("phases.live_within", phases.live_within)]
     {
-        if time == Nanos::ZERO || time > LONGEST {
+        if time == Nanos::ZERO || time > MAX_DURATION {
             return misfit(path, format!("{time} is no possible length"), "give up to 1h, not 0");
         }
     }
@@ -121,7 +121,7 @@ fn check_times(spec: &Spec) -> Result<(), Misfit> {
         ("workload.think", spec.workload.think.most),
         ("workload.tail", spec.workload.tail),
     ] {
-        if time > LONGEST {
+        if time > MAX_DURATION {
             return misfit(path, format!("{time} is too long"), "give at most 1h");
         }
     }
@@ -130,18 +130,18 @@ fn check_times(spec: &Spec) -> Result<(), Misfit> {
 
 fn check_workload(spec: &Spec) -> Result<(), Misfit> {
     let workload = &spec.workload;
-    if workload.operations == 0 || workload.operations > MOST_OPERATIONS {
+    if workload.operations == 0 || workload.operations > MAX_OPERATIONS {
         return misfit(
             "workload.operations",
             format!("{} operations a client are not possible", workload.operations),
-            format!("give 1 to {MOST_OPERATIONS}"),
+            format!("give 1 to {MAX_OPERATIONS}"),
         );
     }
-    if workload.keys.least < 2 || workload.keys.most > MOST_KEYS {
+    if workload.keys.least < 2 || workload.keys.most > MAX_KEYS {
         return misfit(
             "workload.keys",
             "operations on two keys and on ranges need at least two of them",
-            format!("give 2 to {MOST_KEYS}"),
+            format!("give 2 to {MAX_KEYS}"),
         );
     }
     if workload.weights.all().iter().all(|(_, weight, _)| *weight == 0) {

@@ -2,11 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{LEAST_TIME, WAL_SEGMENT_BYTES};
+use super::{MIN_TIMEOUT, WAL_SEGMENT_BYTES};
 use crate::engine::Nanos;
 
 /// No clock of the engine runs at less than half speed, so no lease needs a larger bound.
-pub(crate) const MOST_DRIFT_PPM: u32 = 500_000;
+pub(crate) const MAX_DRIFT_PPM: u32 = 500_000;
 
 /// The cluster and its limits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -136,9 +136,9 @@ impl ClusterPlan {
             ("read_retry_ns", self.read_retry),
             ("client_timeout_ns", self.client_timeout),
             ("token_ttl_ns", self.token_ttl()),
-            ("retention_ns", self.retention.unwrap_or(LEAST_TIME)),
+            ("retention_ns", self.retention.unwrap_or(MIN_TIMEOUT)),
         ] {
-            if time < LEAST_TIME {
+            if time < MIN_TIMEOUT {
                 return Err(format!("{name} of {time} leaves no time at all: give at least 1000"));
             }
         }
@@ -165,9 +165,9 @@ impl ClusterPlan {
             ));
         }
         match &self.lease {
-            Some(lease) if lease.clock_drift_ppm > MOST_DRIFT_PPM => Err(format!(
+            Some(lease) if lease.clock_drift_ppm > MAX_DRIFT_PPM => Err(format!(
                 "lease.clock_drift_ppm of {} is more than any clock here drifts: give at most \
-                 {MOST_DRIFT_PPM}",
+                 {MAX_DRIFT_PPM}",
                 lease.clock_drift_ppm
             )),
             _ => Ok(()),

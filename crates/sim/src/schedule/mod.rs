@@ -35,7 +35,7 @@ use crate::engine::{
 };
 
 pub use auth::{AuthAction, Keys, Permits, ROOT};
-pub(crate) use cluster::MOST_DRIFT_PPM;
+pub(crate) use cluster::MAX_DRIFT_PPM;
 pub use cluster::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
 pub use kv::{Action, Keeps, Key, OperationError, PlannedOperation, Value};
 pub use leases::{Lease, LeaseAction};
@@ -55,7 +55,7 @@ pub const FORMAT: u32 = 3;
 pub const OLDEST_FORMAT: u32 = 1;
 
 /// The shortest time that a time-out, a heartbeat or a retry may take.
-pub(crate) const LEAST_TIME: Nanos = Nanos::from_micros(1);
+pub(crate) const MIN_TIMEOUT: Nanos = Nanos::from_micros(1);
 /// The sizes that a log file may have, in bytes.
 pub(crate) const WAL_SEGMENT_BYTES: std::ops::RangeInclusive<u64> = 4 << 10..=1 << 30;
 
@@ -149,7 +149,7 @@ impl Schedule {
         }
         self.check_triggers()?;
         self.check_intercepts()?;
-        self.check_strikes()?;
+        self.check_faults_at_rest()?;
         self.check_operator()
     }
 
@@ -185,7 +185,7 @@ impl Schedule {
 
     /// Checks that the faults at rest are of a kind that can strike then, and that they hit
     /// members.
-    fn check_strikes(&self) -> Result<(), String> {
+    fn check_faults_at_rest(&self) -> Result<(), String> {
         if !self.phases.quiet && !self.phases.at_rest.is_empty() {
             return Err(
                 "phases.at_rest needs phases.quiet = true: without it there is no rest".into()
@@ -288,7 +288,7 @@ impl Schedule {
                 *drift = drift.saturating_add(ppm.0.unsigned_abs());
             }
         }
-        drifts.into_iter().max().filter(|bound| *bound <= MOST_DRIFT_PPM)
+        drifts.into_iter().max().filter(|bound| *bound <= MAX_DRIFT_PPM)
     }
 
     /// The minimum history, in world time, that automatic compaction has to keep.
@@ -367,14 +367,16 @@ fn is_zero(count: &u32) -> bool {
 }
 
 /// How long clients handle alarms in each interval. It exceeds their backoff after a refusal.
-const ATTENTION: Nanos = Nanos::from_millis(200);
+const ALARM_HANDLING_TIME: Nanos = Nanos::from_millis(200);
 
 impl Phases {
     /// Whether clients handle alarms at this time of the run. `quiet`: nobody may write.
     pub(crate) fn handles_alarms(&self, at: Nanos, quiet: bool) -> bool {
         let is_rare = at < self.heal_at || quiet;
         let every = self.alarms_seen_every.filter(|_| is_rare);
-        every.is_none_or(|every| at.as_nanos() % every.as_nanos().max(1) < ATTENTION.as_nanos())
+        every.is_none_or(|every| {
+            at.as_nanos() % every.as_nanos().max(1) < ALARM_HANDLING_TIME.as_nanos()
+        })
     }
 }
 

@@ -24,8 +24,8 @@ impl Schedule {
             return;
         }
         let mut stream = self.tuning_stream(1, node);
-        let mut draw = |usual: u32, least: u32, most: u32| {
-            let drawn = Within::new(least, most.max(least)).draw_magnitude(&mut stream);
+        let mut draw = |usual: u32, min: u32, max: u32| {
+            let drawn = Within::new(min, max.max(min)).draw_magnitude(&mut stream);
             if stream.chance(DRAWN_SHARE) { drawn } else { usual }
         };
         let Config { store, watches, .. } = config;
@@ -35,7 +35,7 @@ impl Schedule {
         watches.let_in_at_once = draw(watches.let_in_at_once as u32, 2, 8) as usize;
 
         // These set the pace of work that has to end within the run, so they shrink only a little.
-        let mut pace = |usual: u32, least: u32| draw(usual, least.max(usual / 4), usual * 8);
+        let mut pace = |usual: u32, min: u32| draw(usual, min.max(usual / 4), usual * 8);
         store.changes_a_step = pace(store.changes_a_step as u32, 16) as usize;
         watches.read_bytes = pace(watches.read_bytes as u32, 256).into();
         watches.gathered_events = pace(watches.gathered_events as u32, 1) as usize;

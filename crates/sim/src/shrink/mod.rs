@@ -21,12 +21,14 @@ use crate::engine::{Nanos, WorldTime, campaign};
 use crate::run::{self, Failure, FailureKind, Outcome, RunOptions};
 use crate::schedule::{Action, ClientPlan, Floors, PlannedOperation, Schedule};
 
-use simplifications::{LOWER, SIMPLER, lower_file_sizes, without_last_member};
+use simplifications::{
+    SIMPLIFICATIONS, THRESHOLD_REDUCTIONS, lower_file_sizes, without_last_member,
+};
 
 /// A fault phase shorter than an election would not make the failure easier to understand.
-const SHORTEST_FAULT_PHASE: Nanos = Nanos::from_millis(100);
+const MIN_FAULT_PHASE: Nanos = Nanos::from_millis(100);
 /// A candidate may take this much longer than the best schedule did until the violation shows.
-const PATIENCE: Nanos = Nanos::from_millis(500);
+const CANDIDATE_EXTRA_TIME: Nanos = Nanos::from_millis(500);
 
 /// Early passes remove at least this fraction (1/n) of the operations at once.
 const COARSE_PARTS: usize = 8;
@@ -84,26 +86,26 @@ pub fn shrink(
 type Shrinker = campaign::Shrinker<Schedule>;
 
 /// The index of a client, and of one of its operations.
-type Place = (usize, usize);
+type OperationIndex = (usize, usize);
 
 pub(crate) fn search(shrinker: &mut Shrinker) {
     // Floors do not affect a run, and a shrunk run need not reach them.
     shrinker.best.floors = Floors::default();
     remove_what_comes_later(shrinker);
-    shrinker.simplify(&SIMPLER);
+    shrinker.simplify(&SIMPLIFICATIONS);
     shrinker.attempt_with(|schedule| schedule.clients.fill(ClientPlan::default()));
-    lower(shrinker, &LOWER);
+    lower(shrinker, &THRESHOLD_REDUCTIONS);
     remove_clients(shrinker);
     remove_operations(shrinker, COARSE_PARTS);
     shrinker.remove_faults();
     heal_earlier(shrinker);
-    lower(shrinker, &LOWER);
+    lower(shrinker, &THRESHOLD_REDUCTIONS);
     remove_plans(shrinker);
     remove_clients(shrinker);
     remove_reads(shrinker);
     remove_operations(shrinker, COARSE_PARTS);
     remove_members(shrinker);
-    if places(&shrinker.best).len() > FEW_OPERATIONS {
+    if operations_by_time(&shrinker.best).len() > FEW_OPERATIONS {
         lower(shrinker, &[lower_file_sizes]);
     }
     // Removing one entry may make others unnecessary, so repeat until nothing changes.
@@ -114,15 +116,15 @@ pub(crate) fn search(shrinker: &mut Shrinker) {
         shrinker.remove_from(|schedule| &mut schedule.faults);
         remove_plans(shrinker);
         remove_members(shrinker);
-        shrinker.simplify(&SIMPLER);
-        lower(shrinker, &LOWER);
+        shrinker.simplify(&SIMPLIFICATIONS);
+        lower(shrinker, &THRESHOLD_REDUCTIONS);
     }
     shrinker.shorten_faults();
 }
 
 /// The time by which a candidate fails like `failure`, if at all; `None` for its whole run.
 pub(crate) fn long_enough(candidate: &Schedule, failure: &Failure) -> Option<WorldTime> {
-    let until = failure.at + Nanos::from_nanos(failure.at.as_nanos() / 4) + PATIENCE;
+    let until = failure.at + Nanos::from_nanos(failure.at.as_nanos() / 4) + CANDIDATE_EXTRA_TIME;
     let is_early = until < WorldTime::ZERO + candidate.phases.heal_at;
     (is_seen_at_once(failure.kind) && is_early).then_some(until)
 }
@@ -173,7 +175,7 @@ fn remove_clients(shrinker: &mut Shrinker) {
 
 /// Lowers each setting as far as possible, so that fewer operations reach the failure.
 fn lower(shrinker: &mut Shrinker, settings: &[fn(&mut Schedule, u64)]) {
-    if places(&shrinker.best).is_empty() {
+    if operations_by_time(&shrinker.best).is_empty() {
         return;
     }
     for divide in settings {
@@ -188,12 +190,14 @@ fn lower(shrinker: &mut Shrinker, settings: &[fn(&mut Schedule, u64)]) {
 /// Removes stretches of time from the operations: halves, then quarters, down to one of `parts`.
 /// Unlike [`minimize`], it tries all long stretches before any short one.
 fn remove_operations(shrinker: &mut Shrinker, parts: usize) {
-    let count = |shrinker: &Shrinker| places(&shrinker.best).len();
+    let count = |shrinker: &Shrinker| operations_by_time(&shrinker.best).len();
     let mut length = count(shrinker).div_ceil(2);
     while length > 0 && count(shrinker) / length <= parts && !shrinker.is_over() {
         // Start at the end, so that earlier operations keep their indexes.
         for end in (1..=count(shrinker)).rev().step_by(length) {
-            shrinker.attempt_with(|it| remove(it, &places(it)[end.saturating_sub(length)..end]));
+            shrinker.attempt_with(|it| {
+                remove(it, &operations_by_time(it)[end.saturating_sub(length)..end])
+            });
         }
         length = if length == 1 { 0 } else { length.min(count(shrinker)).div_ceil(2) };
     }
@@ -201,7 +205,7 @@ fn remove_operations(shrinker: &mut Shrinker, parts: usize) {
 
 fn remove_reads(shrinker: &mut Shrinker) {
     shrinker.attempt_with(|schedule| {
-        let mut reads = places(schedule);
+        let mut reads = operations_by_time(schedule);
         reads.retain(|(client, at)| {
             let action = &schedule.clients[*client].operations[*at].action;
             action.reading() == *action && !matches!(action, Action::Auth(_))
@@ -211,7 +215,7 @@ fn remove_reads(shrinker: &mut Shrinker) {
 }
 
 /// All operations, ordered by their earliest start.
-fn places(schedule: &Schedule) -> Vec<Place> {
+fn operations_by_time(schedule: &Schedule) -> Vec<OperationIndex> {
     let mut all = Vec::new();
     for (client, plan) in schedule.clients.iter().enumerate() {
         let mut time = Nanos::ZERO;
@@ -221,11 +225,11 @@ fn places(schedule: &Schedule) -> Vec<Place> {
         }
     }
     all.sort_unstable();
-    all.into_iter().map(|(_, place)| place).collect()
+    all.into_iter().map(|(_, index)| index).collect()
 }
 
-fn remove(schedule: &mut Schedule, operations: &[Place]) {
-    let gone: BTreeSet<&Place> = operations.iter().collect();
+fn remove(schedule: &mut Schedule, operations: &[OperationIndex]) {
+    let gone: BTreeSet<&OperationIndex> = operations.iter().collect();
     for (client, plan) in schedule.clients.iter_mut().enumerate() {
         plan.operations = keep_operations(&plan.operations, |at| !gone.contains(&(client, at)));
     }
@@ -252,7 +256,7 @@ fn heal_earlier(shrinker: &mut Shrinker) {
     for (cut, of) in [(1, 2), (3, 4)] {
         let shorter = |schedule: &mut Schedule| {
             let shorter = schedule.phases.heal_at.as_nanos() / of * cut;
-            if shorter < SHORTEST_FAULT_PHASE.as_nanos() {
+            if shorter < MIN_FAULT_PHASE.as_nanos() {
                 return;
             }
             schedule.phases.heal_at = Nanos::from_nanos(shorter);

@@ -6,7 +6,7 @@ use crate::schedule::{
 };
 
 /// Each function removes one special feature of the run, if the schedule has it.
-pub(super) const SIMPLER: [fn(&mut Schedule); 21] = [
+pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 21] = [
     |schedule| schedule.watchers.clear(),
     |schedule| schedule.lockers.clear(),
     |schedule| schedule.operator.operations.clear(),
@@ -38,7 +38,7 @@ pub(super) const SIMPLER: [fn(&mut Schedule); 21] = [
 const MIN_QUOTA_BYTES: u64 = 128;
 
 /// Each function divides a threshold (snapshot interval, quota), so that fewer operations reach it.
-pub(super) const LOWER: [fn(&mut Schedule, u64); 2] = [
+pub(super) const THRESHOLD_REDUCTIONS: [fn(&mut Schedule, u64); 2] = [
     |schedule, by| {
         let snapshots = &mut schedule.cluster.snapshots;
         if *snapshots != SnapshotPlan::default() {
@@ -128,7 +128,7 @@ mod tests {
         let smoke = crate::scenario::Scenario::find("smoke").expect("it is shipped");
         let mut schedule = crate::generate(&smoke, crate::Seed(1));
         let lower = |schedule: &mut Schedule, by| {
-            LOWER.iter().for_each(|lower| lower(schedule, by));
+            THRESHOLD_REDUCTIONS.iter().for_each(|lower| lower(schedule, by));
             lower_file_sizes(schedule, by);
             schedule.check().expect("it is possible");
             (schedule.cluster.snapshots.clone(), schedule.cluster.quota)

@@ -17,7 +17,7 @@ use quorate_raft::{Change, MembershipChange};
 use super::{END_KEY, FIRST_KEY, options};
 use crate::model::Kind;
 use crate::model::validation::{MAX_DEPTH, MAX_OPERATIONS, MAX_TTL};
-use crate::nodes::admin_requests::{BAD_URLS, NOBODY};
+use crate::nodes::admin_requests::{BAD_URLS, UNKNOWN_MEMBER};
 use crate::nodes::client::Knowledge;
 use crate::schedule::{Key, ROOT};
 
@@ -40,7 +40,7 @@ const FREQUENT_KINDS: [Kind; 8] = [
 const MISSING_KEY: Bytes = Bytes::from_static(b"k0-");
 const MISSING_LEASE: i64 = -7;
 /// One request in this many is a write that takes effect.
-const RECORDED_IN: u32 = 6;
+const RECORDED_ONE_IN: u32 = 6;
 
 pub(crate) struct AnyRequest<'a> {
     key: Key,
@@ -59,7 +59,7 @@ impl AnyRequest<'_> {
         knowledge: &Knowledge,
     ) -> AnyRequest<'_> {
         let (random, is_recorded) =
-            (Random::new(number.into()), number.is_multiple_of(RECORDED_IN));
+            (Random::new(number.into()), number.is_multiple_of(RECORDED_ONE_IN));
         AnyRequest { key, value, knowledge, random, is_recorded }
     }
 
@@ -117,25 +117,28 @@ impl AnyRequest<'_> {
             Kind::LeaseList => lease(LeaseRequest::List),
             Kind::AlarmList => Request::Alarm(AlarmRequest::List(flag.then_some(alarm))),
             Kind::AlarmDisarm => {
-                Request::Alarm(AlarmRequest::Disarm(Alarm { member: NOBODY, kind: alarm }))
+                Request::Alarm(AlarmRequest::Disarm(Alarm { member: UNKNOWN_MEMBER, kind: alarm }))
             }
             Kind::Hash => Request::Hash,
             Kind::HashKv => Request::HashKv(self.revision(2)),
             Kind::MemberList => members(MembersRequest::List),
             Kind::MemberAdd => {
                 let peer_urls = vec![self.pick(&BAD_URLS).to_owned()];
-                members(MembersRequest::Add { id: NOBODY, peer_urls, is_learner: flag })
+                members(MembersRequest::Add { id: UNKNOWN_MEMBER, peer_urls, is_learner: flag })
             }
-            Kind::MemberRemove => members(MembersRequest::Remove(NOBODY)),
-            Kind::MemberPromote => members(MembersRequest::Promote(NOBODY)),
+            Kind::MemberRemove => members(MembersRequest::Remove(UNKNOWN_MEMBER)),
+            Kind::MemberPromote => members(MembersRequest::Promote(UNKNOWN_MEMBER)),
             Kind::MemberUpdate => {
                 let url = self.pick(&["https://a:1", "unix:///a", "unixs://", "http://:1"]);
-                members(MembersRequest::Update { id: NOBODY, peer_urls: vec![url.to_owned()] })
+                members(MembersRequest::Update {
+                    id: UNKNOWN_MEMBER,
+                    peer_urls: vec![url.to_owned()],
+                })
             }
             Kind::ChangeMembers => {
-                Request::ChangeMembers(MembershipChange::single(Change::Remove(NOBODY)))
+                Request::ChangeMembers(MembershipChange::single(Change::Remove(UNKNOWN_MEMBER)))
             }
-            Kind::MoveLeader => Request::TransferLeadership(NOBODY),
+            Kind::MoveLeader => Request::TransferLeadership(UNKNOWN_MEMBER),
             Kind::AuthDisable => auth(Auth::Disable),
             Kind::AuthStatus => auth(Auth::Status),
             Kind::Password => auth(Auth::Password { name: user }),

@@ -469,23 +469,23 @@ pub(super) fn to_watch_response(
     request: &mvcc::WatchRequest,
     response: &mvcc::WatchResponse,
 ) -> history::WatchResponse {
-    let told = history::WatchResponse {
+    let base = history::WatchResponse {
         revision: Some(revision(response.revision)),
         ..history::WatchResponse::default()
     };
     match &response.news {
         mvcc::WatchNews::Created
         | mvcc::WatchNews::Canceled(mvcc::CancelReason::Asked | mvcc::CancelReason::NotPermitted) => {
-            told
+            base
         }
         mvcc::WatchNews::Events { events, is_fragment } => history::WatchResponse {
             events: events.iter().map(|event| from_event(request, event)).collect(),
             fragment: *is_fragment,
-            ..told
+            ..base
         },
-        mvcc::WatchNews::Progress => history::WatchResponse { progress: true, ..told },
+        mvcc::WatchNews::Progress => history::WatchResponse { progress: true, ..base },
         mvcc::WatchNews::Canceled(mvcc::CancelReason::Compacted(oldest)) => {
-            history::WatchResponse { compact_revision: Some(revision(*oldest)), ..told }
+            history::WatchResponse { compact_revision: Some(revision(*oldest)), ..base }
         }
         mvcc::WatchNews::Canceled(reason) => {
             unreachable!("a planned watch is possible: {reason:?}")

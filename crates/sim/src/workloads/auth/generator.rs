@@ -15,12 +15,12 @@ use crate::schedule::{
 /// The number of users, and of roles.
 const NAMES: u64 = 3;
 /// Changed permissions begin and end at one of this many keys.
-const BORDERS: u32 = 4;
+const BOUNDARY_KEYS: u32 = 4;
 /// The kinds of changes, each as likely as any other.
 const KINDS: u64 = 16;
 
 /// The share of runs in which tokens expire.
-const SHORT_TOKENS: u32 = 300_000;
+const SHORT_TOKENS_SHARE: u32 = 300_000;
 
 /// Assigns users to the clients and to every second watcher, and adds the administrator.
 pub(super) fn draw(spec: &Spec, draw: Draw, members: u32, schedule: &mut Schedule) {
@@ -58,10 +58,10 @@ pub(super) fn draw(spec: &Spec, draw: Draw, members: u32, schedule: &mut Schedul
 /// Draws, for some runs, a token TTL so short that tokens expire while clients use them.
 pub(super) fn token_ttl(spec: &Spec, draw: Draw) -> Option<Nanos> {
     let mut stream = draw.stream("token-ttl", 0, 0);
-    let is_short = spec.auth.is_some() && stream.chance(SHORT_TOKENS);
+    let is_short = spec.auth.is_some() && stream.chance(SHORT_TOKENS_SHARE);
     // The token has to outlive a request that waits for its whole timeout.
-    let patience = spec.cluster.client_timeout;
-    is_short.then(|| stream.between(patience, patience * 5))
+    let timeout = spec.cluster.client_timeout;
+    is_short.then(|| stream.between(timeout, timeout * 5))
 }
 
 fn user(number: u64) -> String {
@@ -96,7 +96,7 @@ fn initial_actions(keys: u32) -> Vec<AuthAction> {
 fn draw_change(keys: u32, stream: &mut Stream) -> Vec<AuthAction> {
     let kind = stream.below(KINDS);
     // The keys are few, so that permissions begin and end at each other's borders.
-    let key = |stream: &mut Stream| Key(stream.below(u64::from(keys.min(BORDERS))) as u32);
+    let key = |stream: &mut Stream| Key(stream.below(u64::from(keys.min(BOUNDARY_KEYS))) as u32);
     let (from, to) = (key(stream), key(stream));
     // The store compares bytes: k10 comes before k2.
     let range = match (stream.below(6), from.to_string().cmp(&to.to_string())) {

@@ -30,13 +30,13 @@ pub(super) struct Login {
 }
 
 /// The state of a login after one of its steps.
-pub(super) enum Step {
+pub(super) enum LoginStep {
     /// The login needs this request next.
-    Ask(Request),
+    Send(Request),
     /// The client is logged in; the response has its token.
-    In(Response),
+    LoggedIn(Response),
     /// The login has failed.
-    Out(Error),
+    Failed(Error),
 }
 
 /// A user's password after this many changes.
@@ -91,7 +91,7 @@ impl Login {
         result: Result<Response, Error>,
         nonce: String,
         io: &mut Io<'_, Message>,
-    ) -> Step {
+    ) -> LoginStep {
         let error = match result {
             Ok(response) => match &response.body {
                 ResponseBody::Auth {
@@ -103,15 +103,15 @@ impl Login {
                     if !passwords::verify(&password, hash) {
                         io.mark("password-refused");
                         self.has_other_password = !self.has_other_password;
-                        return Step::Out(Error::Auth(AuthError::AuthenticationFailed));
+                        return LoginStep::Failed(Error::Auth(AuthError::AuthenticationFailed));
                     }
                     let request = AuthRequest::Authenticate { name, checked: *revision, nonce };
-                    return Step::Ask(Request::Auth(request));
+                    return LoginStep::Send(Request::Auth(request));
                 }
                 ResponseBody::Auth { response: AuthResponse::Token(token), .. } => {
                     self.token = Some(token.clone());
                     self.given_by = Some(member);
-                    return Step::In(response);
+                    return LoginStep::LoggedIn(response);
                 }
                 _ => Error::Auth(AuthError::AuthenticationFailed),
             },
@@ -121,7 +121,7 @@ impl Login {
         let is_settled =
             matches!(error, Error::Auth(AuthError::AuthenticationFailed | AuthError::NotEnabled));
         self.is_due |= !is_settled;
-        Step::Out(error)
+        LoginStep::Failed(error)
     }
 }
 

@@ -8,7 +8,7 @@ use crate::engine::quantity::{Ppm, Within, single};
 use crate::scenario::spec::Spec;
 
 /// A run has no time for more changes than these.
-const MOST_CHANGES: u32 = 1_000;
+const MAX_CHANGES: u32 = 1_000;
 
 /// `[auth]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -34,11 +34,11 @@ fn now_and_then() -> Within<Nanos> {
 
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let Some(auth) = &spec.auth else { return Ok(()) };
-    if auth.changes.most > MOST_CHANGES {
+    if auth.changes.most > MAX_CHANGES {
         return misfit(
             "auth.changes",
             "no run has time for so many",
-            format!("give at most {MOST_CHANGES}"),
+            format!("give at most {MAX_CHANGES}"),
         );
     }
     Ok(())

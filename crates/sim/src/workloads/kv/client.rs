@@ -20,7 +20,7 @@ use crate::nodes::login::is_login;
 use crate::nodes::message::Message;
 use crate::nodes::session::{ClientSession, Reply};
 use crate::nodes::translate::{AnyRequest, to_request};
-use crate::nodes::{ClientContext, PAUSE};
+use crate::nodes::{ClientContext, QUIET_POLL_INTERVAL};
 use crate::phase::Phase;
 use crate::schedule::{
     Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
@@ -99,7 +99,7 @@ pub(crate) struct ClientNode {
     position: usize,
     repeats: u32,
     /// How many more operations are replaced by reads. A prober reads until it has an answer.
-    wary: u32,
+    forced_reads: u32,
     /// Whether a prober's request is such a read, so that its planned operation is still due.
     reads_first: bool,
     knowledge: Knowledge,
@@ -159,8 +159,8 @@ impl Knowledge {
             }
             (Request::Txn(txn), ResponseBody::Txn(answer)) => {
                 let branch = if answer.succeeded { &txn.success } else { &txn.failure };
-                for (asked, answered) in branch.iter().zip(&answer.responses) {
-                    match (asked, answered) {
+                for (request, answered) in branch.iter().zip(&answer.responses) {
+                    match (request, answered) {
                         (quorate_mvcc::RequestOp::Put(put), _) => {
                             self.mod_revisions.insert(put.key.clone(), revision);
                         }
@@ -209,7 +209,7 @@ impl ClientNode {
             plan,
             position: 0,
             repeats: 0,
-            wary: 0,
+            forced_reads: 0,
             reads_first: false,
             knowledge: Knowledge::default(),
             recovery: AlarmRecovery::new(index >= schedule.clients.len()),
@@ -265,14 +265,14 @@ impl ClientNode {
             }
             if *run.alarm_is_active && self.handles_alarms(run, io) {
                 *run.alarm_is_active = false;
-                self.recovery.look();
+                self.recovery.poll_alarms();
             }
             if !run.counts.probers_done[member.index()] || !self.recovery.is_done() {
                 return false;
             }
         }
         if run.phase.is_quiet() {
-            io.set_timer(NEXT, PAUSE);
+            io.set_timer(NEXT, QUIET_POLL_INTERVAL);
         }
         run.phase.is_quiet()
     }
@@ -282,7 +282,7 @@ impl ClientNode {
         let is_prober = matches!(self.plan, Plan::Probe(..));
         // A prober's member may never answer its reads, and others rely on it to clear alarms.
         let recovery =
-            self.recovery.request(&self.knowledge).filter(|_| is_prober || self.wary == 0);
+            self.recovery.request(&self.knowledge).filter(|_| is_prober || self.forced_reads == 0);
         let ends_alarm = recovery.is_some();
         // A login may fail as well, before a step of the recovery does.
         let others = self.repeats + if ends_alarm { self.recovery.failures() } else { 0 };
@@ -301,10 +301,10 @@ impl ClientNode {
             return self.proceed(Attempt::Answered, run, io);
         }
         self.is_recovering = ends_alarm;
-        self.reads_first = is_prober && self.wary > 0 && !run.phase.is_quiet();
+        self.reads_first = is_prober && self.forced_reads > 0 && !run.phase.is_quiet();
         let Some(planned) = self.planned() else { return };
         let planned = match (&self.plan, &planned.action) {
-            (_, action) if self.wary > 0 || run.phase.is_quiet() => {
+            (_, action) if self.forced_reads > 0 || run.phase.is_quiet() => {
                 to_request(&action.reading(), &self.knowledge)
             }
             // Each attempt writes a new value, so that later reads show which ones took effect.
@@ -320,7 +320,7 @@ impl ClientNode {
 
     /// Sends the planned request without waiting for an answer, if only the model judges it.
     fn send_unrecorded(&mut self, io: &mut Io<'_, Message>) -> bool {
-        let Some(planned) = self.planned().filter(|_| self.wary == 0) else { return false };
+        let Some(planned) = self.planned().filter(|_| self.forced_reads == 0) else { return false };
         let Action::Anything(key, Key::ANY, value, number) = planned.action else { return false };
         let mut any = AnyRequest::new(key, value.bytes(), number, &self.knowledge);
         if any.is_recorded {
@@ -334,9 +334,9 @@ impl ClientNode {
     }
 
     fn give_up(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
-        let Some(open) = self.session.give_up(run.recorder, io) else { return };
+        let Some(pending) = self.session.give_up(run.recorder, io) else { return };
         run.counts.unknown += 1;
-        self.note_unknown(&open.asked, io);
+        self.note_unknown(&pending.request, io);
         if self.is_recovering {
             io.set_timer(NEXT, self.recovery.note(None));
         } else {
@@ -345,7 +345,9 @@ impl ClientNode {
     }
 
     fn complete(&mut self, reply: Reply, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
-        let Some((open, result)) = self.session.complete(reply, run.recorder, io) else { return };
+        let Some((pending, result)) = self.session.complete(reply, run.recorder, io) else {
+            return;
+        };
         match &result {
             Ok(_) => run.counts.ok += 1,
             Err(error) if error.is_definite() => run.counts.failed += 1,
@@ -354,12 +356,12 @@ impl ClientNode {
         let pause = self.is_recovering.then(|| self.recovery.note(Some(&result)));
         let attempt = match result {
             // The planned operation is still to do after a login, unless there is no such user.
-            result if is_login(&open.asked) => match result {
+            result if is_login(&pending.request) => match result {
                 Err(Error::Auth(AuthError::AuthenticationFailed)) => Attempt::Answered,
                 _ => Attempt::Refused,
             },
             Ok(response) => {
-                self.knowledge.note_response(&open.asked, &response);
+                self.knowledge.note_response(&pending.request, &response);
                 run.counts.newest = run.counts.newest.max(self.knowledge.revision);
                 if run.phase.is_healed() && matches!(self.plan, Plan::Scheduled(_)) {
                     run.counts.ok_after_heal += 1;
@@ -370,7 +372,7 @@ impl ClientNode {
                 self.refused(error, self.handles_alarms(run, io), io)
             }
             Err(_) => {
-                self.note_unknown(&open.asked, io);
+                self.note_unknown(&pending.request, io);
                 Attempt::Unknown
             }
         };
@@ -397,7 +399,7 @@ impl ClientNode {
             Error::NoSpace => (Refused, "refused-as-full"),
             Error::Corrupt => {
                 // The alarm also refuses the reads that would show what became of a write.
-                self.wary = 0;
+                self.forced_reads = 0;
                 (Refused, "refused-as-corrupt")
             }
             _ => return Refused,
@@ -421,7 +423,7 @@ impl ClientNode {
         let is_of_store = !matches!(request, Request::Auth(_) | Request::Alarm(_));
         if is_of_store && Route::of(request) == Route::Log {
             // The count includes the present attempt.
-            self.wary = READS_AFTER_UNKNOWN + 1;
+            self.forced_reads = READS_AFTER_UNKNOWN + 1;
         }
     }
 
@@ -432,14 +434,14 @@ impl ClientNode {
 
     fn proceed(&mut self, attempt: Attempt, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
         let is_prober = matches!(self.plan, Plan::Probe(..));
-        self.wary = match attempt {
+        self.forced_reads = match attempt {
             Attempt::Answered if is_prober => 0,
             // A member that has left may still pass writes on, and never hear their outcome. So a
             // prober needs an answer to a read before it writes again. Otherwise the checker could
             // not judge the history.
-            _ if is_prober => self.wary,
-            Attempt::Refused => self.wary,
-            Attempt::Answered | Attempt::Unknown => self.wary.saturating_sub(1),
+            _ if is_prober => self.forced_reads,
+            Attempt::Refused => self.forced_reads,
+            Attempt::Answered | Attempt::Unknown => self.forced_reads.saturating_sub(1),
         };
         let again = match (&self.plan, attempt) {
             (_, Attempt::Answered) => self.reads_first,
@@ -467,9 +469,9 @@ impl ClientNode {
                     // Lockers and watchers still rely on the probers to clear alarms.
                     self.position -= 1;
                     if run.phase.is_quiet() {
-                        return io.set_timer(NEXT, PAUSE);
+                        return io.set_timer(NEXT, QUIET_POLL_INTERVAL);
                     }
-                    self.recovery.look();
+                    self.recovery.poll_alarms();
                     io.set_timer(NEXT, ALARM_POLL_INTERVAL);
                 }
             }
@@ -480,7 +482,7 @@ impl ClientNode {
         json!({
             "client": self.session.client.0,
             "position": self.position,
-            "open": self.session.open.as_ref().map(|open| open.operation.0),
+            "open": self.session.pending.as_ref().map(|pending| pending.operation.0),
         })
     }
 }

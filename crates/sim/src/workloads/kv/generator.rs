@@ -11,16 +11,16 @@ use crate::schedule::{Action, ClientPlan, Keeps, Key, PlannedOperation, Value};
 /// Each client has its own block of values, so a value is unique and identifies its writer.
 const VALUES_PER_CLIENT: u32 = 10_000;
 /// One value in this many ends in enough zeros to fill whole disk sectors.
-const PADDED_IN: u64 = 24;
+const PADDED_ONE_IN: u64 = 24;
 const ZEROS: (u64, u64) = (600, 3_000);
 /// A client that mostly reads does so this many times as often as others.
 const READERS_WEIGHT: u64 = 6;
 /// A read of the past goes back at most this many revisions.
 const MAX_REVISIONS_BACK: u64 = 24;
 /// The minimum number of revisions that a compaction keeps, and the width of the range above it.
-const KEEP: (u64, u64) = (5, 60);
+const KEPT_REVISIONS: (u64, u64) = (5, 60);
 /// One operation in this many goes to any node, member or not.
-const STRAY_IN: u64 = 12;
+const NON_MEMBER_ONE_IN: u64 = 12;
 /// The shares of plain reads that become requests of any kind: one is drawn for each run. Those
 /// requests fill the log, which must stay idle in other runs.
 const ANY_REQUEST_SHARES: [u32; 3] = [0, 150_000, 400_000];
@@ -33,8 +33,8 @@ pub(super) fn draw(
     clients: u32,
 ) -> Vec<ClientPlan> {
     let keys = spec.workload.keys.draw(&mut draw.stream("keys", 0, 0));
-    let who = Who { churn, nodes };
-    (0..clients).map(|client| plan(spec, draw, who, client, keys)).collect()
+    let targets = Targets { churn, nodes };
+    (0..clients).map(|client| plan(spec, draw, targets, client, keys)).collect()
 }
 
 /// Turns some reads into any request from any user, in scenarios that use `anything`.
@@ -59,19 +59,19 @@ pub(super) fn add_any_requests(spec: &Spec, draw: Draw, clients: &mut [ClientPla
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Who<'a> {
+pub(super) struct Targets<'a> {
     pub(super) churn: &'a Churn,
     /// Members and spares.
     pub(super) nodes: u32,
 }
 
-impl Who<'_> {
+impl Targets<'_> {
     /// Draws a node: mostly one that belongs to the cluster at about that time.
     pub(super) fn any_member(self, at: Nanos, stream: &mut Stream) -> NodeId {
         let members = self.churn.members_around(at);
         let bits = stream.next_u64();
         // Stale answers come from nodes that do not know yet that they have left the cluster.
-        let strays = self.nodes as usize > members.len() && bits.is_multiple_of(STRAY_IN);
+        let strays = self.nodes as usize > members.len() && bits.is_multiple_of(NON_MEMBER_ONE_IN);
         let index = |number: usize| scale(bits, number as u64) as usize;
         if strays {
             NodeId(index(self.nodes as usize) as u32)
@@ -100,7 +100,7 @@ fn habits(spec: &Spec, draw: Draw, client: u32) -> Habits {
     Habits { sticky, weights: workload.weights.all().into_iter().map(weight).collect() }
 }
 
-fn plan(spec: &Spec, draw: Draw, who: Who<'_>, client: u32, keys: u32) -> ClientPlan {
+fn plan(spec: &Spec, draw: Draw, targets: Targets<'_>, client: u32, keys: u32) -> ClientPlan {
     let workload = &spec.workload;
     let habits = habits(spec, draw, client);
     let mut stream = draw.stream("operations", u64::from(client), 0);
@@ -113,7 +113,7 @@ fn plan(spec: &Spec, draw: Draw, who: Who<'_>, client: u32, keys: u32) -> Client
         // Operations are written in whole microseconds.
         let think = Nanos::from_micros(think.as_nanos() / 1_000);
         let think = if stream.chance(workload.bursts.0) { Nanos::ZERO } else { think };
-        let member = who.any_member(thought, &mut stream);
+        let member = targets.any_member(thought, &mut stream);
         let number = value(client, operations.len());
         let value = Value { number, zeros: zeros(&mut padding) };
         let action = action(&habits.weights, keys, value, &mut stream);
@@ -132,7 +132,7 @@ pub(super) fn value(client: u32, operation: usize) -> u32 {
 
 /// The number of zeros that a value ends in; mostly none.
 fn zeros(stream: &mut Stream) -> u32 {
-    let (is_padded, more) = (stream.below(PADDED_IN) == 0, stream.below(ZEROS.1 - ZEROS.0 + 1));
+    let (is_padded, more) = (stream.below(PADDED_ONE_IN) == 0, stream.below(ZEROS.1 - ZEROS.0 + 1));
     if is_padded { (ZEROS.0 + more) as u32 } else { 0 }
 }
 
@@ -188,7 +188,9 @@ fn action(weights: &[(ActionKind, u64)], keys: u32, value: Value, stream: &mut S
         // No transaction may write one key twice.
         ActionKind::WriteTwice => Action::WriteBoth(key, key, value),
         ActionKind::ReadBoth => Action::ReadBoth(key, other),
-        ActionKind::Compact => Action::Compact((KEEP.0 + number % KEEP.1) as u32),
+        ActionKind::Compact => {
+            Action::Compact((KEPT_REVISIONS.0 + number % KEPT_REVISIONS.1) as u32)
+        }
     }
 }
 

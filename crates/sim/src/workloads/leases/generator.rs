@@ -5,7 +5,7 @@
 
 use crate::engine::{Nanos, NodeId, Stream};
 use crate::generate::Draw;
-use crate::generate::kv::{Who, value};
+use crate::generate::kv::{Targets, value};
 use crate::generate::membership::Churn;
 use crate::scenario::{HoldersSpec, Spec};
 use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, PlannedOperation, Schedule};
@@ -46,10 +46,10 @@ pub(super) fn draw(
     let until = spec.phases.fault_time + spec.workload.tail;
     let round_trip = crate::generate::round_trip(schedule);
     let holder = |client| {
-        let mut plan = Plan {
+        let mut plan = HolderPlan {
             client,
             keys,
-            who: Who { churn, nodes },
+            targets: Targets { churn, nodes },
             stream: draw.stream("holder", u64::from(client), 0),
             elapsed: Nanos::ZERO,
             operations: Vec::new(),
@@ -71,16 +71,16 @@ fn part(of: Nanos, parts: u64) -> Nanos {
     Nanos::from_nanos(of.as_nanos() / parts)
 }
 
-struct Plan<'a> {
+struct HolderPlan<'a> {
     client: u32,
     keys: u32,
-    who: Who<'a>,
+    targets: Targets<'a>,
     stream: Stream,
     elapsed: Nanos,
     operations: Vec<PlannedOperation>,
 }
 
-impl Plan<'_> {
+impl HolderPlan<'_> {
     /// Adds the operations of one lease, from its grant to its end.
     fn add_lease(&mut self, spec: &HoldersSpec) {
         let seconds = spec.ttl.draw(&mut self.stream);
@@ -151,15 +151,15 @@ impl Plan<'_> {
     }
 
     /// Attaches a key after at most this time.
-    fn attach_key(&mut self, lease: Lease, at_most: Nanos) {
+    fn attach_key(&mut self, lease: Lease, max_delay: Nanos) {
         let key = Key(self.stream.below(u64::from(self.keys)) as u32);
         let value = crate::schedule::Value::short(value(self.client, self.operations.len()));
-        self.add_operation(at_most, Action::Lease(LeaseAction::Put(key, value, lease)));
+        self.add_operation(max_delay, Action::Lease(LeaseAction::Put(key, value, lease)));
     }
 
     /// Adds an operation after at most this time, mostly less.
-    fn add_operation(&mut self, at_most: Nanos, action: Action) {
-        let think = self.stream.between(part(at_most, 2), at_most);
+    fn add_operation(&mut self, max_delay: Nanos, action: Action) {
+        let think = self.stream.between(part(max_delay, 2), max_delay);
         self.add_after(think, action);
     }
 
@@ -167,7 +167,7 @@ impl Plan<'_> {
         // Operations are written in whole microseconds.
         let think = Nanos::from_micros(think.as_nanos() / 1_000);
         self.elapsed += think;
-        let member: NodeId = self.who.any_member(self.elapsed, &mut self.stream);
+        let member: NodeId = self.targets.any_member(self.elapsed, &mut self.stream);
         self.operations.push(PlannedOperation { think, member, action });
     }
 }

@@ -30,7 +30,7 @@ use crate::nodes::message::{Io, Message};
 use crate::nodes::session::ClientSession;
 use crate::nodes::translate::{lease, revision, to_watch, to_watch_response};
 use crate::nodes::watch_streams::{ClientStream, Frame};
-use crate::nodes::{ClientContext, PAUSE, world_time};
+use crate::nodes::{ClientContext, QUIET_POLL_INTERVAL, world_time};
 use crate::schedule::{Ending, LockerPlan, Schedule, Turn, Wants};
 
 const ADVANCE: TimerId = TimerId(0);
@@ -64,12 +64,12 @@ pub(crate) struct LockerNode {
     connections: u32,
     /// How often the locker has switched members.
     moves: u32,
-    state: State,
+    state: TurnState,
     /// The pending Lock or Unlock operation of the history.
     operation: Option<OperationId>,
-    asking: ClientSession,
-    renewing: ClientSession,
-    waiting: Option<Waiting>,
+    session: ClientSession,
+    renewal_session: ClientSession,
+    waiting: Option<PendingWatch>,
     /// The last key whose deletion the locker waited for in this turn.
     waited_for: Option<Bytes>,
     /// The header of the last answer.
@@ -84,7 +84,7 @@ pub(crate) struct LockerNode {
     /// When the locker first requested the lock in this turn.
     requested_at: Time,
     /// The create revision of the locker's key when it requested the lock again in this turn.
-    asked_again_from: Option<Revision>,
+    reacquired_from: Option<Revision>,
     /// The key that the locker found deleted in its last step, if any.
     pub(crate) loss: Option<LostKey>,
 }
@@ -101,7 +101,7 @@ pub(crate) struct LostKey {
 }
 
 #[derive(Debug)]
-enum State {
+enum TurnState {
     /// The locker does nothing until its next turn.
     Idle,
     /// The locker needs a lease.
@@ -124,7 +124,7 @@ struct Hold {
 
 /// The watch on which a locker waits.
 #[derive(Debug)]
-struct Waiting {
+struct PendingWatch {
     stream: ClientStream,
     operation: OperationId,
     request: WatchRequest,
@@ -144,10 +144,10 @@ impl LockerNode {
             leases: 0,
             connections: 0,
             moves: 0,
-            state: State::Idle,
+            state: TurnState::Idle,
             operation: None,
-            asking: ClientSession::new(client(index, 1), TIMEOUT, 0, schedule),
-            renewing: ClientSession::new(client(index, 2), RENEWAL_TIMEOUT, 1, schedule),
+            session: ClientSession::new(client(index, 1), TIMEOUT, 0, schedule),
+            renewal_session: ClientSession::new(client(index, 2), RENEWAL_TIMEOUT, 1, schedule),
             waiting: None,
             waited_for: None,
             header: EtcdResult {
@@ -160,7 +160,7 @@ impl LockerNode {
             has_session: false,
             observed: None,
             requested_at: Time(0),
-            asked_again_from: None,
+            reacquired_from: None,
             loss: None,
         }
     }
@@ -196,8 +196,8 @@ impl LockerNode {
     /// Describes the turn in progress, if any. In a quiet phase every turn has to end.
     pub(crate) fn unfinished_turn(&self) -> Option<String> {
         let what = match self.state {
-            State::Idle => return None,
-            State::Acquiring(_) => "still waits for",
+            TurnState::Idle => return None,
+            TurnState::Acquiring(_) => "still waits for",
             _ => "has not released",
         };
         Some(format!("locker {} {what} lock{}", self.index, self.plan().name))
@@ -219,22 +219,22 @@ impl LockerNode {
         match input {
             Input::Timer(ADVANCE) => self.advance(run, io),
             Input::Timer(TIMEOUT) => {
-                self.asking.give_up(run.recorder, io);
+                self.session.give_up(run.recorder, io);
                 self.answered(Err(Error::TimedOut), run, io);
             }
             Input::Timer(RENEW) => self.renew(run, io),
             Input::Timer(RENEWAL_TIMEOUT) => {
-                self.renewing.give_up(run.recorder, io);
+                self.renewal_session.give_up(run.recorder, io);
                 self.moves += 1;
             }
             Input::Timer(CHECK_CONNECTION) => self.check_connection(run, io),
             Input::Timer(_) => self.give_up_waiting(run, io),
             Input::Message { message: Message::Reply { id, result }, .. } => {
-                if self.renewing.waits_for(id) {
-                    let renewed = self.renewing.answered(*result, run.recorder, io);
+                if self.renewal_session.waits_for(id) {
+                    let renewed = self.renewal_session.answered(*result, run.recorder, io);
                     self.moves += u32::from(renewed.is_some_and(|renewed| renewed.is_err()));
-                } else if self.asking.waits_for(id)
-                    && let Some(result) = self.asking.answered(*result, run.recorder, io)
+                } else if self.session.waits_for(id)
+                    && let Some(result) = self.session.answered(*result, run.recorder, io)
                 {
                     self.answered(result, run, io);
                 }
@@ -254,23 +254,23 @@ impl LockerNode {
     /// Takes the next step of the turn.
     fn advance(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         match &self.state {
-            State::Idle => self.begin_turn(run, io),
-            State::Granting if self.has_session && self.turn().wants == Wants::Lead => {
+            TurnState::Idle => self.begin_turn(run, io),
+            TurnState::Granting if self.has_session && self.turn().wants == Wants::Lead => {
                 io.mark("session-used-again");
                 self.has_session = false;
                 self.compete(run, io);
                 self.advance(run, io);
             }
-            State::Granting => {
+            TurnState::Granting => {
                 // An earlier request of unknown outcome may have granted a lease, which will
                 // expire.
                 self.has_session = false;
                 self.leases += 1;
                 let (id, ttl) = (Some(self.lease()), Ttl(u64::from(self.plan().ttl)));
-                self.ask(Request::Lease(LeaseRequest::Grant { id, ttl }), run, io);
+                self.request(Request::Lease(LeaseRequest::Grant { id, ttl }), run, io);
             }
-            State::Acquiring(acquisition) => match acquisition.next() {
-                Step::Ask(request) => self.ask(request, run, io),
+            TurnState::Acquiring(acquisition) => match acquisition.next() {
+                Step::Ask(request) => self.request(request, run, io),
                 Step::Wait(watch) => {
                     io.mark("lock-waited-for");
                     self.waited_for = Some(watch.key.clone());
@@ -284,12 +284,12 @@ impl LockerNode {
                     self.rest(BACKOFF, io);
                 }
             },
-            State::Holding(hold) => match self.next_request(hold, run.phase.is_healed()) {
-                Some(request) => self.ask(request, run, io),
+            TurnState::Holding(hold) => match self.next_request(hold, run.phase.is_healed()) {
+                Some(request) => self.request(request, run, io),
                 None => self.end_turn(run, io),
             },
-            State::Releasing(departure) => match departure.next() {
-                Step::Ask(request) => self.ask(request, run, io),
+            TurnState::Releasing(departure) => match departure.next() {
+                Step::Ask(request) => self.request(request, run, io),
                 Step::Wait(_) => unreachable!("a release needs no watch"),
                 Step::Done(result) => {
                     let operation = self.operation.take().expect("it gives a lock back");
@@ -305,8 +305,8 @@ impl LockerNode {
                     self.rest(self.turn().pace, io);
                 }
             },
-            State::Observing(observation) => match observation.next() {
-                Step::Ask(request) => self.ask(request, run, io),
+            TurnState::Observing(observation) => match observation.next() {
+                Step::Ask(request) => self.request(request, run, io),
                 Step::Wait(watch) => self.wait(watch, run, io),
                 Step::Done(_) => self.rest(BACKOFF, io),
             },
@@ -318,27 +318,27 @@ impl LockerNode {
             return;
         }
         if run.phase.is_quiet() {
-            return io.set_timer(ADVANCE, PAUSE);
+            return io.set_timer(ADVANCE, QUIET_POLL_INTERVAL);
         }
         self.turns += 1;
-        (self.waited_for, self.asked_again_from) = (None, None);
+        (self.waited_for, self.reacquired_from) = (None, None);
         let is_bounded = self.turn().patience > Nanos::ZERO;
         self.state = match self.turn().wants {
             // Otherwise an observer competes itself, so that there is a leader to observe.
             Wants::Observe if is_bounded && !run.phase.is_healed() => {
                 io.set_timer(GIVE_UP, self.turn().patience);
                 self.observed = None;
-                State::Observing(Observation::of(self.name()))
+                TurnState::Observing(Observation::of(self.name()))
             }
-            _ => State::Granting,
+            _ => TurnState::Granting,
         };
         self.advance(run, io);
     }
 
-    fn ask(&mut self, request: Request, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn request(&mut self, request: Request, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let hasty = self.plan().haste.filter(|_| !run.phase.is_healed());
-        self.asking.wait_for(hasty.unwrap_or(self.schedule.cluster.client_timeout));
-        self.asking.ask(self.member(run), request, run.recorder, io);
+        self.session.set_timeout(hasty.unwrap_or(self.schedule.cluster.client_timeout));
+        self.session.request(self.member(run), request, run.recorder, io);
     }
 
     fn member(&self, run: &ClientContext<'_>) -> NodeId {
@@ -364,36 +364,36 @@ impl LockerNode {
         };
         let mut pause = if failed { BACKOFF } else { Nanos::ZERO };
         match &mut self.state {
-            State::Idle => {}
-            State::Granting if failed => {}
-            State::Granting => self.compete(run, io),
-            State::Acquiring(acquisition) => {
+            TurnState::Idle => {}
+            TurnState::Granting if failed => {}
+            TurnState::Granting => self.compete(run, io),
+            TurnState::Acquiring(acquisition) => {
                 acquisition.answered(result);
                 if let Step::Done(Err(_)) = acquisition.next() {
                     self.loss = loss(acquisition.key());
                 }
             }
-            State::Holding(hold) => {
+            TurnState::Holding(hold) => {
                 if hold.answered(result) {
                     io.mark("lock-found-lost");
                     self.loss = loss(&hold.place.key);
                 }
                 pause += self.turn().pace;
             }
-            State::Releasing(departure) => departure.answered(result),
-            State::Observing(observation) => {
-                let word = last_proclamation(&result);
+            TurnState::Releasing(departure) => departure.answered(result),
+            TurnState::Observing(observation) => {
+                let value = last_proclamation(&result);
                 let news = observation.answered(result);
                 if news.is_some() {
                     io.mark("leader-observed");
                 }
                 // Reads are linearizable, so a different proclamation is always a later one.
-                if word.is_some() && self.observed != word {
+                if value.is_some() && self.observed != value {
                     assert!(
                         news.is_some(),
-                        "an observer is not told what the leader says: {word:?}"
+                        "an observer is not told what the leader says: {value:?}"
                     );
-                    self.observed = word;
+                    self.observed = value;
                 }
             }
         }
@@ -409,13 +409,13 @@ impl LockerNode {
         }
         let (name, id) = (self.name(), self.lease());
         let (wanted, with) = (Data::from(&name[..]), lease(Some(id)).unwrap_or_default());
-        let asked = EtcdOp::Lock { name: wanted, lease: with };
+        let op = EtcdOp::Lock { name: wanted, lease: with };
         let now = world_time(io.now());
-        if self.asked_again_from.is_none() {
+        if self.reacquired_from.is_none() {
             self.requested_at = now;
         }
-        self.operation = Some(run.recorder.invoke(now, client(self.index, 0), asked));
-        self.state = State::Acquiring(match self.turn().wants {
+        self.operation = Some(run.recorder.invoke(now, client(self.index, 0), op));
+        self.state = TurnState::Acquiring(match self.turn().wants {
             Wants::Lead => Acquisition::campaign(name, id, self.value_of_write(0)),
             Wants::Lock | Wants::Observe => Acquisition::lock(name, id),
         });
@@ -423,13 +423,13 @@ impl LockerNode {
 
     /// The value of one of the locker's writes, different each time.
     fn value_of_write(&self, number: u32) -> Bytes {
-        let again = if self.asked_again_from.is_some() { "+" } else { "" };
+        let again = if self.reacquired_from.is_some() { "+" } else { "" };
         Bytes::from(format!("{}.{}{again}.{number}", self.index, self.turns))
     }
 
     fn hold(&mut self, place: Place, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         io.mark("lock-held");
-        if self.asked_again_from.is_some_and(|before| before != place.revision) {
+        if self.reacquired_from.is_some_and(|before| before != place.revision) {
             let (key, requested_at) = (place.key.clone(), self.requested_at);
             self.loss =
                 Some(LostKey { key, lease: place.lease, requested_at, revision: place.revision });
@@ -444,7 +444,7 @@ impl LockerNode {
         let answer = EtcdResult { response, ..self.header.clone() };
         run.recorder.ok(world_time(io.now()), operation, answer);
         let writes = if self.held_since_heal { 1 } else { self.turn().writes };
-        self.state = State::Holding(Hold { place, writes, is_unsure: false, has_slept: false });
+        self.state = TurnState::Holding(Hold { place, writes, is_unsure: false, has_slept: false });
         io.set_timer(ADVANCE, self.turn().pace);
     }
 
@@ -460,12 +460,12 @@ impl LockerNode {
         if hold.writes == 0 || healed && !self.held_since_heal {
             return None;
         }
-        let word = self.value_of_write(hold.writes);
+        let value = self.value_of_write(hold.writes);
         if self.turn().wants == Wants::Lead {
-            return Some(proclaim(&hold.place, word));
+            return Some(proclaim(&hold.place, value));
         }
         let before = RangeRequest { key: key.clone(), ..RangeRequest::default() };
-        let put = PutRequest { key, value: word, ..PutRequest::default() };
+        let put = PutRequest { key, value, ..PutRequest::default() };
         Some(Request::Txn(TxnRequest {
             compare: vec![hold.place.is_held()],
             success: vec![RequestOp::Range(before), RequestOp::Put(put)],
@@ -476,7 +476,7 @@ impl LockerNode {
     fn end_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let ends = if run.phase.is_healed() { Ending::Release } else { self.turn().ends };
         let sleeps = self.ttl() + Nanos::from_nanos(self.ttl().as_nanos() / 2);
-        let State::Holding(hold) = &mut self.state else { unreachable!("it holds the name") };
+        let TurnState::Holding(hold) = &mut self.state else { unreachable!("it holds the name") };
         match ends {
             Ending::Sleep if !hold.has_slept => {
                 (hold.has_slept, hold.writes) = (true, 1);
@@ -488,9 +488,9 @@ impl LockerNode {
                 self.rest(BACKOFF, io);
                 self.stop_renewing(run, io);
             }
-            Ending::AskAgain if self.asked_again_from.is_none() => {
+            Ending::AskAgain if self.reacquired_from.is_none() => {
                 io.mark("lock-asked-for-again");
-                self.asked_again_from = Some(hold.place.revision);
+                self.reacquired_from = Some(hold.place.revision);
                 self.compete(run, io);
                 self.advance(run, io);
             }
@@ -512,20 +512,19 @@ impl LockerNode {
         run: &mut ClientContext<'_>,
         io: &mut Io<'_>,
     ) {
-        let asked = EtcdOp::Unlock { key: Data::from(&key[..]) };
-        self.operation =
-            Some(run.recorder.invoke(world_time(io.now()), client(self.index, 0), asked));
-        self.state = State::Releasing(departure);
+        let op = EtcdOp::Unlock { key: Data::from(&key[..]) };
+        self.operation = Some(run.recorder.invoke(world_time(io.now()), client(self.index, 0), op));
+        self.state = TurnState::Releasing(departure);
         self.advance(run, io);
     }
 
     /// Ends a wait or an observation that has lasted for long enough.
     fn give_up_waiting(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let key = match &self.state {
-            State::Acquiring(acquisition) if !run.phase.is_healed() => {
+            TurnState::Acquiring(acquisition) if !run.phase.is_healed() => {
                 Some(acquisition.key().clone())
             }
-            State::Observing(_) => None,
+            TurnState::Observing(_) => None,
             _ => return,
         };
         if self.waiting.is_none() {
@@ -541,7 +540,7 @@ impl LockerNode {
     }
 
     fn rest(&mut self, pause: Nanos, io: &mut Io<'_>) {
-        self.state = State::Idle;
+        self.state = TurnState::Idle;
         io.cancel_timer(GIVE_UP);
         io.cancel_timer(RENEW);
         io.set_timer(ADVANCE, pause);
@@ -554,15 +553,15 @@ impl LockerNode {
 
     fn renew(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         io.set_timer(RENEW, self.renewal_interval());
-        if !self.renewing.is_open() {
+        if !self.renewal_session.is_pending() {
             let request = Request::Lease(LeaseRequest::KeepAlive(self.lease()));
-            self.renewing.ask(self.member(run), request, run.recorder, io);
+            self.renewal_session.request(self.member(run), request, run.recorder, io);
         }
     }
 
     fn stop_renewing(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         io.cancel_timer(RENEW);
-        self.renewing.give_up(run.recorder, io);
+        self.renewal_session.give_up(run.recorder, io);
     }
 
     fn wait(&mut self, watch: WatchRequest, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
@@ -570,13 +569,13 @@ impl LockerNode {
         self.connections += 1;
         let mut stream = ClientStream::open(self.member(run), self.connections);
         stream.send(Frame::Ask(StreamRequest::Room(WINDOW_BYTES)), io);
-        if let Some(token) = self.asking.token() {
+        if let Some(token) = self.session.token() {
             stream.send(Frame::Ask(StreamRequest::Identify(token.to_owned())), io);
         }
         stream.send(Frame::Ask(StreamRequest::Create(request.clone())), io);
         let now = world_time(io.now());
         let operation = run.recorder.invoke(now, client(self.index, 3), to_watch(&request));
-        self.waiting = Some(Waiting { stream, operation, request });
+        self.waiting = Some(PendingWatch { stream, operation, request });
         io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
     }
 
@@ -603,8 +602,8 @@ impl LockerNode {
             return true;
         }
         let Some(waiting) = &self.waiting else { return false };
-        let told = to_watch_response(&waiting.request, response);
-        run.recorder.watch(world_time(io.now()), waiting.operation, told);
+        let recorded = to_watch_response(&waiting.request, response);
+        run.recorder.watch(world_time(io.now()), waiting.operation, recorded);
         !matches!(response.news, WatchNews::Created | WatchNews::Progress)
     }
 
@@ -612,8 +611,8 @@ impl LockerNode {
     fn end_wait(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         self.stop_waiting("the wait is over", run, io);
         match &mut self.state {
-            State::Acquiring(acquisition) => acquisition.woken(),
-            State::Observing(observation) => observation.woken(),
+            TurnState::Acquiring(acquisition) => acquisition.woken(),
+            TurnState::Observing(observation) => observation.woken(),
             _ => unreachable!("nobody else waits"),
         }
         self.advance(run, io);
@@ -635,7 +634,7 @@ impl LockerNode {
 /// The create and mod revisions of the leader's key, which identify its last proclamation.
 fn last_proclamation(answer: &Result<Response, Error>) -> Option<(Revision, Revision)> {
     let Ok(Response { body: ResponseBody::Range(answer), .. }) = answer else { return None };
-    answer.kvs.first().map(|word| (word.create_revision, word.mod_revision))
+    answer.kvs.first().map(|value| (value.create_revision, value.mod_revision))
 }
 
 impl Hold {

@@ -13,7 +13,7 @@ const TURNS: u32 = 5;
 const HASTY_SHARE: u32 = 300_000;
 const MAX_WRITES: u64 = 3;
 const MAX_PACE: Nanos = Nanos::from_millis(60);
-const MAX_PATIENCE: Nanos = Nanos::from_millis(900);
+const MAX_ACQUIRE_TIMEOUT: Nanos = Nanos::from_millis(900);
 
 /// Draws the lockers. There are none where a lease may end early.
 pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<LockerPlan> {
@@ -34,7 +34,10 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &Schedule) -> Vec<LockerPl
             ttl: lockers.ttl.draw(&mut stream),
             session,
             haste: haste(schedule, &mut draw.stream("haste", u64::from(locker), 0)),
-            turns: (0..TURNS).map(|_| turn(&mut stream)).map(|turn| of(session, turn)).collect(),
+            turns: (0..TURNS)
+                .map(|_| turn(&mut stream))
+                .map(|turn| with_session(session, turn))
+                .collect(),
         }
     };
     (0..count).map(plan).collect()
@@ -50,7 +53,7 @@ fn haste(schedule: &Schedule, stream: &mut Stream) -> Option<Nanos> {
 }
 
 /// A locker with a session campaigns in every turn, and waits until it is elected.
-fn of(session: bool, turn: Turn) -> Turn {
+fn with_session(session: bool, turn: Turn) -> Turn {
     let wants = if session { Wants::Lead } else { turn.wants };
     let patience = if session { Nanos::ZERO } else { turn.patience };
     Turn { wants, patience, ..turn }
@@ -63,7 +66,8 @@ fn turn(stream: &mut Stream) -> Turn {
         1 | 2 => Wants::Lead,
         _ => Wants::Lock,
     };
-    let (is_patient, patience) = (stream.below(4) > 0, stream.between(Nanos::ZERO, MAX_PATIENCE));
+    let (is_patient, patience) =
+        (stream.below(4) > 0, stream.between(Nanos::ZERO, MAX_ACQUIRE_TIMEOUT));
     Turn {
         wants,
         patience: if is_patient && wants != Wants::Observe { Nanos::ZERO } else { patience },

@@ -5,10 +5,10 @@ use serde::Deserialize;
 use crate::engine::document::{Misfit, misfit};
 use crate::engine::quantity::Within;
 use crate::scenario::spec::Spec;
-use crate::scenario::validation::LONGEST_TTL;
+use crate::scenario::validation::MAX_TTL;
 
 /// More lockers than these would only wait for each other.
-const MOST_LOCKERS: u32 = 20;
+const MAX_LOCKERS: u32 = 20;
 
 /// `[lockers]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -27,13 +27,13 @@ impl Default for LockersSpec {
 
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let Some(lockers) = &spec.lockers else { return Ok(()) };
-    if lockers.count.least == 0 || lockers.count.most > MOST_LOCKERS {
+    if lockers.count.least == 0 || lockers.count.most > MAX_LOCKERS {
         let what = format!("count is {}..{}", lockers.count.least, lockers.count.most);
-        return misfit("lockers.count", what, format!("give 1 to {MOST_LOCKERS}"));
+        return misfit("lockers.count", what, format!("give 1 to {MAX_LOCKERS}"));
     }
-    if lockers.ttl.least == 0 || lockers.ttl.most > LONGEST_TTL {
+    if lockers.ttl.least == 0 || lockers.ttl.most > MAX_TTL {
         let what = "no run sees the end of such a lease";
-        return misfit("lockers.ttl", what, format!("give 1 to {LONGEST_TTL} seconds"));
+        return misfit("lockers.ttl", what, format!("give 1 to {MAX_TTL} seconds"));
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ use crate::nodes::settings::peer_url;
 use crate::nodes::to_node;
 
 /// An id that no member ever has.
-pub(super) const NOBODY: RaftId = RaftId(2_000_000);
+pub(super) const UNKNOWN_MEMBER: RaftId = RaftId(2_000_000);
 /// Invalid peer URLs.
 pub(super) const BAD_URLS: [&str; 5] =
     ["", "n1:2380", "http://n1", "http://n1:2380/members", "ftp://n1:2380"];
@@ -29,11 +29,11 @@ pub(super) fn request(number: u32, present: &Configuration) -> Request {
         }
         // Nobody has raised this alarm.
         2 => {
-            let raised = Alarm { member: NOBODY, kind: alarms[number % 2] };
+            let raised = Alarm { member: UNKNOWN_MEMBER, kind: alarms[number % 2] };
             Request::Alarm(AlarmRequest::Disarm(raised))
         }
-        3 if number.is_multiple_of(2) => Request::Members(MembersRequest::Promote(NOBODY)),
-        3 => Request::Members(MembersRequest::Remove(NOBODY)),
+        3 if number.is_multiple_of(2) => Request::Members(MembersRequest::Promote(UNKNOWN_MEMBER)),
+        3 => Request::Members(MembersRequest::Remove(UNKNOWN_MEMBER)),
         4 => Request::Lease(LeaseRequest::List),
         5 => Request::Hash,
         6 => Request::HashKv(None),
@@ -46,7 +46,7 @@ pub(super) fn request(number: u32, present: &Configuration) -> Request {
 /// with which another member joins: if that member has left meanwhile, it could not return.
 fn update(number: usize, present: &Configuration) -> MembersRequest {
     let mut members = present.members();
-    members.push(NOBODY);
+    members.push(UNKNOWN_MEMBER);
     let id = members[number % members.len()];
     let number = number / members.len();
     let own = peer_url(to_node(id));

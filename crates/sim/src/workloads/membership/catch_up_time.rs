@@ -25,8 +25,8 @@ pub(super) fn allow_for(schedule: &mut Schedule) {
     // The operator adds one newcomer after another.
     let rounds = messages.saturating_mul(operator.operations.len().max(1) as u64);
 
-    let there_and_back = (network.base + network.jitter).as_nanos() * 2;
-    let round = there_and_back + (disk.sync + disk.jitter).as_nanos() * 2;
+    let round_trip = (network.base + network.jitter).as_nanos() * 2;
+    let round = round_trip + (disk.sync + disk.jitter).as_nanos() * 2;
     let time = Nanos::from_secs(rounds.saturating_mul(round) / 1_000_000_000);
     phases.live_within += time;
 

@@ -5,7 +5,7 @@
 
 use crate::engine::{Nanos, NodeId, Stream};
 use crate::generate::Draw;
-use crate::scenario::{FalseAlarmsSpec, MembershipSpec, Project, Spec, TransfersSpec};
+use crate::scenario::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, Spec, TransfersSpec};
 use crate::schedule::{MemberChange, OperatorAction, OperatorPlan, PlannedChange};
 
 /// A cluster of this many voters or fewer does not shrink on purpose.
@@ -13,13 +13,13 @@ const FEW_VOTERS: usize = 3;
 /// A cluster of this many voters or more does not grow.
 const MANY_VOTERS: usize = 6;
 /// The share of shrinking steps that may go below [`FEW_VOTERS`].
-const UNWISE_PPM: u32 = 100_000;
+const BELOW_FEW_VOTERS_PPM: u32 = 100_000;
 /// The share of new members that stay learners until the next learner is added.
 const STAYS_LEARNER_PPM: u32 = 250_000;
 /// The limit on the operator's requests that leave the group unchanged.
-const MOST_QUESTIONS: u64 = 6;
+const MAX_ADMIN_REQUESTS: u64 = 6;
 /// How far actual membership may be from the plan's times, which say only when changes begin.
-const BLUR: Nanos = Nanos::from_millis(400);
+const MEMBERSHIP_SLACK: Nanos = Nanos::from_millis(400);
 
 /// The operator's list, and the nodes that belong to the cluster at each time.
 pub(super) struct Churn {
@@ -32,8 +32,8 @@ pub(super) struct Churn {
 impl Churn {
     /// The nodes that belong to the cluster at about this time, in ascending order.
     pub(super) fn members_around(&self, at: Nanos) -> Vec<NodeId> {
-        let from = at.saturating_sub(BLUR);
-        let until = at.saturating_add(BLUR);
+        let from = at.saturating_sub(MEMBERSHIP_SLACK);
+        let until = at.saturating_add(MEMBERSHIP_SLACK);
         let first = self.timeline.partition_point(|(since, _)| *since <= from).saturating_sub(1);
         let during = self.timeline[first..].iter().take_while(|(since, _)| *since <= until);
         let mut nodes = Vec::new();
@@ -107,7 +107,8 @@ fn draw_administration(draw: Draw, until: Nanos) -> Vec<PlannedChange> {
         let action = OperatorAction::Administer(stream.below(1 << 20) as u32);
         PlannedChange { not_before, action }
     };
-    let count = MOST_QUESTIONS.min(draw.stream("administration", 0, 0).below(MOST_QUESTIONS * 2));
+    let count =
+        MAX_ADMIN_REQUESTS.min(draw.stream("administration", 0, 0).below(MAX_ADMIN_REQUESTS * 2));
     (0..count).map(&mut ask).collect()
 }
 
@@ -166,34 +167,36 @@ struct Steps<'a> {
 }
 
 impl Steps<'_> {
-    fn draw(&mut self, project: Project) {
+    fn draw(&mut self, project: Reconfiguration) {
         let voters = self.plan.voters.len();
         match project {
-            Project::Grow if voters >= MANY_VOTERS => self.shrink(),
-            Project::Shrink if voters <= FEW_VOTERS && !self.stream.chance(UNWISE_PPM) => {
+            Reconfiguration::Grow if voters >= MANY_VOTERS => self.shrink(),
+            Reconfiguration::Shrink
+                if voters <= FEW_VOTERS && !self.stream.chance(BELOW_FEW_VOTERS_PPM) =>
+            {
                 self.grow();
             }
-            Project::Grow => self.grow(),
-            Project::Shrink => self.shrink(),
-            Project::ReplaceOne => self.replace_one(),
-            Project::ReplaceMajority => {
+            Reconfiguration::Grow => self.grow(),
+            Reconfiguration::Shrink => self.shrink(),
+            Reconfiguration::ReplaceOne => self.replace_one(),
+            Reconfiguration::ReplaceMajority => {
                 for _ in 0..voters / 2 + 1 {
                     self.replace_one();
                 }
             }
-            Project::ReplaceMajorityAtOnce => {
+            Reconfiguration::ReplaceMajorityAtOnce => {
                 let changes = self.replace_several(voters / 2 + 1);
                 self.change(changes, false);
             }
-            Project::ExplicitJoint => {
-                let most = 1 + self.stream.below(2) as usize;
-                let changes = self.replace_several(most);
+            Reconfiguration::ExplicitJoint => {
+                let count = 1 + self.stream.below(2) as usize;
+                let changes = self.replace_several(count);
                 self.change(changes, true);
             }
-            Project::DemotePromote => self.demote_and_promote(),
-            Project::RemoveLeader => self.remove_leader(),
-            Project::Rejoin => self.leave_and_return(false),
-            Project::ReplaceDisk => self.leave_and_return(true),
+            Reconfiguration::DemotePromote => self.demote_and_promote(),
+            Reconfiguration::RemoveLeader => self.remove_leader(),
+            Reconfiguration::Rejoin => self.leave_and_return(false),
+            Reconfiguration::ReplaceDisk => self.leave_and_return(true),
         }
     }
 
@@ -305,9 +308,9 @@ impl Steps<'_> {
     }
 
     /// Replaces several voters by others, as far as there are others.
-    fn replace_several(&mut self, most: usize) -> Vec<MemberChange> {
+    fn replace_several(&mut self, count: usize) -> Vec<MemberChange> {
         let mut changes = Vec::new();
-        for _ in 0..most {
+        for _ in 0..count {
             let node = self.any_voter();
             let newcomers = self.plan.outside.len();
             if newcomers == 0 || changes.iter().any(|change: &MemberChange| change.member() == node)

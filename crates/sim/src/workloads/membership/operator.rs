@@ -20,7 +20,7 @@ use serde_json::{Value as Json, json};
 use crate::engine::{Input, Io, LocalTime, Nanos, NodeId, TimerId};
 use crate::exceptions::Exception;
 use crate::nodes::admin_requests;
-use crate::nodes::login::{self, Login};
+use crate::nodes::login::{self, Login, LoginStep};
 use crate::nodes::message::Message;
 use crate::nodes::settings::peer_url;
 use crate::nodes::{to_node, to_raft_id, world_time};
@@ -51,7 +51,7 @@ pub(crate) struct OperatorNode {
     /// The member that the operator asks: the leader, as far as it knows.
     target: NodeId,
     requests: u32,
-    open: Option<u32>,
+    pending_id: Option<u32>,
     login: Login,
     /// Whether the pending request is a step of the operator's login.
     is_logging_in: bool,
@@ -59,7 +59,7 @@ pub(crate) struct OperatorNode {
     /// How often the present replacement had to wait for others to hear of a removal.
     waits: u32,
     /// The configuration to which the present change leads, once the operator has asked for it.
-    expected: Option<Expected>,
+    expected: Option<ExpectedChange>,
     /// For each replaced machine, the time by which all messages to the old one have drained.
     clean_from: BTreeMap<NodeId, LocalTime>,
 }
@@ -78,8 +78,8 @@ pub(crate) struct OperatorContext<'a> {
 }
 
 /// The next step for the present operation.
-enum Step {
-    Ask(Request),
+enum NextStep {
+    Send(Request),
     Wait(Nanos),
     Skip(String),
     ReplaceMachine(NodeId),
@@ -87,7 +87,7 @@ enum Step {
 
 /// The change of the configuration that a request of the operator is to make.
 #[derive(Debug)]
-struct Expected {
+struct ExpectedChange {
     from: Configuration,
     to: Configuration,
 }
@@ -100,7 +100,7 @@ impl OperatorNode {
             position: 0,
             target: NodeId(0),
             requests: 0,
-            open: None,
+            pending_id: None,
             login: Login::of(Some(ROOT.to_owned())),
             is_logging_in: false,
             attempts: 0,
@@ -112,7 +112,7 @@ impl OperatorNode {
 
     /// The id of the pending request. The operator has closed the connections of all earlier ones.
     pub(crate) fn pending_id(&self) -> Option<u32> {
-        self.open
+        self.pending_id
     }
 
     /// The present change; `None` once all is done.
@@ -139,12 +139,12 @@ impl OperatorNode {
         match input {
             Input::Timer(NEXT) => self.proceed(run, io),
             Input::Timer(_) => {
-                self.open = None;
-                self.ask_another(io);
+                self.pending_id = None;
+                self.try_next_member(io);
             }
             Input::Message { message: Message::Reply { id, result }, .. } => {
-                if self.open == Some(id) || self.is_late_hash(&result) {
-                    self.open = None;
+                if self.pending_id == Some(id) || self.is_late_hash(&result) {
+                    self.pending_id = None;
                     io.cancel_timer(TIMEOUT);
                     match *result {
                         result if self.is_logging_in => self.continue_login(id, result, io),
@@ -187,16 +187,16 @@ impl OperatorNode {
                 continue;
             }
             match self.step(&planned.action, run, io.now()) {
-                Step::Wait(time) => {
+                NextStep::Wait(time) => {
                     return io.set_timer(NEXT, time);
                 }
-                Step::Ask(request) => {
+                NextStep::Send(request) => {
                     if self.attempts == 0 {
                         record(run, io, &planned, "begins", None);
                     }
-                    return self.ask(request, io);
+                    return self.request(request, io);
                 }
-                Step::ReplaceMachine(node) => {
+                NextStep::ReplaceMachine(node) => {
                     // The new machine must not receive messages that were sent to the old one.
                     let drained = self.schedule.longest_message().unwrap_or(Nanos::ZERO);
                     let takes = REPLACEMENT_TIME.saturating_add(drained);
@@ -204,12 +204,17 @@ impl OperatorNode {
                     self.clean_from.insert(node, io.now().saturating_add(takes));
                     self.finish(run, io);
                 }
-                Step::Skip(why) => self.skip(&why, run, io),
+                NextStep::Skip(why) => self.skip(&why, run, io),
             }
         }
     }
 
-    fn step(&mut self, action: &OperatorAction, run: &OperatorContext<'_>, now: LocalTime) -> Step {
+    fn step(
+        &mut self,
+        action: &OperatorAction,
+        run: &OperatorContext<'_>,
+        now: LocalTime,
+    ) -> NextStep {
         let committed = run.committed;
         match action {
             OperatorAction::Transfer(node) => {
@@ -217,7 +222,7 @@ impl OperatorNode {
                 if committed.is_voter(to) {
                     self.transfer(to, run)
                 } else {
-                    Step::Skip(format!("{node} does not vote"))
+                    NextStep::Skip(format!("{node} does not vote"))
                 }
             }
             OperatorAction::TransferAny(number) => {
@@ -226,15 +231,15 @@ impl OperatorNode {
                 others.retain(|voter| *voter != leader);
                 match others.get(*number as usize % others.len().max(1)) {
                     Some(to) => self.transfer(*to, run),
-                    None => Step::Skip("nobody else votes".to_owned()),
+                    None => NextStep::Skip("nobody else votes".to_owned()),
                 }
             }
             OperatorAction::ReplaceDisk(node) => self.replacement(*node, run, now),
             OperatorAction::FalseAlarm => {
-                Step::Ask(Request::Alarm(AlarmRequest::Activate(FALSE_ALARM)))
+                NextStep::Send(Request::Alarm(AlarmRequest::Activate(FALSE_ALARM)))
             }
             OperatorAction::Administer(number) => {
-                Step::Ask(admin_requests::request(*number, committed))
+                NextStep::Send(admin_requests::request(*number, committed))
             }
             _ => self.change(action, run, now),
         }
@@ -243,30 +248,30 @@ impl OperatorNode {
     /// The operator asks only once for a transfer to a member that stays down, which the leader has
     /// to give up. Each further attempt would take from the time in which the cluster has to become
     /// live.
-    fn transfer(&self, to: RaftId, run: &OperatorContext<'_>) -> Step {
+    fn transfer(&self, to: RaftId, run: &OperatorContext<'_>) -> NextStep {
         if self.attempts > 0 && (run.stays_down)(to_node(to)) {
-            return Step::Skip(format!("{} does not come back", to_node(to)));
+            return NextStep::Skip(format!("{} does not come back", to_node(to)));
         }
-        Step::Ask(Request::TransferLeadership(to))
+        NextStep::Send(Request::TransferLeadership(to))
     }
 
-    fn replacement(&mut self, node: NodeId, run: &OperatorContext<'_>, now: LocalTime) -> Step {
+    fn replacement(&mut self, node: NodeId, run: &OperatorContext<'_>, now: LocalTime) -> NextStep {
         let committed = run.committed;
         let leaving = committed.is_joint() && committed.auto_leave;
         if after_leaving(committed).contains(to_raft_id(node)) || committed.is_joint() && !leaving {
-            return Step::Skip(format!("{node} belongs to the cluster"));
+            return NextStep::Skip(format!("{node} belongs to the cluster"));
         }
         if leaving {
-            return Step::Wait(BACKOFF);
+            return NextStep::Wait(BACKOFF);
         }
         match self.clean_from.get(&node) {
-            Some(clean) if *clean > now => Step::Wait(clean.since(now)),
-            _ if (run.may_replace)(node) => Step::ReplaceMachine(node),
+            Some(clean) if *clean > now => NextStep::Wait(clean.since(now)),
+            _ if (run.may_replace)(node) => NextStep::ReplaceMachine(node),
             _ if self.waits < MAX_WAITS => {
                 self.waits += 1;
-                Step::Wait(BACKOFF)
+                NextStep::Wait(BACKOFF)
             }
-            _ => Step::Skip(format!("others still go by a group with {node}")),
+            _ => NextStep::Skip(format!("others still go by a group with {node}")),
         }
     }
 
@@ -275,39 +280,39 @@ impl OperatorNode {
         action: &OperatorAction,
         run: &OperatorContext<'_>,
         now: LocalTime,
-    ) -> Step {
+    ) -> NextStep {
         let committed = run.committed;
         let change = to_change(action);
         let present = after_leaving(committed);
-        let request = as_administrator(action, &present);
+        let request = to_members_request(action, &present);
         // A late copy of an earlier request may have changed the group meanwhile.
         self.expected.take_if(|expected| expected.from != present);
         if self.expected.is_none() {
             let leaving = committed.is_joint() && committed.auto_leave;
             if leaving && matches!(action, OperatorAction::ChangeExplicit(_)) {
                 // Otherwise a refusal could be due to either change's joint configuration.
-                return Step::Wait(BACKOFF);
+                return NextStep::Wait(BACKOFF);
             }
             if let OperatorAction::Promote(node) = action
                 && !present.learners.contains(&to_raft_id(*node))
             {
-                return Step::Skip(format!("{node} is no learner"));
+                return NextStep::Skip(format!("{node} is no learner"));
             }
             let next = match present.changed_by(&change) {
                 Ok(next) => next,
-                Err(error) => return Step::Skip(error.to_string()),
+                Err(error) => return NextStep::Skip(error.to_string()),
             };
             if !(run.may_change_to)(&next) {
-                return Step::Skip("the group would depend on a damaged disk".to_owned());
+                return NextStep::Skip("the group would depend on a damaged disk".to_owned());
             }
             let joining = next.members().into_iter().filter(|member| !present.contains(*member));
             let clean = joining.filter_map(|member| self.clean_from.get(&to_node(member))).max();
             if let Some(clean) = clean.filter(|clean| **clean > now) {
-                return Step::Wait(clean.since(now));
+                return NextStep::Wait(clean.since(now));
             }
-            self.expected = Some(Expected { from: present, to: next });
+            self.expected = Some(ExpectedChange { from: present, to: next });
         }
-        Step::Ask(request.unwrap_or(Request::ChangeMembers(change)))
+        NextStep::Send(request.unwrap_or(Request::ChangeMembers(change)))
     }
 
     /// Whether the present change was asked for, and is committed.
@@ -317,7 +322,7 @@ impl OperatorNode {
     }
 
     /// Sends the request, or first a login if one is due.
-    fn ask(&mut self, request: Request, io: &mut Io<'_, Message>) {
+    fn request(&mut self, request: Request, io: &mut Io<'_, Message>) {
         self.attempts += 1;
         let request = self.login.begin().unwrap_or(request);
         self.send(request, io);
@@ -330,23 +335,23 @@ impl OperatorNode {
         io: &mut Io<'_, Message>,
     ) {
         match self.login.take_answer(self.target, result, format!("o{id}"), io) {
-            login::Step::Ask(request) => self.send(request, io),
-            login::Step::In(_) => io.set_timer(NEXT, Nanos::ZERO),
-            login::Step::Out(_) => self.ask_another(io),
+            LoginStep::Send(request) => self.send(request, io),
+            LoginStep::LoggedIn(_) => io.set_timer(NEXT, Nanos::ZERO),
+            LoginStep::Failed(_) => self.try_next_member(io),
         }
     }
 
     fn send(&mut self, request: Request, io: &mut Io<'_, Message>) {
         let id = self.requests;
         self.requests += 1;
-        self.open = Some(id);
+        self.pending_id = Some(id);
         self.is_logging_in = login::is_login(&request);
         let credential = self.login.token.clone().filter(|_| !self.is_logging_in);
         io.send(self.target, Message::Request { id, credential, request: Box::new(request) });
         io.set_timer(TIMEOUT, self.schedule.cluster.client_timeout);
     }
 
-    fn ask_another(&mut self, io: &mut Io<'_, Message>) {
+    fn try_next_member(&mut self, io: &mut Io<'_, Message>) {
         self.target = NodeId((self.target.0 + 1) % self.schedule.cluster.member_nodes());
         io.set_timer(NEXT, BACKOFF);
     }
@@ -419,7 +424,7 @@ impl OperatorNode {
             | Error::TooManyLearners
             | Error::TooManyRequests => io.set_timer(NEXT, BACKOFF),
             // Another member leads, or will; the answer's view of the membership is outdated.
-            _ => self.ask_another(io),
+            _ => self.try_next_member(io),
         }
     }
 
@@ -492,7 +497,7 @@ fn record(
 }
 
 /// The request of etcd's Cluster API for an action; `None` if only Raft has such a change.
-fn as_administrator(action: &OperatorAction, present: &Configuration) -> Option<Request> {
+fn to_members_request(action: &OperatorAction, present: &Configuration) -> Option<Request> {
     let add = |node: NodeId, is_learner| MembersRequest::Add {
         id: to_raft_id(node),
         peer_urls: vec![peer_url(node)],

@@ -9,14 +9,14 @@ use crate::engine::quantity::{Bytes, Choices, Ppm, Within, single};
 use crate::scenario::spec::Spec;
 
 /// No swarm needs more nodes than these.
-const MOST_MEMBER_NODES: u32 = 15;
+const MAX_MEMBER_NODES: u32 = 15;
 /// A run has no time for more changes than these.
-const MOST_CHANGES: u32 = 100;
+const MAX_CHANGES: u32 = 100;
 
 /// A sequence of membership changes with one aim; scenario files call it a project.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Project {
+pub(crate) enum Reconfiguration {
     /// One more voter: at once, or first as a learner.
     Grow,
     /// One voter less.
@@ -47,14 +47,14 @@ pub(crate) struct MembershipSpec {
     pub(crate) count: Within<u32>,
     /// The reconfigurations to choose from.
     #[serde(default = "all_projects")]
-    pub(crate) projects: Choices<Project>,
+    pub(crate) projects: Choices<Reconfiguration>,
     /// The time between the steps of a reconfiguration.
     #[serde(default = "short_gap")]
     pub(crate) gap: Within<Nanos>,
 }
 
-fn all_projects() -> Choices<Project> {
-    use Project::{
+fn all_projects() -> Choices<Reconfiguration> {
+    use Reconfiguration::{
         DemotePromote, ExplicitJoint, Grow, Rejoin, RemoveLeader, ReplaceDisk, ReplaceMajority,
         ReplaceMajorityAtOnce, ReplaceOne, Shrink,
     };
@@ -180,12 +180,12 @@ fn one_share<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let most_members = spec.cluster.members.all().iter().max().copied().unwrap_or(0);
     let most_spares = spec.cluster.spares.all().iter().max().copied().unwrap_or(0);
-    if most_members + most_spares > MOST_MEMBER_NODES {
+    if most_members + most_spares > MAX_MEMBER_NODES {
         return mismatch(
             "cluster.spares",
             &["cluster.members"],
             format!("{most_members} members and {most_spares} spares are too many nodes"),
-            format!("give at most {MOST_MEMBER_NODES} together"),
+            format!("give at most {MAX_MEMBER_NODES} together"),
         );
     }
     let counts = [
@@ -195,11 +195,11 @@ pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
         ("transfers.burst", spec.transfers.as_ref().map(|transfers| transfers.burst)),
     ];
     for (path, count) in counts {
-        if count.is_some_and(|count| count.most > MOST_CHANGES) {
+        if count.is_some_and(|count| count.most > MAX_CHANGES) {
             return misfit(
                 path,
                 "no run has time for so many",
-                format!("give at most {MOST_CHANGES}"),
+                format!("give at most {MAX_CHANGES}"),
             );
         }
     }

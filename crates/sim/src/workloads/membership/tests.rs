@@ -156,7 +156,7 @@ fn a_scenario_without_a_membership_table_has_no_spares() {
 fn the_newcomer_is_usually_the_spare_that_has_waited_longest() {
     let membership = MembershipSpec {
         count: crate::scenario::Within::exactly(1),
-        projects: crate::scenario::Choices::new(vec![Project::Grow]),
+        projects: crate::scenario::Choices::new(vec![Reconfiguration::Grow]),
         gap: crate::scenario::Within::exactly(Nanos::ZERO),
     };
     let first = (0..100).filter(|seed| {

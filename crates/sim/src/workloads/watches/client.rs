@@ -13,8 +13,8 @@ use quorate_mvcc::{CancelReason, Revision, WatchId, WatchNews, WatchRequest};
 use serde_json::{Value as Json, json};
 
 use crate::engine::{Input, Nanos, TimerId};
-use crate::nodes::message::{Io, Message};
 use crate::nodes::session::ClientSession;
+use crate::nodes::message::{Io, Message};
 use crate::nodes::translate::{key_range, revision, to_watch, to_watch_response};
 use crate::nodes::watch_streams::{ClientStream, Connection, Frame};
 use crate::nodes::{ClientContext, world_time};
@@ -40,32 +40,32 @@ pub(crate) struct WatcherNode {
     schedule: Arc<Schedule>,
     index: usize,
     /// See [`requests_progress`].
-    asks: bool,
-    session: Option<Session>,
+    requests_progress: bool,
+    connection: Option<OpenStream>,
     /// The number of connections opened so far.
     connections: u32,
-    watches: Vec<Watching>,
+    watches: Vec<WatchState>,
     /// The client that logs in when a member demands it.
-    pub(super) asking: ClientSession,
+    pub(super) session: ClientSession,
 }
 
 /// A connection, as the watcher sees it.
 #[derive(Debug)]
-struct Session {
+struct OpenStream {
     stream: ClientStream,
     pings: u32,
     /// How many bytes have arrived and were not read.
     unread: u64,
     /// The watches that the member has not confirmed yet, in the order of their requests.
-    asked: VecDeque<usize>,
-    names: BTreeMap<WatchId, usize>,
+    unconfirmed: VecDeque<usize>,
+    ids: BTreeMap<WatchId, usize>,
     /// Whether the watcher ends its watches, to go on at another member.
     is_leaving: bool,
 }
 
 /// One watch, over all its connections.
 #[derive(Debug)]
-struct Watching {
+struct WatchState {
     request: WatchRequest,
     start: WatchStart,
     /// Whether the watcher cancels the watch as soon as it is created.
@@ -75,7 +75,7 @@ struct Watching {
     next: Option<Revision>,
 }
 
-impl Watching {
+impl WatchState {
     /// Whether the watch still lacks events up to this revision.
     fn is_behind(&self, through: Revision) -> bool {
         !self.passing && self.next.is_none_or(|next| next <= through)
@@ -88,7 +88,7 @@ impl Watching {
 
 /// Whether a watcher relies on progress requests instead of periodic notifications. Members do not
 /// answer those while a watch starts at a future revision, unless the watcher cancels that watch.
-fn relies_on_asking(plan: &WatcherPlan, index: usize) -> bool {
+fn requests_progress(plan: &WatcherPlan, index: usize) -> bool {
     let may_begin_later =
         |watch: &PlannedWatch| matches!(watch.start, WatchStart::Ahead(_)) && !watch.passing;
     !index.is_multiple_of(2) && !plan.watches.iter().any(may_begin_later)
@@ -99,9 +99,9 @@ fn client(watcher: usize, number: u64) -> ClientId {
     ClientId(FIRST_CLIENT + watcher as u64 * MAX_WATCHES + number)
 }
 
-impl Watching {
+impl WatchState {
     /// `progress`: the member sends periodic progress notifications.
-    fn new(planned: &PlannedWatch, progress: bool) -> Watching {
+    fn new(planned: &PlannedWatch, progress: bool) -> WatchState {
         let (key, range_end) = key_range(planned.keys);
         let request = WatchRequest {
             key,
@@ -114,24 +114,28 @@ impl Watching {
             ..WatchRequest::default()
         };
         let PlannedWatch { start, passing, .. } = *planned;
-        Watching { request, start, passing, operation: None, next: None }
+        WatchState { request, start, passing, operation: None, next: None }
     }
 }
 
 impl WatcherNode {
     pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> WatcherNode {
         let plan = &schedule.watchers[index];
-        let asks = relies_on_asking(plan, index);
+        let requests_progress = requests_progress(plan, index);
         io.set_timer(CONNECT, plan.begin_at);
         WatcherNode {
             schedule: Arc::clone(schedule),
             index,
-            asks,
-            session: None,
+            requests_progress,
+            connection: None,
             connections: 0,
-            watches: plan.watches.iter().map(|watch| Watching::new(watch, !asks)).collect(),
-            asking: ClientSession::new(client(index, LOGIN_CLIENT), TIMEOUT, 0, schedule)
-                .by(plan.user.clone()),
+            watches: plan
+                .watches
+                .iter()
+                .map(|watch| WatchState::new(watch, !requests_progress))
+                .collect(),
+            session: ClientSession::new(client(index, LOGIN_CLIENT), TIMEOUT, 0, schedule)
+                .with_user(plan.user.clone()),
         }
     }
 
@@ -148,16 +152,17 @@ impl WatcherNode {
     /// Describes a watch that has not reached `through`. `quiet`: nothing was written since.
     pub(crate) fn missing_progress(&self, through: Revision, quiet: bool) -> Option<String> {
         // A user may lack a permission, so only the watches that a member has confirmed count.
-        let is_confirmed = |at| self.session.iter().any(|it| it.names.values().any(|of| *of == at));
+        let is_confirmed =
+            |at| self.connection.iter().any(|it| it.ids.values().any(|of| *of == at));
         // A watch that filters out all events advances only by progress notifications, which a
         // member withholds from a lagging stream. Its other watches then show that the stream
         // works.
-        let is_up_to_date = |watch: &Watching| !watch.passing && !watch.is_behind(through);
+        let is_up_to_date = |watch: &WatchState| !watch.passing && !watch.is_behind(through);
         let may_wait = !quiet && self.watches.iter().any(is_up_to_date);
         let lacks = self.watches.iter().enumerate().position(|(at, watch)| {
             (self.plan().user.is_none() || is_confirmed(at))
                 && watch.is_behind(through)
-                && !(may_wait && (self.asks || watch.wants_no_changes()))
+                && !(may_wait && (self.requests_progress || watch.wants_no_changes()))
         });
         lacks.map(|at| {
             let next = self.watches[at].next.map_or("nothing".to_owned(), |next| {
@@ -179,12 +184,12 @@ impl WatcherNode {
             Input::Timer(READ) => self.read(io),
             Input::Timer(LEAVE) => self.leave(run, io),
             Input::Timer(_) => {
-                self.asking.give_up(run.recorder, io);
+                self.session.give_up(run.recorder, io);
                 io.set_timer(CONNECT, BACKOFF);
             }
             Input::Message { message: Message::Reply { id, result }, .. } => {
-                if self.asking.waits_for(id)
-                    && self.asking.answered(*result, run.recorder, io).is_some()
+                if self.session.waits_for(id)
+                    && self.session.answered(*result, run.recorder, io).is_some()
                 {
                     io.set_timer(CONNECT, BACKOFF);
                 }
@@ -199,17 +204,17 @@ impl WatcherNode {
     fn connect(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let (first, room, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
         let next = run.members[(first + self.connections) as usize % run.members.len()];
-        let member = self.asking.login.next_member(next, run.phase.is_healed());
+        let member = self.session.login.next_member(next, run.phase.is_healed());
         self.connections += 1;
-        self.session = Some(Session {
+        self.connection = Some(OpenStream {
             stream: ClientStream::open(member, self.connections),
             pings: 0,
             unread: 0,
-            asked: VecDeque::new(),
-            names: BTreeMap::new(),
+            unconfirmed: VecDeque::new(),
+            ids: BTreeMap::new(),
             is_leaving: false,
         });
-        if let Some(token) = self.asking.token() {
+        if let Some(token) = self.session.token() {
             let identify = StreamRequest::Identify(token.to_owned());
             self.send(Frame::Ask(identify), io);
         }
@@ -223,13 +228,13 @@ impl WatcherNode {
 
     /// Asks for a watch from the revision that it needs next.
     fn open(&mut self, at: usize, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
-        let names = self.index.is_multiple_of(2);
+        let ids = self.index.is_multiple_of(2);
         let watch = &mut self.watches[at];
-        watch.request.id = names.then_some(WatchId(at as i64 + 1));
+        watch.request.id = ids.then_some(WatchId(at as i64 + 1));
         let first = |revision: i64| Some(Revision(revision.max(1)));
         watch.request.start = match (watch.next, watch.start) {
             // A watch from a future revision would block the others' progress requests.
-            (Some(next), _) if self.asks => first(next.0.min(run.counts.newest)),
+            (Some(next), _) if self.requests_progress => first(next.0.min(run.counts.newest)),
             (Some(next), _) => Some(next),
             (None, WatchStart::Now) => None,
             (None, WatchStart::Back(back)) => first(run.counts.newest - i64::from(back)),
@@ -243,53 +248,54 @@ impl WatcherNode {
         watch.operation = Some(run.recorder.invoke(now, client, to_watch(&watch.request)));
         watch.next = watch.request.start;
         let create = StreamRequest::Create(watch.request.clone());
-        self.session.as_mut().expect("it is connected").asked.push_back(at);
+        self.connection.as_mut().expect("it is connected").unconfirmed.push_back(at);
         self.send(Frame::Ask(create), io);
     }
 
     fn send(&mut self, frame: Frame, io: &mut Io<'_>) {
-        self.session.as_mut().expect("it is connected").stream.send(frame, io);
+        self.connection.as_mut().expect("it is connected").stream.send(frame, io);
     }
 
     /// Pings the member, or leaves it if it is silent or was removed.
     fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
-        let Some(session) = &mut self.session else { return };
-        if session.stream.is_silent() {
+        let Some(connection) = &mut self.connection else { return };
+        if connection.stream.is_silent() {
             return self.reconnect("the watcher heard nothing any more", run, io);
         }
-        if !run.members.contains(&session.stream.member()) {
+        if !run.members.contains(&connection.stream.member()) {
             return self.reconnect("the member has left the cluster", run, io);
         }
-        session.pings += 1;
-        let asks_now = self.asks || (session.pings.is_multiple_of(2) && !run.phase.is_quiet());
+        connection.pings += 1;
+        let wants_progress =
+            self.requests_progress || (connection.pings.is_multiple_of(2) && !run.phase.is_quiet());
         self.send(Frame::Ping, io);
-        if asks_now {
+        if wants_progress {
             self.send(Frame::Ask(StreamRequest::Progress), io);
         }
         io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
     }
 
     fn read(&mut self, io: &mut Io<'_>) {
-        let Some(session) = &mut self.session else { return };
-        let read = std::mem::take(&mut session.unread);
+        let Some(connection) = &mut self.connection else { return };
+        let read = std::mem::take(&mut connection.unread);
         self.send(Frame::Ask(StreamRequest::Room(read)), io);
     }
 
     /// Cancels the watches, and moves to another member once that is confirmed.
     fn leave(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
-        let Some(session) = &mut self.session else { return };
-        if !session.asked.is_empty() {
+        let Some(connection) = &mut self.connection else { return };
+        if !connection.unconfirmed.is_empty() {
             return self.reconnect("a watch was not confirmed in time", run, io);
         }
         // After the faults the watcher stays, and its member has to deliver every event.
         if run.phase.is_healed() {
             return;
         }
-        if session.names.is_empty() {
+        if connection.ids.is_empty() {
             return self.reconnect("it left", run, io);
         }
-        session.is_leaving = true;
-        for watch in session.names.keys().copied().collect::<Vec<_>>() {
+        connection.is_leaving = true;
+        for watch in connection.ids.keys().copied().collect::<Vec<_>>() {
             self.send(Frame::Ask(StreamRequest::Cancel(watch)), io);
         }
     }
@@ -300,7 +306,7 @@ impl WatcherNode {
                 run.recorder.info(world_time(io.now()), operation, why);
             }
         }
-        self.session = None;
+        self.connection = None;
         io.cancel_timer(READ);
         io.cancel_timer(LEAVE);
         io.set_timer(CONNECT, BACKOFF);
@@ -314,9 +320,9 @@ impl WatcherNode {
         run: &mut ClientContext<'_>,
         io: &mut Io<'_>,
     ) {
-        let Some(session) = &mut self.session else { return };
-        for frame in session.stream.receive(connection, number, frame) {
-            if self.session.is_none() {
+        let Some(open) = &mut self.connection else { return };
+        for frame in open.stream.receive(connection, number, frame) {
+            if self.connection.is_none() {
                 return;
             }
             match frame {
@@ -331,43 +337,43 @@ impl WatcherNode {
     }
 
     fn handle_error(&mut self, error: Error, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
-        let member = self.session.as_ref().expect("it is connected").stream.member();
+        let member = self.connection.as_ref().expect("it is connected").stream.member();
         self.reconnect("the member ended the stream", run, io);
-        if self.asking.log_in(member, error, run.recorder, io) {
+        if self.session.log_in(member, error, run.recorder, io) {
             io.cancel_timer(CONNECT);
         }
     }
 
     fn handle_response(
         &mut self,
-        told: &StreamResponse,
+        reply: &StreamResponse,
         run: &mut ClientContext<'_>,
         io: &mut Io<'_>,
     ) {
-        let response = &told.response;
+        let response = &reply.response;
         if let WatchNews::Canceled(CancelReason::InvalidToken | CancelReason::NoToken) =
             response.news
         {
             return self.handle_error(Error::Auth(AuthError::InvalidToken), run, io);
         }
-        let session = self.session.as_mut().expect("it is connected");
+        let connection = self.connection.as_mut().expect("it is connected");
         let plan = &self.schedule.watchers[self.index];
-        let (piece, before) = (u64::from(plan.piece.min(plan.room).max(1)), session.unread);
-        session.unread += response.size() as u64;
-        if before < piece && piece <= session.unread {
+        let (piece, before) = (u64::from(plan.piece.min(plan.room).max(1)), connection.unread);
+        connection.unread += response.size() as u64;
+        if before < piece && piece <= connection.unread {
             io.set_timer(READ, plan.reading);
         }
         if response.news == WatchNews::Created {
-            let at = session.asked.pop_front().expect("it was asked for");
-            session.names.insert(response.watch, at);
+            let at = connection.unconfirmed.pop_front().expect("it was asked for");
+            connection.ids.insert(response.watch, at);
         }
         if let (WatchId::ALL, WatchNews::Canceled(reason)) = (response.watch, &response.news) {
-            let at = session.asked.pop_front().expect("it was asked for");
+            let at = connection.unconfirmed.pop_front().expect("it was asked for");
             return self.refuse_watch(at, *reason, run, io);
         }
         let concerned: Vec<usize> = match response.watch {
-            WatchId::ALL => session.names.values().copied().collect(),
-            watch => session.names.get(&watch).copied().into_iter().collect(),
+            WatchId::ALL => connection.ids.values().copied().collect(),
+            watch => connection.ids.get(&watch).copied().into_iter().collect(),
         };
         let now = world_time(io.now());
         for at in concerned {
@@ -392,7 +398,7 @@ impl WatcherNode {
                     watch.next = watch.next.max(Some(response.revision.next()));
                 }
                 WatchNews::Canceled(reason) => {
-                    self.take_cancellation(at, *reason, told, run, io);
+                    self.take_cancellation(at, *reason, reply, run, io);
                     return;
                 }
             }
@@ -417,19 +423,19 @@ impl WatcherNode {
         &mut self,
         at: usize,
         reason: CancelReason,
-        told: &StreamResponse,
+        reply: &StreamResponse,
         run: &mut ClientContext<'_>,
         io: &mut Io<'_>,
     ) {
-        let session = self.session.as_mut().expect("it is connected");
-        session.names.remove(&told.response.watch);
-        let is_leaving = session.is_leaving;
+        let connection = self.connection.as_mut().expect("it is connected");
+        connection.ids.remove(&reply.response.watch);
+        let is_leaving = connection.is_leaving;
         let watch = &mut self.watches[at];
         let operation = watch.operation.take().expect("it is open");
         let result = EtcdResult {
-            revision: Some(revision(told.response.revision)),
-            member: Some(MemberId(told.member.0)),
-            term: Some(Term(told.term.0)),
+            revision: Some(revision(reply.response.revision)),
+            member: Some(MemberId(reply.member.0)),
+            term: Some(Term(reply.term.0)),
             response: EtcdResponse::Done {},
         };
         run.recorder.ok(world_time(io.now()), operation, result);
@@ -458,7 +464,7 @@ impl WatcherNode {
         let next = self.watches.iter().map(|watch| watch.next.map(|next| next.0));
         json!({
             "watcher": self.index,
-            "member": self.session.as_ref().map(|session| session.stream.member().0),
+            "member": self.connection.as_ref().map(|connection| connection.stream.member().0),
             "next": next.collect::<Vec<_>>(),
         })
     }

@@ -8,10 +8,10 @@ use crate::engine::quantity::{Bytes, Within};
 use crate::scenario::spec::Spec;
 
 /// The history of a run with more watchers or watches than these cannot be judged.
-const MOST_WATCHERS: u32 = 20;
-const MOST_WATCHES: u32 = 20;
+const MAX_WATCHERS: u32 = 20;
+const MAX_WATCHES: u32 = 20;
 /// With less flow-control credit, a watcher would receive nothing.
-const LEAST_ROOM: u64 = 64;
+const MIN_CREDIT_BYTES: u64 = 64;
 
 /// `[watchers]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -43,16 +43,16 @@ impl Default for WatchersSpec {
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let Some(watchers) = &spec.watchers else { return Ok(()) };
     for (name, number, most) in
-        [("count", watchers.count, MOST_WATCHERS), ("watches", watchers.watches, MOST_WATCHES)]
+        [("count", watchers.count, MAX_WATCHERS), ("watches", watchers.watches, MAX_WATCHES)]
     {
         if number.least == 0 || number.most > most {
             let what = format!("{name} is {}..{}", number.least, number.most);
             return misfit(&format!("watchers.{name}"), what, format!("give 1 to {most}"));
         }
     }
-    if watchers.room.least.0 < LEAST_ROOM {
+    if watchers.room.least.0 < MIN_CREDIT_BYTES {
         let what = "a watcher that can take next to nothing is told nothing";
-        return misfit("watchers.room", what, format!("give at least {LEAST_ROOM}B"));
+        return misfit("watchers.room", what, format!("give at least {MIN_CREDIT_BYTES}B"));
     }
     if watchers.stays.least < spec.cluster.client_timeout {
         let what = "watchers that leave at once are told nothing";

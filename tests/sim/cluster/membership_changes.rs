@@ -14,7 +14,7 @@ fn changing(operations: &[&str]) -> Schedule {
 }
 
 /// The operator's actions that the history records with this outcome.
-fn told(outcome: &Outcome, what: &str) -> Vec<String> {
+fn recorded(outcome: &Outcome, what: &str) -> Vec<String> {
     let faults = outcome.history.events().iter().filter_map(|event| match &event.kind {
         EventKind::Fault(fault) if fault["kind"] == "operator" && fault["outcome"] == what => {
             let detail = fault.get("members").or(fault.get("reason"));
@@ -47,9 +47,9 @@ fn an_operator_grows_shrinks_and_exchanges_a_cluster_in_its_order() {
         "1100000us transfer-any 7",
     ]));
     assert_eq!(outcome.failure, None);
-    assert_eq!(outcome.marks.get("operator-skipped"), None, "{:?}", told(&outcome, "skipped"));
+    assert_eq!(outcome.marks.get("operator-skipped"), None, "{:?}", recorded(&outcome, "skipped"));
     assert_eq!(
-        told(&outcome, "done"),
+        recorded(&outcome, "done"),
         [
             "add-learner n3: 1 2 3 + 4",
             "promote n3: 1 2 3 4",
@@ -78,7 +78,7 @@ fn a_leader_is_removed_and_nobody_waits_for_those_who_left() {
         "600000us remove n2",
     ]));
     assert_eq!(outcome.failure, None);
-    assert_eq!(told(&outcome, "done").last().map(String::as_str), Some("remove n2: 1"));
+    assert_eq!(recorded(&outcome, "done").last().map(String::as_str), Some("remove n2: 1"));
     assert_reached(&outcome, &["leader-removed", "transfer-done"]);
     assert_eq!(outcome.operations.probers_done.len(), 6);
     assert!(outcome.operations.probers_done[0]);
@@ -93,7 +93,7 @@ fn a_member_returns_on_another_machine_and_gets_a_snapshot() {
     let outcome = lived(schedule);
     assert_eq!(outcome.failure, None);
     assert_eq!(outcome.counters.get(Count::MachineReplaced), 1);
-    assert_eq!(told(&outcome, "done").last().map(String::as_str), Some("add-voter n2: 1 2 3"));
+    assert_eq!(recorded(&outcome, "done").last().map(String::as_str), Some("add-voter n2: 1 2 3"));
     let marks = ["replaced-member-returned", "snapshot-taken", "snapshot-installed"];
     assert_reached(&outcome, &marks);
     assert!(outcome.operations.probers_done[2]);
@@ -111,7 +111,7 @@ fn the_operator_skips_impossible_changes_with_their_reason() {
     ]));
     assert_eq!(outcome.failure, None);
     assert_eq!(
-        told(&outcome, "skipped"),
+        recorded(&outcome, "skipped"),
         [
             "promote n1: n1 is no learner",
             "remove n4: nothing would change",
@@ -121,7 +121,7 @@ fn the_operator_skips_impossible_changes_with_their_reason() {
         ]
     );
     assert_eq!(outcome.marks["operator-skipped"], 5);
-    assert_eq!(told(&outcome, "done"), ["add-voter n3: 1 2 3 4"]);
+    assert_eq!(recorded(&outcome, "done"), ["add-voter n3: 1 2 3 4"]);
 }
 
 #[test]
@@ -133,8 +133,8 @@ fn a_change_whose_answers_are_lost_happens_once() {
     schedule.faults = vec![at(400, Fault::OneWay { from: members, to: vec![operator], lasts })];
     let outcome = lived(schedule);
     assert_eq!(outcome.failure, None);
-    assert_eq!(told(&outcome, "done"), ["add-voter n3: 1 2 3 4", "remove n3: 1 2 3"]);
-    assert_eq!(told(&outcome, "begins").len(), 2);
+    assert_eq!(recorded(&outcome, "done"), ["add-voter n3: 1 2 3 4", "remove n3: 1 2 3"]);
+    assert_eq!(recorded(&outcome, "begins").len(), 2);
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn the_bound_for_recovery_is_put_off_while_the_operator_gets_on() {
 fn a_cluster_that_stays_in_an_explicit_joint_configuration_passes() {
     let outcome = lived(changing(&["500000us change-explicit +n3 -n0", "600000us add-voter n4"]));
     assert_eq!(outcome.failure, None);
-    let skipped = told(&outcome, "skipped");
+    let skipped = recorded(&outcome, "skipped");
     assert_eq!(skipped, ["add-voter n4: the joint configuration has to be left first"]);
 }
 

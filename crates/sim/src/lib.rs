@@ -1,13 +1,20 @@
-//! The seeded discrete-event simulator: clocks, network, disks, faults, workloads, invariants.
+//! Simulates quorate's members and their clients under faults, and checks every step.
 //!
-//! The [`engine`] is a world in which any system of processes can live: it owns virtual time, keyed
-//! chance, the network, the disks and every fault, and knows neither Raft nor etcd. This crate runs
-//! our members and their clients in such a world, records the clients' history and checks the
-//! invariants.
+//! The [`engine`] owns time, randomness, the network, the disks and the faults. In this crate a
+//! [`scenario`] and a seed [`generate`] a [`schedule`]. `run` executes it on `nodes`, under
+//! `invariants`, which use [`consensus`], `model` and `time_bounds`. A [`campaign`] runs many
+//! seeds; [`shrink`], [`chronicle`], [`repro`] and [`artifacts`] reduce and report a failure.
 //!
-//! Around the cluster, a [`scenario`] and a seed give a [`schedule`] ([`generate`]), and the
-//! engine's [`campaign`] runs many schedules. A failing schedule is made smaller ([`shrink`]) and
-//! written down ([`repro`], [`artifacts`]).
+//! Each workload has a folder in `workloads/`. Its files belong to different layers, and each layer
+//! includes its own with `#[path]`, so that imports go in one direction:
+//!
+//! | file | is a module of | holds |
+//! | --- | --- | --- |
+//! | `plan.rs` | `schedule` | the workload's entries in a schedule |
+//! | `settings.rs` | `scenario` | its tables in a scenario, and their validation |
+//! | `client.rs`, `requests.rs` | `nodes` | its client (leases and auth use that of `kv`) |
+//! | `generator.rs` | `generate` | the draws that turn settings into a plan |
+//! | `invariant.rs` | `invariants` | the check that only this workload serves |
 //!
 //! A run is a function of its schedule: nothing inside reads a clock, starts a thread or touches a
 //! file.

@@ -26,8 +26,7 @@ use crate::Seed;
 use crate::engine::nemesis::SeededNemesis;
 use crate::engine::{Fault, FileKind, Nanos, NodeConfig, NodeId, NoiseSeed, Stream};
 use crate::nodes::store_segment_bytes;
-use crate::scenario::{Choices, Quantity};
-use crate::scenario::{LimitsSpec, Scenario, Spec, Within};
+use crate::scenario::{Choices, LimitsSpec, Quantity, Scenario, Spec, Within};
 use crate::schedule::{
     ClockPlan, ClusterPlan, FORMAT, LeasePlan, LimitsPlan, OperatorAction, Phases, Schedule,
     SnapshotPlan,
@@ -129,6 +128,11 @@ fn add_last_death(nemesis: &SeededNemesis, schedule: &mut Schedule) {
 /// The usual time from a write to its answer.
 fn round_trip(schedule: &Schedule) -> Nanos {
     (schedule.network.base + schedule.network.jitter + schedule.disk.sync) * 2
+}
+
+/// Rounds a time down to whole microseconds, the unit in which schedules write operations.
+fn whole_micros(time: Nanos) -> Nanos {
+    Nanos::from_micros(time.as_nanos() / 1_000)
 }
 
 /// The source of all draws.

@@ -4,7 +4,7 @@
 //! Schedules stay readable: `k2000003` names a binary key.
 
 use super::Draw;
-use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, Schedule, WatcherPlan};
+use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, Schedule};
 
 /// The shares of runs with binary keys, and with lease ids from the whole range.
 const ODD_KEYS_SHARE: u32 = 400_000;
@@ -32,18 +32,12 @@ pub(super) fn draw(draw: Draw, schedule: &mut Schedule) {
     lengthen_leases(draw, &mut schedule.clients);
     repeat_grants(draw, &mut schedule.clients);
     if has_odd_leases {
-        let actions = actions(&mut schedule.clients);
-        let leases = actions.filter_map(|action| match action {
-            Action::Lease(action) => Some(action.lease_mut()),
-            _ => None,
-        });
-        leases.for_each(|lease| lease.0 += Lease::ODD);
+        lease_actions(&mut schedule.clients).for_each(|action| action.lease_mut().0 += Lease::ODD);
     }
     if has_odd_keys {
         let is_odd = |key: &Key| which >> (key.0 % 64) & 1 == 1;
-        let watches = schedule.watchers.iter_mut().flat_map(|watcher: &mut WatcherPlan| {
-            watcher.watches.iter_mut().map(|watch| watch.keys.keys_mut())
-        });
+        let watches = schedule.watchers.iter_mut().flat_map(|watcher| &mut watcher.watches);
+        let watches = watches.map(|watch| watch.keys.keys_mut());
         let named = actions(&mut schedule.clients).map(Action::keys_mut).chain(watches);
         for (mut keys, is_range) in named {
             keys.iter_mut().filter(|key| is_odd(key)).for_each(|key| key.0 += Key::ODD);
@@ -57,6 +51,10 @@ pub(super) fn draw(draw: Draw, schedule: &mut Schedule) {
 
 fn actions(clients: &mut [ClientPlan]) -> impl Iterator<Item = &mut Action> {
     clients.iter_mut().flat_map(|client| &mut client.operations).map(|planned| &mut planned.action)
+}
+
+fn lease_actions(clients: &mut [ClientPlan]) -> impl Iterator<Item = &mut LeaseAction> {
+    actions(clients).filter_map(|it| if let Action::Lease(it) = it { Some(it) } else { None })
 }
 
 fn lengthen_leases(draw: Draw, clients: &mut [ClientPlan]) {
@@ -76,15 +74,13 @@ fn lengthen_leases(draw: Draw, clients: &mut [ClientPlan]) {
 /// Grants some ids again, which fails while the lease lives, and starts a new lease afterwards.
 fn repeat_grants(draw: Draw, clients: &mut [ClientPlan]) {
     let (mut stream, mut last) = (draw.stream("regrants", 0, 0), None);
-    for action in actions(clients) {
+    for action in lease_actions(clients) {
         match (&*action, last) {
-            (&Action::Lease(LeaseAction::Grant(lease, seconds)), _) => {
-                last = Some((lease, seconds))
-            }
-            (&Action::Lease(LeaseAction::TimeToLive(asked)), Some((lease, seconds)))
-                if asked == lease && stream.chance(REGRANT_SHARE) =>
+            (&LeaseAction::Grant(lease, seconds), _) => last = Some((lease, seconds)),
+            (&LeaseAction::TimeToLive(queried), Some((lease, seconds)))
+                if queried == lease && stream.chance(REGRANT_SHARE) =>
             {
-                *action = Action::Lease(LeaseAction::Grant(lease, seconds));
+                *action = LeaseAction::Grant(lease, seconds);
             }
             _ => {}
         }
@@ -93,11 +89,8 @@ fn repeat_grants(draw: Draw, clients: &mut [ClientPlan]) {
 
 /// Attaches some writes of other clients to a holder's lease, which may have ended by then.
 fn share_leases(draw: Draw, clients: &mut [ClientPlan]) {
-    let granted: Vec<Lease> = actions(clients)
-        .filter_map(|action| match action {
-            Action::Lease(LeaseAction::Grant(lease, _)) => Some(*lease),
-            _ => None,
-        })
+    let granted: Vec<Lease> = lease_actions(clients)
+        .filter_map(|it| if let LeaseAction::Grant(lease, _) = it { Some(*lease) } else { None })
         .collect();
     if granted.is_empty() {
         return;

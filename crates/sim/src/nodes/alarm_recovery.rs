@@ -33,10 +33,8 @@ enum RecoveryStep {
     /// Deletes one of the [`KEY_RANGES`].
     Delete(usize),
     Compact,
-    /// Lists all active alarms.
-    ListAll,
-    /// Lists the active alarms of this kind.
-    List(AlarmKind),
+    /// Lists the active alarms of this kind to disarm them, or all to find out their kind.
+    List(Option<AlarmKind>),
     Disarm(Alarm),
 }
 
@@ -53,7 +51,7 @@ impl AlarmRecovery {
                 self.steps
                     .extend((0..ranges).map(RecoveryStep::Delete).chain([RecoveryStep::Compact]));
             }
-            self.steps.push_back(RecoveryStep::List(kind));
+            self.steps.push_back(RecoveryStep::List(Some(kind)));
             self.failures = 0;
         }
     }
@@ -61,7 +59,7 @@ impl AlarmRecovery {
     /// Begins to check whether any alarm is active.
     pub(crate) fn poll_alarms(&mut self) {
         if self.steps.is_empty() {
-            self.steps.push_back(RecoveryStep::ListAll);
+            self.steps.push_back(RecoveryStep::List(None));
             self.failures = 0;
         }
     }
@@ -82,8 +80,7 @@ impl AlarmRecovery {
                 let revision = Revision(knowledge.revision.max(1));
                 Request::Compact(CompactRequest { revision })
             }
-            RecoveryStep::ListAll => Request::Alarm(AlarmRequest::List(None)),
-            RecoveryStep::List(kind) => Request::Alarm(AlarmRequest::List(Some(*kind))),
+            RecoveryStep::List(kind) => Request::Alarm(AlarmRequest::List(*kind)),
             RecoveryStep::Disarm(alarm) => Request::Alarm(AlarmRequest::Disarm(*alarm)),
         })
     }
@@ -96,7 +93,7 @@ impl AlarmRecovery {
             Some(Err(Error::Store(_))) => None,
             // Two alarms are active, and this one refuses everything.
             Some(Err(Error::Corrupt)) => {
-                self.steps = VecDeque::from([RecoveryStep::List(AlarmKind::Corrupt)]);
+                self.steps = VecDeque::from([RecoveryStep::List(Some(AlarmKind::Corrupt))]);
                 return Nanos::ZERO;
             }
             _ => {
@@ -109,7 +106,7 @@ impl AlarmRecovery {
         };
         match (self.steps.pop_front(), body) {
             (Some(RecoveryStep::Compact), _) => SWEEP_TIME,
-            (Some(RecoveryStep::ListAll), Some(ResponseBody::Alarm { alarms, .. })) => {
+            (Some(RecoveryStep::List(None)), Some(ResponseBody::Alarm { alarms, .. })) => {
                 if let Some(alarm) = alarms.first() {
                     self.begin(alarm.kind);
                 }

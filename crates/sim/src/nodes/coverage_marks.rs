@@ -4,8 +4,7 @@
 use quorate_member::{Health, Member};
 use quorate_raft::{Change, LogIndex, MembershipChange, ProtocolView, Role};
 
-use super::message::Message;
-use crate::engine::Io;
+use super::message::{Io, mark_if};
 use crate::schedule::Moment;
 
 /// The milestones that a member had reached after its last step.
@@ -24,10 +23,7 @@ pub(crate) struct Milestones {
 
 impl Milestones {
     pub(crate) fn of(member: &Member) -> Milestones {
-        Milestones::seen(&member.view(), member)
-    }
-
-    fn seen(view: &ProtocolView<'_>, member: &Member) -> Milestones {
+        let view = member.view();
         Milestones {
             configuration: view.membership.current_index(),
             snapshot: view.snapshot.index,
@@ -42,12 +38,12 @@ impl Milestones {
     }
 
     /// Marks the milestones that a step has reached.
-    pub(crate) fn note(&mut self, member: &Member, io: &mut Io<'_, Message>) {
-        let view = member.view();
-        let now = Milestones::seen(&view, member);
+    pub(crate) fn note(&mut self, member: &Member, io: &mut Io<'_>) {
+        let now = Milestones::of(member);
         if now == *self {
             return;
         }
+        let view = member.view();
         let before = std::mem::replace(self, now);
         if now.leads && !before.leads {
             io.moment(Moment::LeaderElected.name());
@@ -69,40 +65,24 @@ impl Milestones {
         if now.alarms > before.alarms {
             io.moment(Moment::AlarmRaised.name());
         }
+        let (old, new) = (before.health, now.health);
         let damage = |health: Health| health.found + health.logs_damaged;
-        if damage(now.health) > damage(before.health) {
+        if damage(new) > damage(old) {
             io.moment(Moment::DamageFound.name());
         }
-        if before.abstains && !now.abstains {
-            io.mark("log-repaired");
-        }
-        if now.leases < before.leases {
-            io.mark("lease-ended");
-        }
-        if now.health.repaired > before.health.repaired {
-            io.mark("store-repaired");
-        }
-        if now.health.fetched > before.health.fetched {
-            io.mark("store-fetched");
-        }
-        if now.health.found_by_scrubbing > before.health.found_by_scrubbing {
-            io.mark("scrub-found-damage");
-        }
-        if now.health.logs_damaged > before.health.logs_damaged {
-            io.mark("scrub-found-log-damage");
-        }
-        if now.health.logs_renewed > before.health.logs_renewed {
-            io.mark("log-renewed");
-        }
-        if now.health.snapshots_rewritten > before.health.snapshots_rewritten {
-            io.mark("snapshot-rewritten");
-        }
-        if now.health.snapshots_replaced > before.health.snapshots_replaced {
-            io.mark("snapshot-replaced");
-        }
-        if now.configuration < before.configuration {
-            io.mark("configuration-rolled-back");
-        }
+        let marks = [
+            ("log-repaired", before.abstains && !now.abstains),
+            ("lease-ended", now.leases < before.leases),
+            ("store-repaired", new.repaired > old.repaired),
+            ("store-fetched", new.fetched > old.fetched),
+            ("scrub-found-damage", new.found_by_scrubbing > old.found_by_scrubbing),
+            ("scrub-found-log-damage", new.logs_damaged > old.logs_damaged),
+            ("log-renewed", new.logs_renewed > old.logs_renewed),
+            ("snapshot-rewritten", new.snapshots_rewritten > old.snapshots_rewritten),
+            ("snapshot-replaced", new.snapshots_replaced > old.snapshots_replaced),
+            ("configuration-rolled-back", now.configuration < before.configuration),
+        ];
+        mark_if(io, marks);
         if now.leads && now.configuration > before.configuration {
             io.moment(Moment::GroupChanged.name());
             note_change(&view, io);
@@ -117,7 +97,7 @@ impl Milestones {
 }
 
 /// Marks the change that a leader has appended, unless its log was only shortened.
-fn note_change(view: &ProtocolView<'_>, io: &mut Io<'_, Message>) {
+fn note_change(view: &ProtocolView<'_>, io: &mut Io<'_>) {
     let index = view.membership.current_index();
     let Some((_, change)) = view.membership.changes(index, index).next() else { return };
     let (earlier, before) = view.membership.at(index.previous());

@@ -14,10 +14,10 @@ use quorate_mvcc::{LeaseId, WatchNews, WatchRequest};
 use quorate_page::Wording;
 use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId as RaftId, Role, Term};
 
+use super::message::Io;
 use super::translate::{is_beyond_histories, to_operation, to_result, to_watch, to_watch_response};
 use super::{Frame, MemberNode, Message, to_node};
 use crate::chronicle::{entries, with_names};
-use crate::engine::Io;
 
 /// A step names at most this many of the entries that it applies, the last ones.
 const MAX_ENTRIES_NAMED: u64 = 8;
@@ -237,7 +237,7 @@ pub(crate) fn of_start(member: &Member) -> String {
 }
 
 /// Notes what a step has changed at a member.
-pub(crate) fn note_step(before: &MemberState, node: &MemberNode, io: &mut Io<'_, Message>) {
+pub(crate) fn note_step(before: &MemberState, node: &MemberNode, io: &mut Io<'_>) {
     let now = MemberState::of(&node.member);
     let mut notes = Vec::from_iter(of_election(before, &now));
     let kept = node.activity.changed_from.map_or(now.last, |first| first.0.saturating_sub(1));

@@ -8,7 +8,7 @@ use std::ops::Range;
 use quorate_member::Member;
 use quorate_mvcc::SegmentId;
 use quorate_raft::LogIndex;
-use quorate_vfs::{DiskPath, MemDisk};
+use quorate_vfs::{DiskPath, MemDisk, ReadDisk, SECTOR_BYTES};
 use quorate_wal::inspect::{self, Segment, What};
 
 use crate::engine::{Exposed, FileKind, MAX_ROTTEN_BITS_AT_LOG_END};
@@ -80,8 +80,6 @@ pub(crate) fn log_is_durable(disk: &MemDisk) -> bool {
 /// seal. Otherwise a batch that a loss of power leaves half written would look like a damaged last
 /// batch, and a log has no second copy to tell them apart.
 pub(crate) fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
-    use quorate_vfs::ReadDisk;
-
     let dir = directory(files);
     let whole = |file: DiskPath| Exposed { bytes: 0..disk.durable_end(&file), file };
     let parts: Vec<Exposed> = match files {
@@ -91,14 +89,14 @@ pub(crate) fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
         // Until the log is durable, any of its newest batches may end up as the last.
         FileKind::Log | FileKind::LogEnd | FileKind::LogSeal if !log_is_durable(disk) => Vec::new(),
         FileKind::Log => {
-            let mut segments = inspect::segments(disk, &dir).map_or(Vec::new(), |found| found.0);
+            let mut segments = log_segments(disk);
             let Some(newest) = segments.pop() else { return Vec::new() };
             let earlier = segments.into_iter().map(|segment| whole(segment.file));
             let before = 0..LastBatch::of(disk, &newest).frames.start;
             earlier.chain([Exposed { file: newest.file, bytes: before }]).collect()
         }
         FileKind::LogEnd | FileKind::LogSeal => {
-            let segments = inspect::segments(disk, &dir).map_or(Vec::new(), |found| found.0);
+            let segments = log_segments(disk);
             let Some(newest) = segments.last() else { return Vec::new() };
             let last = LastBatch::of(disk, newest);
             match files {
@@ -116,8 +114,6 @@ pub(crate) fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
 /// at the segment's beginning alone, since a log has no header but the one in it. They also leave
 /// sectors alone that a few flips would make zero, as if they had never been written.
 fn end(disk: &MemDisk, segment: &Segment, batch: &Range<u64>) -> Vec<Exposed> {
-    use quorate_vfs::{ReadDisk, SECTOR_BYTES};
-
     let mut parts = Vec::new();
     let mut begin = batch.start;
     while 0 < begin && begin < batch.end {
@@ -174,10 +170,8 @@ impl LastBatch {
 /// The index up to which the log on a disk marks entries as in doubt; 0 if none are. A member that
 /// starts from this disk has to use this index.
 pub(crate) fn doubtful(disk: &MemDisk) -> LogIndex {
-    let segments =
-        inspect::segments(disk, &directory(FileKind::Log)).map_or(Vec::new(), |found| found.0);
     let mut doubtful = 0;
-    for segment in &segments {
+    for segment in &log_segments(disk) {
         let looked = inspect::segment(disk, segment, None, |found| {
             if let What::Seal(seal) = found.what {
                 doubtful = seal.statement.doubtful_up_to;
@@ -188,6 +182,10 @@ pub(crate) fn doubtful(disk: &MemDisk) -> LogIndex {
         }
     }
     LogIndex(doubtful)
+}
+
+fn log_segments(disk: &MemDisk) -> Vec<Segment> {
+    inspect::segments(disk, &directory(FileKind::Log)).map_or(Vec::new(), |found| found.0)
 }
 
 #[cfg(test)]

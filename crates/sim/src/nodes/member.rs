@@ -18,12 +18,12 @@ use quorate_wal::WalError;
 use serde_json::{Value, json};
 
 use super::coverage_marks::Milestones;
-use super::message::Message;
+use super::message::{Io, Message, mark_if};
 use super::read_index_messages::Confirmation;
 use super::trigger_moments;
 use super::watch_streams::Streams;
 use super::{settings, spec_messages};
-use crate::engine::{Input, Io, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
+use crate::engine::{Input, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
 use crate::model::{Kind, Route};
 use crate::schedule::{MessageKind, Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
@@ -247,7 +247,7 @@ impl MemberNode {
     pub(crate) fn boot(
         schedule: &Schedule,
         founds: bool,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) -> Result<MemberNode, (NoStart, String)> {
         let plan = &schedule.cluster;
         let node = io.node();
@@ -268,27 +268,16 @@ impl MemberNode {
         let (mut member, report) = Member::start(config, io.disk(), now)
             .map_err(|error| (no_start(&error), error.to_string()))?;
         member.set_step_limit(schedule.steps().map_or(u32::MAX, |steps| steps.limit).into());
-        if report.torn_tail.is_some() {
-            io.mark("torn-tail-repaired");
-        }
-        if !report.flipped_bits.is_empty() {
-            io.mark("flipped-bit-set-right");
-        }
-        if !report.log_damage.is_empty() {
-            io.mark("log-damage-met");
-        }
-        if !report.damaged_snapshots.is_empty() {
-            io.mark("snapshot-passed-over");
-        }
-        if report.started_over.is_some() {
-            io.mark("started-over");
-        }
-        if report.entries > 0 {
-            io.mark("member-recovered-entries");
-        }
-        if report.snapshot.is_some() {
-            io.mark("snapshot-recovered");
-        }
+        let marks = [
+            ("torn-tail-repaired", report.torn_tail.is_some()),
+            ("flipped-bit-set-right", !report.flipped_bits.is_empty()),
+            ("log-damage-met", !report.log_damage.is_empty()),
+            ("snapshot-passed-over", !report.damaged_snapshots.is_empty()),
+            ("started-over", report.started_over.is_some()),
+            ("member-recovered-entries", report.entries > 0),
+            ("snapshot-recovered", report.snapshot.is_some()),
+        ];
+        mark_if(io, marks);
         let mut booted = MemberNode {
             milestones: Milestones::of(&member),
             monitor: Monitor::new(settings, now),
@@ -331,7 +320,7 @@ impl MemberNode {
         &mut self,
         input: Input<Message>,
         acknowledged: LogIndex,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         self.activity.clear();
         let now = to_time(io.now());
@@ -342,18 +331,15 @@ impl MemberNode {
                 if let PeerMessage::Raft { message, .. } = &message {
                     self.activity.received = Some(spec_messages::to_arrival(message));
                     if let Some(received) = Confirmation::received(&message.body) {
-                        self.activity.confirmations.push((
-                            message.term,
-                            to_node(message.from).index(),
-                            received,
-                        ));
+                        let from = to_node(message.from).index();
+                        self.activity.confirmations.push((message.term, from, received));
                     }
                 }
                 MemberInput::Peer(message)
             }
             Input::Message { from, message: Message::Request { id, credential, request } } => {
                 let token =
-                    self.accept_request((from, id), &request, credential.clone(), acknowledged);
+                    self.accept_request(from, id, &request, credential.clone(), acknowledged);
                 MemberInput::Request { token, credential, request: *request }
             }
             Input::Message { from, message: Message::Stream { connection, number, frame } } => {
@@ -386,7 +372,7 @@ impl MemberNode {
     }
 
     /// Passes an input to the member, and charges time for the work that it causes.
-    fn step(&mut self, now: Time, input: MemberInput, io: &mut Io<'_, Message>) {
+    fn step(&mut self, now: Time, input: MemberInput, io: &mut Io<'_>) {
         if let MemberInput::Timer(timer) = input {
             self.activity.timer = Some(timer);
         }
@@ -403,20 +389,21 @@ impl MemberNode {
     }
 
     /// The time until the next step of long work.
-    fn pause(&self, io: &Io<'_, Message>) -> Nanos {
+    fn pause(&self, io: &Io<'_>) -> Nanos {
         let pending = self.steps.filter(|_| self.member.has_pending_work());
         pending.map_or(COMPACTION_PAUSE + self.delay(io), |steps| steps.pause)
     }
 
     /// The extra delay of background work. Like any fault, it ends at `heal_at` in world time.
-    fn delay(&self, io: &Io<'_, Message>) -> Nanos {
+    fn delay(&self, io: &Io<'_>) -> Nanos {
         self.background_delay
             .min(self.heal_at.saturating_sub(Nanos::from_nanos(io.recorded_at().0)))
     }
 
     fn accept_request(
         &mut self,
-        (client, id): (NodeId, u32),
+        client: NodeId,
+        id: u32,
         request: &Request,
         credential: Option<String>,
         acknowledged: LogIndex,
@@ -451,7 +438,7 @@ impl MemberNode {
         token
     }
 
-    fn handle_outputs(&mut self, io: &mut Io<'_, Message>) {
+    fn handle_outputs(&mut self, io: &mut Io<'_>) {
         let is_moment_awaited = io.is_moment_awaited();
         while let Some(output) = self.member.poll() {
             self.monitor.note_output(&output);
@@ -460,7 +447,8 @@ impl MemberNode {
             }
             match output {
                 Output::Send(message) => {
-                    let to = self.note_message(&message);
+                    self.note_message(&message);
+                    let to = to_node(message.to());
                     let message = Message::Peer(message);
                     if let Some(id) = message.request_id() {
                         self.activity.peer_requests.push((message.kind(), id));
@@ -537,46 +525,37 @@ impl MemberNode {
         }
     }
 
-    /// Records an outgoing message in the activity, and returns its receiver.
-    fn note_message(&mut self, message: &PeerMessage) -> NodeId {
-        let activity = &mut self.activity;
-        match message {
-            PeerMessage::Propose { to, .. }
-            | PeerMessage::Lease { to, .. }
-            | PeerMessage::Ask { to, .. }
-            | PeerMessage::Refuse { to, .. }
-            | PeerMessage::Store { to, .. } => to_node(*to),
-            PeerMessage::Raft { message, .. } => {
-                activity.sent.push((to_node(message.to).0, spec_messages::to_trace(message)));
-                activity.sent_term = activity.sent_term.max(message.term);
-                if let Some(sent) = Confirmation::sent(&message.body) {
-                    activity.confirmations.push((message.term, to_node(message.to).index(), sent));
-                }
-                match &message.body {
-                    Body::Append { entries, .. } if !entries.is_empty() => {
-                        activity.sent_appends.push(SentAppend {
-                            to: to_node(message.to).index(),
-                            entries: entries.len(),
-                            bytes: entries.iter().map(|entry| u64::from(entry.size)).sum(),
-                        });
-                    }
-                    Body::RequestVote { .. } => {
-                        activity.granted.push((message.term, to_node(message.from)));
-                    }
-                    Body::RequestVoteReply { granted: true } => {
-                        activity.granted.push((message.term, to_node(message.to)));
-                    }
-                    Body::AppendReply(AppendOutcome::Accepted { matched }) => {
-                        activity.accepted.push((message.term, *matched));
-                    }
-                    _ => {}
-                }
-                to_node(message.to)
+    /// Records an outgoing Raft message in the activity.
+    fn note_message(&mut self, message: &PeerMessage) {
+        let PeerMessage::Raft { message, .. } = message else { return };
+        let (activity, to) = (&mut self.activity, to_node(message.to));
+        activity.sent.push((to.0, spec_messages::to_trace(message)));
+        activity.sent_term = activity.sent_term.max(message.term);
+        if let Some(sent) = Confirmation::sent(&message.body) {
+            activity.confirmations.push((message.term, to.index(), sent));
+        }
+        match &message.body {
+            Body::Append { entries, .. } if !entries.is_empty() => {
+                activity.sent_appends.push(SentAppend {
+                    to: to.index(),
+                    entries: entries.len(),
+                    bytes: entries.iter().map(|entry| u64::from(entry.size)).sum(),
+                });
             }
+            Body::RequestVote { .. } => {
+                activity.granted.push((message.term, to_node(message.from)));
+            }
+            Body::RequestVoteReply { granted: true } => {
+                activity.granted.push((message.term, to));
+            }
+            Body::AppendReply(AppendOutcome::Accepted { matched }) => {
+                activity.accepted.push((message.term, *matched));
+            }
+            _ => {}
         }
     }
 
-    fn note_renewal(&mut self, token: RequestToken, response: &Response, io: &mut Io<'_, Message>) {
+    fn note_renewal(&mut self, token: RequestToken, response: &Response, io: &mut Io<'_>) {
         if let ResponseBody::Lease(LeaseResponse::KeptAlive { id, ttl, .. }) = response.body {
             self.activity.renewed.push((token, id, ttl));
             let leads = self.member.view().role == Role::Leader;
@@ -590,23 +569,20 @@ impl MemberNode {
         pending: &PendingRequest,
         response: &Response,
         at_once: bool,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         // A transfer's answer says nothing about the store, and a hash has its starting revision.
         if matches!(Kind::of(&pending.call.request), Kind::MoveLeader | Kind::Hash) {
             return;
         }
-        let kind = match pending.call.route {
-            Route::Log | Route::Consensus => RequestKind::Write,
-            Route::Linearizable | Route::Lessor => RequestKind::LinearizableRead,
-            Route::Serializable => RequestKind::SerializableRead,
+        let (kind, mark) = match pending.call.route {
+            Route::Log | Route::Consensus => (RequestKind::Write, "write-acknowledged"),
+            Route::Linearizable | Route::Lessor => {
+                (RequestKind::LinearizableRead, "linearizable-read")
+            }
+            Route::Serializable => (RequestKind::SerializableRead, "serializable-read"),
         };
-        io.mark(match kind {
-            RequestKind::Write => "write-acknowledged",
-            RequestKind::LinearizableRead => "linearizable-read",
-            RequestKind::SerializableRead => "serializable-read",
-            RequestKind::Watch => unreachable!("it is no request"),
-        });
+        io.mark(mark);
         if kind == RequestKind::LinearizableRead {
             let view = self.member.view();
             if view.leader != Some(view.id) {
@@ -687,27 +663,16 @@ pub(crate) fn to_time(now: LocalTime) -> Time {
     Time(now.as_nanos())
 }
 
+/// A member's timers, indexed by their [`TimerId`].
+const TIMERS: [Timer; 7] = {
+    use Timer::*;
+    [Election, Heartbeat, Housekeeping, Jitter, Upkeep, Compaction, Watches]
+};
+
 fn to_timer_id(timer: Timer) -> TimerId {
-    TimerId(match timer {
-        Timer::Election => 0,
-        Timer::Heartbeat => 1,
-        Timer::Housekeeping => 2,
-        Timer::Jitter => 3,
-        Timer::Upkeep => 4,
-        Timer::Compaction => 5,
-        Timer::Watches => 6,
-    })
+    TimerId(TIMERS.iter().position(|it| *it == timer).expect("TIMERS lists every timer") as u32)
 }
 
 pub(crate) fn from_timer_id(timer: TimerId) -> Timer {
-    match timer.0 {
-        0 => Timer::Election,
-        1 => Timer::Heartbeat,
-        2 => Timer::Housekeeping,
-        3 => Timer::Jitter,
-        4 => Timer::Upkeep,
-        5 => Timer::Compaction,
-        6 => Timer::Watches,
-        other => unreachable!("timer {other} was never set"),
-    }
+    TIMERS[timer.0 as usize]
 }

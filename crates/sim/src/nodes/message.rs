@@ -272,3 +272,8 @@ fn describe_body(body: &Body) -> Value {
         }
     }
 }
+
+/// Counts each mark whose condition holds.
+pub(super) fn mark_if<const N: usize>(io: &mut Io<'_>, marks: [(&'static str, bool); N]) {
+    marks.into_iter().filter(|(_, is_reached)| *is_reached).for_each(|(mark, _)| io.mark(mark));
+}

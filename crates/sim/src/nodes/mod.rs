@@ -61,8 +61,7 @@ pub(crate) use member::{
 pub use message::Message;
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
 pub(crate) use read_index_messages::Confirmation;
-pub(crate) use settings::MAX_REQUEST_BYTES;
-pub(crate) use settings::store_segment_bytes;
+pub(crate) use settings::{MAX_REQUEST_BYTES, store_segment_bytes};
 pub use watch_streams::{Connection, Frame};
 pub(crate) use watcher::WatcherNode;
 

@@ -8,11 +8,11 @@ use quorate_history::{ClientId, OperationId, Recorder};
 use quorate_member::{AlarmRequest, Error, Request, Response};
 
 use super::login::{Login, LoginStep, is_login, to_login};
-use super::message::Message;
+use super::message::{Io, Message};
 use super::operator::FALSE_ALARM;
 use super::translate::{to_operation, to_result};
 use super::world_time;
-use crate::engine::{Io, LocalTime, Nanos, NodeId, TimerId};
+use crate::engine::{LocalTime, Nanos, NodeId, TimerId};
 use crate::schedule::{ROOT, Schedule};
 
 /// A node's sessions number their requests with this stride, so that their ids differ.
@@ -25,7 +25,7 @@ pub(super) type Reply = Result<Response, Error>;
 pub(super) struct ClientSession {
     pub(super) client: ClientId,
     timer: TimerId,
-    timeout: Nanos,
+    pub(super) timeout: Nanos,
     schedule: Arc<Schedule>,
     pub(super) login: Login,
     /// The id of the next request.
@@ -54,22 +54,16 @@ impl ClientSession {
         schedule: &Arc<Schedule>,
     ) -> ClientSession {
         assert!(number < MAX_SESSIONS_PER_NODE, "others have such numbers for their requests");
-        let login = Login::of(Some(ROOT.to_owned()));
-        let (timeout, schedule) = (schedule.cluster.client_timeout, Arc::clone(schedule));
         ClientSession {
             client,
             timer,
-            timeout,
-            schedule,
-            login,
+            timeout: schedule.cluster.client_timeout,
+            schedule: Arc::clone(schedule),
+            login: Login::of(Some(ROOT.to_owned())),
             next: number,
             stride: MAX_SESSIONS_PER_NODE,
             pending: None,
         }
-    }
-
-    pub(super) fn set_timeout(&mut self, timeout: Nanos) {
-        self.timeout = timeout;
     }
 
     /// Makes the client log in as another user, who may lack the permissions.
@@ -80,10 +74,6 @@ impl ClientSession {
     /// Makes this the only session of its node. Without a user it never logs in.
     pub(super) fn only(self, user: Option<String>) -> ClientSession {
         ClientSession { login: Login::of(user), stride: 1, ..self }
-    }
-
-    pub(super) fn is_pending(&self) -> bool {
-        self.pending.is_some()
     }
 
     pub(super) fn waits_for(&self, id: u32) -> bool {
@@ -101,7 +91,7 @@ impl ClientSession {
         member: NodeId,
         request: Request,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         match self.login.begin() {
             Some(first) => self.begin(member, first, Some(request), recorder, io),
@@ -115,7 +105,7 @@ impl ClientSession {
         member: NodeId,
         refusal: Error,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) -> bool {
         let first = Some(refusal).filter(|refusal| self.login.is_demanded(*refusal));
         let Some(first) = first.and_then(|_| self.login.begin()) else { return false };
@@ -132,7 +122,7 @@ impl ClientSession {
         request: Request,
         follow_up: Option<Request>,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         assert!(self.pending.is_none(), "one thing after the other");
         let operation =
@@ -141,7 +131,7 @@ impl ClientSession {
         self.send(PendingRequest { id: 0, member, operation, request, follow_up }, io);
     }
 
-    fn send(&mut self, pending: PendingRequest, io: &mut Io<'_, Message>) {
+    fn send(&mut self, pending: PendingRequest, io: &mut Io<'_>) {
         let id = self.next;
         self.next += self.stride;
         let credential = self.login.token.clone().filter(|_| !is_login(&pending.request));
@@ -159,7 +149,7 @@ impl ClientSession {
         &mut self,
         result: Reply,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) -> Option<Reply> {
         let (pending, result) = self.complete(result, recorder, io)?;
         let is_login = is_login(&pending.request);
@@ -183,13 +173,9 @@ impl ClientSession {
             }
             _ => None,
         };
-        match next {
-            Some(request) => {
-                self.request(pending.member, request, recorder, io);
-                None
-            }
-            None => Some(result),
-        }
+        let Some(request) = next else { return Some(result) };
+        self.request(pending.member, request, recorder, io);
+        None
     }
 
     /// Records an answer, and returns it with its request; `None` if a login has another step.
@@ -197,7 +183,7 @@ impl ClientSession {
         &mut self,
         mut result: Reply,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) -> Option<(PendingRequest, Reply)> {
         let pending = self.pending.take().expect("it waits for an answer");
         io.cancel_timer(self.timer);
@@ -228,7 +214,7 @@ impl ClientSession {
     pub(super) fn give_up(
         &mut self,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) -> Option<PendingRequest> {
         let pending = self.pending.take()?;
         io.cancel_timer(self.timer);

@@ -5,15 +5,15 @@ use quorate_raft::{Body, LogIndex, Role};
 use quorate_vfs::DiskOp;
 
 use super::disk_layout::directory;
-use super::message::Message;
-use crate::engine::{FileKind, Io};
+use super::message::Io;
+use crate::engine::FileKind;
 use crate::schedule::Moment;
 
 /// The first byte of an entry that revokes a lease: field 9 of the message.
 const LEASE_REVOKE_TAG: u8 = 9 << 3 | 2;
 
 /// Reports the moments that a member's output shows.
-pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_, Message>) {
+pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
     match output {
         Output::Send(PeerMessage::Raft { message, .. })
             if matches!(message.body, Body::RequestVoteReply { granted: true }) =>
@@ -51,7 +51,7 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_, Messag
 }
 
 /// Reports [`Moment::LeaseEnding`] if a leader's entries from `first` on revoke a lease.
-pub(super) fn of_entries(first: LogIndex, member: &Member, io: &mut Io<'_, Message>) {
+pub(super) fn of_entries(first: LogIndex, member: &Member, io: &mut Io<'_>) {
     let view = member.view();
     let mut entries = (first.0..=view.log.last_index().0).map(LogIndex);
     let ends_lease = |index| {

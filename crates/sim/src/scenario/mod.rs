@@ -9,6 +9,10 @@ mod validation;
 
 #[path = "../workloads/auth/settings.rs"]
 mod auth;
+#[path = "../workloads/kv/settings.rs"]
+mod kv;
+#[path = "../workloads/leases/settings.rs"]
+mod leases;
 #[path = "../workloads/locks/settings.rs"]
 mod locks;
 #[path = "../workloads/membership/settings.rs"]
@@ -26,10 +30,10 @@ use crate::files;
 use crate::schedule::is_name;
 
 pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
-pub(crate) use membership::{
-    FalseAlarmsSpec, LimitsSpec, MembershipSpec, Reconfiguration, TransfersSpec,
-};
-pub(crate) use spec::{ActionKind, HoldersSpec, Spec};
+pub(crate) use kv::ActionKind;
+pub(crate) use leases::HoldersSpec;
+pub(crate) use membership::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, TransfersSpec};
+pub(crate) use spec::{LimitsSpec, Spec};
 
 /// The scenarios that come with the program, each with its file's text.
 const SHIPPED: [(&str, &str); 19] = [
@@ -108,11 +112,8 @@ impl Scenario {
     /// # Panics
     /// If one of them is wrong, which a test rules out.
     pub fn shipped() -> Vec<Scenario> {
-        let read = |(name, text): &(&str, &str)| {
-            Scenario::read(&format!("sim-scenarios/{name}.toml"), text)
-                .unwrap_or_else(|error| panic!("a shipped scenario is wrong: {error}"))
-        };
-        SHIPPED.iter().map(read).collect()
+        let find = |name| Scenario::find(name).expect("the shipped scenarios are valid");
+        Scenario::shipped_names().map(find).collect()
     }
 
     /// Finds a shipped scenario by name, or reads a path that has a separator or ends in `.toml`.

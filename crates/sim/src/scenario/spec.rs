@@ -6,11 +6,10 @@
 use serde::Deserialize;
 
 use super::auth::AuthSpec;
+use super::kv::WorkloadSpec;
+use super::leases::HoldersSpec;
 use super::locks::LockersSpec;
-use super::membership::{
-    FalseAlarmsSpec, LeasesSpec, LimitsSpec, MembershipSpec, QuotaSpec, SnapshotsSpec,
-    TransfersSpec,
-};
+use super::membership::{FalseAlarmsSpec, MembershipSpec, TransfersSpec};
 use super::watches::WatchersSpec;
 use crate::engine::nemesis::{
     ClocksSpec, DiskSpec, FaultsSpec, Nemesis, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
@@ -21,10 +20,6 @@ use crate::schedule::{MessageKind, Moment};
 
 pub(super) const fn ms(n: u64) -> Nanos {
     Nanos::from_millis(n)
-}
-
-const fn us(n: u64) -> Nanos {
-    Nanos::from_micros(n)
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -98,7 +93,7 @@ impl Spec {
 pub(crate) struct Reachable(pub(crate) String);
 
 /// The marks that the cluster can reach. [`Count`]s of faults and their effects count as well.
-pub(crate) const MARKS: &[&str] = &[
+const MARKS: &[&str] = &[
     "absent-needed",
     "came-to-rest",
     "came-to-rest-again",
@@ -184,16 +179,13 @@ impl<'de> Deserialize<'de> for Reachable {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Reachable, D::Error> {
         let name = String::deserialize(deserializer)?;
         let counts = Count::ALL.iter().filter(|count| count.is_fault()).map(|count| count.name());
-        let mut known = MARKS.iter().copied().chain(counts);
+        let known = MARKS.iter().copied().chain(counts);
         if known.clone().any(|known| known == name) {
             return Ok(Reachable(name));
         }
         let hint = match quorate_history::closest(&name, known.clone()) {
             Some(close) => format!("did you mean '{close}'?"),
-            None => {
-                let last = known.next_back().expect("there are marks");
-                format!("known are {}, {last}", known.collect::<Vec<_>>().join(", "))
-            }
+            None => format!("known are {}", known.collect::<Vec<_>>().join(", ")),
         };
         Err(serde::de::Error::custom(format!("there is no mark or count '{name}'; {hint}")))
     }
@@ -274,111 +266,80 @@ impl Default for PhasesSpec {
     }
 }
 
-/// `[workload]`
+/// `[snapshots]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(crate) struct WorkloadSpec {
-    /// The largest number of operations of one client.
-    pub(crate) operations: u32,
-    pub(crate) keys: Within<u32>,
-    /// How long a client waits between two operations.
-    pub(crate) think: Within<Nanos>,
-    /// The share of operations that follow the one before at once.
-    #[serde(deserialize_with = "single")]
-    pub(crate) bursts: Ppm,
-    /// How long the clients go on after the faults.
-    #[serde(deserialize_with = "single")]
-    pub(crate) tail: Nanos,
-    /// The share of clients that use one member only.
-    #[serde(deserialize_with = "single")]
-    pub(crate) sticky: Ppm,
-    /// The share of clients that mostly read.
-    #[serde(deserialize_with = "single")]
-    pub(crate) readers: Ppm,
-    /// How often each action is done, relative to the others.
-    pub(crate) weights: Weights,
+pub(crate) struct SnapshotsSpec {
+    /// How many applied entries lie between two snapshots.
+    pub(crate) every: Within<u32>,
+    /// How many entries before a snapshot stay in the log.
+    pub(crate) keep: Within<u32>,
 }
 
-impl Default for WorkloadSpec {
-    fn default() -> WorkloadSpec {
-        WorkloadSpec {
-            operations: 1_000,
-            keys: Within::new(2, 8),
-            think: Within::new(us(1_000), us(50_000)),
-            bursts: Ppm(150_000),
-            tail: ms(2_500),
-            sticky: Ppm(200_000),
-            readers: Ppm(250_000),
-            weights: Weights::default(),
+impl Default for SnapshotsSpec {
+    fn default() -> SnapshotsSpec {
+        SnapshotsSpec { every: Within::new(5, 200), keep: Within::new(0, 50) }
+    }
+}
+
+/// `[limits]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct LimitsSpec {
+    pub(crate) entries_per_message: Choices<Within<u32>>,
+    pub(crate) bytes_per_message: Choices<Within<Bytes>>,
+    pub(crate) inflight_messages: Choices<Within<u32>>,
+    pub(crate) inflight_bytes: Choices<Within<Bytes>>,
+    pub(crate) uncommitted_bytes: Choices<Within<Bytes>>,
+    /// The share of runs whose members have different priorities.
+    #[serde(deserialize_with = "single")]
+    pub(crate) priorities: Ppm,
+}
+
+impl Default for LimitsSpec {
+    fn default() -> LimitsSpec {
+        let counts = |ranges: &[(u32, u32)]| {
+            Choices::new(ranges.iter().map(|range| Within::new(range.0, range.1)).collect())
+        };
+        let bytes = |ranges: &[(u64, u64)]| {
+            let within = |range: &(u64, u64)| Within::new(Bytes(range.0), Bytes(range.1));
+            Choices::new(ranges.iter().map(within).collect())
+        };
+        LimitsSpec {
+            entries_per_message: counts(&[(1, 3), (4, 64), (1_024, 1_024)]),
+            bytes_per_message: bytes(&[(1, 64), (100, 4_096), (1 << 20, 1 << 20)]),
+            inflight_messages: counts(&[(1, 4), (8, 64), (256, 256)]),
+            inflight_bytes: bytes(&[(1, 4_096), (64 << 20, 64 << 20)]),
+            uncommitted_bytes: bytes(&[(1, 150), (100, 2_000), (1 << 30, 1 << 30)]),
+            priorities: Ppm(300_000),
         }
     }
 }
 
-macro_rules! weights {
-    ($($field:ident, $kind:ident: $default:literal, reads: $reads:literal;)+) => {
-        /// `[workload.weights]`
-        #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-        #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-        pub(crate) struct Weights {
-            $(pub(crate) $field: u32,)+
-        }
-
-        impl Default for Weights {
-            fn default() -> Weights {
-                Weights { $($field: $default,)+ }
-            }
-        }
-
-        /// The kinds of operations that are drawn.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(crate) enum ActionKind {
-            $($kind,)+
-        }
-
-        impl Weights {
-            /// Each kind with its weight, and whether it only reads.
-            pub(crate) fn all(&self) -> Vec<(ActionKind, u32, bool)> {
-                vec![$((ActionKind::$kind, self.$field, $reads),)+]
-            }
-        }
-    };
-}
-
-weights! {
-    put, Put: 24, reads: false;
-    get, Get: 20, reads: true;
-    get_serializable, GetSerializable: 8, reads: true;
-    get_back, GetBack: 4, reads: true;
-    list, List: 5, reads: true;
-    list_serializable, ListSerializable: 3, reads: true;
-    list_from, ListFrom: 0, reads: true;
-    delete, Delete: 5, reads: false;
-    delete_range, DeleteRange: 1, reads: false;
-    compare_and_swap, CompareAndSwap: 18, reads: false;
-    write_both, WriteBoth: 7, reads: false;
-    write_nested, WriteNested: 0, reads: false;
-    write_reading_back, WriteReadingBack: 0, reads: false;
-    read_ahead, ReadAhead: 0, reads: false;
-    list_with, ListWith: 0, reads: true;
-    put_keeping, PutKeeping: 0, reads: false;
-    write_if, WriteIf: 0, reads: false;
-    anything, Anything: 0, reads: false;
-    put_too_large, PutTooLarge: 0, reads: false;
-    txn_too_long, TxnTooLong: 0, reads: false;
-    write_twice, WriteTwice: 0, reads: false;
-    read_both, ReadBoth: 5, reads: true;
-    compact, Compact: 1, reads: false;
-}
-
-/// `[holders]`
+/// `[leases]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct HoldersSpec {
-    /// How many clients hold leases, besides those of `[cluster]`.
-    pub(crate) clients: Within<u32>,
-    /// The leases' TTL, in seconds.
-    pub(crate) ttl: Within<u32>,
-    /// The share of rounds in which a holder uses several leases just as they expire.
-    #[serde(default, deserialize_with = "single")]
-    pub(crate) last_moment: Ppm,
+pub(crate) struct LeasesSpec {
+    /// The share of runs with lease reads.
+    #[serde(deserialize_with = "single")]
+    pub(crate) share: Ppm,
+    /// The drift that leases assume, whatever the clocks do. If left out, they assume the clocks'
+    /// real drift, and a run whose clocks jump has no lease reads.
+    #[serde(default, deserialize_with = "one_share")]
+    pub(crate) bound: Option<Ppm>,
+}
+
+/// `[quota]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct QuotaSpec {
+    /// The share of runs with a quota.
+    #[serde(deserialize_with = "single")]
+    pub(crate) share: Ppm,
+    /// The quota of a member's store, as a multiple of the size of its files.
+    pub(crate) files: Within<u32>,
+}
+
+fn one_share<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Ppm>, D::Error> {
+    single(deserializer).map(Some)
 }

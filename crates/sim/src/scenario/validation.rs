@@ -1,26 +1,27 @@
 //! Checks that a scenario's values fit together, so that every schedule drawn from it can be run.
 
+use std::ops::RangeInclusive;
+
 use super::spec::Spec;
-use super::{auth, locks, membership, watches};
+use super::{auth, kv, leases, locks, membership, watches};
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
+use crate::engine::nemesis::MAX_DRIFT;
+use crate::engine::quantity::Within;
 use crate::schedule::{MIN_TIMEOUT, WAL_SEGMENT_BYTES};
 
 const MAX_MEMBERS: u32 = 9;
-const MAX_CLIENTS: u32 = 64;
-const MAX_KEYS: u32 = 1_000;
-/// Each client has ten thousand numbers for its values, one per operation.
-const MAX_OPERATIONS: u32 = 9_999;
+pub(super) const MAX_CLIENTS: u32 = 64;
 const MAX_DURATION: Nanos = Nanos::from_secs(3_600);
-/// The longest TTL of a lease, in seconds.
-pub(super) const MAX_TTL: u32 = 600;
 
 pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
     check_cluster(spec)?;
     check_times(spec)?;
-    check_workload(spec)?;
+    kv::check(spec)?;
+    leases::check(spec)?;
     check_floors(spec)?;
     membership::check(spec)?;
+    check_limits(spec)?;
     auth::check(spec)?;
     watches::check(spec)?;
     locks::check(spec)?;
@@ -28,41 +29,29 @@ pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
     check_links(spec)
 }
 
+/// Refuses the numbers at `path` unless all of them are `allowed`. `what` describes the mistake.
+pub(super) fn check_range(
+    path: &str,
+    given: Within<u32>,
+    allowed: RangeInclusive<u32>,
+    what: impl Into<String>,
+) -> Result<(), Misfit> {
+    match allowed.into_inner() {
+        (min, max) if min <= given.least && given.most <= max => Ok(()),
+        (0, max) => misfit(path, what, format!("give at most {max}")),
+        (min, u32::MAX) => misfit(path, what, format!("give at least {min}")),
+        (min, max) => misfit(path, what, format!("give {min} to {max}")),
+    }
+}
+
 fn check_cluster(spec: &Spec) -> Result<(), Misfit> {
     let cluster = &spec.cluster;
     for &members in cluster.members.all() {
-        if members == 0 || members > MAX_MEMBERS {
-            return misfit(
-                "cluster.members",
-                format!("a cluster of {members} members is not possible"),
-                format!("give 1 to {MAX_MEMBERS}"),
-            );
-        }
+        let what = format!("a cluster of {members} members is not possible");
+        check_range("cluster.members", Within::exactly(members), 1..=MAX_MEMBERS, what)?;
     }
-    let clients = cluster.clients;
-    if clients.least == 0 || clients.most > MAX_CLIENTS {
-        return misfit(
-            "cluster.clients",
-            "without clients nothing is tested, and with too many the history is never judged",
-            format!("give 1 to {MAX_CLIENTS}"),
-        );
-    }
-    if let Some(holders) = &spec.holders {
-        if holders.clients.most > MAX_CLIENTS {
-            return misfit(
-                "holders.clients",
-                "with too many clients the history is never judged",
-                format!("give at most {MAX_CLIENTS}"),
-            );
-        }
-        if holders.ttl.least == 0 || holders.ttl.most > MAX_TTL {
-            return misfit(
-                "holders.ttl",
-                "no run sees the end of such a lease",
-                format!("give 1 to {MAX_TTL} seconds"),
-            );
-        }
-    }
+    let what = "without clients nothing is tested, and with too many the history is never judged";
+    check_range("cluster.clients", cluster.clients, 1..=MAX_CLIENTS, what)?;
     if cluster.heartbeat < MIN_TIMEOUT {
         return misfit("cluster.heartbeat", "heartbeats without a pause", "give at least 1ms");
     }
@@ -128,54 +117,6 @@ fn check_times(spec: &Spec) -> Result<(), Misfit> {
     Ok(())
 }
 
-fn check_workload(spec: &Spec) -> Result<(), Misfit> {
-    let workload = &spec.workload;
-    if workload.operations == 0 || workload.operations > MAX_OPERATIONS {
-        return misfit(
-            "workload.operations",
-            format!("{} operations a client are not possible", workload.operations),
-            format!("give 1 to {MAX_OPERATIONS}"),
-        );
-    }
-    if workload.keys.least < 2 || workload.keys.most > MAX_KEYS {
-        return misfit(
-            "workload.keys",
-            "operations on two keys and on ranges need at least two of them",
-            format!("give 2 to {MAX_KEYS}"),
-        );
-    }
-    if workload.weights.all().iter().all(|(_, weight, _)| *weight == 0) {
-        return misfit(
-            "workload.weights",
-            "all weights are 0, so there is nothing to do",
-            "give at least one action a weight",
-        );
-    }
-    if let Some((kind, weight, _)) =
-        workload.weights.all().into_iter().find(|(_, weight, _)| *weight > 1_000_000)
-    {
-        return misfit(
-            "workload.weights",
-            format!("the weight {weight} of {kind:?} is too large"),
-            "give at most 1000000",
-        );
-    }
-    let busy = workload.think.most * u64::from(workload.operations);
-    if busy < spec.phases.fault_time {
-        return mismatch(
-            "workload.operations",
-            &["workload.think", "phases.fault_time"],
-            format!(
-                "clients of {} operations are done after {busy} at the latest, long before the \
-                 faults end at {}",
-                workload.operations, spec.phases.fault_time
-            ),
-            "give more operations, or more time to think between them",
-        );
-    }
-    Ok(())
-}
-
 fn check_floors(spec: &Spec) -> Result<(), Misfit> {
     let most = u64::from(spec.workload.operations) * u64::from(spec.cluster.clients.least);
     let floors = &spec.floors;
@@ -205,4 +146,28 @@ fn check_links(spec: &Spec) -> Result<(), Misfit> {
         ),
         None => Ok(()),
     }
+}
+
+fn check_limits(spec: &Spec) -> Result<(), Misfit> {
+    if let Some(snapshots) = &spec.snapshots {
+        let what = "a snapshot after no entry at all";
+        check_range("snapshots.every", snapshots.every, 1..=u32::MAX, what)?;
+    }
+    if let Some(quota) = &spec.quota {
+        check_range("quota.files", quota.files, 2..=u32::MAX, "the quota is too small")?;
+    }
+    if let Some(limits) = &spec.limits {
+        for (path, choices) in [
+            ("limits.entries_per_message", &limits.entries_per_message),
+            ("limits.inflight_messages", &limits.inflight_messages),
+        ] {
+            for limit in choices.all() {
+                check_range(path, *limit, 1..=u32::MAX, "a limit of 0 lets nothing through")?;
+            }
+        }
+    }
+    if spec.leases.as_ref().and_then(|leases| leases.bound) > Some(MAX_DRIFT) {
+        return misfit("leases.bound", "the drift bound is too large", "give at most 50%");
+    }
+    Ok(())
 }

@@ -8,6 +8,7 @@
 mod cluster;
 mod message_kind;
 mod step_limit;
+mod syntax;
 mod trigger_moment;
 mod tuning;
 
@@ -35,14 +36,15 @@ use crate::engine::{
 };
 
 pub use auth::{AuthAction, Keys, Permits, ROOT};
-pub(crate) use cluster::MAX_DRIFT_PPM;
+use cluster::MAX_DRIFT_PPM;
 pub use cluster::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
-pub use kv::{Action, Keeps, Key, OperationError, PlannedOperation, Value};
+pub use kv::{Action, ClientPlan, Keeps, Key, OperationError, PlannedOperation, Value};
 pub use leases::{Lease, LeaseAction};
 pub use locks::{Ending, LockerPlan, Turn, Wants};
-pub use membership::{ChangeTextError, MemberChange, OperatorAction, PlannedChange};
+pub use membership::{ChangeTextError, MemberChange, OperatorAction, OperatorPlan, PlannedChange};
 pub(crate) use message_kind::MessageKind;
 pub(crate) use step_limit::{FORMAT_WITHOUT_STEPS, StepsPlan};
+use syntax::Word;
 pub use trigger_moment::Moment;
 pub use watches::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
 
@@ -110,6 +112,22 @@ pub(crate) fn is_name(name: &str) -> bool {
     !name.is_empty() && !name.starts_with('.') && !name.contains(strays)
 }
 
+/// Checks that a fault's moment and its kind of messages exist.
+fn check_names(fault: &ScheduledFault) -> Result<(), String> {
+    let problem = match (&fault.on, &fault.fault) {
+        (Some(Trigger { moment, .. }), _) if Moment::parse(moment).is_none() => {
+            let names = Moment::ALL.map(Moment::name).join(", ");
+            format!("there is no moment '{moment}'; faults may wait for {names}")
+        }
+        (_, Fault::Intercept { messages, .. }) if MessageKind::parse(messages).is_none() => {
+            let names = MessageKind::ALL.map(MessageKind::name).join(", ");
+            format!("there are no messages '{messages}'; name one of {names}")
+        }
+        _ => return Ok(()),
+    };
+    Err(format!("fault '{fault}': {problem}"))
+}
+
 impl Schedule {
     /// Checks that the schedule can be run. It may come from an edited file.
     ///
@@ -147,40 +165,9 @@ impl Schedule {
         if let Some(at) = self.lockers.iter().position(|locker| locker.turns.is_empty()) {
             return Err(format!("locker {at} has no turns: give it one at least"));
         }
-        self.check_triggers()?;
-        self.check_intercepts()?;
+        self.faults.iter().try_for_each(check_names)?;
         self.check_faults_at_rest()?;
         self.check_operator()
-    }
-
-    fn check_triggers(&self) -> Result<(), String> {
-        let names = Moment::ALL.map(Moment::name);
-        for fault in &self.faults {
-            if let Some(Trigger { moment, .. }) = &fault.on
-                && !names.contains(&moment.as_str())
-            {
-                let names = names.join(", ");
-                return Err(format!(
-                    "fault '{fault}': there is no moment '{moment}'; faults may wait for {names}"
-                ));
-            }
-        }
-        Ok(())
-    }
-
-    fn check_intercepts(&self) -> Result<(), String> {
-        let names: Vec<&str> = MessageKind::ALL.iter().map(|kind| kind.name()).collect();
-        for planned in &self.faults {
-            if let Fault::Intercept { messages, .. } = &planned.fault
-                && !names.contains(&messages.as_str())
-            {
-                let names = names.join(", ");
-                return Err(format!(
-                    "fault '{planned}': there are no messages '{messages}'; name one of {names}"
-                ));
-            }
-        }
-        Ok(())
     }
 
     /// Checks that the faults at rest are of a kind that can strike then, and that they hit
@@ -404,23 +391,4 @@ pub struct ClockPlan {
     /// How much faster the clock runs.
     #[serde(rename = "drift_ppm")]
     pub drift: DriftPpm,
-}
-
-/// The operator's actions, in order.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct OperatorPlan {
-    /// The actions.
-    pub operations: Vec<PlannedChange>,
-}
-
-/// The operations of one client, in order.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ClientPlan {
-    /// The user as which the client logs in, if authentication is on.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub user: Option<String>,
-    /// The operations.
-    pub operations: Vec<PlannedOperation>,
 }

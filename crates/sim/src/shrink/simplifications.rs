@@ -89,33 +89,21 @@ pub(super) fn without_last_member(schedule: &Schedule) -> Option<Schedule> {
 
 /// Removes a node from a fault, and returns whether anything is left of the fault.
 fn remove_node(fault: &mut Fault, gone: NodeId) -> bool {
-    let named = fault.nodes();
-    match fault {
-        Fault::PowerLoss { nodes, .. } | Fault::Intercept { to: nodes, .. } => {
-            nodes.retain(|node| *node != gone)
-        }
+    let remove_from = |nodes: &mut Vec<NodeId>| {
+        nodes.retain(|node| *node != gone);
+        !nodes.is_empty()
+    };
+    let is_left = match fault {
+        Fault::PowerLoss { nodes, .. } | Fault::Intercept { to: nodes, .. } => remove_from(nodes),
         Fault::Partition { groups, .. } => {
-            groups.iter_mut().for_each(|group| group.retain(|node| *node != gone));
-            groups.retain(|group| !group.is_empty());
+            groups.retain_mut(remove_from);
+            groups.len() > 1
         }
-        Fault::OneWay { from, to, .. } => {
-            from.retain(|node| *node != gone);
-            to.retain(|node| *node != gone);
-        }
-        _ if named.contains(&gone) => return false,
-        _ => {}
-    }
-    for node in fault.nodes_mut() {
-        if *node > gone {
-            node.0 -= 1;
-        }
-    }
-    match fault {
-        Fault::PowerLoss { nodes, .. } | Fault::Intercept { to: nodes, .. } => !nodes.is_empty(),
-        Fault::Partition { groups, .. } => groups.len() > 1,
-        Fault::OneWay { from, to, .. } => !from.is_empty() && !to.is_empty(),
-        _ => true,
-    }
+        Fault::OneWay { from, to, .. } => remove_from(from) && remove_from(to),
+        _ => !fault.nodes().contains(&gone),
+    };
+    fault.nodes_mut().into_iter().filter(|node| **node > gone).for_each(|node| node.0 -= 1);
+    is_left
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use quorate_mvcc::{
 };
 use quorate_raft::{Change, MembershipChange};
 
-use super::{END_KEY, FIRST_KEY, options};
+use super::{END_KEY, FIRST_KEY, kv, options};
 use crate::model::Kind;
 use crate::model::validation::{MAX_DEPTH, MAX_OPERATIONS, MAX_TTL};
 use crate::nodes::admin_requests::{BAD_URLS, UNKNOWN_MEMBER};
@@ -303,9 +303,8 @@ impl AnyRequest<'_> {
         let branches = |success, failure| TxnRequest { compare: Vec::new(), success, failure };
         match self.below(16) {
             // At the limits of depth and length, or just beyond them.
-            0 => (1..MAX_DEPTH + self.below(2) as usize).fold(TxnRequest::default(), |inner, _| {
-                branches(vec![RequestOp::Txn(inner)], Vec::new())
-            }),
+            0 => (1..MAX_DEPTH + self.below(2) as usize)
+                .fold(TxnRequest::default(), |inner, _| kv::txn(vec![RequestOp::Txn(inner)])),
             1 => {
                 let length = MAX_OPERATIONS - self.below(2) as usize;
                 let long =
@@ -313,10 +312,7 @@ impl AnyRequest<'_> {
                 branches(Vec::new(), vec![RequestOp::Txn(long)])
             }
             // A refusal undoes the operations before it.
-            2..=4 => branches(
-                vec![self.operation(0, true), RequestOp::Put(self.failing_put())],
-                Vec::new(),
-            ),
+            2..=4 => kv::txn(vec![self.operation(0, true), RequestOp::Put(self.failing_put())]),
             // A branch that does not run needs permission and space all the same.
             5..=9 => branches(self.txn(1, false).success, vec![self.operation(0, true)]),
             _ => self.txn(0, false),

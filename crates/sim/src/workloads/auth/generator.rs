@@ -6,7 +6,7 @@
 use std::cmp::Ordering;
 
 use crate::engine::{Nanos, NodeId, Stream};
-use crate::generate::Draw;
+use crate::generate::{Draw, whole_micros};
 use crate::scenario::Spec;
 use crate::schedule::{
     Action, AuthAction, ClientPlan, Key, Keys, Permits, PlannedOperation, ROOT, Schedule,
@@ -38,8 +38,7 @@ pub(super) fn draw(spec: &Spec, draw: Draw, members: u32, schedule: &mut Schedul
     let mut stream = draw.stream("auth-changes", 0, 0);
     let mut operations = Vec::new();
     let mut plan = |think: Nanos, action, stream: &mut Stream| {
-        // Operations are written in whole microseconds.
-        let think = Nanos::from_micros(think.as_nanos() / 1_000);
+        let think = whole_micros(think);
         let member = NodeId(stream.below(u64::from(members)) as u32);
         operations.push(PlannedOperation { think, member, action: Action::Auth(action) });
     };
@@ -105,11 +104,7 @@ fn draw_change(keys: u32, stream: &mut Stream) -> Vec<AuthAction> {
         (_, Ordering::Less) => Keys::Between(from, to),
         (_, Ordering::Greater) => Keys::Between(to, from),
     };
-    let permits = match stream.below(3) {
-        0 => Permits::Read,
-        1 => Permits::Write,
-        _ => Permits::ReadWrite,
-    };
+    let permits = *stream.pick(&Permits::ALL);
     let (user, role) = (user(1 + stream.below(NAMES - 1)), role(1 + stream.below(NAMES - 1)));
     match kind {
         0 => vec![AuthAction::Disable, AuthAction::Enable],

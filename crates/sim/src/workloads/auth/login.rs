@@ -10,9 +10,9 @@ use quorate_auth::{
 use quorate_history::EtcdOp;
 use quorate_member::{Error, Request, Response, ResponseBody};
 
-use crate::engine::{Io, NodeId};
+use crate::engine::NodeId;
 use crate::nodes::client::Attempt;
-use crate::nodes::message::Message;
+use crate::nodes::message::Io;
 
 /// A client's login state.
 #[derive(Debug, Default)]
@@ -90,7 +90,7 @@ impl Login {
         member: NodeId,
         result: Result<Response, Error>,
         nonce: String,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) -> LoginStep {
         let error = match result {
             Ok(response) => match &response.body {

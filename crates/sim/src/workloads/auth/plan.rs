@@ -5,7 +5,8 @@
 
 use std::fmt;
 
-use crate::schedule::kv::{Key, key};
+use crate::schedule::kv::Key;
+use crate::schedule::syntax::{Word, action_syntax, named_enum};
 
 /// The user and the role that may do everything.
 pub const ROOT: &str = "root";
@@ -39,15 +40,17 @@ pub enum AuthAction {
     Forbid(String, Keys),
 }
 
-/// The access that a permission gives.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Permits {
-    /// Read access.
-    Read,
-    /// Write access.
-    Write,
-    /// Both.
-    ReadWrite,
+named_enum! {
+    /// The access that a permission gives.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Permits {
+        /// Read access.
+        Read => "read",
+        /// Write access.
+        Write => "write",
+        /// Both.
+        ReadWrite => "readwrite",
+    }
 }
 
 /// Keys that a permission names.
@@ -77,41 +80,21 @@ impl AuthAction {
     }
 }
 
-impl fmt::Display for AuthAction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AuthAction::Enable => f.write_str("enable-auth"),
-            AuthAction::Disable => f.write_str("disable-auth"),
-            AuthAction::AddUser(user) => write!(f, "add-user {}", word(user)),
-            AuthAction::AddUserWithoutPassword(user) => {
-                write!(f, "add-user-without-password {}", word(user))
-            }
-            AuthAction::DeleteUser(user) => write!(f, "delete-user {}", word(user)),
-            AuthAction::ChangePassword(user) => write!(f, "change-password {}", word(user)),
-            AuthAction::GrantRole(user, role) => {
-                write!(f, "grant-role {} {}", word(user), word(role))
-            }
-            AuthAction::RevokeRole(user, role) => {
-                write!(f, "revoke-role {} {}", word(user), word(role))
-            }
-            AuthAction::AddRole(role) => write!(f, "add-role {}", word(role)),
-            AuthAction::DeleteRole(role) => write!(f, "delete-role {}", word(role)),
-            AuthAction::Permit(role, permits, keys) => {
-                write!(f, "permit {} {permits} {keys}", word(role))
-            }
-            AuthAction::Forbid(role, keys) => write!(f, "forbid {} {keys}", word(role)),
-        }
-    }
-}
-
-impl fmt::Display for Permits {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Permits::Read => "read",
-            Permits::Write => "write",
-            Permits::ReadWrite => "readwrite",
-        })
-    }
+action_syntax! {
+    AuthAction;
+    table:
+    "enable-auth" => Enable,
+    "disable-auth" => Disable,
+    "add-user" => AddUser(user),
+    "add-user-without-password" => AddUserWithoutPassword(user),
+    "delete-user" => DeleteUser(user),
+    "change-password" => ChangePassword(user),
+    "grant-role" => GrantRole(user, role),
+    "revoke-role" => RevokeRole(user, role),
+    "add-role" => AddRole(role),
+    "delete-role" => DeleteRole(role),
+    "permit" => Permit(role, permits, keys),
+    "forbid" => Forbid(role, keys),
 }
 
 impl fmt::Display for Keys {
@@ -125,48 +108,28 @@ impl fmt::Display for Keys {
     }
 }
 
-/// A name as it is written in a schedule.
-fn word(name: &str) -> String {
-    if name.is_empty() { "-".to_owned() } else { name.replace(' ', "_") }
-}
-
-pub(super) fn parse(name: &str, arguments: &[&str]) -> Option<AuthAction> {
-    let named = |word: &str| {
+/// The name of a user or a role.
+impl Word for String {
+    fn parse(word: &str) -> Option<String> {
         if word == "-" {
             return Some(String::new());
         }
-        let may_be_named = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-        let is_name = !word.is_empty() && word.bytes().all(may_be_named);
-        is_name.then(|| word.replace('_', " "))
-    };
-    Some(match (name, arguments) {
-        ("enable-auth", []) => AuthAction::Enable,
-        ("disable-auth", []) => AuthAction::Disable,
-        ("add-user", [user]) => AuthAction::AddUser(named(user)?),
-        ("add-user-without-password", [user]) => AuthAction::AddUserWithoutPassword(named(user)?),
-        ("delete-user", [user]) => AuthAction::DeleteUser(named(user)?),
-        ("change-password", [user]) => AuthAction::ChangePassword(named(user)?),
-        ("grant-role", [user, role]) => AuthAction::GrantRole(named(user)?, named(role)?),
-        ("revoke-role", [user, role]) => AuthAction::RevokeRole(named(user)?, named(role)?),
-        ("add-role", [role]) => AuthAction::AddRole(named(role)?),
-        ("delete-role", [role]) => AuthAction::DeleteRole(named(role)?),
-        ("permit", [role, what, keys]) => {
-            let kinds = [Permits::Read, Permits::Write, Permits::ReadWrite];
-            let permits = kinds.into_iter().find(|permits| permits.to_string() == *what)?;
-            AuthAction::Permit(named(role)?, permits, parse_keys(keys)?)
-        }
-        ("forbid", [role, keys]) => AuthAction::Forbid(named(role)?, parse_keys(keys)?),
-        _ => return None,
-    })
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
+        (!word.is_empty() && word.bytes().all(is_allowed)).then(|| word.replace('_', " "))
+    }
+
+    fn to_word(&self) -> String {
+        if self.is_empty() { "-".to_owned() } else { self.replace(' ', "_") }
+    }
 }
 
-fn parse_keys(word: &str) -> Option<Keys> {
-    if word == "all" {
-        return Some(Keys::All);
+impl Word for Keys {
+    fn parse(word: &str) -> Option<Keys> {
+        Some(match word.split_once("..") {
+            Some((from, "")) => Keys::From(Key::parse(from)?),
+            Some((from, to)) => Keys::Between(Key::parse(from)?, Key::parse(to)?),
+            None if word == "all" => Keys::All,
+            None => Keys::One(Key::parse(word)?),
+        })
     }
-    Some(match word.split_once("..") {
-        Some((from, "")) => Keys::From(key(from)?),
-        Some((from, to)) => Keys::Between(key(from)?, key(to)?),
-        None => Keys::One(key(word)?),
-    })
 }

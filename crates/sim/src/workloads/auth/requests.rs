@@ -3,10 +3,11 @@
 use bytes::Bytes;
 use quorate_auth::passwords::{self, Cost};
 use quorate_auth::{Permission, PermissionKind, Request};
-use quorate_history::{Allows, AuthChange, Data};
+use quorate_history::{Allows, AuthChange};
 
 use crate::nodes::client::Knowledge;
 use crate::nodes::login::password;
+use crate::nodes::translate::{data, range_end};
 use crate::schedule::{AuthAction, Keys, Permits};
 
 pub(super) fn to_request(action: &AuthAction, knowledge: &Knowledge) -> Request {
@@ -57,7 +58,6 @@ fn range(keys: Keys) -> (Bytes, Bytes) {
 
 /// The change that the history records for a request.
 pub(super) fn to_change(request: &Request) -> AuthChange {
-    let range_end = |bytes: Bytes| (!bytes.is_empty()).then(|| Data::from(&bytes[..]));
     match request.clone() {
         Request::Enable => AuthChange::Enable,
         Request::Disable => AuthChange::Disable,
@@ -76,15 +76,11 @@ pub(super) fn to_change(request: &Request) -> AuthChange {
                 PermissionKind::Write => Allows::Write,
                 PermissionKind::ReadWrite => Allows::ReadWrite,
             };
-            let (key, range_end) = (Data::from(&key[..]), range_end(end));
+            let (key, range_end) = (data(&key), range_end(&end));
             AuthChange::RoleGrantPermission { role, allows, key, range_end }
         }
         Request::RoleRevokePermission { name: role, key, range_end: end } => {
-            AuthChange::RoleRevokePermission {
-                role,
-                key: Data::from(&key[..]),
-                range_end: range_end(end),
-            }
+            AuthChange::RoleRevokePermission { role, key: data(&key), range_end: range_end(&end) }
         }
         other => unreachable!("{other:?} is no change that is planned"),
     }

@@ -3,9 +3,10 @@
 use serde::Deserialize;
 
 use crate::engine::Nanos;
-use crate::engine::document::{Misfit, misfit};
+use crate::engine::document::Misfit;
 use crate::engine::quantity::{Ppm, Within, single};
 use crate::scenario::spec::Spec;
+use crate::scenario::validation::check_range;
 
 /// A run has no time for more changes than these.
 const MAX_CHANGES: u32 = 1_000;
@@ -34,12 +35,5 @@ fn now_and_then() -> Within<Nanos> {
 
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let Some(auth) = &spec.auth else { return Ok(()) };
-    if auth.changes.most > MAX_CHANGES {
-        return misfit(
-            "auth.changes",
-            "no run has time for so many",
-            format!("give at most {MAX_CHANGES}"),
-        );
-    }
-    Ok(())
+    check_range("auth.changes", auth.changes, 0..=MAX_CHANGES, "no run has time for so many")
 }

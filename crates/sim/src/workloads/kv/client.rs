@@ -10,14 +10,14 @@ use bytes::Bytes;
 use quorate_auth::{Error as AuthError, Request as AuthRequest};
 use quorate_history::ClientId;
 use quorate_member::{AlarmKind, Error, Request, Response, ResponseBody};
-use quorate_mvcc::{KeyValue, LeaseId, ResponseOp, Revision};
+use quorate_mvcc::{KeyValue, LeaseId, RequestOp, ResponseOp, Revision};
 use serde_json::{Value as Json, json};
 
-use crate::engine::{Input, Io, LocalTime, Nanos, NodeId, TimerId};
+use crate::engine::{Input, LocalTime, Nanos, NodeId, TimerId};
 use crate::model::Route;
 use crate::nodes::alarm_recovery::AlarmRecovery;
 use crate::nodes::login::is_login;
-use crate::nodes::message::Message;
+use crate::nodes::message::{Io, Message};
 use crate::nodes::session::{ClientSession, Reply};
 use crate::nodes::translate::{AnyRequest, to_request};
 use crate::nodes::{ClientContext, QUIET_POLL_INTERVAL};
@@ -161,10 +161,10 @@ impl Knowledge {
                 let branch = if answer.succeeded { &txn.success } else { &txn.failure };
                 for (request, answered) in branch.iter().zip(&answer.responses) {
                     match (request, answered) {
-                        (quorate_mvcc::RequestOp::Put(put), _) => {
+                        (RequestOp::Put(put), _) => {
                             self.mod_revisions.insert(put.key.clone(), revision);
                         }
-                        (quorate_mvcc::RequestOp::Range(range), ResponseOp::Range(answer)) => {
+                        (RequestOp::Range(range), ResponseOp::Range(answer)) => {
                             self.note_range(&range.key, &answer.kvs);
                         }
                         _ => {}
@@ -190,11 +190,7 @@ impl Knowledge {
 impl ClientNode {
     /// The client of this index: first the schedule's, then a prober for each member and
     /// spare.
-    pub(crate) fn boot(
-        schedule: &Arc<Schedule>,
-        index: usize,
-        io: &mut Io<'_, Message>,
-    ) -> ClientNode {
+    pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> ClientNode {
         let (plan, user) = match index.checked_sub(schedule.clients.len()) {
             None => (Plan::Scheduled(index), schedule.clients[index].user.clone()),
             Some(member) => {
@@ -226,7 +222,7 @@ impl ClientNode {
         &mut self,
         input: Input<Message>,
         run: &mut ClientContext<'_>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         match input {
             Input::Timer(NEXT) => {
@@ -254,7 +250,7 @@ impl ClientNode {
 
     /// Whether the client has nothing to do for now. In a quiet phase the schedule's clients wait,
     /// and probers go once through their list with reads only. Probers restart in each phase.
-    fn is_idle(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) -> bool {
+    fn is_idle(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) -> bool {
         if let Plan::Probe(member, _) = self.plan {
             // A prober's first request coincides with the heal.
             let phase = if run.phase.is_healed() { run.phase } else { Phase::Recovery };
@@ -277,7 +273,7 @@ impl ClientNode {
         run.phase.is_quiet()
     }
 
-    fn invoke(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn invoke(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let Some(planned) = self.planned().map(|planned| planned.member) else { return };
         let is_prober = matches!(self.plan, Plan::Probe(..));
         // A prober's member may never answer its reads, and others rely on it to clear alarms.
@@ -319,7 +315,7 @@ impl ClientNode {
     }
 
     /// Sends the planned request without waiting for an answer, if only the model judges it.
-    fn send_unrecorded(&mut self, io: &mut Io<'_, Message>) -> bool {
+    fn send_unrecorded(&mut self, io: &mut Io<'_>) -> bool {
         let Some(planned) = self.planned().filter(|_| self.forced_reads == 0) else { return false };
         let Action::Anything(key, Key::ANY, value, number) = planned.action else { return false };
         let mut any = AnyRequest::new(key, value.bytes(), number, &self.knowledge);
@@ -333,7 +329,7 @@ impl ClientNode {
         true
     }
 
-    fn give_up(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn give_up(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let Some(pending) = self.session.give_up(run.recorder, io) else { return };
         run.counts.unknown += 1;
         self.note_unknown(&pending.request, io);
@@ -344,7 +340,7 @@ impl ClientNode {
         }
     }
 
-    fn complete(&mut self, reply: Reply, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn complete(&mut self, reply: Reply, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let Some((pending, result)) = self.session.complete(reply, run.recorder, io) else {
             return;
         };
@@ -383,7 +379,7 @@ impl ClientNode {
     }
 
     /// A refusal counts as an answer if a repetition would change nothing.
-    fn refused(&mut self, error: Error, ends_alarms: bool, io: &mut Io<'_, Message>) -> Attempt {
+    fn refused(&mut self, error: Error, ends_alarms: bool, io: &mut Io<'_>) -> Attempt {
         use Attempt::{Answered, Refused};
         use quorate_mvcc::Error as Store;
         let (attempt, mark) = match error {
@@ -413,11 +409,11 @@ impl ClientNode {
         attempt
     }
 
-    fn handles_alarms(&self, run: &ClientContext<'_>, io: &Io<'_, Message>) -> bool {
+    fn handles_alarms(&self, run: &ClientContext<'_>, io: &Io<'_>) -> bool {
         self.schedule.phases.handles_alarms(io.now().since(LocalTime::EPOCH), run.phase.is_quiet())
     }
 
-    fn note_unknown(&mut self, request: &Request, io: &mut Io<'_, Message>) {
+    fn note_unknown(&mut self, request: &Request, io: &mut Io<'_>) {
         io.mark("outcome-unknown");
         // Only writes to the store call for reads first: under an alarm, reads would show nothing.
         let is_of_store = !matches!(request, Request::Auth(_) | Request::Alarm(_));
@@ -432,7 +428,7 @@ impl ClientNode {
         self.planned().is_some_and(|planned| matches!(planned.action, Action::Auth(_)))
     }
 
-    fn proceed(&mut self, attempt: Attempt, run: &mut ClientContext<'_>, io: &mut Io<'_, Message>) {
+    fn proceed(&mut self, attempt: Attempt, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let is_prober = matches!(self.plan, Plan::Probe(..));
         self.forced_reads = match attempt {
             Attempt::Answered if is_prober => 0,
@@ -458,23 +454,17 @@ impl ClientNode {
         }
         self.repeats = 0;
         self.position += 1;
-        match self.planned() {
-            Some(next) => {
-                let think = next.think;
-                io.set_timer(NEXT, think);
+        if let Some(next) = self.planned() {
+            io.set_timer(NEXT, next.think);
+        } else if let Plan::Probe(member, _) = &self.plan {
+            run.counts.probers_done[member.index()] = true;
+            // Lockers and watchers still rely on the probers to clear alarms.
+            self.position -= 1;
+            if run.phase.is_quiet() {
+                return io.set_timer(NEXT, QUIET_POLL_INTERVAL);
             }
-            None => {
-                if let Plan::Probe(member, _) = &self.plan {
-                    run.counts.probers_done[member.index()] = true;
-                    // Lockers and watchers still rely on the probers to clear alarms.
-                    self.position -= 1;
-                    if run.phase.is_quiet() {
-                        return io.set_timer(NEXT, QUIET_POLL_INTERVAL);
-                    }
-                    self.recovery.poll_alarms();
-                    io.set_timer(NEXT, ALARM_POLL_INTERVAL);
-                }
-            }
+            self.recovery.poll_alarms();
+            io.set_timer(NEXT, ALARM_POLL_INTERVAL);
         }
     }
 

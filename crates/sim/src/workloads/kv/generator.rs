@@ -1,8 +1,8 @@
 //! Generates the clients' KV operations.
 
 use crate::engine::{Nanos, NodeId, Stream, scale};
-use crate::generate::Draw;
 use crate::generate::membership::Churn;
+use crate::generate::{Draw, whole_micros};
 use crate::model::validation::MAX_OPERATIONS;
 use crate::nodes::MAX_REQUEST_BYTES;
 use crate::scenario::{ActionKind, Spec};
@@ -72,12 +72,8 @@ impl Targets<'_> {
         let bits = stream.next_u64();
         // Stale answers come from nodes that do not know yet that they have left the cluster.
         let strays = self.nodes as usize > members.len() && bits.is_multiple_of(NON_MEMBER_ONE_IN);
-        let index = |number: usize| scale(bits, number as u64) as usize;
-        if strays {
-            NodeId(index(self.nodes as usize) as u32)
-        } else {
-            members[index(members.len())]
-        }
+        let index = scale(bits, if strays { self.nodes.into() } else { members.len() as u64 });
+        if strays { NodeId(index as u32) } else { members[index as usize] }
     }
 }
 
@@ -109,9 +105,7 @@ fn plan(spec: &Spec, draw: Draw, targets: Targets<'_>, client: u32, keys: u32) -
     let mut thought = Nanos::ZERO;
     let mut operations = Vec::new();
     while operations.len() < workload.operations as usize && thought <= busy_until {
-        let think = workload.think.draw(&mut stream);
-        // Operations are written in whole microseconds.
-        let think = Nanos::from_micros(think.as_nanos() / 1_000);
+        let think = whole_micros(workload.think.draw(&mut stream));
         let think = if stream.chance(workload.bursts.0) { Nanos::ZERO } else { think };
         let member = targets.any_member(thought, &mut stream);
         let number = value(client, operations.len());
@@ -173,10 +167,7 @@ fn action(weights: &[(ActionKind, u64)], keys: u32, value: Value, stream: &mut S
         }
         ActionKind::ReadAhead => Action::ReadAhead(key, value, number as u32),
         ActionKind::ListWith => Action::ListWith(number as u32),
-        ActionKind::PutKeeping => {
-            let keeps = [Keeps::Value, Keeps::Lease, Keeps::Both][(number % 3) as usize];
-            Action::PutKeeping(keeps, key, value)
-        }
+        ActionKind::PutKeeping => Action::PutKeeping(Keeps::ALL[(number % 3) as usize], key, value),
         ActionKind::WriteIf => Action::WriteIf(key, other, value, number as u32),
         ActionKind::Anything => Action::Anything(key, other, value, number as u32),
         // With its key and the rest of the request, the value exceeds the limit.

@@ -6,12 +6,13 @@
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::engine::{Nanos, NodeId};
-use crate::schedule::auth::{self, AuthAction};
-use crate::schedule::leases::{Lease, LeaseAction};
+use crate::schedule::auth::AuthAction;
+use crate::schedule::leases::LeaseAction;
+use crate::schedule::syntax::{Word, action_syntax, named_enum, number, serde_as_string};
 
 /// One of the workload's keys, such as `k3`. From [`Key::ODD`] on, keys contain bytes 0 and 255.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,6 +32,17 @@ pub struct Value {
 const MAX_ZEROS: u32 = 1 << 20;
 /// More reads would only cost memory.
 const MAX_READS: u32 = 1_000;
+
+/// The operations of one client, in order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ClientPlan {
+    /// The user as which the client logs in, if authentication is on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// The operations.
+    pub operations: Vec<PlannedOperation>,
+}
 
 /// An operation of a client, its time, and the member that the client asks first.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,15 +110,17 @@ pub enum Action {
     Lease(LeaseAction),
 }
 
-/// The parts of a key that a write leaves as they are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Keeps {
-    /// The value: the given one is not written.
-    Value,
-    /// The lease that the key is attached to.
-    Lease,
-    /// Both.
-    Both,
+named_enum! {
+    /// The parts of a key that a write leaves as they are.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Keeps {
+        /// The value: the given one is not written.
+        Value => "value",
+        /// The lease that the key is attached to.
+        Lease => "lease",
+        /// Both.
+        Both => "both",
+    }
 }
 
 impl Action {
@@ -140,9 +154,7 @@ impl Action {
             | Action::Auth(_) => self.clone(),
         }
     }
-}
 
-impl Action {
     /// The keys that the action names, and whether they are the ends of a range.
     pub(crate) fn keys_mut(&mut self) -> (Vec<&mut Key>, bool) {
         match self {
@@ -236,59 +248,33 @@ impl fmt::Display for Value {
     }
 }
 
-impl Keeps {
-    const ALL: [Keeps; 3] = [Keeps::Value, Keeps::Lease, Keeps::Both];
-}
-
-impl fmt::Display for Keeps {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Keeps::Value => "value",
-            Keeps::Lease => "lease",
-            Keeps::Both => "both",
-        })
-    }
-}
-
-impl fmt::Display for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Action::Put(key, value) => write!(f, "put {key} {value}"),
-            Action::Get(key) => write!(f, "get {key}"),
-            Action::GetSerializable(key) => write!(f, "get-serializable {key}"),
-            Action::GetBack(key, back) => write!(f, "get-back {key} {back}"),
-            Action::List(limit) => write!(f, "list {limit}"),
-            Action::ListSerializable(limit) => write!(f, "list-serializable {limit}"),
-            Action::ListFrom(key) => write!(f, "list-from {key}"),
-            Action::Delete(key) => write!(f, "delete {key}"),
-            Action::DeleteRange(from, to) => write!(f, "delete-range {from} {to}"),
-            Action::CompareAndSwap(key, value) => write!(f, "compare-and-swap {key} {value}"),
-            Action::WriteBoth(one, other, value) => write!(f, "write-both {one} {other} {value}"),
-            Action::WriteNested(key, value) => write!(f, "write-nested {key} {value}"),
-            Action::WriteReadingBack(key, value, back) => {
-                write!(f, "write-reading-back {key} {value} {back}")
-            }
-            Action::ReadAhead(key, value, number) => write!(f, "read-ahead {key} {value} {number}"),
-            Action::ListWith(number) => write!(f, "list-with {number}"),
-            Action::PutKeeping(keeps, key, value) => write!(f, "put-keeping {keeps} {key} {value}"),
-            Action::WriteIf(one, other, value, number) => {
-                write!(f, "write-if {one} {other} {value} {number}")
-            }
-            Action::Anything(key, Key::ANY, value, number) => {
-                write!(f, "any-request {key} {value} {number}")
-            }
-            Action::Anything(one, other, value, number) => {
-                write!(f, "anything {one} {other} {value} {number}")
-            }
-            Action::WriteReadingOften(key, value, reads) => {
-                write!(f, "write-reading-often {key} {value} {reads}")
-            }
-            Action::ReadBoth(one, other) => write!(f, "read-both {one} {other}"),
-            Action::Compact(keep) => write!(f, "compact {keep}"),
-            Action::Auth(action) => action.fmt(f),
-            Action::Lease(lease) => lease.fmt(f),
-        }
-    }
+action_syntax! {
+    Action;
+    print Action::Anything(key, Key::ANY, value, n) => format!("any-request {key} {value} {n}"),
+    print Action::Auth(action) => action.to_string(),
+    print Action::Lease(action) => action.to_string(),
+    table:
+    "put" => Put(key, value),
+    "get" => Get(key),
+    "get-serializable" => GetSerializable(key),
+    "get-back" => GetBack(key, back),
+    "list" => List(limit),
+    "list-serializable" => ListSerializable(limit),
+    "list-from" => ListFrom(key),
+    "delete" => Delete(key),
+    "delete-range" => DeleteRange(from, to),
+    "compare-and-swap" => CompareAndSwap(key, value),
+    "write-both" => WriteBoth(one, other, value),
+    "write-nested" => WriteNested(key, value),
+    "write-reading-back" => WriteReadingBack(key, value, back),
+    "read-ahead" => ReadAhead(key, value, number),
+    "list-with" => ListWith(number),
+    "put-keeping" => PutKeeping(keeps, key, value),
+    "write-if" => WriteIf(one, other, value, number),
+    "anything" => Anything(one, other, value, number),
+    "write-reading-often" => WriteReadingOften(key, value, reads),
+    "read-both" => ReadBoth(one, other),
+    "compact" => Compact(keep),
 }
 
 impl fmt::Display for PlannedOperation {
@@ -303,107 +289,60 @@ impl FromStr for PlannedOperation {
     fn from_str(text: &str) -> Result<PlannedOperation, OperationError> {
         let error = |reason| OperationError { text: text.to_owned(), reason };
         let words: Vec<&str> = text.split(' ').collect();
-        let [think, member, name, arguments @ ..] = words.as_slice() else {
+        let [think, member, _, ..] = words.as_slice() else {
             return Err(error("write '<time>us n<member> <action> <arguments>'"));
         };
-        let think = number(think.strip_suffix("us"))
+        let think = think
+            .strip_suffix("us")
+            .and_then(number::<u32>)
             .ok_or_else(|| error("its first word is a time like 1500us"))?;
-        let member = number(member.strip_prefix('n'))
-            .ok_or_else(|| error("its second word is a member like n2"))?;
-        let action = action(name, arguments).ok_or_else(|| {
+        let member =
+            NodeId::parse(member).ok_or_else(|| error("its second word is a member like n2"))?;
+        let action = parse_action(&words[2..]).ok_or_else(|| {
             error("the action is none that there is, or its arguments are not keys (k1), values (v1; v1+2048 with that many zeros, at most 1048576), leases (l1) and numbers in its order")
         })?;
-        Ok(PlannedOperation {
-            think: Nanos::from_micros(u64::from(think)),
-            member: NodeId(member),
-            action,
-        })
+        Ok(PlannedOperation { think: Nanos::from_micros(u64::from(think)), member, action })
     }
 }
 
-pub(super) fn key(word: &str) -> Option<Key> {
-    number(word.strip_prefix('k')).map(Key)
+impl Word for Key {
+    fn parse(word: &str) -> Option<Key> {
+        number(word.strip_prefix('k')?).map(Key)
+    }
 }
 
-fn action(name: &str, arguments: &[&str]) -> Option<Action> {
-    let value = |word: &str| {
+impl Word for Value {
+    fn parse(word: &str) -> Option<Value> {
         let word = word.strip_prefix('v')?;
         let Some((word, zeros)) = word.split_once('+') else {
-            return number(Some(word)).map(Value::short);
+            return number(word).map(Value::short);
         };
-        let zeros = number(Some(zeros)).filter(|zeros| (1..=MAX_ZEROS).contains(zeros))?;
-        Some(Value { number: number(Some(word))?, zeros })
-    };
-    let plain = |word: &str| number(Some(word));
-    let lease = |word: &str| number(word.strip_prefix('l')).map(Lease);
-    Some(match (name, arguments) {
-        ("put", [k, v]) => Action::Put(key(k)?, value(v)?),
-        ("get", [k]) => Action::Get(key(k)?),
-        ("get-serializable", [k]) => Action::GetSerializable(key(k)?),
-        ("get-back", [k, back]) => Action::GetBack(key(k)?, plain(back)?),
-        ("list", [limit]) => Action::List(plain(limit)?),
-        ("list-serializable", [limit]) => Action::ListSerializable(plain(limit)?),
-        ("list-from", [k]) => Action::ListFrom(key(k)?),
-        ("delete", [k]) => Action::Delete(key(k)?),
-        ("delete-range", [from, to]) => Action::DeleteRange(key(from)?, key(to)?),
-        ("compare-and-swap", [k, v]) => Action::CompareAndSwap(key(k)?, value(v)?),
-        ("write-both", [one, other, v]) => Action::WriteBoth(key(one)?, key(other)?, value(v)?),
-        ("write-nested", [k, v]) => Action::WriteNested(key(k)?, value(v)?),
-        ("write-reading-back", [k, v, back]) => {
-            Action::WriteReadingBack(key(k)?, value(v)?, plain(back)?)
-        }
-        ("read-ahead", [k, v, number]) => Action::ReadAhead(key(k)?, value(v)?, plain(number)?),
-        ("list-with", [number]) => Action::ListWith(plain(number)?),
-        ("put-keeping", [what, k, v]) => {
-            let keeps = Keeps::ALL.into_iter().find(|keeps| keeps.to_string() == *what)?;
-            Action::PutKeeping(keeps, key(k)?, value(v)?)
-        }
-        ("write-if", [one, other, v, number]) => {
-            Action::WriteIf(key(one)?, key(other)?, value(v)?, plain(number)?)
-        }
-        ("any-request", [k, v, number]) => {
-            Action::Anything(key(k)?, Key::ANY, value(v)?, plain(number)?)
-        }
-        ("anything", [one, other, v, number]) => {
-            Action::Anything(key(one)?, key(other)?, value(v)?, plain(number)?)
-        }
-        ("write-reading-often", [k, v, reads]) => {
-            let reads = plain(reads).filter(|reads| *reads <= MAX_READS)?;
-            Action::WriteReadingOften(key(k)?, value(v)?, reads)
-        }
-        ("read-both", [one, other]) => Action::ReadBoth(key(one)?, key(other)?),
-        ("compact", [keep]) => Action::Compact(plain(keep)?),
-        ("lease-grant", [l, ttl]) => Action::Lease(LeaseAction::Grant(lease(l)?, plain(ttl)?)),
-        ("put-leased", [k, v, l]) => Action::Lease(LeaseAction::Put(key(k)?, value(v)?, lease(l)?)),
-        ("lease-keep-alive", [l]) => Action::Lease(LeaseAction::KeepAlive(lease(l)?)),
-        ("lease-time-to-live", [l]) => Action::Lease(LeaseAction::TimeToLive(lease(l)?)),
-        ("lease-keys", [l]) => Action::Lease(LeaseAction::Keys(lease(l)?)),
-        ("lease-revoke", [l]) => Action::Lease(LeaseAction::Revoke(lease(l)?)),
-        _ => Action::Auth(auth::parse(name, arguments)?),
-    })
-}
-
-fn number(digits: Option<&str>) -> Option<u32> {
-    digits.filter(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()))?.parse().ok()
-}
-
-impl Serialize for PlannedOperation {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
+        let zeros = number(zeros).filter(|zeros| (1..=MAX_ZEROS).contains(zeros))?;
+        Some(Value { number: number(word)?, zeros })
     }
 }
 
-impl<'de> Deserialize<'de> for PlannedOperation {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<PlannedOperation, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        text.parse().map_err(serde::de::Error::custom)
+fn parse_action(words: &[&str]) -> Option<Action> {
+    if let ["any-request", key, value, n] = words {
+        return Some(Action::Anything(
+            Key::parse(key)?,
+            Key::ANY,
+            Value::parse(value)?,
+            number(n)?,
+        ));
     }
+    Action::from_words(words)
+        .filter(|it| !matches!(it, Action::WriteReadingOften(.., reads) if *reads > MAX_READS))
+        .or_else(|| LeaseAction::from_words(words).map(Action::Lease))
+        .or_else(|| AuthAction::from_words(words).map(Action::Auth))
 }
+
+serde_as_string!(PlannedOperation);
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::{Keys, Permits, ROOT};
+    use crate::schedule::{Keys, Lease, Permits, ROOT};
 
     #[test]
     fn every_action_is_written_so_that_it_can_be_read() {

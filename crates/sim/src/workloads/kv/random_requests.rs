@@ -11,7 +11,7 @@ use quorate_mvcc as mvcc;
 use quorate_mvcc::RequestOp;
 
 use crate::nodes::client::Knowledge;
-use crate::nodes::translate::{END_KEY, FIRST_KEY, options};
+use crate::nodes::translate::{END_KEY, FIRST_KEY, kv, options};
 use crate::schedule::{Keeps, Key};
 
 /// The maximum nesting of transactions.
@@ -79,11 +79,9 @@ impl Draws<'_> {
 
     fn put(&mut self) -> mvcc::PutRequest {
         let key = self.key();
-        let mut put = match self.below(8) {
-            0 => options::put(Keeps::Value, key, self.value.clone()),
-            1 => options::put(Keeps::Lease, key, self.value.clone()),
-            2 => options::put(Keeps::Both, key, self.value.clone()),
-            _ => crate::nodes::translate::put(key, self.value.clone()),
+        let mut put = match Keeps::ALL.get(self.below(8) as usize) {
+            Some(keeps) => options::put(*keeps, key, self.value.clone()),
+            None => kv::put(key, self.value.clone()),
         };
         put.prev_kv = self.below(2) == 0;
         put

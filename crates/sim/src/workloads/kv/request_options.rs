@@ -7,6 +7,7 @@ use quorate_mvcc as mvcc;
 use quorate_mvcc::{CompareResult, CompareTarget, Revision, SortOrder, SortTarget};
 
 use crate::nodes::client::Knowledge;
+use crate::nodes::translate::kv;
 use crate::schedule::{Keeps, Key, Value};
 
 /// How many revisions back a bound lies at most.
@@ -25,6 +26,10 @@ impl Choices {
         choice
     }
 
+    fn pick<T: Copy>(&mut self, options: &[T]) -> T {
+        options[self.next(options.len() as u32) as usize]
+    }
+
     /// A revision not long before the last one that the client knows of.
     fn revision(&mut self, knowledge: &Knowledge) -> Revision {
         knowledge.revision_before(self.next(MAX_REVISIONS_BACK))
@@ -33,20 +38,11 @@ impl Choices {
 
 /// Reads all keys: sorted, bounded, without values, or only counted.
 pub(super) fn list(number: u32, knowledge: &Knowledge) -> mvcc::RangeRequest {
+    use SortTarget::{CreateRevision, Key, ModRevision, Value, Version};
     let mut choices = Choices(number);
-    let mut range = crate::nodes::translate::list(choices.next(5));
-    range.sort_target = match choices.next(5) {
-        0 => SortTarget::Key,
-        1 => SortTarget::Version,
-        2 => SortTarget::CreateRevision,
-        3 => SortTarget::ModRevision,
-        _ => SortTarget::Value,
-    };
-    range.sort_order = match choices.next(3) {
-        0 => SortOrder::None,
-        1 => SortOrder::Ascend,
-        _ => SortOrder::Descend,
-    };
+    let mut range = kv::list(choices.next(5));
+    range.sort_target = choices.pick(&[Key, Version, CreateRevision, ModRevision, Value]);
+    range.sort_order = choices.pick(&[SortOrder::None, SortOrder::Ascend, SortOrder::Descend]);
     match choices.next(6) {
         0 => range.count_only = true,
         1 | 2 => range.keys_only = true,
@@ -70,18 +66,14 @@ pub(super) fn put(keeps: Keeps, key: Key, value: Bytes) -> mvcc::PutRequest {
     let ignore_value = matches!(keeps, Keeps::Value | Keeps::Both);
     let ignore_lease = matches!(keeps, Keeps::Lease | Keeps::Both);
     let value = if ignore_value { Bytes::new() } else { value };
-    mvcc::PutRequest { ignore_value, ignore_lease, ..crate::nodes::translate::put(key, value) }
+    mvcc::PutRequest { ignore_value, ignore_lease, ..kv::put(key, value) }
 }
 
 /// Compares a property of the first key, or of all keys from one of the two up to the other.
 pub(super) fn compare(one: Key, other: Key, number: u32, knowledge: &Knowledge) -> mvcc::Compare {
+    use CompareResult::{Equal, Greater, Less, NotEqual};
     let mut choices = Choices(number);
-    let result = match choices.next(4) {
-        0 => CompareResult::Equal,
-        1 => CompareResult::NotEqual,
-        2 => CompareResult::Less,
-        _ => CompareResult::Greater,
-    };
+    let result = choices.pick(&[Equal, NotEqual, Less, Greater]);
     let (is_range, target) = (choices.next(2) == 0, choices.next(6));
     let target = match target {
         0 => CompareTarget::Version(i64::from(choices.next(4))),

@@ -3,12 +3,14 @@
 //! A holder grants a lease, attaches keys that all clients share, renews it for a while (mostly in
 //! time), and then revokes it or lets it expire. Then it starts over.
 
-use crate::engine::{Nanos, NodeId, Stream};
-use crate::generate::Draw;
+use crate::engine::{Nanos, Stream};
 use crate::generate::kv::{Targets, value};
 use crate::generate::membership::Churn;
+use crate::generate::{Draw, is_present, round_trip, whole_micros};
 use crate::scenario::{HoldersSpec, Spec};
-use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, PlannedOperation, Schedule};
+use crate::schedule::{
+    Action, ClientPlan, Key, Lease, LeaseAction, PlannedOperation, Schedule, Value,
+};
 
 /// The limits on the keys that a holder attaches in a row, and on a lease's renewals.
 const MAX_KEYS: u64 = 4;
@@ -24,7 +26,7 @@ const LEASES_PER_BATCH: u64 = 8;
 /// How many clients hold leases in this run.
 pub(super) fn count(spec: &Spec, draw: Draw) -> u32 {
     let mut stream = draw.stream("holders", 0, 0);
-    let present = crate::generate::is_present(spec, &mut stream);
+    let present = is_present(spec, &mut stream);
     let holders = spec.holders.as_ref().filter(|_| present);
     holders.map_or(0, |holders| holders.clients.draw(&mut stream))
 }
@@ -44,7 +46,7 @@ pub(super) fn draw(
     let nodes = schedule.cluster.member_nodes();
     let keys = spec.workload.keys.draw(&mut draw.stream("keys", 0, 0));
     let until = spec.phases.fault_time + spec.workload.tail;
-    let round_trip = crate::generate::round_trip(schedule);
+    let round_trip = round_trip(schedule);
     let holder = |client| {
         let mut plan = HolderPlan {
             client,
@@ -86,27 +88,21 @@ impl HolderPlan<'_> {
         let seconds = spec.ttl.draw(&mut self.stream);
         let ttl = Nanos::from_secs(u64::from(seconds));
         let lease = Lease(value(self.client, self.operations.len()));
-        self.add_operation(
-            Nanos::from_millis(100),
-            Action::Lease(LeaseAction::Grant(lease, seconds)),
-        );
+        self.add_operation(Nanos::from_millis(100), LeaseAction::Grant(lease, seconds));
         for _ in 0..self.stream.below(MAX_KEYS + 1) {
             self.attach_key(lease, MAX_ATTACH_DELAY);
         }
         if self.stream.below(2) == 0 {
-            self.add_operation(Nanos::ZERO, Action::Lease(LeaseAction::Keys(lease)));
+            self.add_operation(Nanos::ZERO, LeaseAction::Keys(lease));
         }
         for _ in 0..self.stream.below(MAX_RENEWALS + 1) {
             // Real clients renew after a third of the TTL. A holder may wait for all of it.
             let wait = self.stream.between(part(ttl, 5), ttl);
-            self.add_operation(wait, Action::Lease(LeaseAction::KeepAlive(lease)));
+            self.add_operation(wait, LeaseAction::KeepAlive(lease));
             match self.stream.below(4) {
                 0 => self.attach_key(lease, MAX_ATTACH_DELAY),
-                1 => self.add_operation(
-                    Nanos::from_millis(50),
-                    Action::Lease(LeaseAction::TimeToLive(lease)),
-                ),
-                2 => self.add_operation(Nanos::ZERO, Action::Lease(LeaseAction::Keys(lease))),
+                1 => self.add_operation(Nanos::from_millis(50), LeaseAction::TimeToLive(lease)),
+                2 => self.add_operation(Nanos::ZERO, LeaseAction::Keys(lease)),
                 _ => {}
             }
         }
@@ -116,12 +112,12 @@ impl HolderPlan<'_> {
                 for _ in 1..LAST_KEYS {
                     self.attach_key(lease, Nanos::ZERO);
                 }
-                self.add_operation(Nanos::ZERO, Action::Lease(LeaseAction::Revoke(lease)));
+                self.add_operation(Nanos::ZERO, LeaseAction::Revoke(lease));
             }
             // The holder sees whether the lease is gone or still there.
             1 => {
                 let over = ttl + part(ttl, 4);
-                self.add_operation(over, Action::Lease(LeaseAction::TimeToLive(lease)));
+                self.add_operation(over, LeaseAction::TimeToLive(lease));
             }
             _ => {}
         }
@@ -130,7 +126,7 @@ impl HolderPlan<'_> {
     /// Adds leases whose next requests race with their expiry.
     fn add_leases_until_the_last_moment(&mut self, spec: &HoldersSpec, round_trip: Nanos) {
         let seconds = spec.ttl.draw(&mut self.stream);
-        let grant = |lease| Action::Lease(LeaseAction::Grant(lease, seconds));
+        let grant = |lease| LeaseAction::Grant(lease, seconds);
         let first = value(self.client, self.operations.len());
         let leases = (first..).take(LEASES_PER_BATCH as usize).map(Lease);
         leases.clone().for_each(|lease| self.add_operation(Nanos::ZERO, grant(lease)));
@@ -141,11 +137,11 @@ impl HolderPlan<'_> {
             let think = std::mem::replace(&mut think, Nanos::ZERO);
             match self.stream.below(4) {
                 0 => {
-                    self.add_after(think, Action::Lease(LeaseAction::Revoke(lease)));
+                    self.add_after(think, LeaseAction::Revoke(lease));
                     self.add_operation(Nanos::ZERO, grant(lease));
                 }
                 1 => self.add_after(think, grant(lease)),
-                _ => self.add_after(think, Action::Lease(LeaseAction::KeepAlive(lease))),
+                _ => self.add_after(think, LeaseAction::KeepAlive(lease)),
             }
         }
     }
@@ -153,21 +149,20 @@ impl HolderPlan<'_> {
     /// Attaches a key after at most this time.
     fn attach_key(&mut self, lease: Lease, max_delay: Nanos) {
         let key = Key(self.stream.below(u64::from(self.keys)) as u32);
-        let value = crate::schedule::Value::short(value(self.client, self.operations.len()));
-        self.add_operation(max_delay, Action::Lease(LeaseAction::Put(key, value, lease)));
+        let value = Value::short(value(self.client, self.operations.len()));
+        self.add_operation(max_delay, LeaseAction::Put(key, value, lease));
     }
 
     /// Adds an operation after at most this time, mostly less.
-    fn add_operation(&mut self, max_delay: Nanos, action: Action) {
+    fn add_operation(&mut self, max_delay: Nanos, action: LeaseAction) {
         let think = self.stream.between(part(max_delay, 2), max_delay);
         self.add_after(think, action);
     }
 
-    fn add_after(&mut self, think: Nanos, action: Action) {
-        // Operations are written in whole microseconds.
-        let think = Nanos::from_micros(think.as_nanos() / 1_000);
+    fn add_after(&mut self, think: Nanos, action: LeaseAction) {
+        let think = whole_micros(think);
         self.elapsed += think;
-        let member: NodeId = self.targets.any_member(self.elapsed, &mut self.stream);
-        self.operations.push(PlannedOperation { think, member, action });
+        let member = self.targets.any_member(self.elapsed, &mut self.stream);
+        self.operations.push(PlannedOperation { think, member, action: Action::Lease(action) });
     }
 }

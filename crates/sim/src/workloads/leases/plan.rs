@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use crate::schedule::{Key, Value};
+use crate::schedule::syntax::{Word, action_syntax, number};
+use crate::schedule::{Action, Key, Value};
 
 /// One of the workload's leases, unique within its schedule. From [`Lease::ODD`] on their ids are
 /// drawn from the whole range, as members and clients of a real cluster draw them.
@@ -55,16 +56,14 @@ impl LeaseAction {
     }
 
     /// An operation that reads the same key or lease and changes nothing.
-    pub(super) fn reading(&self) -> crate::schedule::Action {
+    pub(super) fn reading(&self) -> Action {
         match self {
-            LeaseAction::Put(key, ..) => crate::schedule::Action::Get(*key),
+            LeaseAction::Put(key, ..) => Action::Get(*key),
             LeaseAction::Grant(lease, _)
             | LeaseAction::KeepAlive(lease)
             | LeaseAction::TimeToLive(lease)
             | LeaseAction::Keys(lease)
-            | LeaseAction::Revoke(lease) => {
-                crate::schedule::Action::Lease(LeaseAction::TimeToLive(*lease))
-            }
+            | LeaseAction::Revoke(lease) => Action::Lease(LeaseAction::TimeToLive(*lease)),
         }
     }
 }
@@ -75,15 +74,19 @@ impl fmt::Display for Lease {
     }
 }
 
-impl fmt::Display for LeaseAction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            LeaseAction::Grant(lease, seconds) => write!(f, "lease-grant {lease} {seconds}"),
-            LeaseAction::Put(key, value, lease) => write!(f, "put-leased {key} {value} {lease}"),
-            LeaseAction::KeepAlive(lease) => write!(f, "lease-keep-alive {lease}"),
-            LeaseAction::TimeToLive(lease) => write!(f, "lease-time-to-live {lease}"),
-            LeaseAction::Keys(lease) => write!(f, "lease-keys {lease}"),
-            LeaseAction::Revoke(lease) => write!(f, "lease-revoke {lease}"),
-        }
+action_syntax! {
+    LeaseAction;
+    table:
+    "lease-grant" => Grant(lease, seconds),
+    "put-leased" => Put(key, value, lease),
+    "lease-keep-alive" => KeepAlive(lease),
+    "lease-time-to-live" => TimeToLive(lease),
+    "lease-keys" => Keys(lease),
+    "lease-revoke" => Revoke(lease),
+}
+
+impl Word for Lease {
+    fn parse(word: &str) -> Option<Lease> {
+        number(word.strip_prefix('l')?).map(Lease)
     }
 }

@@ -175,6 +175,11 @@ impl LockerNode {
         &turns[self.turns.saturating_sub(1) % turns.len()]
     }
 
+    /// Whether this turn is a campaign in an election, and not a lock.
+    fn campaigns(&self) -> bool {
+        self.turn().wants == Wants::Lead
+    }
+
     fn name(&self) -> Bytes {
         Bytes::from(format!("lock{}", self.plan().name))
     }
@@ -255,7 +260,7 @@ impl LockerNode {
     fn advance(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         match &self.state {
             TurnState::Idle => self.begin_turn(run, io),
-            TurnState::Granting if self.has_session && self.turn().wants == Wants::Lead => {
+            TurnState::Granting if self.has_session && self.campaigns() => {
                 io.mark("session-used-again");
                 self.has_session = false;
                 self.compete(run, io);
@@ -296,8 +301,7 @@ impl LockerNode {
                     let now = world_time(io.now());
                     match result {
                         Ok(()) => {
-                            self.has_session =
-                                self.plan().session && self.turn().wants == Wants::Lead;
+                            self.has_session = self.plan().session && self.campaigns();
                             run.recorder.ok(now, operation, self.header.clone());
                         }
                         Err(error) => run.recorder.info(now, operation, error.to_string()),
@@ -337,7 +341,7 @@ impl LockerNode {
 
     fn request(&mut self, request: Request, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let hasty = self.plan().haste.filter(|_| !run.phase.is_healed());
-        self.session.set_timeout(hasty.unwrap_or(self.schedule.cluster.client_timeout));
+        self.session.timeout = hasty.unwrap_or(self.schedule.cluster.client_timeout);
         self.session.request(self.member(run), request, run.recorder, io);
     }
 
@@ -415,9 +419,10 @@ impl LockerNode {
             self.requested_at = now;
         }
         self.operation = Some(run.recorder.invoke(now, client(self.index, 0), op));
-        self.state = TurnState::Acquiring(match self.turn().wants {
-            Wants::Lead => Acquisition::campaign(name, id, self.value_of_write(0)),
-            Wants::Lock | Wants::Observe => Acquisition::lock(name, id),
+        self.state = TurnState::Acquiring(if self.campaigns() {
+            Acquisition::campaign(name, id, self.value_of_write(0))
+        } else {
+            Acquisition::lock(name, id)
         });
     }
 
@@ -450,10 +455,7 @@ impl LockerNode {
 
     /// The request that the locker sends next as the holder; `None` once it is done.
     fn next_request(&self, hold: &Hold, healed: bool) -> Option<Request> {
-        let key = match self.turn().wants {
-            Wants::Lead => hold.place.key.clone(),
-            Wants::Lock | Wants::Observe => self.guarded_key(),
-        };
+        let key = if self.campaigns() { hold.place.key.clone() } else { self.guarded_key() };
         if hold.is_unsure {
             return Some(Request::Range(RangeRequest { key, ..RangeRequest::default() }));
         }
@@ -461,7 +463,7 @@ impl LockerNode {
             return None;
         }
         let value = self.value_of_write(hold.writes);
-        if self.turn().wants == Wants::Lead {
+        if self.campaigns() {
             return Some(proclaim(&hold.place, value));
         }
         let before = RangeRequest { key: key.clone(), ..RangeRequest::default() };
@@ -496,9 +498,10 @@ impl LockerNode {
             }
             Ending::Release | Ending::Sleep | Ending::AskAgain => {
                 let place = hold.place.clone();
-                let departure = match self.turn().wants {
-                    Wants::Lead => Departure::resign(&place),
-                    Wants::Lock | Wants::Observe => Departure::unlock(place.key.clone()),
+                let departure = if self.campaigns() {
+                    Departure::resign(&place)
+                } else {
+                    Departure::unlock(place.key.clone())
                 };
                 self.release(place.key, departure, run, io);
             }
@@ -553,7 +556,7 @@ impl LockerNode {
 
     fn renew(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         io.set_timer(RENEW, self.renewal_interval());
-        if !self.renewal_session.is_pending() {
+        if self.renewal_session.pending.is_none() {
             let request = Request::Lease(LeaseRequest::KeepAlive(self.lease()));
             self.renewal_session.request(self.member(run), request, run.recorder, io);
         }

@@ -18,7 +18,7 @@ pub struct LockerPlan {
     /// The TTL of the locker's leases, in seconds.
     pub ttl: u32,
     /// Whether the locker reuses its lease for the next campaign, as clients with a session do.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub session: bool,
     /// The request timeout during faults; if left out, that of other clients. An abandoned request
     /// may still take effect, after all later ones.
@@ -72,8 +72,4 @@ pub enum Ending {
     /// The locker acquires the lock again with the same lease, like a leader that campaigns with a
     /// new value. It repeats its writes, and then releases the lock.
     AskAgain,
-}
-
-fn is_false(value: &bool) -> bool {
-    !value
 }

@@ -2,10 +2,11 @@
 
 use serde::Deserialize;
 
-use crate::engine::document::{Misfit, misfit};
+use crate::engine::document::Misfit;
 use crate::engine::quantity::Within;
+use crate::scenario::leases::check_ttl;
 use crate::scenario::spec::Spec;
-use crate::scenario::validation::MAX_TTL;
+use crate::scenario::validation::check_range;
 
 /// More lockers than these would only wait for each other.
 const MAX_LOCKERS: u32 = 20;
@@ -27,13 +28,7 @@ impl Default for LockersSpec {
 
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let Some(lockers) = &spec.lockers else { return Ok(()) };
-    if lockers.count.least == 0 || lockers.count.most > MAX_LOCKERS {
-        let what = format!("count is {}..{}", lockers.count.least, lockers.count.most);
-        return misfit("lockers.count", what, format!("give 1 to {MAX_LOCKERS}"));
-    }
-    if lockers.ttl.least == 0 || lockers.ttl.most > MAX_TTL {
-        let what = "no run sees the end of such a lease";
-        return misfit("lockers.ttl", what, format!("give 1 to {MAX_TTL} seconds"));
-    }
-    Ok(())
+    let what = format!("count is {}..{}", lockers.count.least, lockers.count.most);
+    check_range("lockers.count", lockers.count, 1..=MAX_LOCKERS, what)?;
+    check_ttl("lockers.ttl", lockers.ttl)
 }

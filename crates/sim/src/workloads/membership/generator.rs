@@ -4,7 +4,7 @@
 //! operator, which skips entries that no longer apply by then.
 
 use crate::engine::{Nanos, NodeId, Stream};
-use crate::generate::Draw;
+use crate::generate::{Draw, is_present, whole_micros};
 use crate::scenario::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, Spec, TransfersSpec};
 use crate::schedule::{MemberChange, OperatorAction, OperatorPlan, PlannedChange};
 
@@ -36,8 +36,7 @@ impl Churn {
         let until = at.saturating_add(MEMBERSHIP_SLACK);
         let first = self.timeline.partition_point(|(since, _)| *since <= from).saturating_sub(1);
         let during = self.timeline[first..].iter().take_while(|(since, _)| *since <= until);
-        let mut nodes = Vec::new();
-        during.for_each(|(_, members)| nodes.extend_from_slice(members));
+        let mut nodes: Vec<_> = during.flat_map(|(_, members)| members).copied().collect();
         nodes.sort_unstable();
         nodes.dedup();
         nodes
@@ -45,10 +44,7 @@ impl Churn {
 }
 
 pub(super) fn draw(spec: &Spec, draw: Draw, members: u32) -> Churn {
-    let present = |name| {
-        let mut stream = draw.stream(name, 0, 0);
-        spec.swarm.as_ref().is_none_or(|swarm| stream.chance(swarm.kinds.0))
-    };
+    let present = |name| is_present(spec, &mut draw.stream(name, 0, 0));
     let membership = spec.membership.as_ref().filter(|_| present("membership"));
     let transfers = spec.transfers.as_ref().filter(|_| present("transfers"));
     let spares = *spec.cluster.spares.draw(&mut draw.stream("spares", 0, 0));
@@ -112,11 +108,6 @@ fn draw_administration(draw: Draw, until: Nanos) -> Vec<PlannedChange> {
     (0..count).map(&mut ask).collect()
 }
 
-/// Schedules are written in whole microseconds.
-fn whole_micros(time: Nanos) -> Nanos {
-    Nanos::from_micros(time.as_nanos() / 1_000)
-}
-
 /// The list so far, and the cluster that it leads to.
 struct Plan {
     voters: Vec<NodeId>,
@@ -143,12 +134,11 @@ impl Plan {
 
     fn draw_projects(&mut self, membership: &MembershipSpec, draw: Draw, until: Nanos) {
         let count = u64::from(membership.count.draw(&mut draw.stream("membership", 0, 1)));
-        let mut streams: Vec<(Nanos, Stream)> = (0..count)
-            .map(|number| {
-                let mut stream = draw.stream("membership", number, 2);
-                (whole_micros(stream.between(Nanos::ZERO, until)), stream)
-            })
-            .collect();
+        let start = |number| {
+            let mut stream = draw.stream("membership", number, 2);
+            (whole_micros(stream.between(Nanos::ZERO, until)), stream)
+        };
+        let mut streams: Vec<_> = (0..count).map(start).collect();
         streams.sort_by_key(|(begins, _)| *begins);
         for (begins, mut stream) in streams {
             self.now = self.now.max(begins);
@@ -193,6 +183,8 @@ impl Steps<'_> {
                 let changes = self.replace_several(count);
                 self.change(changes, true);
             }
+            // The remaining ones take a vote away, so they need a second voter.
+            _ if voters < 2 => {}
             Reconfiguration::DemotePromote => self.demote_and_promote(),
             Reconfiguration::RemoveLeader => self.remove_leader(),
             Reconfiguration::Rejoin => self.leave_and_return(false),
@@ -208,7 +200,16 @@ impl Steps<'_> {
         plan.timeline.push((plan.now, nodes));
     }
 
-    fn wait(&mut self) {
+    /// Plans a change and the gap after it. For a joint change, the caller sets the nodes' roles.
+    fn apply(&mut self, action: OperatorAction) {
+        use OperatorAction::{AddLearner, AddVoter, Demote, Promote, Remove};
+        match action {
+            AddVoter(node) | Promote(node) => self.set_voter(node),
+            AddLearner(node) | Demote(node) => self.set_learner(node),
+            Remove(node) => self.set_outside(node),
+            _ => {}
+        }
+        self.push(action);
         let gap = whole_micros(self.membership.gap.draw(&mut self.stream));
         self.plan.now = self.plan.now.saturating_add(gap);
     }
@@ -246,9 +247,7 @@ impl Steps<'_> {
     fn grow(&mut self) {
         let Some(node) = self.newcomer() else { return };
         if self.plan.learners.is_empty() && self.stream.chance(STAYS_LEARNER_PPM) {
-            self.set_learner(node);
-            self.push(OperatorAction::AddLearner(node));
-            self.wait();
+            self.apply(OperatorAction::AddLearner(node));
         } else {
             self.add_voter(node);
         }
@@ -258,38 +257,25 @@ impl Steps<'_> {
     fn add_voter(&mut self, node: NodeId) {
         if self.stream.chance(500_000) {
             self.promote_all();
-            self.set_learner(node);
-            self.push(OperatorAction::AddLearner(node));
-            self.wait();
-            self.set_voter(node);
-            self.push(OperatorAction::Promote(node));
+            self.apply(OperatorAction::AddLearner(node));
+            self.apply(OperatorAction::Promote(node));
         } else {
-            self.set_voter(node);
-            self.push(OperatorAction::AddVoter(node));
+            self.apply(OperatorAction::AddVoter(node));
         }
-        self.wait();
     }
 
     /// Promotes all learners, since there may be only one at a time.
     fn promote_all(&mut self) {
         for learner in self.plan.learners.clone() {
-            self.set_voter(learner);
-            self.push(OperatorAction::Promote(learner));
-            self.wait();
+            self.apply(OperatorAction::Promote(learner));
         }
     }
 
     fn shrink(&mut self) {
         if self.plan.voters.len() > 1 {
             let node = self.any_voter();
-            self.remove(node);
+            self.apply(OperatorAction::Remove(node));
         }
-    }
-
-    fn remove(&mut self, node: NodeId) {
-        self.set_outside(node);
-        self.push(OperatorAction::Remove(node));
-        self.wait();
     }
 
     fn replace_one(&mut self) {
@@ -299,11 +285,10 @@ impl Steps<'_> {
             self.set_voter(newcomer);
             self.set_outside(node);
             let changes = vec![MemberChange::Voter(newcomer), MemberChange::Remove(node)];
-            self.push(OperatorAction::Change(changes));
-            self.wait();
+            self.apply(OperatorAction::Change(changes));
         } else {
             self.add_voter(newcomer);
-            self.remove(node);
+            self.apply(OperatorAction::Remove(node));
         }
     }
 
@@ -340,35 +325,23 @@ impl Steps<'_> {
             return;
         }
         if explicit {
-            self.push(OperatorAction::ChangeExplicit(changes));
-            self.wait();
-            self.push(OperatorAction::Leave);
+            self.apply(OperatorAction::ChangeExplicit(changes));
+            self.apply(OperatorAction::Leave);
         } else {
-            self.push(OperatorAction::Change(changes));
+            self.apply(OperatorAction::Change(changes));
         }
-        self.wait();
     }
 
     fn demote_and_promote(&mut self) {
-        if self.plan.voters.len() < 2 {
-            return;
-        }
         let node = self.any_voter();
-        self.set_learner(node);
-        self.push(OperatorAction::Demote(node));
-        self.wait();
-        self.set_voter(node);
-        self.push(OperatorAction::Promote(node));
-        self.wait();
+        self.apply(OperatorAction::Demote(node));
+        self.apply(OperatorAction::Promote(node));
     }
 
     fn remove_leader(&mut self) {
-        if self.plan.voters.len() < 2 {
-            return;
-        }
         let node = self.any_voter();
         self.push(OperatorAction::Transfer(node));
-        self.remove(node);
+        self.apply(OperatorAction::Remove(node));
         // Otherwise each removal of a leader would leave one voter less.
         if self.plan.voters.len() < FEW_VOTERS {
             self.add_voter(node);
@@ -377,11 +350,8 @@ impl Steps<'_> {
 
     /// A member leaves and returns: with its old disk, or on another machine.
     fn leave_and_return(&mut self, on_another_machine: bool) {
-        if self.plan.voters.len() < 2 {
-            return;
-        }
         let node = self.any_voter();
-        self.remove(node);
+        self.apply(OperatorAction::Remove(node));
         if on_another_machine {
             self.push(OperatorAction::ReplaceDisk(node));
         }

@@ -17,11 +17,11 @@ use quorate_raft::{
 };
 use serde_json::{Value as Json, json};
 
-use crate::engine::{Input, Io, LocalTime, Nanos, NodeId, TimerId};
+use crate::engine::{Input, LocalTime, Nanos, NodeId, TimerId};
 use crate::exceptions::Exception;
 use crate::nodes::admin_requests;
 use crate::nodes::login::{self, Login, LoginStep};
-use crate::nodes::message::Message;
+use crate::nodes::message::{Io, Message};
 use crate::nodes::settings::peer_url;
 use crate::nodes::{to_node, to_raft_id, world_time};
 use crate::schedule::{MemberChange, OperatorAction, PlannedChange, ROOT, Schedule};
@@ -93,7 +93,7 @@ struct ExpectedChange {
 }
 
 impl OperatorNode {
-    pub(crate) fn boot(schedule: &Arc<Schedule>, io: &mut Io<'_, Message>) -> OperatorNode {
+    pub(crate) fn boot(schedule: &Arc<Schedule>, io: &mut Io<'_>) -> OperatorNode {
         io.set_timer(NEXT, Nanos::ZERO);
         OperatorNode {
             schedule: Arc::clone(schedule),
@@ -134,7 +134,7 @@ impl OperatorNode {
         &mut self,
         input: Input<Message>,
         run: &mut OperatorContext<'_>,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         match input {
             Input::Timer(NEXT) => self.proceed(run, io),
@@ -175,7 +175,7 @@ impl OperatorNode {
         matches!(request, Request::Hash | Request::HashKv(_))
     }
 
-    fn proceed(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
+    fn proceed(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_>) {
         loop {
             let Some(planned) = self.present().cloned() else { return };
             let begins = LocalTime::EPOCH + planned.not_before;
@@ -187,9 +187,7 @@ impl OperatorNode {
                 continue;
             }
             match self.step(&planned.action, run, io.now()) {
-                NextStep::Wait(time) => {
-                    return io.set_timer(NEXT, time);
-                }
+                NextStep::Wait(time) => return io.set_timer(NEXT, time),
                 NextStep::Send(request) => {
                     if self.attempts == 0 {
                         record(run, io, &planned, "begins", None);
@@ -217,14 +215,10 @@ impl OperatorNode {
     ) -> NextStep {
         let committed = run.committed;
         match action {
-            OperatorAction::Transfer(node) => {
-                let to = to_raft_id(*node);
-                if committed.is_voter(to) {
-                    self.transfer(to, run)
-                } else {
-                    NextStep::Skip(format!("{node} does not vote"))
-                }
+            OperatorAction::Transfer(node) if !committed.is_voter(to_raft_id(*node)) => {
+                NextStep::Skip(format!("{node} does not vote"))
             }
+            OperatorAction::Transfer(node) => self.transfer(to_raft_id(*node), run),
             OperatorAction::TransferAny(number) => {
                 let leader = to_raft_id(self.target);
                 let mut others = committed.voters.clone();
@@ -322,18 +316,13 @@ impl OperatorNode {
     }
 
     /// Sends the request, or first a login if one is due.
-    fn request(&mut self, request: Request, io: &mut Io<'_, Message>) {
+    fn request(&mut self, request: Request, io: &mut Io<'_>) {
         self.attempts += 1;
         let request = self.login.begin().unwrap_or(request);
         self.send(request, io);
     }
 
-    fn continue_login(
-        &mut self,
-        id: u32,
-        result: Result<Response, Error>,
-        io: &mut Io<'_, Message>,
-    ) {
+    fn continue_login(&mut self, id: u32, result: Result<Response, Error>, io: &mut Io<'_>) {
         match self.login.take_answer(self.target, result, format!("o{id}"), io) {
             LoginStep::Send(request) => self.send(request, io),
             LoginStep::LoggedIn(_) => io.set_timer(NEXT, Nanos::ZERO),
@@ -341,7 +330,7 @@ impl OperatorNode {
         }
     }
 
-    fn send(&mut self, request: Request, io: &mut Io<'_, Message>) {
+    fn send(&mut self, request: Request, io: &mut Io<'_>) {
         let id = self.requests;
         self.requests += 1;
         self.pending_id = Some(id);
@@ -351,17 +340,12 @@ impl OperatorNode {
         io.set_timer(TIMEOUT, self.schedule.cluster.client_timeout);
     }
 
-    fn try_next_member(&mut self, io: &mut Io<'_, Message>) {
+    fn try_next_member(&mut self, io: &mut Io<'_>) {
         self.target = NodeId((self.target.0 + 1) % self.schedule.cluster.member_nodes());
         io.set_timer(NEXT, BACKOFF);
     }
 
-    fn succeed(
-        &mut self,
-        response: &Response,
-        run: &mut OperatorContext<'_>,
-        io: &mut Io<'_, Message>,
-    ) {
+    fn succeed(&mut self, response: &Response, run: &mut OperatorContext<'_>, io: &mut Io<'_>) {
         match &response.body {
             ResponseBody::Transferred { .. } => io.mark("transfer-done"),
             ResponseBody::Members { .. }
@@ -375,7 +359,7 @@ impl OperatorNode {
         io.set_timer(NEXT, Nanos::ZERO);
     }
 
-    fn fail(&mut self, error: Error, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
+    fn fail(&mut self, error: Error, run: &mut OperatorContext<'_>, io: &mut Io<'_>) {
         if self.login.is_demanded(error) {
             return io.set_timer(NEXT, Nanos::ZERO);
         }
@@ -387,7 +371,10 @@ impl OperatorNode {
             self.finish(run, io);
             return io.set_timer(NEXT, Nanos::ZERO);
         }
-        if transfers && (error == Error::BadTransferee || self.attempts >= MAX_TRANSFERS) {
+        let may_stay = matches!(error, Error::NotEnoughStarted | Error::TooManyLearners);
+        if transfers && (error == Error::BadTransferee || self.attempts >= MAX_TRANSFERS)
+            || may_stay && self.attempts >= MAX_REFUSALS
+        {
             self.skip(&error.to_string(), run, io);
             return io.set_timer(NEXT, Nanos::ZERO);
         }
@@ -404,11 +391,6 @@ impl OperatorNode {
         {
             // The operator would wait for this member for ever.
             self.skip(&format!("{down} does not come back"), run, io);
-            return io.set_timer(NEXT, Nanos::ZERO);
-        }
-        let may_stay = matches!(error, Error::NotEnoughStarted | Error::TooManyLearners);
-        if may_stay && self.attempts >= MAX_REFUSALS {
-            self.skip(&error.to_string(), run, io);
             return io.set_timer(NEXT, Nanos::ZERO);
         }
         match error {
@@ -428,7 +410,7 @@ impl OperatorNode {
         }
     }
 
-    fn skip(&mut self, why: &str, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
+    fn skip(&mut self, why: &str, run: &mut OperatorContext<'_>, io: &mut Io<'_>) {
         io.mark("operator-skipped");
         io.mark(Exception::OperatorSkipped.mark());
         if let Some(planned) = self.present() {
@@ -437,7 +419,7 @@ impl OperatorNode {
         self.advance();
     }
 
-    fn finish(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_, Message>) {
+    fn finish(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_>) {
         if let Some(planned) = self.present() {
             let members = run.committed.to_string();
             record(run, io, planned, "done", Some(&members));
@@ -481,7 +463,7 @@ fn after_leaving(configuration: &Configuration) -> Configuration {
 /// Records an action of the operator among the history's faults, for readers and the viewer.
 fn record(
     run: &mut OperatorContext<'_>,
-    io: &Io<'_, Message>,
+    io: &Io<'_>,
     planned: &PlannedChange,
     outcome: &str,
     detail: Option<&str>,

@@ -7,10 +7,19 @@
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::engine::{Nanos, NodeId};
+use crate::schedule::syntax::{Word, action_syntax, number, serde_as_string};
+
+/// The operator's actions, in order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct OperatorPlan {
+    /// The actions.
+    pub operations: Vec<PlannedChange>,
+}
 
 /// An action of the operator, and its earliest time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -134,28 +143,22 @@ impl fmt::Display for MemberChange {
     }
 }
 
-impl fmt::Display for OperatorAction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |f: &mut fmt::Formatter<'_>, name, changes: &[MemberChange]| {
-            f.write_str(name)?;
-            changes.iter().try_for_each(|change| write!(f, " {change}"))
-        };
-        match self {
-            OperatorAction::AddLearner(node) => write!(f, "add-learner {node}"),
-            OperatorAction::AddVoter(node) => write!(f, "add-voter {node}"),
-            OperatorAction::Promote(node) => write!(f, "promote {node}"),
-            OperatorAction::Demote(node) => write!(f, "demote {node}"),
-            OperatorAction::Remove(node) => write!(f, "remove {node}"),
-            OperatorAction::Change(changes) => list(f, "change", changes),
-            OperatorAction::ChangeExplicit(changes) => list(f, "change-explicit", changes),
-            OperatorAction::Leave => f.write_str("leave"),
-            OperatorAction::Transfer(node) => write!(f, "transfer {node}"),
-            OperatorAction::TransferAny(number) => write!(f, "transfer-any {number}"),
-            OperatorAction::ReplaceDisk(node) => write!(f, "replace-disk {node}"),
-            OperatorAction::FalseAlarm => f.write_str("false-alarm"),
-            OperatorAction::Administer(number) => write!(f, "administer {number}"),
-        }
-    }
+action_syntax! {
+    OperatorAction;
+    print OperatorAction::Change(changes) => with_changes("change", changes),
+    print OperatorAction::ChangeExplicit(changes) => with_changes("change-explicit", changes),
+    table:
+    "add-learner" => AddLearner(node),
+    "add-voter" => AddVoter(node),
+    "promote" => Promote(node),
+    "demote" => Demote(node),
+    "remove" => Remove(node),
+    "leave" => Leave,
+    "transfer" => Transfer(node),
+    "transfer-any" => TransferAny(number),
+    "replace-disk" => ReplaceDisk(node),
+    "false-alarm" => FalseAlarm,
+    "administer" => Administer(number),
 }
 
 impl fmt::Display for PlannedChange {
@@ -170,13 +173,15 @@ impl FromStr for PlannedChange {
     fn from_str(text: &str) -> Result<PlannedChange, ChangeTextError> {
         let error = |reason| ChangeTextError { text: text.to_owned(), reason };
         let words: Vec<&str> = text.split(' ').collect();
-        let [time, name, arguments @ ..] = words.as_slice() else {
+        let [time, _, ..] = words.as_slice() else {
             return Err(error("write '<time>us <action> <members>'"));
         };
-        let micros = number::<u64>(time.strip_suffix("us"))
+        let micros = time
+            .strip_suffix("us")
+            .and_then(number::<u64>)
             .filter(|micros| *micros <= u64::MAX / 1_000)
             .ok_or_else(|| error("its first word is a time of the run like 1500000us"))?;
-        let action = action(name, arguments).ok_or_else(|| {
+        let action = parse_action(&words[1..]).ok_or_else(|| {
             error(
                 "write add-learner, add-voter, promote, demote, remove, transfer or replace-disk \
                  with a member (n5), change or change-explicit with one or more of +n5 (votes), \
@@ -188,36 +193,23 @@ impl FromStr for PlannedChange {
     }
 }
 
-fn action(name: &str, arguments: &[&str]) -> Option<OperatorAction> {
-    let changes = || -> Option<Vec<MemberChange>> {
-        arguments.iter().map(|word| member_change(word)).collect::<Option<Vec<_>>>()
-    };
-    Some(match (name, arguments) {
-        ("add-learner", [targets]) => OperatorAction::AddLearner(member(targets)?),
-        ("add-voter", [targets]) => OperatorAction::AddVoter(member(targets)?),
-        ("promote", [targets]) => OperatorAction::Promote(member(targets)?),
-        ("demote", [targets]) => OperatorAction::Demote(member(targets)?),
-        ("remove", [targets]) => OperatorAction::Remove(member(targets)?),
-        ("change", [_, ..]) => OperatorAction::Change(changes()?),
-        ("change-explicit", [_, ..]) => OperatorAction::ChangeExplicit(changes()?),
-        ("leave", []) => OperatorAction::Leave,
-        ("transfer", [targets]) => OperatorAction::Transfer(member(targets)?),
-        ("transfer-any", [which]) => OperatorAction::TransferAny(number(Some(which))?),
-        ("replace-disk", [targets]) => OperatorAction::ReplaceDisk(member(targets)?),
-        ("false-alarm", []) => OperatorAction::FalseAlarm,
-        ("administer", [what]) => OperatorAction::Administer(number(Some(what))?),
-        _ => return None,
-    })
+fn parse_action(words: &[&str]) -> Option<OperatorAction> {
+    let changes = || words[1..].iter().map(|word| member_change(word)).collect::<Option<_>>();
+    match words {
+        ["change", _, ..] => changes().map(OperatorAction::Change),
+        ["change-explicit", _, ..] => changes().map(OperatorAction::ChangeExplicit),
+        _ => OperatorAction::from_words(words),
+    }
 }
 
-fn member(word: &str) -> Option<NodeId> {
-    number(word.strip_prefix('n')).map(NodeId)
+fn with_changes(name: &str, changes: &[MemberChange]) -> String {
+    changes.iter().fold(name.to_owned(), |line, change| format!("{line} {change}"))
 }
 
 fn member_change(word: &str) -> Option<MemberChange> {
     let mut letters = word.chars();
     let sign = letters.next()?;
-    let node = member(letters.as_str())?;
+    let node = NodeId::parse(letters.as_str())?;
     match sign {
         '+' => Some(MemberChange::Voter(node)),
         '~' => Some(MemberChange::Learner(node)),
@@ -226,22 +218,7 @@ fn member_change(word: &str) -> Option<MemberChange> {
     }
 }
 
-fn number<T: FromStr>(digits: Option<&str>) -> Option<T> {
-    digits.filter(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()))?.parse().ok()
-}
-
-impl Serialize for PlannedChange {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-impl<'de> Deserialize<'de> for PlannedChange {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<PlannedChange, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        text.parse().map_err(serde::de::Error::custom)
-    }
-}
+serde_as_string!(PlannedChange);
 
 #[cfg(test)]
 mod tests {

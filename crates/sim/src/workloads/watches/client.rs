@@ -13,10 +13,10 @@ use quorate_mvcc::{CancelReason, Revision, WatchId, WatchNews, WatchRequest};
 use serde_json::{Value as Json, json};
 
 use crate::engine::{Input, Nanos, TimerId};
-use crate::nodes::session::ClientSession;
 use crate::nodes::message::{Io, Message};
+use crate::nodes::session::ClientSession;
 use crate::nodes::translate::{key_range, revision, to_watch, to_watch_response};
-use crate::nodes::watch_streams::{ClientStream, Connection, Frame};
+use crate::nodes::watch_streams::{ClientStream, Frame};
 use crate::nodes::{ClientContext, world_time};
 use crate::schedule::{PlannedWatch, Schedule, WatchStart, WatcherPlan};
 
@@ -66,10 +66,8 @@ struct OpenStream {
 /// One watch, over all its connections.
 #[derive(Debug)]
 struct WatchState {
+    planned: PlannedWatch,
     request: WatchRequest,
-    start: WatchStart,
-    /// Whether the watcher cancels the watch as soon as it is created.
-    passing: bool,
     operation: Option<OperationId>,
     /// The next revision that the watch needs.
     next: Option<Revision>,
@@ -78,7 +76,7 @@ struct WatchState {
 impl WatchState {
     /// Whether the watch still lacks events up to this revision.
     fn is_behind(&self, through: Revision) -> bool {
-        !self.passing && self.next.is_none_or(|next| next <= through)
+        !self.planned.passing && self.next.is_none_or(|next| next <= through)
     }
 
     fn wants_no_changes(&self) -> bool {
@@ -113,8 +111,7 @@ impl WatchState {
             no_delete: planned.no_delete,
             ..WatchRequest::default()
         };
-        let PlannedWatch { start, passing, .. } = *planned;
-        WatchState { request, start, passing, operation: None, next: None }
+        WatchState { planned: planned.clone(), request, operation: None, next: None }
     }
 }
 
@@ -157,7 +154,8 @@ impl WatcherNode {
         // A watch that filters out all events advances only by progress notifications, which a
         // member withholds from a lagging stream. Its other watches then show that the stream
         // works.
-        let is_up_to_date = |watch: &WatchState| !watch.passing && !watch.is_behind(through);
+        let is_up_to_date =
+            |watch: &WatchState| !watch.planned.passing && !watch.is_behind(through);
         let may_wait = !quiet && self.watches.iter().any(is_up_to_date);
         let lacks = self.watches.iter().enumerate().position(|(at, watch)| {
             (self.plan().user.is_none() || is_confirmed(at))
@@ -195,14 +193,17 @@ impl WatcherNode {
                 }
             }
             Input::Message { message: Message::Stream { connection, number, frame }, .. } => {
-                self.receive(connection, number, frame, run, io);
+                let Some(open) = &mut self.connection else { return };
+                for frame in open.stream.receive(connection, number, frame) {
+                    self.handle_frame(frame, run, io);
+                }
             }
             Input::Message { .. } | Input::Disk { .. } => unreachable!("watchers get answers only"),
         }
     }
 
     fn connect(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
-        let (first, room, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
+        let (first, credit, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
         let next = run.members[(first + self.connections) as usize % run.members.len()];
         let member = self.session.login.next_member(next, run.phase.is_healed());
         self.connections += 1;
@@ -218,7 +219,7 @@ impl WatcherNode {
             let identify = StreamRequest::Identify(token.to_owned());
             self.send(Frame::Ask(identify), io);
         }
-        self.send(Frame::Ask(StreamRequest::Room(u64::from(room))), io);
+        self.send(Frame::Ask(StreamRequest::Room(u64::from(credit))), io);
         for at in 0..self.watches.len() {
             self.open(at, run, io);
         }
@@ -232,7 +233,7 @@ impl WatcherNode {
         let watch = &mut self.watches[at];
         watch.request.id = ids.then_some(WatchId(at as i64 + 1));
         let first = |revision: i64| Some(Revision(revision.max(1)));
-        watch.request.start = match (watch.next, watch.start) {
+        watch.request.start = match (watch.next, watch.planned.start) {
             // A watch from a future revision would block the others' progress requests.
             (Some(next), _) if self.requests_progress => first(next.0.min(run.counts.newest)),
             (Some(next), _) => Some(next),
@@ -312,27 +313,16 @@ impl WatcherNode {
         io.set_timer(CONNECT, BACKOFF);
     }
 
-    fn receive(
-        &mut self,
-        connection: Connection,
-        number: u32,
-        frame: Frame,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_>,
-    ) {
-        let Some(open) = &mut self.connection else { return };
-        for frame in open.stream.receive(connection, number, frame) {
-            if self.connection.is_none() {
-                return;
-            }
-            match frame {
-                Frame::Tell(result) => match *result {
-                    Ok(response) => self.handle_response(&response, run, io),
-                    Err(error) => self.handle_error(error, run, io),
-                },
-                Frame::Pong => {}
-                Frame::Ask(_) | Frame::Ping => unreachable!("only watchers send these"),
-            }
+    fn handle_frame(&mut self, frame: Frame, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        match frame {
+            // An earlier frame has ended the connection.
+            _ if self.connection.is_none() => {}
+            Frame::Tell(result) => match *result {
+                Ok(response) => self.handle_response(&response, run, io),
+                Err(error) => self.handle_error(error, run, io),
+            },
+            Frame::Pong => {}
+            Frame::Ask(_) | Frame::Ping => unreachable!("only watchers send these"),
         }
     }
 
@@ -383,7 +373,7 @@ impl WatcherNode {
             match &response.news {
                 WatchNews::Created => {
                     watch.next.get_or_insert(response.revision.next());
-                    if watch.passing {
+                    if watch.planned.passing {
                         io.mark("watch-canceled");
                         self.send(Frame::Ask(StreamRequest::Cancel(response.watch)), io);
                     }
@@ -450,7 +440,7 @@ impl WatcherNode {
                     self.open(at, run, io);
                 }
             }
-            CancelReason::Asked if watch.passing => watch.next = None,
+            CancelReason::Asked if watch.planned.passing => watch.next = None,
             CancelReason::Asked => {}
             CancelReason::NotPermitted => io.mark("watch-not-permitted"),
             other => panic!("a planned watch is a possible one, but: {other:?}"),

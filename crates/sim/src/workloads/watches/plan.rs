@@ -7,10 +7,11 @@
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use crate::engine::{Nanos, NodeId};
 use crate::schedule::Key;
+use crate::schedule::syntax::serde_as_string;
 
 /// A client that watches keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,11 +107,8 @@ impl fmt::Display for PlannedWatch {
             WatchStart::Ahead(revisions) => write!(f, " ahead {revisions}")?,
         }
         let set = [self.prev_kv, self.fragment, self.no_put, self.no_delete, self.passing];
-        FLAGS
-            .iter()
-            .zip(set)
-            .filter(|(_, is_set)| *is_set)
-            .try_for_each(|(f1, _)| write!(f, " {f1}"))
+        let mut flags = FLAGS.iter().zip(set).filter(|(_, is_set)| *is_set);
+        flags.try_for_each(|(flag, _)| write!(f, " {flag}"))
     }
 }
 
@@ -156,17 +154,7 @@ impl FromStr for PlannedWatch {
     }
 }
 
-impl Serialize for PlannedWatch {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-impl<'de> Deserialize<'de> for PlannedWatch {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<PlannedWatch, D::Error> {
-        String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
-    }
-}
+serde_as_string!(PlannedWatch);
 
 #[cfg(test)]
 mod tests {

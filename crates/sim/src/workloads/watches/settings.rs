@@ -6,6 +6,7 @@ use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::quantity::{Bytes, Within};
 use crate::scenario::spec::Spec;
+use crate::scenario::validation::check_range;
 
 /// The history of a run with more watchers or watches than these cannot be judged.
 const MAX_WATCHERS: u32 = 20;
@@ -42,13 +43,11 @@ impl Default for WatchersSpec {
 
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let Some(watchers) = &spec.watchers else { return Ok(()) };
-    for (name, number, most) in
+    for (name, number, max) in
         [("count", watchers.count, MAX_WATCHERS), ("watches", watchers.watches, MAX_WATCHES)]
     {
-        if number.least == 0 || number.most > most {
-            let what = format!("{name} is {}..{}", number.least, number.most);
-            return misfit(&format!("watchers.{name}"), what, format!("give 1 to {most}"));
-        }
+        let what = format!("{name} is {}..{}", number.least, number.most);
+        check_range(&format!("watchers.{name}"), number, 1..=max, what)?;
     }
     if watchers.room.least.0 < MIN_CREDIT_BYTES {
         let what = "a watcher that can take next to nothing is told nothing";

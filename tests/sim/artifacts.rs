@@ -23,7 +23,7 @@ fn found() -> Found {
 
 #[test]
 fn a_failure_leaves_files_that_replay_and_can_be_read() {
-    let out = tempfile::tempdir().expect("there is room");
+    let out = tempfile::tempdir().expect("a temporary directory");
     let limits = ShrinkLimits { reruns: 30, ..ShrinkLimits::default() };
     let report = investigate(&found(), out.path(), limits, &Program::default())
         .expect("the files can be written");
@@ -46,7 +46,7 @@ fn a_failure_leaves_files_that_replay_and_can_be_read() {
 
 #[test]
 fn the_report_names_the_violation_the_schedule_the_files_the_command_and_the_commit() {
-    let out = tempfile::tempdir().expect("there is room");
+    let out = tempfile::tempdir().expect("a temporary directory");
     let limits = ShrinkLimits { reruns: 1, ..ShrinkLimits::default() };
     let program = Program { version: "9.9".to_owned(), commit: "abcdef".to_owned() };
     let report =

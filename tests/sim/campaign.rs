@@ -231,8 +231,25 @@ mod records {
     }
 
     #[test]
+    fn a_shard_with_other_seeds_is_uneven_unless_none_of_its_runs_count() {
+        let whole = record();
+        let records = [("1/2", 4), ("2/2", 6)].map(|(shard, seeds)| {
+            let mut record = whole.clone();
+            record.report.shard = shard.parse().expect("it is a shard");
+            record.plan.seeds = Some(seeds);
+            record
+        });
+        let left_out = |count: usize| {
+            let scenarios = ["smoke", "storm"].map(str::to_owned)[..count].to_vec();
+            [Overlap { left_out: 1, counted: 0, scenarios, seed: Seed(1) }]
+        };
+        assert_eq!(uneven_shards(&records, &left_out(1)), Some([0, 1]));
+        assert_eq!(uneven_shards(&records, &left_out(2)), None);
+    }
+
+    #[test]
     fn a_campaign_is_read_as_it_was_written_wherever_its_directory_is() {
-        let place = tempfile::tempdir().expect("there is room");
+        let place = tempfile::tempdir().expect("a temporary directory");
         let (here, there) = (place.path().join("here"), place.path().join("there"));
         let mut record = record();
         record.report.failures[0].repro = Some(here.join("storm-1/repro.toml"));
@@ -248,7 +265,7 @@ mod records {
 
     #[test]
     fn each_campaign_gets_its_own_file_and_a_directory_means_its_newest() {
-        let place = tempfile::tempdir().expect("there is room");
+        let place = tempfile::tempdir().expect("a temporary directory");
         let claim = || Record::claim(place.path()).expect("it can be written");
         let found = || Record::find(place.path()).map_err(|error| error.to_string());
         assert!(found().is_err_and(|error| error.contains("there is no campaign here")));
@@ -261,7 +278,7 @@ mod records {
 
     #[test]
     fn a_damaged_record_or_one_of_another_version_is_refused() {
-        let place = tempfile::tempdir().expect("there is room");
+        let place = tempfile::tempdir().expect("a temporary directory");
         let file = place.path().join("campaign.json");
         record().write(&file).expect("it can be written");
         let text = fs::read_to_string(&file).expect("it was written");

@@ -334,7 +334,7 @@ fn values_beyond_the_limits_of_a_schedule_are_refused() {
         (|schedule| schedule.cluster.members = 0, "1 to 99 members"),
         (|schedule| schedule.cluster.heartbeat = Nanos::ZERO, "heartbeat_ns"),
         (|schedule| schedule.cluster.wal_segment_bytes = 1, "log files of 1 bytes"),
-        (|schedule| schedule.scenario = "../../elsewhere".to_owned(), "no scenario's name"),
+        (|schedule| schedule.scenario = "../../elsewhere".to_owned(), "not a valid scenario name"),
         (|schedule| schedule.cluster.spares = 100, "at most 99 spares"),
         (|schedule| schedule.cluster.snapshots.every = 0, "snapshots.every is 0"),
         (|schedule| schedule.cluster.limits.inflight_messages = 0, "limits.inflight_messages is 0"),

@@ -18,7 +18,7 @@ fn repro() -> Repro {
 #[test]
 fn a_written_repro_is_read_and_replays() {
     let repro = repro();
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("a temporary directory");
     let path = directory.path().join("a/repro.toml");
     repro.write(&path).expect("it can be written");
     let read = Repro::read(&path).expect("it can be read");

@@ -78,7 +78,7 @@ pub enum ConfigError {
         offset: SignedNanos,
     },
     /// A rate is above a million parts per million.
-    #[error("{field} is {ppm} ppm; the most there is is 1000000 ppm (all of them)")]
+    #[error("{field} is {ppm} ppm; the maximum is 1000000 ppm (100 %)")]
     Rate {
         /// The field that holds the rate.
         field: &'static str,

@@ -469,21 +469,21 @@ impl Fault {
             | Fault::Noise { noise: Noise { delay, .. }, .. }
                 if *delay > MAX_DELAY =>
             {
-                Some("no message takes an hour longer; give at most 3600000000000 ns")
+                Some("the added delay exceeds an hour; give at most 3600000000000 ns")
             }
             Fault::SlowDisk { factor, .. } if *factor < 2 => {
                 Some("a slow disk's factor must be at least 2")
             }
             Fault::BitRot { bits, .. } if !(1..=MAX_ROTTEN_BITS).contains(bits) => {
-                Some("rot is of at least one bit, and of at most 4096")
+                Some("rot flips at least one bit, and at most 4096")
             }
             Fault::BitRot { files: FileKind::LogEnd, bits, .. }
                 if *bits > MAX_ROTTEN_BITS_AT_LOG_END =>
             {
-                Some("rot at the end of a log is of at most 8 bits")
+                Some("rot at the end of a log flips at most 8 bits")
             }
             Fault::BitRot { files: FileKind::LogSeal, bits, .. } if *bits > 1 => {
-                Some("rot in the last seal of a log is of a single bit: no log survives more there")
+                Some("rot in the last seal of a log flips a single bit: no log survives more there")
             }
             Fault::MisdirectedWrite { files: FileKind::LogEnd | FileKind::LogSeal, .. }
             | Fault::MisdirectedWrite {
@@ -515,7 +515,7 @@ impl ScheduledFault {
             }
         }
         if self.on.as_ref().is_some_and(|trigger| trigger.times == 0) {
-            let reason = "a moment that it waits for is the first one at least: give times from 1";
+            let reason = "a trigger counts its moments from 1: give times from 1";
             return Err(FaultError::Senseless { fault: fault(), reason });
         }
         if self.at < now {

@@ -146,8 +146,8 @@ impl Timers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::crate::clock::DriftPpm;
-    use crate::crate::time::Nanos;
+    use crate::clock::DriftPpm;
+    use crate::time::Nanos;
 
     const TIMER: TimerId = TimerId(3);
 

@@ -250,9 +250,9 @@ impl<O: Into<Op>> FromIterator<O> for Store {
 mod tests {
     use quorate_history::{ClientId, Recorder, Time};
 
+    use super::OperationKind::*;
     use super::*;
     use crate::NoiseSeed;
-    use crate::OperationKind::*;
     use crate::campaign::Failure;
 
     /// Whether the checker accepts a store that forgets all after `forgets_after` of 300

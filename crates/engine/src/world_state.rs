@@ -490,8 +490,9 @@ impl<M: Clone> WorldState<M> {
             );
         }
         for _ in 0..struck.misdirected_reads {
-            let is_it = |fault: &Fault| matches!(fault, Fault::MisdirectedRead { node: n, .. } if *n == node);
-            self.count_first_effect(is_it);
+            self.count_first_effect(
+                |fault| matches!(fault, Fault::MisdirectedRead { node: n, .. } if *n == node),
+            );
         }
         if struck.no_space > 0 {
             self.count_effects(

@@ -111,7 +111,8 @@ impl Failure {
 
     pub(super) fn of_hang(limit: Duration) -> Failure {
         let message = format!(
-            "the run has not ended within {} s of real time; run its seed in a debugger to see the loop",
+            "the run has not ended within {} s of real time; run its seed in a debugger to \
+             see the loop",
             limit.as_secs()
         );
         Failure::new(FailureKind::Storm, HANG, "each step of a run ends", message)

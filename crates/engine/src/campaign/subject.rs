@@ -75,8 +75,8 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     const NAMED_FILES: &'static [(&'static str, &'static str)] = &[];
     /// The usual reasons why two runs of one schedule differ.
     const NONDETERMINISM: &'static str = "the order of a HashMap or HashSet; a real clock; random \
-        numbers that do not come from the seed; threads; real files or sockets; state that outlives \
-        a run, in a static or a thread_local";
+        numbers that do not come from the seed; threads; real files or sockets; state that \
+        outlives a run, in a static or a thread_local";
 
     /// The subject's name, and the seed that generated the schedule.
     fn origin(&self) -> (&str, Seed);

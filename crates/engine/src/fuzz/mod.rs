@@ -14,7 +14,8 @@
 //!
 //! // #[test]
 //! fn my_system_keeps_its_word() {
-//!     Fuzz::of(MySystem::new).servers(3).clients(5).judging(|it| it.seen.into_history()).run(1_000);
+//!     let fuzz = Fuzz::of(MySystem::new).servers(3).clients(5);
+//!     fuzz.judging(|it| it.seen.into_history()).run(1_000);
 //! }
 //! ```
 //!

@@ -78,7 +78,7 @@ fn check_faults(nemesis: &Nemesis) -> Result<(), Misfit> {
     for (kind, count) in faults.clone().counts_mut() {
         if count.most > MAX_FAULTS {
             let path = format!("faults.{}.count", kind.name());
-            return misfit(&path, "so many faults leave nothing to break", "give at most 1000");
+            return misfit(&path, "the number of faults is too large", "give at most 1000");
         }
     }
     for (path, time, most) in fault_times(nemesis) {
@@ -108,7 +108,7 @@ fn check_faults(nemesis: &Nemesis) -> Result<(), Misfit> {
         }
     }
     if faults.bit_rot.as_ref().is_some_and(|kind| kind.bits.least == 0 || kind.bits.most > 64) {
-        return misfit("faults.bit_rot.bits", "rot is of a few bits", "give 1 to 64");
+        return misfit("faults.bit_rot.bits", "rot flips a few bits", "give 1 to 64");
     }
     if faults.slow_disk.as_ref().is_some_and(|kind| kind.factor.least < 2) {
         return misfit(

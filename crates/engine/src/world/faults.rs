@@ -177,7 +177,7 @@ impl<S: System> World<S> {
             | Fault::BitRot { .. }
             | Fault::Intercept { .. }
             | Fault::MisdirectedWrite { .. }
-            | Fault::MisdirectedRead { .. } => unreachable!("{} is no sum", fault.kind()),
+            | Fault::MisdirectedRead { .. } => unreachable!("{} is not additive", fault.kind()),
         }
     }
 

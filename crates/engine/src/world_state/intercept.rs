@@ -34,7 +34,8 @@ impl<M: Clone> WorldState<M> {
     pub(crate) fn intercept_for(&self, envelope: &Envelope<M>, kind: &str) -> Option<usize> {
         let applies = |intercept: &Intercept<M>| {
             let fault = &self.faults[intercept.fault as usize].scheduled.fault;
-            matches!(fault, Fault::Intercept { messages, to, .. } if messages == kind && to.contains(&envelope.to))
+            let Fault::Intercept { messages, to, .. } = fault else { return false };
+            messages == kind && to.contains(&envelope.to)
         };
         let index = self.intercepts.iter().position(applies)?;
         (!self.link(envelope.from, envelope.to).healed).then_some(index)

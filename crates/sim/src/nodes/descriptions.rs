@@ -167,7 +167,7 @@ fn of_frame(frame: &Frame) -> String {
         Frame::Ask(StreamRequest::Identify(_)) => "its token".to_owned(),
         Frame::Ask(StreamRequest::Cancel(watch)) => format!("cancel watch {}", watch.0),
         Frame::Ask(StreamRequest::Progress) => "progress?".to_owned(),
-        Frame::Ask(StreamRequest::Room(_)) => "room for more events".to_owned(),
+        Frame::Ask(StreamRequest::Room(_)) => "credit for more events".to_owned(),
         Frame::Ask(StreamRequest::Close) => "close the stream".to_owned(),
         Frame::Tell(result) => match result.as_ref() {
             Err(error) => format!("error: {error}"),

@@ -53,7 +53,7 @@ impl ClientSession {
         number: u32,
         schedule: &Arc<Schedule>,
     ) -> ClientSession {
-        assert!(number < MAX_SESSIONS_PER_NODE, "others have such numbers for their requests");
+        assert!(number < MAX_SESSIONS_PER_NODE, "the ids of requests would collide");
         ClientSession {
             client,
             timer,
@@ -124,7 +124,7 @@ impl ClientSession {
         recorder: &mut Recorder,
         io: &mut Io<'_>,
     ) {
-        assert!(self.pending.is_none(), "one thing after the other");
+        assert!(self.pending.is_none(), "a session has one request at a time");
         let operation =
             if is_login(&request) { to_login(&request) } else { to_operation(&request) };
         let operation = recorder.invoke(world_time(io.now()), self.client, operation);

@@ -29,8 +29,10 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
         Output::SetTimer(Timer::Compaction) => io.moment(Moment::CompactionStep.name()),
         Output::Disk { operations, .. } => {
             let creates = |files| {
-                let is_there = |op: &DiskOp| matches!(op, DiskOp::Create { file } if file.is_below(&directory(files)));
-                operations.iter().any(is_there)
+                operations.iter().any(|op| match op {
+                    DiskOp::Create { file } => file.is_below(&directory(files)),
+                    _ => false,
+                })
             };
             let view = member.view();
             if view.log.last_index() > view.durable_index {

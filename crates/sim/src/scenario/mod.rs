@@ -152,7 +152,7 @@ impl Scenario {
         let stem = Path::new(file).file_stem().unwrap_or_default();
         let name = stem.to_string_lossy().into_owned();
         if !is_name(&name) {
-            let what = format!("'{name}' is no scenario's name");
+            let what = format!("'{name}' is not a valid scenario name");
             let remedy = "name the file with letters, digits, '-' and '_'".to_owned();
             return Err(document::error_at(file, text, "about", what, remedy).into());
         }

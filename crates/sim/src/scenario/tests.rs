@@ -82,10 +82,10 @@ fn an_error_names_file_line_column_and_remedy() {
 fn every_limit_of_a_value_is_checked() {
     for (text, part) in [
         ("[cluster]\nclients = 0", "without clients"),
-        ("[cluster]\nheartbeat = '0ms'", "heartbeats without a pause"),
-        ("[cluster]\nclient_timeout = '0s'", "no time at all"),
+        ("[cluster]\nheartbeat = '0ms'", "the heartbeat interval is too short"),
+        ("[cluster]\nclient_timeout = '0s'", "client_timeout is too short"),
         ("[cluster]\nwal_segment = '1KiB'", "at least 4KiB"),
-        ("[phases]\nfault_time = '2h'", "no possible length"),
+        ("[phases]\nfault_time = '2h'", "not a valid length"),
         ("[phases]\nevent_budget = 0", "no step"),
         ("[phases]\nfault_time = '1s..2s'", "a range is not possible here"),
         ("[workload]\noperations = 10000", "not possible"),
@@ -101,20 +101,20 @@ fn every_limit_of_a_value_is_checked() {
         ("[faults.crash]\ncount = 1\ndown = '1s'\ntimes = 0", "at least once"),
         ("[faults.disk_full]\ncount = 1\nlasts = '2h'", "too long"),
         ("[faults.bit_rot]\ncount = 1", "'files' is missing"),
-        ("[faults.bit_rot]\ncount = 1\nfiles = ['log']\nbits = '0..3'", "of a few bits"),
+        ("[faults.bit_rot]\ncount = 1\nfiles = ['log']\nbits = '0..3'", "flips a few bits"),
         ("[faults.crash]\ncount = 5000\ndown = '1s'", "at most 1000"),
         ("[faults.crash]\ndown = '1s'", "'count' is missing"),
         ("[faults.clock_jump]\ncount = 1\nby = '10min'", "at most 500s"),
         ("[cluster]\nwal_segment = '2000MiB'", "at most 1024MiB"),
-        ("[cluster]\nread_retry = '0us'", "no time at all"),
+        ("[cluster]\nread_retry = '0us'", "read_retry is too short"),
         ("[swarm]\nintensity = []", "the list is empty"),
         ("[cluster]\nspares = 16", "too many nodes"),
-        ("[membership]\ncount = 200", "no run has time for so many"),
+        ("[membership]\ncount = 200", "no run has time for that many changes"),
         ("[membership]\ngap = '1s'", "'count' is missing"),
         ("[membership]\ncount = 1\ngap = '2min'", "at most 60s"),
         ("[membership]\ncount = 1\nprojects = 'shrnk'", "did you mean 'shrink'?"),
-        ("[transfers]\ncount = 1\nburst = 1000", "no run has time for so many"),
-        ("[snapshots]\nevery = '0..5'", "after no entry at all"),
+        ("[transfers]\ncount = 1\nburst = 1000", "no run has time for that many changes"),
+        ("[snapshots]\nevery = '0..5'", "cannot be 0 entries apart"),
         ("[snapshots]\nevry = 5", "did you mean 'every'?"),
         ("[triggers]\nshare = '20%'\nmoments = 'leader-electd'", "did you mean 'leader-elected'?"),
         ("[triggers]\nshare = '20%'\ntimes = '0..3'", "the first moment is number 1"),
@@ -123,11 +123,11 @@ fn every_limit_of_a_value_is_checked() {
         ("[limits]\nuncommitted_bytes = '1'", "a size in B, KiB or MiB"),
         ("[leases]\nshare = '100%'\nbound = '51%'", "at most 50%"),
         ("[leases]\nbound = '1%'", "'share' is missing"),
-        ("[holders]\nclients = 1\nttl = '0..3'", "sees the end of such a lease"),
+        ("[holders]\nclients = 1\nttl = '0..3'", "too long to expire within a run"),
         ("[holders]\nclients = 65\nttl = 1", "never judged"),
         ("[lockers]\ncount = '0..2'", "give 1 to 20"),
-        ("[lockers]\nttl = 601", "sees the end of such a lease"),
-        ("[auth]\nchanges = 1001", "no run has time for so many"),
+        ("[lockers]\nttl = 601", "too long to expire within a run"),
+        ("[auth]\nchanges = 1001", "no run has time for that many changes"),
     ] {
         let text = format!("about = ''\n{text}");
         let error = refused(&text);
@@ -143,7 +143,7 @@ fn every_limit_of_a_value_is_checked() {
 #[test]
 fn a_scenario_whose_file_name_cannot_name_a_directory_is_refused() {
     let error = Scenario::read(".hidden.toml", "about = 'x'").expect_err("no name");
-    assert!(error.to_string().contains("'.hidden' is no scenario's name"), "{error}");
+    assert!(error.to_string().contains("'.hidden' is not a valid scenario name"), "{error}");
 }
 
 #[test]

@@ -53,7 +53,11 @@ fn check_cluster(spec: &Spec) -> Result<(), Misfit> {
     let what = "without clients nothing is tested, and with too many the history is never judged";
     check_range("cluster.clients", cluster.clients, 1..=MAX_CLIENTS, what)?;
     if cluster.heartbeat < MIN_TIMEOUT {
-        return misfit("cluster.heartbeat", "heartbeats without a pause", "give at least 1ms");
+        return misfit(
+            "cluster.heartbeat",
+            "the heartbeat interval is too short",
+            "give at least 1ms",
+        );
     }
     let timeout = cluster.election_timeout.least;
     if timeout < cluster.heartbeat * 2 {
@@ -75,7 +79,7 @@ fn check_cluster(spec: &Spec) -> Result<(), Misfit> {
     ] {
         if time < MIN_TIMEOUT {
             let path = format!("cluster.{name}");
-            return misfit(&path, format!("{name} is no time at all"), "give at least 1ms");
+            return misfit(&path, format!("{name} is too short"), "give at least 1ms");
         }
     }
     let sizes = [cluster.wal_segment.least, cluster.wal_segment.most];
@@ -95,11 +99,11 @@ fn check_times(spec: &Spec) -> Result<(), Misfit> {
         [("phases.fault_time", phases.fault_time), ("phases.live_within", phases.live_within)]
     {
         if time == Nanos::ZERO || time > MAX_DURATION {
-            return misfit(path, format!("{time} is no possible length"), "give up to 1h, not 0");
+            return misfit(path, format!("{time} is not a valid length"), "give up to 1h, not 0");
         }
     }
     if phases.event_budget == 0 {
-        return misfit("phases.event_budget", "no step may be taken", "give some 1000000");
+        return misfit("phases.event_budget", "the budget allows no steps", "give about 1000000");
     }
     let cluster = &spec.cluster;
     for (path, time) in [
@@ -150,7 +154,7 @@ fn check_links(spec: &Spec) -> Result<(), Misfit> {
 
 fn check_limits(spec: &Spec) -> Result<(), Misfit> {
     if let Some(snapshots) = &spec.snapshots {
-        let what = "a snapshot after no entry at all";
+        let what = "snapshots cannot be 0 entries apart";
         check_range("snapshots.every", snapshots.every, 1..=u32::MAX, what)?;
     }
     if let Some(quota) = &spec.quota {

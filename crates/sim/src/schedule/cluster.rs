@@ -139,7 +139,7 @@ impl ClusterPlan {
             ("retention_ns", self.retention.unwrap_or(MIN_TIMEOUT)),
         ] {
             if time < MIN_TIMEOUT {
-                return Err(format!("{name} of {time} leaves no time at all: give at least 1000"));
+                return Err(format!("{name} of {time} is too short: give at least 1000"));
             }
         }
         if !WAL_SEGMENT_BYTES.contains(&self.wal_segment_bytes) {

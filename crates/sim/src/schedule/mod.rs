@@ -138,7 +138,7 @@ impl Schedule {
         let name = &self.scenario;
         if !is_name(name) {
             return Err(format!(
-                "'{name}' is no scenario's name: use letters, digits, '-' and '_'"
+                "'{name}' is not a valid scenario name: use letters, digits, '-' and '_'"
             ));
         }
         let too_many = plan.members > 99 || plan.spares > 99 || self.clients.len() > 999;
@@ -182,8 +182,8 @@ impl Schedule {
         for fault in &self.phases.at_rest {
             if !fault.strikes_at_rest() {
                 return Err(format!(
-                    "phases.at_rest: '{fault}' cannot strike a cluster at rest: crash, power_loss, bit_rot \
-                     and misdirected_read can"
+                    "phases.at_rest: '{fault}' cannot strike a cluster at rest: crash, \
+                     power_loss, bit_rot and misdirected_read can"
                 ));
             }
             let planned = ScheduledFault { at: WorldTime::ZERO, on: None, fault: fault.clone() };

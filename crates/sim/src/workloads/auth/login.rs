@@ -98,7 +98,7 @@ impl Login {
                     response: AuthResponse::Password { hash: Some(hash), revision },
                     ..
                 } => {
-                    let name = self.user.clone().expect("who logs in has a name");
+                    let name = self.user.clone().expect("a client that logs in has a user");
                     let password = password(&name, u32::from(self.has_other_password));
                     if !passwords::verify(&password, hash) {
                         io.mark("password-refused");

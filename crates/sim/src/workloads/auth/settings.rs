@@ -35,5 +35,10 @@ fn now_and_then() -> Within<Nanos> {
 
 pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     let Some(auth) = &spec.auth else { return Ok(()) };
-    check_range("auth.changes", auth.changes, 0..=MAX_CHANGES, "no run has time for so many")
+    check_range(
+        "auth.changes",
+        auth.changes,
+        0..=MAX_CHANGES,
+        "no run has time for that many changes",
+    )
 }

@@ -299,7 +299,11 @@ impl FromStr for PlannedOperation {
         let member =
             NodeId::parse(member).ok_or_else(|| error("its second word is a member like n2"))?;
         let action = parse_action(&words[2..]).ok_or_else(|| {
-            error("the action is none that there is, or its arguments are not keys (k1), values (v1; v1+2048 with that many zeros, at most 1048576), leases (l1) and numbers in its order")
+            error(
+                "the action is unknown, or its arguments are not keys (k1), values (v1; \
+                 v1+2048 with that many zeros, at most 1048576), leases (l1) and numbers \
+                 in its order",
+            )
         })?;
         Ok(PlannedOperation { think: Nanos::from_micros(u64::from(think)), member, action })
     }

@@ -32,7 +32,7 @@ pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
 
 pub(super) fn check_ttl(path: &str, ttl: Within<u32>) -> Result<(), Misfit> {
     if ttl.least == 0 || ttl.most > MAX_TTL {
-        let what = "no run sees the end of such a lease";
+        let what = "the TTL is 0, or too long to expire within a run";
         return misfit(path, what, format!("give 1 to {MAX_TTL} seconds"));
     }
     Ok(())

@@ -284,7 +284,7 @@ impl LockerNode {
                 Step::Done(Ok(place)) => self.hold(place, run, io),
                 Step::Done(Err(error)) => {
                     io.mark("lock-lost-in-the-row");
-                    let operation = self.operation.take().expect("it wants a lock");
+                    let operation = self.operation.take().expect("a Lock is pending");
                     run.recorder.fail(world_time(io.now()), operation, error.to_string());
                     self.rest(BACKOFF, io);
                 }
@@ -297,7 +297,7 @@ impl LockerNode {
                 Step::Ask(request) => self.request(request, run, io),
                 Step::Wait(_) => unreachable!("a release needs no watch"),
                 Step::Done(result) => {
-                    let operation = self.operation.take().expect("it gives a lock back");
+                    let operation = self.operation.take().expect("an Unlock is pending");
                     let now = world_time(io.now());
                     match result {
                         Ok(()) => {
@@ -395,7 +395,7 @@ impl LockerNode {
                 if value.is_some() && self.observed != value {
                     assert!(
                         news.is_some(),
-                        "an observer is not told what the leader says: {value:?}"
+                        "an observer missed the leader's proclamation: {value:?}"
                     );
                     self.observed = value;
                 }
@@ -444,7 +444,7 @@ impl LockerNode {
         }
         io.cancel_timer(GIVE_UP);
         self.held_since_heal |= run.phase.is_healed();
-        let operation = self.operation.take().expect("it wants a lock");
+        let operation = self.operation.take().expect("a Lock is pending");
         let response = EtcdResponse::Lock(LockResponse { key: Some(Data::from(&place.key[..])) });
         let answer = EtcdResult { response, ..self.header.clone() };
         run.recorder.ok(world_time(io.now()), operation, answer);
@@ -537,7 +537,7 @@ impl LockerNode {
         self.stop_waiting("it lost patience", run, io);
         let Some(key) = key else { return self.rest(BACKOFF, io) };
         io.mark("lock-given-up-in-the-row");
-        let operation = self.operation.take().expect("it wants a lock");
+        let operation = self.operation.take().expect("a Lock is pending");
         run.recorder.info(world_time(io.now()), operation, "it lost patience");
         self.release(key.clone(), Departure::unlock(key), run, io);
     }

@@ -76,7 +76,7 @@ pub enum MemberChange {
 
 /// Why a line is not a [`PlannedChange`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("'{text}' is nothing that the operator does: {reason}")]
+#[error("'{text}' is not an action of the operator: {reason}")]
 pub struct ChangeTextError {
     text: String,
     reason: &'static str,
@@ -185,8 +185,8 @@ impl FromStr for PlannedChange {
             error(
                 "write add-learner, add-voter, promote, demote, remove, transfer or replace-disk \
                  with a member (n5), change or change-explicit with one or more of +n5 (votes), \
-                 ~n5 (learns) and -n5 (leaves), transfer-any or administer with a number, false-alarm \
-                 or leave",
+                 ~n5 (learns) and -n5 (leaves), transfer-any or administer with a number, \
+                 false-alarm or leave",
             )
         })?;
         Ok(PlannedChange { not_before: Nanos::from_micros(micros), action })
@@ -272,7 +272,7 @@ mod tests {
             ("5us replace n5", "replace-disk"),
         ] {
             let error = text.parse::<PlannedChange>().expect_err(text).to_string();
-            assert!(error.contains("is nothing that the operator does: "), "{error}");
+            assert!(error.contains("is not an action of the operator: "), "{error}");
             assert!(error.contains(says), "{error}");
         }
     }

@@ -115,7 +115,7 @@ pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
     ];
     for (path, count) in counts {
         let Some(count) = count else { continue };
-        check_range(path, count, 0..=MAX_CHANGES, "no run has time for so many")?;
+        check_range(path, count, 0..=MAX_CHANGES, "no run has time for that many changes")?;
     }
     let longest_gap = Nanos::from_secs(60);
     if spec.membership.as_ref().is_some_and(|membership| membership.gap.most > longest_gap) {

@@ -166,7 +166,10 @@ impl WatcherNode {
             let next = self.watches[at].next.map_or("nothing".to_owned(), |next| {
                 format!("only what is before revision {next}")
             });
-            format!("watch {at} of watcher {} was told {next}, not all up to {through}", self.index)
+            format!(
+                "watch {at} of watcher {} has received {next}, not all up to {through}",
+                self.index
+            )
         })
     }
 
@@ -249,12 +252,12 @@ impl WatcherNode {
         watch.operation = Some(run.recorder.invoke(now, client, to_watch(&watch.request)));
         watch.next = watch.request.start;
         let create = StreamRequest::Create(watch.request.clone());
-        self.connection.as_mut().expect("it is connected").unconfirmed.push_back(at);
+        self.connection.as_mut().expect("the watcher is connected").unconfirmed.push_back(at);
         self.send(Frame::Ask(create), io);
     }
 
     fn send(&mut self, frame: Frame, io: &mut Io<'_>) {
-        self.connection.as_mut().expect("it is connected").stream.send(frame, io);
+        self.connection.as_mut().expect("the watcher is connected").stream.send(frame, io);
     }
 
     /// Pings the member, or leaves it if it is silent or was removed.
@@ -327,7 +330,7 @@ impl WatcherNode {
     }
 
     fn handle_error(&mut self, error: Error, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
-        let member = self.connection.as_ref().expect("it is connected").stream.member();
+        let member = self.connection.as_ref().expect("the watcher is connected").stream.member();
         self.reconnect("the member ended the stream", run, io);
         if self.session.log_in(member, error, run.recorder, io) {
             io.cancel_timer(CONNECT);
@@ -346,7 +349,7 @@ impl WatcherNode {
         {
             return self.handle_error(Error::Auth(AuthError::InvalidToken), run, io);
         }
-        let connection = self.connection.as_mut().expect("it is connected");
+        let connection = self.connection.as_mut().expect("the watcher is connected");
         let plan = &self.schedule.watchers[self.index];
         let (piece, before) = (u64::from(plan.piece.min(plan.room).max(1)), connection.unread);
         connection.unread += response.size() as u64;
@@ -354,11 +357,11 @@ impl WatcherNode {
             io.set_timer(READ, plan.reading);
         }
         if response.news == WatchNews::Created {
-            let at = connection.unconfirmed.pop_front().expect("it was asked for");
+            let at = connection.unconfirmed.pop_front().expect("the watch was requested");
             connection.ids.insert(response.watch, at);
         }
         if let (WatchId::ALL, WatchNews::Canceled(reason)) = (response.watch, &response.news) {
-            let at = connection.unconfirmed.pop_front().expect("it was asked for");
+            let at = connection.unconfirmed.pop_front().expect("the watch was requested");
             return self.refuse_watch(at, *reason, run, io);
         }
         let concerned: Vec<usize> = match response.watch {
@@ -405,7 +408,7 @@ impl WatcherNode {
     ) {
         assert_eq!(reason, CancelReason::NotPermitted, "a planned watch is a possible one");
         io.mark("watch-not-permitted");
-        let operation = self.watches[at].operation.take().expect("it was asked for");
+        let operation = self.watches[at].operation.take().expect("the watch was requested");
         run.recorder.info(world_time(io.now()), operation, "the watch was refused");
     }
 
@@ -417,7 +420,7 @@ impl WatcherNode {
         run: &mut ClientContext<'_>,
         io: &mut Io<'_>,
     ) {
-        let connection = self.connection.as_mut().expect("it is connected");
+        let connection = self.connection.as_mut().expect("the watcher is connected");
         connection.ids.remove(&reply.response.watch);
         let is_leaving = connection.is_leaving;
         let watch = &mut self.watches[at];

@@ -118,7 +118,7 @@ impl FromStr for PlannedWatch {
     fn from_str(text: &str) -> Result<PlannedWatch, String> {
         let wrong = |what: &str| {
             format!(
-                "'{text}' is no watch: {what}; write it like 'k1..k4 back 12 prev_kv no_put', with \
+                "'{text}' is not a watch: {what}; write it like 'k1..k4 back 12 prev_kv no_put', with \
                  one key, two of them or 'all', and 'now', 'back' or 'ahead'"
             )
         };

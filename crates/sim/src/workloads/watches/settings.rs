@@ -50,11 +50,11 @@ pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
         check_range(&format!("watchers.{name}"), number, 1..=max, what)?;
     }
     if watchers.room.least.0 < MIN_CREDIT_BYTES {
-        let what = "a watcher that can take next to nothing is told nothing";
+        let what = "a watcher with so little flow-control credit receives nothing";
         return misfit("watchers.room", what, format!("give at least {MIN_CREDIT_BYTES}B"));
     }
     if watchers.stays.least < spec.cluster.client_timeout {
-        let what = "watchers that leave at once are told nothing";
+        let what = "watchers that leave so soon receive nothing";
         return mismatch(
             "watchers.stays",
             &["cluster.client_timeout"],

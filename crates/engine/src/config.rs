@@ -3,12 +3,12 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::clock::DriftPpm;
-use super::disk::DiskConfig;
-use super::network::NetworkConfig;
-use super::stream::NoiseSeed;
-use super::system::NodeId;
-use super::time::SignedNanos;
+use crate::clock::DriftPpm;
+use crate::disk::DiskConfig;
+use crate::ids::NodeId;
+use crate::network::NetworkConfig;
+use crate::random_stream::NoiseSeed;
+use crate::time::SignedNanos;
 
 /// One node's machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +69,7 @@ pub enum ConfigError {
         /// The clock's drift.
         drift: DriftPpm,
     },
-    /// A clock's offset that is too large to be told from an error of units.
+    /// A clock offset so large that its unit is probably wrong.
     #[error("the clock of {node} is off by {offset}; at most 500 s in either direction make sense")]
     Offset {
         /// The node whose clock it is.
@@ -78,7 +78,7 @@ pub enum ConfigError {
         offset: SignedNanos,
     },
     /// A rate is above a million parts per million.
-    #[error("{field} is {ppm} ppm; the most there is is 1000000 ppm (all of them)")]
+    #[error("{field} is {ppm} ppm; the maximum is 1000000 ppm (100 %)")]
     Rate {
         /// The field that holds the rate.
         field: &'static str,
@@ -93,7 +93,7 @@ impl WorldConfig {
     /// # Errors
     /// The first value that makes no sense.
     pub fn check(&self) -> Result<(), ConfigError> {
-        const FARTHEST_OFFSET_NS: u64 = 500_000_000_000;
+        const MAX_OFFSET_NS: u64 = 500_000_000_000;
         if self.nodes.is_empty() {
             return Err(ConfigError::NoNodes);
         }
@@ -103,7 +103,7 @@ impl WorldConfig {
                 return Err(ConfigError::Drift { node, drift });
             }
             let offset = config.clock_offset;
-            if offset.as_nanos().unsigned_abs() > FARTHEST_OFFSET_NS {
+            if offset.as_nanos().unsigned_abs() > MAX_OFFSET_NS {
                 return Err(ConfigError::Offset { node, offset });
             }
         }

@@ -3,7 +3,7 @@
 use std::fmt::{self, Write as _};
 use std::hash::Hasher;
 
-use super::trace::TraceHash;
+use crate::trace::TraceHash;
 
 /// Feeds `#[derive(Hash)]` into the engine's hash, which is the same on every machine and in every
 /// process (the standard library's hasher is not promised to be).
@@ -56,7 +56,7 @@ impl Hasher for DigestHasher {
     }
 }
 
-/// The digest of a value's `{:?}`, without a text in between.
+/// The digest of a value's `{:?}`, without allocating a string.
 pub(crate) fn digest_of_text(value: &impl fmt::Debug) -> u64 {
     struct Text(DigestHasher);
     impl fmt::Write for Text {

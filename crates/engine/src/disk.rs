@@ -3,17 +3,18 @@
 //! Batches are carried out one after the other, their operations in order and spread over the
 //! batch's latency. Nothing inside the world can see the contents between two operations, so the
 //! operations are carried out lazily: all of them when the batch completes, or, when a crash cuts
-//! in, those whose time had come. What a disk stores and what it loses at a power cut is the
-//! business of [`MemDisk`].
+//! in, those whose time had come. [`MemDisk`] decides what a disk stores, and what a power loss
+//! takes.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use quorate_vfs::{DiskError, DiskFailure, DiskOp, DiskPath, MemDisk, PowerLoss, ReadDisk as _};
 use serde::{Deserialize, Serialize};
 
-use super::stream::{NoiseSeed, Stream, scale, scale_u32};
-use super::system::{Exposed, NodeId};
-use super::time::{Nanos, WorldTime};
+use crate::fault::Exposed;
+use crate::ids::NodeId;
+use crate::random_stream::{NoiseSeed, Stream, scale, scale_u32};
+use crate::time::{Nanos, WorldTime};
 
 /// How long a disk takes.
 ///
@@ -22,7 +23,7 @@ use super::time::{Nanos, WorldTime};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DiskConfig {
-    /// The time of an operation that is no sync.
+    /// The latency of any operation other than a sync.
     #[serde(rename = "write_ns")]
     pub write: Nanos,
     /// The time of a sync.
@@ -52,7 +53,7 @@ impl Default for DiskConfig {
 }
 
 /// A write error strikes one of this many operations: a batch or two has about as many.
-const NEXT_OPERATIONS: u64 = 6;
+const WRITE_ERROR_WINDOW: u64 = 6;
 /// The distance of bits that rot together: a prime, so that they lie in several bytes.
 const ROT_STRIDE_BITS: u64 = 11;
 
@@ -66,14 +67,14 @@ struct Batch {
 
 /// The batch at the front of the queue, once its time is known.
 #[derive(Clone, Copy, Debug)]
-struct Running {
+struct RunningBatch {
     since: WorldTime,
     takes: Nanos,
 }
 
 /// The operations in the queue that a crash left undone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Cut {
+pub(crate) struct CancelledOperations {
     /// Operations that will never be carried out.
     pub(crate) operations: u64,
 }
@@ -83,11 +84,11 @@ pub(crate) struct Cut {
 pub(crate) struct Completion {
     pub(crate) token: u64,
     pub(crate) result: Result<(), DiskError>,
-    /// The operation that failed, and all behind it in the queue.
+    /// The number of operations not executed: the failed one, and all that were queued after it.
     pub(crate) undone: u64,
 }
 
-/// Tells completions of the present queue from those of a queue that a crash has emptied.
+/// Distinguishes completions of the current queue from those of a queue that a crash has emptied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DiskEpoch(u32);
 
@@ -96,7 +97,7 @@ pub(crate) struct DiskEpoch(u32);
 pub(crate) struct NodeDisk {
     contents: MemDisk,
     queue: VecDeque<Batch>,
-    running: Option<Running>,
+    running: Option<RunningBatch>,
     epoch: DiskEpoch,
     latency: Stream,
     crash: Stream,
@@ -165,7 +166,7 @@ impl NodeDisk {
         let nominal = nominal.fold(Nanos::ZERO, Nanos::saturating_add);
         let takes = nominal.saturating_add(config.variation(batch.bits)).as_nanos();
         let takes = Nanos::from_nanos(takes.saturating_mul(factor));
-        self.running = Some(Running { since: now, takes });
+        self.running = Some(RunningBatch { since: now, takes });
         Some((now.saturating_add(takes), self.epoch))
     }
 
@@ -184,9 +185,9 @@ impl NodeDisk {
         })
     }
 
-    /// Makes one of the running batch's writes in a directory land elsewhere: at a random exposed
-    /// place, and no further than to the end of that exposed part. Returns whether there is such a
-    /// place. The bytes reach the medium at once, since no process will sync them there.
+    /// Redirects one of the running batch's writes in `dir` to a random exposed offset, truncated
+    /// at the end of that exposed part. Returns whether it did. The bytes are durable at once,
+    /// since no process will sync them there.
     pub(crate) fn misdirect_write(&mut self, dir: &DiskPath, exposed: &[Exposed]) -> bool {
         let (which, place) = (self.damage.next_u64(), self.damage.next_u64());
         let batch = self.queue.front_mut().expect("a batch is running");
@@ -253,7 +254,7 @@ impl NodeDisk {
 
     /// Kills the process at `now`. Of the running batch, the operations whose time has passed are
     /// carried out, and a coin decides about the one in the middle. The rest is forgotten.
-    pub(crate) fn cut(&mut self, config: &DiskConfig, now: WorldTime) -> Cut {
+    pub(crate) fn cut(&mut self, config: &DiskConfig, now: WorldTime) -> CancelledOperations {
         let coin = self.crash.chance(500_000);
         let mut operations = self.queue.iter().map(|batch| batch.operations.len() as u64).sum();
         if let (Some(running), Some(batch)) = (self.running, self.queue.front()) {
@@ -263,7 +264,8 @@ impl NodeDisk {
             let takes = u128::from(running.takes.as_nanos());
             let mut before = 0;
             for (operation, cost) in batch.operations.iter().zip(costs()) {
-                // The operation's share of the batch's time begins and ends here; times `total`.
+                // The operation's start and end within the batch's time, both multiplied by
+                // `total`.
                 let begins = before * takes;
                 before += u128::from(cost.as_nanos());
                 let done = before * takes <= passed * total;
@@ -281,11 +283,11 @@ impl NodeDisk {
         self.queue.clear();
         self.running = None;
         self.epoch = DiskEpoch(self.epoch.0.wrapping_add(1));
-        Cut { operations }
+        CancelledOperations { operations }
     }
 
-    /// Cuts the machine's power: chance keeps some of what was not synced. Each power loss has its
-    /// own random stream, since the number of draws depends on what was not synced.
+    /// Cuts the machine's power: a random part of the unsynced data survives. Each power loss has
+    /// its own random stream, since the number of draws depends on what was not synced.
     pub(crate) fn power_loss(&mut self) -> PowerLoss {
         let node = u64::from(self.node.0);
         let mut chance = Stream::new(self.seed, "power loss", node, self.power_losses);
@@ -295,7 +297,8 @@ impl NodeDisk {
 
     /// Makes one of the next operations fail.
     pub(crate) fn fail_operation(&mut self) {
-        let (after, spared) = (self.failure.below(NEXT_OPERATIONS) as u32, self.failure.next_u64());
+        let (after, spared) =
+            (self.failure.below(WRITE_ERROR_WINDOW) as u32, self.failure.next_u64());
         self.contents.arm(DiskFailure::Operation { after, spared });
     }
 
@@ -305,8 +308,8 @@ impl NodeDisk {
         self.contents.arm(DiskFailure::Sync { spared });
     }
 
-    /// Misdirects the process's next read in a directory. A second call before that read changes nothing: such a
-    /// disk does not go wrong twice in a row.
+    /// Misdirects the process's next read in a directory. A second call before that read changes
+    /// nothing: such a disk does not go wrong twice in a row.
     pub(crate) fn misdirect_read(&mut self, dir: DiskPath) {
         let place = self.failure.next_u64();
         let is_armed = self.misreads.iter().any(|failure| {
@@ -319,12 +322,12 @@ impl NodeDisk {
 
     /// Arms the misdirected reads before the process reads, so that only its reads go astray and
     /// not those of observers.
-    pub(crate) fn process_reads(&mut self) {
+    pub(crate) fn arm_misdirected_reads(&mut self) {
         self.misreads.drain(..).for_each(|failure| self.contents.arm(failure));
     }
 
     /// Disarms the misdirected reads that are left, now that the process has read what it wanted.
-    pub(crate) fn process_has_read(&mut self) {
+    pub(crate) fn disarm_misdirected_reads(&mut self) {
         self.misreads = self.contents.disarm_reads();
     }
 
@@ -378,7 +381,7 @@ impl DiskConfig {
         let pick = (bits >> 32) as u32;
         let threshold = (u64::from(self.tail_ppm) << 32) / 1_000_000;
         let in_tail = u64::from(pick) < threshold;
-        // Below its threshold the pick is uniform again, and tells how far out it lies.
+        // Below the threshold `pick` is still uniform, so it also gives the tail's length.
         let tail = if in_tail { self.tail.as_nanos() * u64::from(pick) / threshold } else { 0 };
         Nanos::from_nanos(jitter).saturating_add(Nanos::from_nanos(tail))
     }

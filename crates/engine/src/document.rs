@@ -1,9 +1,8 @@
-//! TOML documents that people write: this module reads them, and its errors name the place and the
-//! remedy.
+//! Reads TOML documents, with errors that name the location and the remedy.
 //!
 //! Scenarios, repro files and the files of other subjects share this module. It knows none of them.
 
-mod mistakes;
+mod all_errors;
 
 use std::fmt;
 use std::ops::Range;
@@ -12,14 +11,14 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
-pub use mistakes::{Misfit, misfit, mismatch, read_all};
+pub use all_errors::{Misfit, misfit, mismatch, read_all};
 
-/// A mistake in a document, with its place and its remedy.
+/// A mistake in a document, with its location and its remedy.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{place}: {what}; {remedy}")]
 pub struct DocumentError {
-    /// The place of the mistake.
-    pub place: Place,
+    /// The location of the mistake.
+    pub place: Location,
     /// The mistake.
     pub what: String,
     /// The remedy.
@@ -28,9 +27,9 @@ pub struct DocumentError {
     pub others: Vec<DocumentError>,
 }
 
-/// A place in a text file.
+/// A location in a text file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct Location {
     /// The file, by the name that the caller gave.
     pub file: String,
     /// The line, counted from 1.
@@ -39,18 +38,22 @@ pub struct Place {
     pub column: usize,
 }
 
-impl fmt::Display for Place {
+/// The old name of [`Location`].
+#[deprecated(note = "use `Location`")]
+pub type Place = Location;
+
+impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}:{}", self.file, self.line, self.column)
     }
 }
 
-impl Place {
-    /// The place of the byte `offset` in `text`.
-    fn of_offset(file: &str, text: &str, offset: usize) -> Place {
+impl Location {
+    /// The location of the byte `offset` in `text`.
+    fn of_offset(file: &str, text: &str, offset: usize) -> Location {
         let before = text.get(..offset).unwrap_or(text);
         let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
-        Place {
+        Location {
             file: file.to_owned(),
             line: before.matches('\n').count() + 1,
             column: before[line_start..].chars().count() + 1,
@@ -66,7 +69,7 @@ pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentEr
         let offset = error.span().map_or(0, |span: Range<usize>| span.start);
         let (what, remedy) = explain(error.message());
         DocumentError {
-            place: Place::of_offset(file, text, offset),
+            place: Location::of_offset(file, text, offset),
             what,
             remedy,
             others: Vec::new(),
@@ -76,11 +79,16 @@ pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentEr
 
 /// An error about the value at `path` (its tables' names and its own, joined by dots).
 ///
-/// The error points at the innermost part of the path that is written down, since the wrong value may
-/// be a default.
+/// The error points at the innermost part of the path that is written down, since the wrong value
+/// may be a default.
 pub fn error_at(file: &str, text: &str, path: &str, what: String, remedy: String) -> DocumentError {
     let offset = offset_of(text, path);
-    DocumentError { place: Place::of_offset(file, text, offset), what, remedy, others: Vec::new() }
+    DocumentError {
+        place: Location::of_offset(file, text, offset),
+        what,
+        remedy,
+        others: Vec::new(),
+    }
 }
 
 fn offset_of(text: &str, path: &str) -> usize {
@@ -100,11 +108,11 @@ fn offset_of(text: &str, path: &str) -> usize {
     offset
 }
 
-const MISSING: &str = "the field '";
+const MISSING_FIELD_PREFIX: &str = "the field '";
 
-/// The name in the message that a field is missing.
+/// Extracts the field's name from a message about a missing field.
 fn missing_field(what: &str) -> Option<&str> {
-    what.strip_prefix(MISSING)?.strip_suffix("' is missing")
+    what.strip_prefix(MISSING_FIELD_PREFIX)?.strip_suffix("' is missing")
 }
 
 /// Splits a parser's message into the mistake and the remedy.
@@ -115,7 +123,7 @@ fn explain(message: &str) -> (String, String) {
         return (format!("unknown {noun} '{unknown}'"), remedy_for_unknown(unknown, known));
     }
     if let (true, [missing, ..]) = (message.starts_with("missing field"), names.as_slice()) {
-        return (format!("{MISSING}{missing}' is missing"), "add it".to_owned());
+        return (format!("{MISSING_FIELD_PREFIX}{missing}' is missing"), "add it".to_owned());
     }
     if let Some((what, remedy)) = message.split_once("; ") {
         return (what.to_owned(), remedy.to_owned());
@@ -132,7 +140,7 @@ fn explain(message: &str) -> (String, String) {
     (what, "correct the TOML at this place".to_owned())
 }
 
-/// What to do about a name that is none of the known ones.
+/// The remedy for an unknown name.
 pub(crate) fn remedy_for_unknown(unknown: &str, known: &[&str]) -> String {
     let list = known.join(", ");
     match quorate_history::closest(unknown, known.iter().copied()) {

@@ -2,63 +2,76 @@
 //!
 //! The engine knows no Raft and no etcd: any [`System`] can live in its [`World`]. A run is a
 //! function of the [`WorldConfig`], the system and the list of [`ScheduledFault`]s. It owns time,
-//! chance and every fault; a run never reads a clock, starts a thread or touches a file, and it decides
-//! nothing that depends on an address or on the order of a hash.
+//! chance and every fault; a run never reads a clock, starts a thread or touches a file, and it
+//! decides nothing that depends on an address or on the order of a hash.
 //!
-//! Around the world, the [`nemesis`] draws faults and a [`workload`] draws operations. A [`campaign`]
-//! runs many seeds of any subject, and reports a failure. [`fuzz`] does that for a system in one call,
-//! and [`service`] for a replicated store of which you write only the server.
+//! Around the world, the [`nemesis`] draws faults and a [`workload`] draws operations. A
+//! [`campaign`] runs many seeds of any subject, and reports a failure. [`fuzz`] does that for a
+//! system in one call, and [`service`] for a replicated store of which you write only the server.
+//!
+//! | part | modules |
+//! | --- | --- |
+//! | a system's interface | `system`, `process_io`, `step`, `ids` |
+//! | the event loop | `world`, `world_state`, `event_queue`, `config` |
+//! | simulated hardware | `network`, `disk`, `clock`, `timers`, `time` |
+//! | randomness and faults | `seed`, `random_stream`, `fault`, [`nemesis`] |
+//! | the record of a run | [`trace`], `digest`, `counters` |
+//! | many runs | [`campaign`], `minimize`, [`panics`], [`stopwatch`] |
+//! | tests of your own system | [`fuzz`], [`service`], [`workload`] |
+//! | input files | [`document`], [`quantity`], [`files`] |
 
 pub mod campaign;
 mod clock;
 mod config;
-mod connections;
-mod core;
 mod counters;
+mod deprecated;
 mod digest;
 mod disk;
 pub mod document;
+mod event_queue;
 mod fault;
 pub mod files;
 pub mod fuzz;
-mod intercept;
-mod io;
+mod ids;
 mod minimize;
 pub mod nemesis;
 mod network;
 pub mod panics;
+mod process_io;
 pub mod quantity;
-mod queue;
+mod random_stream;
 mod seed;
 pub mod service;
+mod step;
 pub mod stopwatch;
-mod stream;
 mod system;
 mod time;
 mod timers;
 pub mod trace;
-mod trigger;
 pub mod workload;
 mod world;
+mod world_state;
 
 pub use clock::{Clock, DriftPpm};
 pub use config::{ConfigError, NodeConfig, WorldConfig};
 pub use counters::{Count, Counters};
+pub use deprecated::*;
 pub use digest::DigestHasher;
 pub use disk::DiskConfig;
-pub use fault::MOST_ROTTEN_BITS_AT_THE_END;
-pub use fault::{Fault, FaultError, FileKind, ScheduledFault};
-pub use io::Io;
+pub use event_queue::EventQueue;
+pub use fault::MAX_ROTTEN_BITS_AT_LOG_END;
+pub use fault::{Exposed, Fault, FaultError, FileKind, ScheduledFault, Trigger};
+pub use ids::{NodeId, TimerId};
 pub use minimize::minimize;
-pub use network::{Fate, NetworkConfig, Noise};
-pub use queue::EventQueue;
+pub use network::{Delivery, NetworkConfig, Noise};
+pub use process_io::Io;
+pub use random_stream::scale;
+pub use random_stream::{NoiseSeed, Stream};
 pub use seed::{Seed, SeedError};
-pub use stream::scale;
-pub use stream::{NoiseSeed, Stream};
-pub use system::{Cause, Exposed, Input, NoStart, NodeId, Step, System, TimerId, View};
+pub use step::{Cause, Step};
+pub use system::{Input, NoStart, System, View};
 pub use time::{LocalTime, Nanos, SignedNanos, WorldTime};
 pub use trace::TraceHash;
-pub use trigger::Trigger;
 pub use world::{Stop, World};
 
 /// The crates for histories, their checker, and disks, so that a system in a world needs no

@@ -1,7 +1,7 @@
-//! Decides by chance what happens to one message.
+//! Draws the delay, loss and duplication of each message.
 //!
 //! Every message of a link takes four words of that link's own stream, whatever happens to it, so
-//! the n-th message of a link always draws the same. This module decides a message's fate from
+//! the n-th message of a link always draws the same. This module decides a message's delivery from
 //! those words and the rates in force. It never reads the message, and it does not know blocked
 //! links: the world drops such messages after their draw.
 
@@ -9,9 +9,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::stream::{NoiseSeed, Stream, scale_u32};
-use super::system::NodeId;
-use super::time::{Nanos, WorldTime};
+use crate::ids::NodeId;
+use crate::random_stream::{NoiseSeed, Stream, scale_u32};
+use crate::time::{Nanos, WorldTime};
 
 /// Rates and delays of a network.
 ///
@@ -21,7 +21,7 @@ use super::time::{Nanos, WorldTime};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct NetworkConfig {
-    /// The least time that a message takes.
+    /// The minimum latency of a message.
     #[serde(rename = "base_ns")]
     pub base: Nanos,
     /// The width of the usual variation on top of it.
@@ -47,15 +47,15 @@ pub struct NetworkConfig {
     /// election timeout.
     #[serde(rename = "replay_ns")]
     pub replay: Nanos,
-    /// Messages are sent on connections, as TCP has them: those of a link arrive in the order in which they were
-    /// sent, and none reaches a process that was started after it was sent.
+    /// Messages are sent on connections, as TCP has them: those of a link arrive in the order in
+    /// which they were sent, and none reaches a process that was started after it was sent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub connections: bool,
 }
 
 impl NetworkConfig {
-    /// The default network as it is seen through TCP: nothing is lost, or comes twice, or long after, or overtakes
-    /// anything, while both sides run and reach each other.
+    /// The default network as it is seen through TCP: nothing is lost, or comes twice, or long
+    /// after, or overtakes anything, while both sides run and reach each other.
     #[must_use]
     pub fn connections() -> NetworkConfig {
         NetworkConfig {
@@ -70,7 +70,7 @@ impl NetworkConfig {
 }
 
 impl Default for NetworkConfig {
-    /// A data centre on a usual day: half a millisecond, rare losses, no mischief.
+    /// A data centre on a usual day: half a millisecond, rare losses, no faults.
     fn default() -> NetworkConfig {
         NetworkConfig {
             base: Nanos::from_micros(200),
@@ -144,70 +144,71 @@ impl fmt::Display for Noise {
     }
 }
 
-/// The fate of one message.
+/// How the network delivers one message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Fate {
-    /// The delay after which it arrives; `None` when it is lost.
+pub struct Delivery {
+    /// The delay after which the message arrives; `None` when it is lost.
     pub arrives: Option<Nanos>,
     /// The delay of a second copy.
     pub duplicate: Option<Nanos>,
     /// The delay of a copy that comes long after.
     pub replay: Option<Nanos>,
-    /// Whether it was held back.
+    /// Whether the message is held back, so that later ones overtake it.
     pub held_back: bool,
 }
 
 impl NetworkConfig {
-    /// The fate that the drawn bits give a message under `noise`.
+    /// The delivery that the drawn bits give a message under `noise`.
     ///
     /// The four words decide loss, copies, jitter and delays. The delays of rare cases (a message
     /// that is held back, a late copy) are mixed out of the same words instead of being drawn, so
     /// that every message takes equally many.
-    pub fn fate(&self, bits: u128, noise: Noise) -> Fate {
+    pub fn delivery(&self, bits: u128, noise: Noise) -> Delivery {
         let words = [bits as u32, (bits >> 32) as u32, (bits >> 64) as u32, (bits >> 96) as u32];
         let picks = |word: u32| scale_u32(word, 1_000_000);
         let jitter = scale_u32(words[2], self.jitter.as_nanos() + 1);
         let usual =
             (self.base.saturating_add(Nanos::from_nanos(jitter))).saturating_add(noise.delay);
-        let mut fate = Fate { arrives: Some(usual), ..Fate::default() };
+        let mut delivery = Delivery { arrives: Some(usual), ..Delivery::default() };
 
         // One pick decides between the tail and being held back, one between the two copies.
         let (delay_pick, copy_pick) = (picks(words[3]), picks(words[1]));
         let held_ppm = self.reorder_ppm.saturating_add(noise.reorder_ppm);
         let delayed_ppm = u64::from(held_ppm) + u64::from(self.tail_ppm);
         if delay_pick < delayed_ppm {
-            fate.held_back = delay_pick < u64::from(held_ppm);
-            let longest = if fate.held_back { self.reorder } else { self.tail };
-            fate.arrives = Some(usual.saturating_add(rare(bits, 1, Nanos::ZERO, longest)));
+            delivery.held_back = delay_pick < u64::from(held_ppm);
+            let longest = if delivery.held_back { self.reorder } else { self.tail };
+            delivery.arrives = Some(usual.saturating_add(rare(bits, 1, Nanos::ZERO, longest)));
         }
         let replay_ppm = self.replay_ppm.saturating_add(noise.replay_ppm);
         let duplicate_ppm = self.duplicate_ppm.saturating_add(noise.duplicate_ppm);
         if copy_pick < u64::from(replay_ppm) {
-            let least = Nanos::from_nanos(self.replay.as_nanos() / 2);
-            fate.replay = Some(rare(bits, 2, least, self.replay));
+            let min = Nanos::from_nanos(self.replay.as_nanos() / 2);
+            delivery.replay = Some(rare(bits, 2, min, self.replay));
         } else if copy_pick < u64::from(replay_ppm) + u64::from(duplicate_ppm) {
-            fate.duplicate = Some(usual.saturating_add(rare(bits, 3, Nanos::ZERO, self.reorder)));
+            delivery.duplicate =
+                Some(usual.saturating_add(rare(bits, 3, Nanos::ZERO, self.reorder)));
         }
         if picks(words[0]) < u64::from(self.loss_ppm.saturating_add(noise.loss_ppm)) {
-            fate.arrives = None;
-            fate.duplicate = None;
-            fate.replay = None;
+            delivery.arrives = None;
+            delivery.duplicate = None;
+            delivery.replay = None;
         }
-        fate
+        delivery
     }
 }
 
 /// A duration for a rare case, mixed out of bits that were drawn already.
-fn rare(bits: u128, case: u64, least: Nanos, most: Nanos) -> Nanos {
+fn rare(bits: u128, case: u64, min: Nanos, max: Nanos) -> Nanos {
     let seed = (bits as u64) ^ ((bits >> 64) as u64).rotate_left(32);
     // SplitMix64's finaliser: every input bit reaches every output bit.
     let mut mixed = seed.wrapping_add(case.wrapping_mul(0x9e37_79b9_7f4a_7c15));
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     mixed ^= mixed >> 31;
-    let width = most.saturating_sub(least).as_nanos().saturating_add(1);
-    least + Nanos::from_nanos(super::stream::scale(mixed, width))
+    let width = max.saturating_sub(min).as_nanos().saturating_add(1);
+    min + Nanos::from_nanos(crate::random_stream::scale(mixed, width))
 }
 
 /// One direction between two nodes.
@@ -215,27 +216,26 @@ fn rare(bits: u128, case: u64, least: Nanos, most: Nanos) -> Nanos {
 pub(crate) struct Link {
     /// Made at the first message: most pairs of nodes never talk.
     stream: Option<Box<Stream>>,
-    /// Messages ever sent on it.
+    /// The number of messages sent on the link.
     pub(crate) sent: u64,
     /// One more than the highest number of a message that arrived.
     pub(crate) arrived: u64,
     /// When the last message of a connection arrives.
     pub(crate) latest: WorldTime,
-    /// What slow links add to each message's delay.
+    /// The delay that slow-link faults add to each message.
     pub(crate) extra: Nanos,
-    /// How many active faults block it.
+    /// The number of active faults that block the link.
     pub(crate) blocks: u32,
-    /// Healed for good: faults no longer touch it.
+    /// Whether the link is healed, so that faults no longer affect it.
     pub(crate) healed: bool,
 }
 
 impl Link {
-    /// Whether messages on it are swallowed.
     pub(crate) fn is_blocked(&self) -> bool {
         self.blocks > 0 && !self.healed
     }
 
-    /// What slow links add to the next message's delay.
+    /// The delay that slow-link faults add to the next message.
     pub(crate) fn extra_delay(&self) -> Nanos {
         if self.healed { Nanos::ZERO } else { self.extra }
     }
@@ -252,10 +252,10 @@ impl Link {
 mod tests {
     use super::*;
 
-    fn fates(config: &NetworkConfig, noise: Noise, count: usize) -> Vec<Fate> {
+    fn fates(config: &NetworkConfig, noise: Noise, count: usize) -> Vec<Delivery> {
         let mut link = Link::default();
         let mut draw = || link.draw(NoiseSeed(5), NodeId(0), NodeId(1));
-        (0..count).map(|_| config.fate(draw(), noise)).collect()
+        (0..count).map(|_| config.delivery(draw(), noise)).collect()
     }
 
     #[test]
@@ -269,17 +269,19 @@ mod tests {
             ..NetworkConfig::default()
         };
         let fates = fates(&config, Noise::default(), 100_000);
-        let share = |is: &dyn Fn(&Fate) -> bool| fates.iter().filter(|fate| is(fate)).count();
-        assert!((9_500..10_500).contains(&share(&|fate| fate.arrives.is_none())));
-        assert!((19_000..21_000).contains(&share(&|fate| fate.held_back)));
+        let share =
+            |is: &dyn Fn(&Delivery) -> bool| fates.iter().filter(|delivery| is(delivery)).count();
+        assert!((9_500..10_500).contains(&share(&|delivery| delivery.arrives.is_none())));
+        assert!((19_000..21_000).contains(&share(&|delivery| delivery.held_back)));
         // A tenth of the copies is lost together with its original.
-        assert!((4_200..4_800).contains(&share(&|fate| fate.duplicate.is_some())));
-        assert!((800..1_000).contains(&share(&|fate| fate.replay.is_some())));
-        for fate in &fates {
+        assert!((4_200..4_800).contains(&share(&|delivery| delivery.duplicate.is_some())));
+        assert!((800..1_000).contains(&share(&|delivery| delivery.replay.is_some())));
+        for delivery in &fates {
             let longest = config.base + config.jitter + config.reorder;
-            assert!(fate.arrives.is_none_or(|delay| delay >= config.base && delay <= longest));
+            assert!(delivery.arrives.is_none_or(|delay| delay >= config.base && delay <= longest));
             assert!(
-                fate.replay
+                delivery
+                    .replay
                     .is_none_or(|delay| { delay >= Nanos::from_secs(2) && delay <= config.replay })
             );
         }
@@ -290,7 +292,7 @@ mod tests {
         let config = NetworkConfig { loss_ppm: 0, ..NetworkConfig::default() };
         let delay = Nanos::from_millis(3);
         let noise = Noise { loss_ppm: 1_000_000, ..Noise::default() };
-        assert!(fates(&config, noise, 1_000).iter().all(|fate| fate.arrives.is_none()));
+        assert!(fates(&config, noise, 1_000).iter().all(|delivery| delivery.arrives.is_none()));
         let noise = Noise { delay, ..Noise::default() };
         for (calm, noisy) in
             fates(&config, Noise::default(), 1_000).iter().zip(fates(&config, noise, 1_000))

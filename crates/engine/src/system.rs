@@ -7,43 +7,14 @@
 use std::fmt;
 
 use quorate_vfs::{DiskError, DiskPath, MemDisk};
-use serde::{Deserialize, Serialize};
 
-use super::core::Core;
-use super::digest::digest_of_text;
-use super::fault::FileKind;
-use super::io::Io;
-use super::time::{LocalTime, WorldTime};
-
-/// A node of the world: a machine with one process. The first is 0, the others follow densely.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-#[serde(transparent)]
-pub struct NodeId(pub u32);
-
-impl NodeId {
-    /// The node's place in tables.
-    pub const fn index(self) -> usize {
-        self.0 as usize
-    }
-}
-
-impl fmt::Display for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "n{}", self.0)
-    }
-}
-
-/// One of a process's timers. The numbers are the process's own and should be small: each node has
-/// a table as long as the largest of them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct TimerId(pub u32);
-
-impl TimerId {
-    /// The largest number that a timer may have.
-    pub const MAX: TimerId = TimerId(0xffff);
-}
+use crate::digest::digest_of_text;
+use crate::fault::{Exposed, FileKind};
+use crate::ids::{NodeId, TimerId};
+use crate::process_io::Io;
+use crate::step::Step;
+use crate::time::{LocalTime, WorldTime};
+use crate::world_state::WorldState;
 
 /// An input that a process has to handle.
 #[derive(Clone, Debug)]
@@ -66,7 +37,7 @@ pub enum Input<M> {
     },
 }
 
-/// A system that lives in a [`World`](super::World).
+/// A system that lives in a [`World`](crate::World).
 ///
 /// Everything must be a function of what the calls hand in: a system that reads a clock or draws
 /// its own random numbers does not replay.
@@ -118,7 +89,8 @@ pub trait System: Sized {
         None
     }
 
-    /// The kind of a message, by which [`Fault::Intercept`](super::Fault::Intercept) chooses its victims.
+    /// The kind of a message, by which [`Fault::Intercept`](crate::Fault::Intercept) chooses its
+    /// victims.
     fn message_kind(&self, _message: &Self::Message) -> &'static str {
         "message"
     }
@@ -168,94 +140,16 @@ pub enum NoStart {
     Refused,
 }
 
-/// A part of a file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Exposed {
-    /// The file.
-    pub file: DiskPath,
-    /// The range of its bytes.
-    pub bytes: std::ops::Range<u64>,
-}
-
-/// One step of the world: something happened to one node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Step {
-    /// The number of steps before it.
-    pub index: u64,
-    /// When it happened.
-    pub time: WorldTime,
-    /// The node to which it happened.
-    pub node: NodeId,
-    /// What happened.
-    pub cause: Cause,
-}
-
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "step {} at {}: {} {}", self.index, self.time, self.node, self.cause)
-    }
-}
-
-/// What happened in a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
-    /// The process started.
-    Boot {
-        /// The number of this start, from 1.
-        incarnation: u32,
-    },
-    /// It handled a message.
-    Message {
-        /// The sender.
-        from: NodeId,
-        /// The number of the message on its link, from 0; copies share it.
-        number: u64,
-    },
-    /// It handled a timer.
-    Timer(TimerId),
-    /// It handled a completion of its disk.
-    Disk {
-        /// The batch's token.
-        token: u64,
-    },
-    /// It was killed; the operating system lives on.
-    Crash,
-    /// Its machine lost power.
-    PowerLoss,
-    /// Its machine was replaced by another one with an empty disk.
-    Replaced,
-    /// It stopped by itself, because its disk had failed.
-    Halt,
-    /// Durable data in files of this kind on its disk was destroyed; the process is not notified.
-    Damage(FileKind),
-}
-
-impl fmt::Display for Cause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Cause::Boot { incarnation } => write!(f, "boots (incarnation {incarnation})"),
-            Cause::Message { from, number } => write!(f, "handles message {number} from {from}"),
-            Cause::Timer(timer) => write!(f, "handles timer {}", timer.0),
-            Cause::Disk { token } => write!(f, "handles completion {token} of its disk"),
-            Cause::Crash => write!(f, "crashes"),
-            Cause::PowerLoss => write!(f, "loses power"),
-            Cause::Replaced => write!(f, "gets another machine"),
-            Cause::Halt => write!(f, "stops because of its disk"),
-            Cause::Damage(files) => write!(f, "has its {files} damaged"),
-        }
-    }
-}
-
 /// A read-only view of the whole world.
 pub struct View<'a, S: System> {
     pub(crate) nodes: &'a [Option<S::Node>],
-    pub(crate) core: &'a Core<S::Message>,
+    pub(crate) state: &'a WorldState<S::Message>,
 }
 
 impl<'a, S: System> View<'a, S> {
     /// The world's time.
     pub fn now(&self) -> WorldTime {
-        self.core.now
+        self.state.now
     }
 
     /// A running process; `None` while it is down.
@@ -272,26 +166,26 @@ impl<'a, S: System> View<'a, S> {
     /// A node's disk; `None` where it has none. Operations of a batch appear when the batch
     /// completes, or when a crash cuts it off.
     pub fn disk(&self, node: NodeId) -> Option<&'a MemDisk> {
-        self.core.processes[node.index()].disk.as_ref().map(|disk| disk.contents())
+        self.state.processes[node.index()].disk.as_ref().map(|disk| disk.contents())
     }
 
     /// How often a node's process has been started.
     pub fn incarnation(&self, node: NodeId) -> u32 {
-        self.core.processes[node.index()].incarnation
+        self.state.processes[node.index()].incarnation
     }
 
-    /// What a node's clock shows.
+    /// The reading of a node's clock.
     pub fn local_time(&self, node: NodeId) -> LocalTime {
-        self.core.processes[node.index()].clock.local(self.core.now)
+        self.state.processes[node.index()].clock.local(self.state.now)
     }
 
     /// Whether a fault makes the process stand still.
     pub fn is_paused(&self, node: NodeId) -> bool {
-        self.core.processes[node.index()].is_paused()
+        self.state.processes[node.index()].is_paused()
     }
 
     /// Whether no fault blocks messages from `from` to `to`.
     pub fn is_open(&self, from: NodeId, to: NodeId) -> bool {
-        !self.core.link(from, to).is_blocked()
+        !self.state.link(from, to).is_blocked()
     }
 }

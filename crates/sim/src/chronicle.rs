@@ -1,7 +1,6 @@
-//! The events that matter in a trace: elections, commits, lost entries, and members that were down.
+//! Summarises a trace: elections, commits, lost entries, and members that were down.
 //!
-//! A trace has a line for each step, and a run has about ten thousand steps. The chronicle is the
-//! handful of events that a person wants to read first, each with its time.
+//! A trace has about ten thousand steps. The chronicle lists the few events to read first.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +11,7 @@ use crate::engine::trace::{self, Kind, TraceEvent};
 use crate::engine::{NodeId, WorldTime};
 
 /// Marks that change the state of a member, and their wording in the chronicle.
-const TELLING: [(&str, &str); 8] = [
+const MARK_DESCRIPTIONS: [(&str, &str); 8] = [
     ("snapshot-installed", "takes a snapshot over"),
     ("configuration-rolled-back", "takes back a change of the group"),
     ("log-repaired", "has its lost entries again"),
@@ -35,9 +34,9 @@ pub(crate) fn of_events(trace: &[TraceEvent]) -> Vec<Happening> {
     writer.happenings
 }
 
-/// A member as its last step left it.
+/// A member's state after its last step.
 #[derive(Clone, Debug, Default)]
-struct Known {
+struct MemberState {
     term: u64,
     role: String,
     vote: Option<u64>,
@@ -49,9 +48,8 @@ struct Known {
 #[derive(Default)]
 struct Writer {
     happenings: Vec<Happening>,
-    members: BTreeMap<u64, Known>,
-    /// The leader that committed last, its first entry, and the line of the chronicle that names them.
-    /// Further commits of that leader continue this line.
+    members: BTreeMap<u64, MemberState>,
+    /// The latest line about commits: its leader, its first entry, and its index in `happenings`.
     committing: Option<(u64, u64, usize)>,
 }
 
@@ -59,7 +57,7 @@ impl Writer {
     fn read(&mut self, event: &TraceEvent) {
         let time = WorldTime::from_nanos(event.time);
         let name = NodeId(event.node.unwrap_or_default());
-        // The member's own start tells that it is back.
+        // The end of a crash needs no line, since the member's restart has one.
         let kills = |fault: &Value| matches!(fault["kind"].as_str(), Some("crash" | "power_loss"));
         match &event.kind {
             Kind::Fault { text, .. } => self.write(time, format!("fault: {text}")),
@@ -71,18 +69,18 @@ impl Writer {
             _ => {}
         }
         for mark in &event.marks {
-            let told = TELLING.iter().find(|(telling, _)| mark == telling);
-            if let Some((_, reads)) = told {
-                self.write(time, format!("{name} {reads}"));
+            let described = MARK_DESCRIPTIONS.iter().find(|(name, _)| mark == name);
+            if let Some((_, description)) = described {
+                self.write(time, format!("{name} {description}"));
             }
         }
-        if let Some(now) = event.state.as_ref().and_then(Known::read) {
+        if let Some(now) = event.state.as_ref().and_then(MemberState::read) {
             let starts_again = matches!(event.kind, Kind::Boot { incarnation: 2.., .. });
             self.compare(time, name.0.into(), now, starts_again);
         }
     }
 
-    fn compare(&mut self, time: WorldTime, node: u64, now: Known, starts_again: bool) {
+    fn compare(&mut self, time: WorldTime, node: u64, now: MemberState, starts_again: bool) {
         let name = NodeId(node as u32);
         let before = self.members.insert(node, now.clone()).unwrap_or_default();
         if starts_again {
@@ -94,8 +92,9 @@ impl Writer {
         }
         let (leads, led) = (now.role == "leader", before.role == "leader" && !starts_again);
         if leads && (!led || now.term != before.term) {
-            let for_it =
-                |(_, voter): &(&u64, &Known)| voter.term == now.term && voter.vote == Some(node);
+            let for_it = |(_, voter): &(&u64, &MemberState)| {
+                voter.term == now.term && voter.vote == Some(node)
+            };
             let voters: Vec<String> = (self.members.iter().filter(for_it))
                 .map(|(voter, _)| NodeId(*voter as u32).to_string())
                 .collect();
@@ -113,8 +112,8 @@ impl Writer {
         }
     }
 
-    /// Continues the line before, if that line tells of commits by the same leader.
-    fn commit(&mut self, time: WorldTime, leader: u64, before: &Known, now: &Known) {
+    /// Extends the previous line if it reports commits by the same leader.
+    fn commit(&mut self, time: WorldTime, leader: u64, before: &MemberState, now: &MemberState) {
         let line = self.happenings.len();
         let (first, at) = match self.committing {
             Some((by, first, at)) if by == leader && at + 1 == line => (first, at),
@@ -135,7 +134,7 @@ pub(crate) fn entries(first: u64, last: u64) -> String {
     if first == last { format!("entry {last}") } else { format!("entries {first} to {last}") }
 }
 
-/// A configuration as raft writes it, `1 2 | 2 3`, with the names that members have here.
+/// Replaces the Raft ids in a configuration such as `1 2 | 2 3` by node names.
 pub(crate) fn with_names(configuration: &str) -> String {
     let name = |word: &str| {
         let id = word.parse::<u32>().ok().and_then(|id| id.checked_sub(1));
@@ -144,10 +143,10 @@ pub(crate) fn with_names(configuration: &str) -> String {
     configuration.split(' ').map(name).collect::<Vec<_>>().join(" ")
 }
 
-impl Known {
+impl MemberState {
     /// `None` if the state does not belong to a member.
-    fn read(state: &Value) -> Option<Known> {
-        Some(Known {
+    fn read(state: &Value) -> Option<MemberState> {
+        Some(MemberState {
             term: state["term"].as_u64()?,
             role: state["role"].as_str()?.to_owned(),
             vote: state["vote"].as_u64(),
@@ -193,9 +192,10 @@ mod tests {
             step(7, 0, "boot", [2, 0, 3, 1], "follower"),
             step(8, 1, "message", [3, 1, 2, 3], "follower"),
         ];
-        let told: Vec<String> = chronicle(&trace).iter().map(|line| line.text.clone()).collect();
+        let described: Vec<String> =
+            chronicle(&trace).iter().map(|line| line.text.clone()).collect();
         assert_eq!(
-            told,
+            described,
             [
                 "n0 leads in term 2, with votes of n0, n1",
                 "n0 commits entries 2 to 3",

@@ -8,8 +8,7 @@ use thiserror::Error;
 
 use crate::Seed;
 
-/// One of several parts of a campaign: those seeds whose place, counted from 1, leaves the same
-/// remainder. Written `K/N`.
+/// Part `K/N` of a campaign: every N-th seed, starting with the K-th.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Shard {
     of: u64,
@@ -66,11 +65,11 @@ impl Shard {
     }
 
     /// Whether both shards belong to a division into the same number of shards, and differ.
-    pub(super) fn is_beside(self, other: Shard) -> bool {
+    pub(super) fn is_sibling(self, other: Shard) -> bool {
         self.of == other.of && self.number != other.number
     }
 
-    /// How many of a campaign's first `seeds` this shard contains; no end stays no end.
+    /// How many of a campaign's first `seeds` this shard contains; `u64::MAX` means no limit.
     pub(super) fn share(self, seeds: u64) -> u64 {
         match seeds {
             u64::MAX => seeds,
@@ -78,13 +77,13 @@ impl Shard {
         }
     }
 
-    /// The seed at a place in this shard, in a campaign whose first seed is `from`.
-    pub(super) fn seed(self, from: Seed, place: u64) -> Seed {
-        Seed(from.0.wrapping_add(place.wrapping_mul(self.of)).wrapping_add(self.number - 1))
+    /// The seed at an index in this shard, in a campaign whose first seed is `from`.
+    pub(super) fn seed(self, from: Seed, index: u64) -> Seed {
+        Seed(from.0.wrapping_add(index.wrapping_mul(self.of)).wrapping_add(self.number - 1))
     }
 
-    /// The place of a seed in this shard, if the shard contains it.
-    pub(super) fn place(self, from: Seed, seed: Seed) -> Option<u64> {
+    /// The index of a seed in this shard, if the shard contains it.
+    pub(super) fn index(self, from: Seed, seed: Seed) -> Option<u64> {
         let offset = seed.0.wrapping_sub(from.0);
         (offset % self.of == self.number - 1).then_some(offset / self.of)
     }
@@ -105,11 +104,11 @@ mod tests {
     #[test]
     fn the_place_of_a_seed_in_a_shard_is_the_inverse_of_the_seed_at_a_place() {
         let (from, shard) = (Seed(u64::MAX - 4), Shard { of: 3, number: 2 });
-        let seeds: Vec<Seed> = (0..3).map(|place| shard.seed(from, place)).collect();
+        let seeds: Vec<Seed> = (0..3).map(|index| shard.seed(from, index)).collect();
         assert_eq!(seeds, [Seed(u64::MAX - 3), Seed(u64::MAX), Seed(2)]);
-        for (place, seed) in (0..).zip(seeds) {
-            assert_eq!(shard.place(from, seed), Some(place));
-            assert_eq!(shard.place(from, Seed(seed.0.wrapping_add(1))), None);
+        for (index, seed) in (0..).zip(seeds) {
+            assert_eq!(shard.index(from, seed), Some(index));
+            assert_eq!(shard.index(from, Seed(seed.0.wrapping_add(1))), None);
         }
     }
 }

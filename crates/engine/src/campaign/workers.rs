@@ -1,8 +1,9 @@
 //! The threads that run a campaign's seeds, and their results in the order of the seeds.
 //!
-//! The event budget ends a run that takes too many steps, but not one that loops within a step. Nothing can
-//! interrupt such a thread. So a campaign counts how long it waits for a run, reports the seed when that is far
-//! too long, and ends without the thread. This is the only verdict that depends on a real clock.
+//! The event budget ends a run that takes too many steps, but not one that loops within a step.
+//! Nothing can interrupt such a thread. So a campaign counts how long it waits for a run, reports
+//! the seed when that is far too long, and ends without the thread. This is the only verdict that
+//! depends on a real clock.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -13,18 +14,18 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use super::queue::{Queue, Task};
+use super::seed_queue::{Queue, Task};
 use super::{Failure, Tally};
 use crate::stopwatch::Stopwatch;
 
-/// The number of runs that may wait to be counted while the campaign looks into a failure. Each takes a
-/// few kilobytes.
-const MAX_WAITING: usize = 10_000;
+/// The number of runs that may wait to be counted while the campaign looks into a failure. Each
+/// takes a few kilobytes.
+const MAX_WAITING_RESULTS: usize = 10_000;
 /// How often a campaign looks at its runs when no result comes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A run that is to be counted, or the reason why it could not be run.
-type Done = (Task, Result<(Tally, Option<Failure>), String>);
+type TaskResult = (Task, Result<(Tally, Option<Failure>), String>);
 /// The time after which a run hangs, given how long it has taken so far.
 type HangAfter<'a> = &'a dyn Fn(Task, Duration) -> Duration;
 /// Starts a thread, which may borrow for `'a`.
@@ -32,28 +33,28 @@ pub(super) type Spawn<'s, 'a> = &'s dyn Fn(Box<dyn FnOnce() + Send + 'a>);
 
 /// Once this is dropped, each thread ends with its present run.
 pub(super) struct Workers {
-    /// The threads have nothing more to do.
+    /// Tells the threads to begin no further run.
     over: Arc<AtomicBool>,
     /// How many of the threads share a processor.
     sharing: u32,
-    results: Receiver<thread::Result<Done>>,
-    /// The runs that were not handed out as results yet.
+    results: Receiver<thread::Result<TaskResult>>,
+    /// The tasks whose results are still due, in order.
     expected: Queue,
-    /// Runs that wait for earlier ones.
-    waiting: BTreeMap<u64, Done>,
+    /// Results that arrived before those of earlier tasks.
+    waiting: BTreeMap<u64, TaskResult>,
 }
 
 impl Workers {
-    /// Starts threads that `run` the queue's tasks for as long as there `is_time`.
+    /// Starts threads that `run` the queue's tasks while `is_time` returns true.
     pub(super) fn start<'a>(
         queue: Queue,
         jobs: NonZeroUsize,
         spawn: Spawn<'_, 'a>,
         is_time: impl Fn() -> bool + Copy + Send + 'a,
-        run: impl Fn(Task) -> Done + Clone + Send + 'a,
+        run: impl Fn(Task) -> TaskResult + Clone + Send + 'a,
     ) -> Workers {
         let (over, tasks) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(queue.clone())));
-        let (sender, results) = mpsc::sync_channel(MAX_WAITING);
+        let (sender, results) = mpsc::sync_channel(MAX_WAITING_RESULTS);
         for _ in 0..jobs.get() {
             let (over, tasks, sender, run) =
                 (over.clone(), tasks.clone(), sender.clone(), run.clone());
@@ -76,12 +77,16 @@ impl Workers {
         self.over.store(true, Relaxed);
     }
 
-    /// Waits for the next run, which hangs after its time; `None` if no other one was
+    /// Waits for the next run's result, or reports it as hanging; `None` if no further run was
     /// begun.
     ///
     /// # Panics
-    /// If a thread has.
-    pub(super) fn next(&mut self, stop: &AtomicBool, hang_after: HangAfter<'_>) -> Option<Done> {
+    /// If a worker thread has panicked.
+    pub(super) fn next(
+        &mut self,
+        stop: &AtomicBool,
+        hang_after: HangAfter<'_>,
+    ) -> Option<TaskResult> {
         let task = self.expected.next()?;
         let mut waited = Duration::ZERO;
         while waited <= hang_after(task, waited) {
@@ -98,8 +103,8 @@ impl Workers {
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return None,
             }
-            // A poll that took much longer counts no more than the others: the whole process stood
-            // still. Threads that share a processor get their part of its time.
+            // An overlong poll means that the whole process was suspended, so it counts as one
+            // interval. Threads that share a processor get only a part of its time.
             waited += poll.elapsed().min(POLL_INTERVAL) / self.sharing;
         }
         Some((task, Ok((Tally::of_hang(waited), Some(Failure::of_hang(hang_after(task, waited)))))))

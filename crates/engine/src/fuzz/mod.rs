@@ -14,25 +14,27 @@
 //!
 //! // #[test]
 //! fn my_system_keeps_its_word() {
-//!     Fuzz::of(MySystem::new).servers(3).clients(5).judging(|it| it.seen.into_history()).run(1_000);
+//!     let fuzz = Fuzz::of(MySystem::new).servers(3).clients(5);
+//!     fuzz.judging(|it| it.seen.into_history()).run(1_000);
 //! }
 //! ```
 //!
 //! Each seed has a mixture of faults of its own: crashes, losses of power, pauses, partitions, slow
-//! links and disks, clocks that jump and drift. They strike servers, and are over in the last third of
-//! a run. A seed fails by a violation of [`System::observe`], by a panic, by a history that no store
-//! could give, or because two runs of it differ. The test also fails if most runs prove nothing: no
-//! server booted, no operation was answered after the faults, or the history stayed undecided.
+//! links and disks, clocks that jump and drift. They strike servers, and are over in the last third
+//! of a run. A seed fails by a violation of [`System::observe`], by a panic, by a history that no
+//! store could give, or because two runs of it differ. The test also fails if most runs prove
+//! nothing: no server booted, no operation was answered after the faults, or the history stayed
+//! undecided.
 //!
-//! The fuzzer is a subject of the [`campaign`]. That shrinks a failing seed, writes it down with a page
-//! that shows the run, and explains it. The test ends with the command that replays it.
+//! The fuzzer is a subject of the [`campaign`]. That shrinks a failing seed, writes it down with a
+//! page that shows the run, and explains it. The test ends with the command that replays it.
 //!
 //! The first seed is fresh, and printed; `QUORATE_SEED` sets it. `QUORATE_REPLAY=FILE` runs the
 //! plan that a failure has left.
 
 mod faults;
-mod hunt;
 mod subject;
+mod test_runner;
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -41,8 +43,8 @@ use quorate_checker::isolation;
 use quorate_history::{Consistency, History};
 
 pub use self::faults::{FaultMix, draw as draw_faults};
-pub use self::hunt::{find, run};
 pub use self::subject::{Failure, Found, Kind, Outcome, Plan, Subject};
+pub use self::test_runner::{find, run};
 use crate::campaign::{self, FailureKind, RunOptions};
 use crate::nemesis::EVENT_BUDGET;
 pub use crate::nemesis::FaultKind;
@@ -53,7 +55,7 @@ use crate::{
 
 /// Makes the system of a run.
 type Build<S> = Box<dyn Fn(&Fuzz<S>) -> S + Sync>;
-/// Takes a system apart at the end of its run.
+/// Consumes a system at the end of its run.
 type Judge<S, T> = Box<dyn Fn(S) -> T + Sync>;
 
 /// A fuzzer for one system.
@@ -133,8 +135,8 @@ impl<S: System<Violation: Display>> Fuzz<S> {
         self
     }
 
-    /// Scales the faults to the time after which the system gives a server up, such as its election
-    /// timeout. Otherwise that is taken to be a thirtieth of a run.
+    /// Scales the faults to the system's failure-detection time, such as its election timeout. The
+    /// default is a thirtieth of a run.
     #[must_use]
     pub fn time_unit(mut self, unit: Nanos) -> Fuzz<S> {
         self.faults.unit = Some(unit);
@@ -176,9 +178,11 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     }
 
     /// Judges the clients' history at this level, instead of for linearizability or strict
-    /// serializability. The history's header names the level, so `quorate check` judges its file alike.
+    /// serializability. The history's header names the level, so `quorate check` judges its file
+    /// alike.
     ///
-    /// Levels are for registers, texts, lists and their transactions; a run with another history panics.
+    /// Levels are for registers, texts, lists and their transactions; a run with another history
+    /// panics.
     #[must_use]
     pub fn consistency(self, level: Consistency) -> Fuzz<S> {
         Fuzz { consistency: Some(level), ..self }
@@ -205,14 +209,14 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     /// replays it. And if the seeds [prove nothing](campaign::Report::proves_nothing).
     #[track_caller]
     pub fn run(&self, seeds: u64) {
-        hunt::run(self, seeds, self.within);
+        test_runner::run(self, seeds, self.within);
     }
 
     /// Finds the first seed that fails, and shrinks it. The same seeds give the same answer, at any
     /// number of processors.
     #[must_use]
     pub fn find(&self, first: u64, seeds: u64) -> Option<Found> {
-        hunt::find(self, first, seeds, self.within)
+        test_runner::find(self, first, seeds, self.within)
     }
 
     fn with_level(&self, history: History) -> History {
@@ -227,7 +231,7 @@ impl<S: System<Violation: Display>> Fuzz<S> {
     }
 
     /// Carries a plan out, and returns the system that is still to be judged.
-    fn carry_out(&self, plan: &Plan, wants_trace: bool) -> (campaign::Outcome, S) {
+    fn run_plan(&self, plan: &Plan, wants_trace: bool) -> (campaign::Outcome, S) {
         let disk = |_| NodeConfig { has_disk: !self.faults.diskless, ..NodeConfig::default() };
         let clients = (0..self.clients).map(|_| NodeConfig::diskless());
         let config = WorldConfig {
@@ -246,7 +250,7 @@ impl<S: System<Violation: Display>> Fuzz<S> {
             for until in [WorldTime::ZERO, end, WorldTime::ZERO + self.lasts] {
                 world.run_until(until)?;
                 has_booted |= world.view().running().any(|(node, _)| node < NodeId(self.servers));
-                // Only the end of a fault that waits for a moment is not planned.
+                // Triggered faults have no planned end, so they need healing.
                 if until == end && plan.faults.iter().any(|fault| fault.on.is_some()) {
                     world.heal_all();
                 }
@@ -269,13 +273,13 @@ impl<S: System<Violation: Display>> Subject for Fuzz<S> {
     }
 
     fn outcome(&self, plan: &Plan, options: RunOptions) -> campaign::Outcome {
-        let (mut outcome, system) = self.carry_out(plan, options.trace);
+        let (mut outcome, system) = self.run_plan(plan, options.trace);
         // A panic may leave the system half changed, so its history proves nothing.
         if outcome.failure.as_ref().is_some_and(|failure| failure.kind == FailureKind::Panic) {
             return outcome;
         }
         let mut first = Some(system);
-        let mut system = || first.take().unwrap_or_else(|| self.carry_out(plan, false).1);
+        let mut system = || first.take().unwrap_or_else(|| self.run_plan(plan, false).1);
         if let Some(history) = &self.history {
             outcome.judge(self.with_level(history(system())), plan.faults_end());
         }

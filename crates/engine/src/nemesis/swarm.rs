@@ -1,20 +1,22 @@
-//! The default swarm: the mixture of quorate's scenario `swarm`, with failing disks, in any system's
-//! own time.
+//! The default swarm: the mixture of quorate's scenario `swarm`, with failing disks, scaled to any
+//! system's unit of time.
 
 use super::Nemesis;
-use super::kinds::{
+use super::fault_settings::{
     ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec, Extent, FaultsSpec,
     NoiseSpec, OneWaySpec, PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec, all_directions,
     all_partitions, one_server,
 };
-use super::tables::{ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec};
-use super::tables::{ms, us};
+use super::world_settings::{
+    ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
+};
+use super::world_settings::{ms, us};
 use crate::Nanos;
 use crate::quantity::{Choices, Ppm, Within};
 
 /// The numbers of faults below are those for a fault time of this many units.
 const USUAL_UNITS: u64 = 30;
-/// However long the fault time is, a run has no more faults of one kind.
+/// The limit on faults of one kind, however long the fault time is.
 const MAX_COUNT: u64 = 200;
 
 impl Nemesis {
@@ -22,16 +24,17 @@ impl Nemesis {
     /// before it gives a server up. Faults last from a small part of a unit to a dozen units, so a
     /// `fault_time` of 20 to 50 units suits it. A longer one gets more faults.
     ///
-    /// Each run has about half of these kinds: crashes, losses of power, pauses, partitions of every
-    /// shape, one-way and slow links, noise, jumping and drifting clocks, slow, failing and full
-    /// disks. Some faults wait for one of [`moments`](Nemesis::moments), if the caller names any.
+    /// Each run has about half of these kinds: crashes, losses of power, pauses, partitions of
+    /// every shape, one-way and slow links, noise, jumping and drifting clocks, slow, failing and
+    /// full disks. Some faults wait for one of [`moments`](Nemesis::moments), if the caller names
+    /// any.
     #[must_use]
     pub fn swarm(unit: Nanos, fault_time: Nanos) -> Nemesis {
         let scale = Scale { unit, fault_time };
         // A slow world must not keep a sound system from answering within its time-outs.
-        let speed = |least: Nanos, most: Nanos| {
-            let most = most.min(scale.percent(5));
-            Within::new(least.min(most), most)
+        let speed = |min: Nanos, max: Nanos| {
+            let max = max.min(scale.percent(5));
+            Within::new(min.min(max), max)
         };
         Nemesis {
             faults: scale.faults(),
@@ -80,15 +83,15 @@ struct Scale {
 }
 
 impl Scale {
-    /// This many hundredths of the unit, but no more than a clock may be off.
+    /// This percentage of the unit, capped at the largest clock offset.
     fn percent(self, percent: u64) -> Nanos {
         let nanos = self.unit.as_nanos().saturating_mul(percent) / 100;
         Nanos::from_nanos(nanos).min(Nanos::from_secs(500))
     }
 
     /// A range in hundredths of the unit.
-    fn lasts(self, least: u64, most: u64) -> Within<Nanos> {
-        Within::new(self.percent(least), self.percent(most))
+    fn lasts(self, min: u64, max: u64) -> Within<Nanos> {
+        Within::new(self.percent(min), self.percent(max))
     }
 
     /// From one fault to as many as are `usual` in [`USUAL_UNITS`].
@@ -168,6 +171,6 @@ fn percent(percent: u32) -> Ppm {
     Ppm(percent * 10_000)
 }
 
-fn up_to(most: Ppm) -> Within<Ppm> {
-    Within::new(Ppm(0), most)
+fn up_to(max: Ppm) -> Within<Ppm> {
+    Within::new(Ppm(0), max)
 }

@@ -1,4 +1,5 @@
-//! Servers and their clients as a [`System`]: it carries out the effects of each server in their order.
+//! Servers and their clients as a [`System`]: it carries out the effects of each server in their
+//! order.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,7 +13,7 @@ use crate::fuzz::Fuzz;
 use crate::workload::Workload;
 use crate::{Input, Io, NoStart, NodeId, NoiseSeed, Stream, System, TimerId};
 
-/// A server's first timer tells of its connections. Those with names follow.
+/// Timer 0 reports connection changes. Named timers have the following ids.
 const CONNECTIONS: TimerId = TimerId(0);
 
 type Boot<S> = Box<dyn Fn(&mut Context<<S as Server>::Message>) -> S>;
@@ -28,7 +29,7 @@ pub struct Service<S: Server> {
     arrived: BTreeMap<NodeId, OperationId>,
 }
 
-/// What the nodes of a [`Service`] send each other.
+/// A message between the nodes of a [`Service`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Packet<M> {
@@ -44,22 +45,22 @@ pub enum Packet<M> {
 pub struct Process<S: Server>(Role<S>);
 
 enum Role<S: Server> {
-    Server(Box<Running<S>>),
+    Server(Box<RunningServer<S>>),
     Client(Client),
 }
 
-struct Running<S: Server> {
+struct RunningServer<S: Server> {
     server: S,
     context: Context<S::Message>,
     waits_for_disk: bool,
-    /// The events that have come while it waits.
+    /// The events that arrived while the server waited for its disk.
     inbox: VecDeque<Event<S::Message>>,
 }
 
 impl<S: Server + 'static> Fuzz<Service<S>> {
-    /// Fuzzes servers that `boot` starts, and starts again, from their [files](Context::files). A run
-    /// has three of them, with disks that may fail, and three clients whose history is judged. A client
-    /// waits two [units of time](Fuzz::time_unit) for an answer.
+    /// Fuzzes servers that `boot` starts, and starts again, from their [files](Context::files). A
+    /// run has three of them, with disks that may fail, and three clients whose history is judged.
+    /// A client waits two [units of time](Fuzz::time_unit) for an answer.
     pub fn of_servers(
         boot: impl Fn(&mut Context<S::Message>) -> S + Clone + Sync + 'static,
         workload: Workload,
@@ -85,14 +86,14 @@ impl<S: Server + 'static> Fuzz<Service<S>> {
 }
 
 impl<S: Server> Service<S> {
-    /// What the clients saw.
+    /// The clients' history.
     pub fn into_history(self) -> History {
         self.clients.seen.into_history()
     }
 
     /// Carries out a server's effects and lets it handle its events, until it has to wait.
-    fn advance(&mut self, running: &mut Running<S>, io: &mut Io<'_, Packet<S::Message>>) {
-        let Running { server, context, waits_for_disk, inbox } = running;
+    fn advance(&mut self, running: &mut RunningServer<S>, io: &mut Io<'_, Packet<S::Message>>) {
+        let RunningServer { server, context, waits_for_disk, inbox } = running;
         while !*waits_for_disk {
             context.collect_disk_operations();
             match context.effects.pop_front() {
@@ -125,7 +126,7 @@ impl<S: Server> Service<S> {
         if known.is_none() {
             self.timers.push(name);
         }
-        TimerId(known.map_or(self.timers.len() - 1, |place| place + 1) as u32)
+        TimerId(known.map_or(self.timers.len() - 1, |index| index + 1) as u32)
     }
 }
 
@@ -150,7 +151,7 @@ impl<S: Server> System for Service<S> {
         };
         let server = (self.boot)(&mut context);
         let mut running =
-            Running { server, context, waits_for_disk: false, inbox: VecDeque::new() };
+            RunningServer { server, context, waits_for_disk: false, inbox: VecDeque::new() };
         io.watch_connections(CONNECTIONS);
         self.advance(&mut running, io);
         Ok(Process(Role::Server(Box::new(running))))

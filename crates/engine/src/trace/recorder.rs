@@ -3,18 +3,20 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_vfs::{DiskOp, MemDisk};
+use serde_json::Value;
 
 use super::disks::{describe, disk_changes, lost_at_power_loss};
 use super::{DiskFate, DiskOperation, Fate, Kind, Sent, TraceEvent};
-use crate::network;
-use crate::system::{Cause, NodeId, Step, System, TimerId};
+use crate::ids::{NodeId, TimerId};
+use crate::network::Delivery;
+use crate::step::{Cause, Step};
 
 /// A message that was sent within the step that is being recorded.
 pub(crate) struct SentMessage<M> {
     pub(crate) to: NodeId,
     pub(crate) number: u64,
     /// `None` when the link was blocked.
-    pub(crate) fate: Option<network::Fate>,
+    pub(crate) delivery: Option<Delivery>,
     pub(crate) message: M,
 }
 
@@ -23,7 +25,8 @@ pub(crate) struct Recorder<M> {
     events: Vec<TraceEvent>,
     /// The number of the last step that has begun.
     step: u64,
-    /// Whether that step has not ended. If nobody is taking it any more, the process has panicked.
+    /// Whether that step is unfinished. If it still is when the trace is taken, the process
+    /// panicked.
     is_in_step: bool,
     sent: Vec<SentMessage<M>>,
     /// The marks since the last step ended; the world itself sets some between steps.
@@ -31,7 +34,7 @@ pub(crate) struct Recorder<M> {
     nodes: BTreeMap<NodeId, NodeRecord>,
 }
 
-/// What a node's later steps refer to.
+/// A node's timers and disk batches, to which its later steps refer.
 #[derive(Default)]
 struct NodeRecord {
     /// For each timer, the step that armed it last.
@@ -39,9 +42,9 @@ struct NodeRecord {
     /// The batches in the disk's queue.
     queued: VecDeque<Batch>,
     /// The batches that are done, and that the process has not handled yet. Their operations are
-    /// those that a failure took.
+    /// those that failed or were cancelled.
     completed: VecDeque<Batch>,
-    /// The operations that a fault has taken since the node's last step.
+    /// The operations that a fault has undone or damaged since the node's last step.
     taken: Vec<DiskOperation>,
 }
 
@@ -79,17 +82,18 @@ impl<M> Recorder<M> {
     }
 
     /// Begins a step's event, which stays in the trace even if the process panics in the middle.
+    /// `name` is that of the node at a boot, and that of the timer when one fires.
     #[cold]
-    pub(crate) fn begin(&mut self, step: &Step, system: &impl System) {
+    pub(crate) fn begin(&mut self, step: &Step, name: Option<String>) {
         let Step { index, time, node, cause } = *step;
         let record = self.nodes.entry(node).or_default();
         let mut caused_by = None;
         let kind = match cause {
-            Cause::Boot { incarnation } => Kind::Boot { incarnation, name: system.node_name(node) },
+            Cause::Boot { incarnation } => Kind::Boot { incarnation, name },
             Cause::Message { from, number } => Kind::message(from.0, number),
             Cause::Timer(timer) => {
                 caused_by = record.timers.get(&timer).copied();
-                Kind::Timer { timer: timer.0, name: system.timer_name(node, timer) }
+                Kind::Timer { timer: timer.0, name }
             }
             Cause::Disk { token } => {
                 if let Some(batch) = pop_batch(&mut record.completed, token) {
@@ -120,18 +124,22 @@ impl<M> Recorder<M> {
 
     /// Completes the current event with the outcome of the step.
     #[cold]
-    pub(crate) fn end<S: System<Message = M>>(&mut self, system: &S, process: Option<&S::Node>) {
-        let described = self.sent.drain(..).map(|SentMessage { to, number, fate, message }| {
-            let mut sent =
-                Sent::new(to.0, number, to_fate(fate), system.describe_message(&message));
-            sent.text = system.message_text(&message);
+    pub(crate) fn end(
+        &mut self,
+        describe: impl Fn(&M) -> (Value, Option<String>),
+        state: Option<Value>,
+    ) {
+        let described = self.sent.drain(..).map(|SentMessage { to, number, delivery, message }| {
+            let (json, text) = describe(&message);
+            let mut sent = Sent::new(to.0, number, to_trace(delivery), json);
+            sent.text = text;
             sent
         });
         let (sent, marks) = (described.collect(), std::mem::take(&mut self.marks));
         self.is_in_step = false;
         let event = self.current();
         (event.sent, event.marks) = (sent, marks);
-        event.state = process.map(|process| system.describe_node(process));
+        event.state = state;
     }
 
     pub(crate) fn mark(&mut self, mark: &'static str) {
@@ -155,7 +163,8 @@ impl<M> Recorder<M> {
         self.nodes.entry(node).or_default().queued.push_back(batch);
     }
 
-    /// A batch is done. If it failed, the queue's last `undone` operations begin with the one that did.
+    /// Records a finished batch. If it failed, the failed operation is the first of the queue's
+    /// last `undone` ones.
     #[cold]
     pub(crate) fn completed(&mut self, node: NodeId, token: u64, undone: u64) {
         let record = self.nodes.entry(node).or_default();
@@ -169,7 +178,7 @@ impl<M> Recorder<M> {
         record.completed.push_back(Batch { token, submitted_in, operations });
     }
 
-    /// The process is gone, and the last `undone` operations of its queue with it.
+    /// Records that the process has died, which cancels the last `undone` operations of its queue.
     #[cold]
     pub(crate) fn cut(&mut self, node: NodeId, undone: u64) {
         let record = self.nodes.entry(node).or_default();
@@ -199,13 +208,13 @@ impl<M> Recorder<M> {
     }
 }
 
-fn to_fate(fate: Option<network::Fate>) -> Fate {
-    match fate {
+fn to_trace(delivery: Option<Delivery>) -> Fate {
+    match delivery {
         None => Fate::Blocked,
-        Some(network::Fate { arrives: None, .. }) => Fate::Lost,
-        Some(network::Fate { replay: Some(_), .. }) => Fate::ReplayedLater,
-        Some(network::Fate { duplicate: Some(_), .. }) => Fate::Duplicated,
-        Some(network::Fate { held_back: true, .. }) => Fate::HeldBack,
+        Some(Delivery { arrives: None, .. }) => Fate::Lost,
+        Some(Delivery { replay: Some(_), .. }) => Fate::ReplayedLater,
+        Some(Delivery { duplicate: Some(_), .. }) => Fate::Duplicated,
+        Some(Delivery { held_back: true, .. }) => Fate::HeldBack,
         Some(_) => Fate::Sent,
     }
 }

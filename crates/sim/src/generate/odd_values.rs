@@ -1,23 +1,23 @@
-//! Values as real clients have them: keys with bytes that nobody types, ids that were drawn from the
-//! whole range, leases that several clients use or that live for minutes.
+//! Adds the unusual values of real clients: binary keys, lease ids from the whole range, and leases
+//! that are shared or live for minutes.
 //!
-//! The names in a schedule stay as readable as before: `k2000003` is another key than `k3`.
+//! Schedules stay readable: `k2000003` names a binary key.
 
 use super::Draw;
-use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, Schedule, WatcherPlan};
+use crate::schedule::{Action, ClientPlan, Key, Lease, LeaseAction, Schedule};
 
-/// How many runs have odd keys, and odd ids of leases.
+/// The shares of runs with binary keys, and with lease ids from the whole range.
 const ODD_KEYS_SHARE: u32 = 400_000;
 const ODD_LEASES_SHARE: u32 = 500_000;
-/// The share of runs in which clients use the leases of others, and the share of their writes that do.
+/// The share of runs in which clients use each other's leases, and of the writes that do.
 const SHARED_LEASES_SHARE: u32 = 300_000;
 const BORROWING_WRITES_SHARE: u32 = 100_000;
 
-/// The share of runs with leases that outlive them, the share of such leases, and how many seconds they live.
+/// The share of runs with leases that outlive the run, the share of such leases, and their TTLs.
 const LONG_LEASE_RUNS_SHARE: u32 = 300_000;
 const LONG_LEASE_SHARE: u32 = 250_000;
 const LONG_TTLS: [u32; 4] = [20, 60, 300, 600];
-/// The share of questions about a lease that repeat its grant instead.
+/// The share of TimeToLive requests that repeat the lease's grant instead.
 const REGRANT_SHARE: u32 = 250_000;
 
 /// Changes the keys and leases that clients and watchers name.
@@ -32,18 +32,12 @@ pub(super) fn draw(draw: Draw, schedule: &mut Schedule) {
     lengthen_leases(draw, &mut schedule.clients);
     repeat_grants(draw, &mut schedule.clients);
     if has_odd_leases {
-        let actions = actions(&mut schedule.clients);
-        let leases = actions.filter_map(|action| match action {
-            Action::Lease(action) => Some(action.lease_mut()),
-            _ => None,
-        });
-        leases.for_each(|lease| lease.0 += Lease::ODD);
+        lease_actions(&mut schedule.clients).for_each(|action| action.lease_mut().0 += Lease::ODD);
     }
     if has_odd_keys {
         let is_odd = |key: &Key| which >> (key.0 % 64) & 1 == 1;
-        let watches = schedule.watchers.iter_mut().flat_map(|watcher: &mut WatcherPlan| {
-            watcher.watches.iter_mut().map(|watch| watch.keys.keys_mut())
-        });
+        let watches = schedule.watchers.iter_mut().flat_map(|watcher| &mut watcher.watches);
+        let watches = watches.map(|watch| watch.keys.keys_mut());
         let named = actions(&mut schedule.clients).map(Action::keys_mut).chain(watches);
         for (mut keys, is_range) in named {
             keys.iter_mut().filter(|key| is_odd(key)).for_each(|key| key.0 += Key::ODD);
@@ -57,6 +51,10 @@ pub(super) fn draw(draw: Draw, schedule: &mut Schedule) {
 
 fn actions(clients: &mut [ClientPlan]) -> impl Iterator<Item = &mut Action> {
     clients.iter_mut().flat_map(|client| &mut client.operations).map(|planned| &mut planned.action)
+}
+
+fn lease_actions(clients: &mut [ClientPlan]) -> impl Iterator<Item = &mut LeaseAction> {
+    actions(clients).filter_map(|it| if let Action::Lease(it) = it { Some(it) } else { None })
 }
 
 fn lengthen_leases(draw: Draw, clients: &mut [ClientPlan]) {
@@ -73,31 +71,26 @@ fn lengthen_leases(draw: Draw, clients: &mut [ClientPlan]) {
     }
 }
 
-/// A second grant of an id is refused while the lease lives, and begins another lease once it has ended.
+/// Grants some ids again, which fails while the lease lives, and starts a new lease afterwards.
 fn repeat_grants(draw: Draw, clients: &mut [ClientPlan]) {
     let (mut stream, mut last) = (draw.stream("regrants", 0, 0), None);
-    for action in actions(clients) {
+    for action in lease_actions(clients) {
         match (&*action, last) {
-            (&Action::Lease(LeaseAction::Grant(lease, seconds)), _) => {
-                last = Some((lease, seconds))
-            }
-            (&Action::Lease(LeaseAction::TimeToLive(asked)), Some((lease, seconds)))
-                if asked == lease && stream.chance(REGRANT_SHARE) =>
+            (&LeaseAction::Grant(lease, seconds), _) => last = Some((lease, seconds)),
+            (&LeaseAction::TimeToLive(queried), Some((lease, seconds)))
+                if queried == lease && stream.chance(REGRANT_SHARE) =>
             {
-                *action = Action::Lease(LeaseAction::Grant(lease, seconds));
+                *action = LeaseAction::Grant(lease, seconds);
             }
             _ => {}
         }
     }
 }
 
-/// Attaches some writes of other clients to a holder's lease, whatever the state of that lease by then.
+/// Attaches some writes of other clients to a holder's lease, which may have ended by then.
 fn share_leases(draw: Draw, clients: &mut [ClientPlan]) {
-    let granted: Vec<Lease> = actions(clients)
-        .filter_map(|action| match action {
-            Action::Lease(LeaseAction::Grant(lease, _)) => Some(*lease),
-            _ => None,
-        })
+    let granted: Vec<Lease> = lease_actions(clients)
+        .filter_map(|it| if let LeaseAction::Grant(lease, _) = it { Some(*lease) } else { None })
         .collect();
     if granted.is_empty() {
         return;
@@ -105,11 +98,10 @@ fn share_leases(draw: Draw, clients: &mut [ClientPlan]) {
     for (number, client) in (0..).zip(clients) {
         let mut stream = draw.stream("shared-leases", number, 0);
         let writes = client.operations.len().max(1);
-        for (place, planned) in client.operations.iter_mut().enumerate() {
+        for (index, planned) in client.operations.iter_mut().enumerate() {
             let borrows = stream.chance(BORROWING_WRITES_SHARE);
-            // Leases are granted one after the other, so a lease from about this time may still be
-            // there.
-            let about = granted.len() * place / writes;
+            // Leases are granted in order, so one from about this time may still exist.
+            let about = granted.len() * index / writes;
             let lease = granted[(about + stream.below(3) as usize) % granted.len()];
             if let (true, Action::Put(key, value)) = (borrows, &planned.action) {
                 planned.action = Action::Lease(LeaseAction::Put(*key, *value, lease));

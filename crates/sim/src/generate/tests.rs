@@ -70,8 +70,8 @@ fn clients_have_operations_until_the_tail_ends() {
     for scenario in Scenario::shipped() {
         for seed in 0..10 {
             let schedule = generate(&scenario, Seed(seed));
-            // The administrator is done at some time. Holders of leases do nothing if the clocks cannot
-            // be trusted.
+            // The administrator is done at some time. Holders of leases do nothing if the clocks
+            // cannot be trusted.
             let is_root = |client: &&ClientPlan| client.user.as_deref() == Some(ROOT);
             let is_idle = |client: &&ClientPlan| client.operations.is_empty();
             let busy =
@@ -387,14 +387,14 @@ fn in_some_runs_clients_look_after_alarms_only_now_and_then() {
         alarms_seen_every: Some(Nanos::from_secs(3)),
         ..lasting[0].clone()
     };
-    let sees = |millis, quiet| phases.sees_to_alarms(Nanos::from_millis(millis), quiet);
+    let sees = |millis, quiet| phases.handles_alarms(Nanos::from_millis(millis), quiet);
     assert_eq!(
         [0, 199, 200, 2_999, 3_000].map(|at| sees(at, false)),
         [true, true, false, false, true]
     );
     assert!(sees(10_500, false) && !sees(10_500, true), "afterwards only where nobody writes");
     let phases = crate::schedule::Phases { alarms_seen_every: None, ..phases };
-    assert!(phases.sees_to_alarms(Nanos::from_millis(200), true));
+    assert!(phases.handles_alarms(Nanos::from_millis(200), true));
 }
 
 #[test]

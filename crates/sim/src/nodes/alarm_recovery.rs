@@ -1,6 +1,6 @@
-//! The steps by which a client ends an alarm that refuses its requests, so that all clients can go on. Where
-//! there is no space, the client deletes and compacts, and then it disarms the alarm, as an operator would.
-//! An alarm because members differ is a violation, unless it is a false alarm, which the client just disarms.
+//! The steps by which a client clears an alarm that blocks its requests. For NOSPACE it deletes,
+//! compacts and disarms, as an operator would. CORRUPT is a violation unless it is a false alarm,
+//! which the client just disarms.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ use super::client::Knowledge;
 use super::translate::KEY_RANGES;
 use crate::engine::Nanos;
 
-/// How long it takes until deleted keys are gone from the disks.
+/// The time until a compaction has removed deleted keys from the disks.
 const SWEEP_TIME: Nanos = Nanos::from_millis(500);
 /// How long the client waits before it repeats a step.
 const BACKOFF: Nanos = Nanos::from_millis(50);
@@ -22,21 +22,19 @@ const MAX_FAILURES: u32 = 8;
 /// The steps that are left to do.
 #[derive(Debug, Default)]
 pub(crate) struct AlarmRecovery {
-    steps: VecDeque<Step>,
+    steps: VecDeque<RecoveryStep>,
     failures: u32,
-    /// The client is known to be root, as probers are, and so may delete keys beyond the usual ones.
+    /// Whether the client is root, as probers are, and so may delete the binary keys too.
     is_root: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Step {
+enum RecoveryStep {
     /// Deletes one of the [`KEY_RANGES`].
     Delete(usize),
     Compact,
-    /// Asks which alarms are active.
-    Look,
-    /// Asks which alarms of this kind are active.
-    List(AlarmKind),
+    /// Lists the active alarms of this kind to disarm them, or all to find out their kind.
+    List(Option<AlarmKind>),
     Disarm(Alarm),
 }
 
@@ -45,27 +43,27 @@ impl AlarmRecovery {
         AlarmRecovery { is_root, ..AlarmRecovery::default() }
     }
 
-    /// Begins the steps against an active alarm of this kind.
+    /// Begins to clear an active alarm of this kind.
     pub(crate) fn begin(&mut self, kind: AlarmKind) {
         if self.steps.is_empty() {
             if kind == AlarmKind::NoSpace {
                 let ranges = if self.is_root { KEY_RANGES.len() } else { 1 };
-                self.steps.extend((0..ranges).map(Step::Delete).chain([Step::Compact]));
+                self.steps
+                    .extend((0..ranges).map(RecoveryStep::Delete).chain([RecoveryStep::Compact]));
             }
-            self.steps.push_back(Step::List(kind));
+            self.steps.push_back(RecoveryStep::List(Some(kind)));
             self.failures = 0;
         }
     }
 
-    /// Looks whether any alarm is active.
-    pub(crate) fn look(&mut self) {
+    /// Begins to check whether any alarm is active.
+    pub(crate) fn poll_alarms(&mut self) {
         if self.steps.is_empty() {
-            self.steps.push_back(Step::Look);
+            self.steps.push_back(RecoveryStep::List(None));
             self.failures = 0;
         }
     }
 
-    /// Whether nothing is left to do.
     pub(crate) fn is_done(&self) -> bool {
         self.steps.is_empty()
     }
@@ -73,23 +71,21 @@ impl AlarmRecovery {
     /// The next request; `None` if all is done.
     pub(crate) fn request(&self, knowledge: &Knowledge) -> Option<Request> {
         Some(match self.steps.front()? {
-            Step::Delete(range) => {
+            RecoveryStep::Delete(range) => {
                 let (key, range_end) = KEY_RANGES[*range];
                 let (key, range_end) = (Bytes::from_static(key), Bytes::from_static(range_end));
                 Request::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })
             }
-            Step::Compact => {
+            RecoveryStep::Compact => {
                 let revision = Revision(knowledge.revision.max(1));
                 Request::Compact(CompactRequest { revision })
             }
-            Step::Look => Request::Alarm(AlarmRequest::List(None)),
-            Step::List(kind) => Request::Alarm(AlarmRequest::List(Some(*kind))),
-            Step::Disarm(alarm) => Request::Alarm(AlarmRequest::Disarm(*alarm)),
+            RecoveryStep::List(kind) => Request::Alarm(AlarmRequest::List(*kind)),
+            RecoveryStep::Disarm(alarm) => Request::Alarm(AlarmRequest::Disarm(*alarm)),
         })
     }
 
-    /// Takes the answer to the last request, or `None` if there is no answer. Says how long to wait before
-    /// the next step.
+    /// Takes the last request's answer (`None`: a timeout). Returns the delay before the next step.
     pub(crate) fn note(&mut self, answer: Option<&Result<Response, Error>>) -> Nanos {
         let body = match answer {
             Some(Ok(answer)) => Some(&answer.body),
@@ -97,7 +93,7 @@ impl AlarmRecovery {
             Some(Err(Error::Store(_))) => None,
             // Two alarms are active, and this one refuses everything.
             Some(Err(Error::Corrupt)) => {
-                self.steps = VecDeque::from([Step::List(AlarmKind::Corrupt)]);
+                self.steps = VecDeque::from([RecoveryStep::List(Some(AlarmKind::Corrupt))]);
                 return Nanos::ZERO;
             }
             _ => {
@@ -109,22 +105,22 @@ impl AlarmRecovery {
             }
         };
         match (self.steps.pop_front(), body) {
-            (Some(Step::Compact), _) => SWEEP_TIME,
-            (Some(Step::Look), Some(ResponseBody::Alarm { alarms, .. })) => {
+            (Some(RecoveryStep::Compact), _) => SWEEP_TIME,
+            (Some(RecoveryStep::List(None)), Some(ResponseBody::Alarm { alarms, .. })) => {
                 if let Some(alarm) = alarms.first() {
                     self.begin(alarm.kind);
                 }
                 Nanos::ZERO
             }
-            (Some(Step::List(_)), Some(ResponseBody::Alarm { alarms, .. })) => {
-                self.steps.extend(alarms.iter().map(|alarm| Step::Disarm(*alarm)));
+            (Some(RecoveryStep::List(_)), Some(ResponseBody::Alarm { alarms, .. })) => {
+                self.steps.extend(alarms.iter().map(|alarm| RecoveryStep::Disarm(*alarm)));
                 Nanos::ZERO
             }
             _ => Nanos::ZERO,
         }
     }
 
-    /// How many steps have failed. The client asks another member after each failure.
+    /// The number of failed steps. The client tries another member after each one.
     pub(crate) fn failures(&self) -> u32 {
         self.failures
     }

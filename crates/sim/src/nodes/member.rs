@@ -1,7 +1,6 @@
-//! A member in the world: the driver of [`quorate_member::Member`], as the server shell is one.
+//! The simulator's driver of [`quorate_member::Member`], the counterpart of the server's.
 //!
-//! It carries the member's outputs out and notes, for the invariants, what the member let the
-//! world know in each step.
+//! It executes the member's outputs, and records each step's [`Activity`] for the invariants.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,23 +17,23 @@ use quorate_vfs::{DiskError, DiskPath};
 use quorate_wal::WalError;
 use serde_json::{Value, json};
 
-use super::confirmation::Confirmation;
-use super::message::Message;
-use super::milestones::Milestones;
-use super::moments;
-use super::streams::Streams;
-use super::{settings, trace_message};
-use crate::engine::{Input, Io, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
+use super::coverage_marks::Milestones;
+use super::message::{Io, Message, mark_if};
+use super::read_index_messages::Confirmation;
+use super::trigger_moments;
+use super::watch_streams::Streams;
+use super::{settings, spec_messages};
+use crate::engine::{Input, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
 use crate::model::{Kind, Route};
 use crate::schedule::{MessageKind, Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
 
-/// How often a member looks after its store.
-const UPKEEP: Nanos = Nanos::from_millis(200);
-/// How long watches that are behind pause in favour of other requests.
-const WATCHES: Nanos = Nanos::from_millis(1);
+/// How often a member maintains its store.
+const MAINTENANCE_INTERVAL: Nanos = Nanos::from_millis(200);
+/// How long lagging watches yield to other requests.
+const WATCH_PAUSE: Nanos = Nanos::from_millis(1);
 /// The time between two steps of a compaction.
-const COMPACTION: Nanos = Nanos::from_millis(20);
+const COMPACTION_PAUSE: Nanos = Nanos::from_millis(20);
 
 /// A member, and the clients that wait for its answers.
 #[derive(Debug)]
@@ -42,7 +41,7 @@ pub(crate) struct MemberNode {
     pub(crate) member: Member,
     /// The member's activity in the last step.
     pub(crate) activity: Activity,
-    sessions: BTreeMap<RequestToken, Session>,
+    pending: BTreeMap<RequestToken, PendingRequest>,
     streams: Streams,
     next_token: u64,
     /// The request that this step began with.
@@ -54,10 +53,10 @@ pub(crate) struct MemberNode {
     housekeeping: Nanos,
     quota: Option<u64>,
     steps: Option<StepsPlan>,
-    /// How late background work is until `heal_at`.
+    /// The extra delay of background work until `heal_at`.
     background_delay: Nanos,
     heal_at: Nanos,
-    /// Whether the member has refused a write for lack of space of its own, and its alarm was not active since.
+    /// Whether the member has refused a write as full, and its own alarm has not been active since.
     is_short_of_space: bool,
     /// Whether any member's alarm NOSPACE was active after the last step.
     is_alarmed: bool,
@@ -67,9 +66,9 @@ fn has_alarm(member: &Member) -> bool {
     member.cluster_state().alarms().list(Some(AlarmKind::NoSpace)).next().is_some()
 }
 
-/// A client's open request.
+/// A client request that has no answer yet.
 #[derive(Debug)]
-struct Session {
+struct PendingRequest {
     client: NodeId,
     id: u32,
     call: Arc<Call>,
@@ -82,79 +81,76 @@ pub(crate) enum RequestKind {
     Write,
     LinearizableRead,
     SerializableRead,
-    /// A watch, on which the member told a watcher something.
+    /// A response on a watch stream.
     Watch,
 }
 
-/// Everything that a member let the world know in one step.
+/// A member's inputs and outputs in one step.
 #[derive(Debug, Default)]
 pub(crate) struct Activity {
-    /// The time that has passed by the member's clock, in nanoseconds. It goes on when a fault sets the clock
-    /// back.
+    /// Nanoseconds elapsed on the member's clock. A fault that sets the clock back has no effect.
     pub(crate) now: u64,
     /// The last reading of the clock.
     pub(crate) reading: u64,
-    /// The work that it did, by the meter of its store.
+    /// The work done, by the store's meter.
     pub(crate) work: u64,
     /// The timer with which the step began.
     pub(crate) timer: Option<Timer>,
     /// The request with which the step began.
     pub(crate) call: Option<Arc<Call>>,
-    /// The arrival of a message of consensus, if the step began with one.
+    /// The Raft message with which the step began.
     pub(crate) received: Option<trace::Event>,
-    /// The messages of consensus that the member sent, and their receivers.
+    /// The Raft messages sent, with their receivers.
     pub(crate) sent: Vec<(ServerId, trace::Message)>,
-    /// The messages with entries among them.
-    pub(crate) parcels: Vec<Parcel>,
-    /// The messages about reads that it received and sent, in order, each with its term and the other member.
+    /// Those of `sent` that carry entries.
+    pub(crate) sent_appends: Vec<SentAppend>,
+    /// The ReadIndex messages and heartbeats received and sent, in order, with term and peer.
     pub(crate) confirmations: Vec<(Term, usize, Confirmation)>,
-    /// The questions that it sent to other members, and their numbers.
-    pub(crate) questions: Vec<(MessageKind, u64)>,
-    /// The highest term of a message that it sent.
+    /// The requests sent to other members, with their ids.
+    pub(crate) peer_requests: Vec<(MessageKind, u64)>,
+    /// The highest term in `sent`.
     pub(crate) sent_term: Term,
-    /// Votes that it granted: the term, and the candidate.
+    /// The votes granted: term and candidate.
     pub(crate) granted: Vec<(Term, NodeId)>,
-    /// Its acknowledgements: the term, and up to which index.
+    /// The appends acknowledged: term and match index.
     pub(crate) accepted: Vec<(Term, LogIndex)>,
-    /// Its successful answers to clients.
+    /// The successful answers to clients.
     pub(crate) answers: Vec<Answer>,
-    /// The revisions of the reads that it has begun, and will answer in a later step.
+    /// The revisions of the reads that began in this step and end in a later one.
     pub(crate) scans_begun: Vec<Revision>,
-    /// All its answers to clients.
+    /// All answers to clients.
     pub(crate) replies: Vec<Reply>,
-    /// The request about a lease with which the step began.
-    pub(crate) asked_of_lease: Option<(RequestToken, LeaseRequest)>,
-    /// The revision up to which the request was to compact with which the step began.
-    pub(crate) asked_to_compact: Option<Revision>,
-    /// Whether the step began with a delete that is to be answered with the deleted keys.
-    pub(crate) asked_for_deleted: bool,
-    /// Renewals that it said had succeeded, and for how long.
+    /// The lease request with which the step began.
+    pub(crate) lease_request: Option<(RequestToken, LeaseRequest)>,
+    /// The revision of the compaction request with which the step began.
+    pub(crate) compact_request: Option<Revision>,
+    /// Whether the step began with a delete that has `prev_kv` set.
+    pub(crate) wants_deleted_keys: bool,
+    /// The lease renewals that the member confirmed.
     pub(crate) renewed: Vec<(RequestToken, LeaseId, Ttl)>,
-    /// Its responses to watchers.
     pub(crate) watch_responses: Vec<(StreamId, WatchResponse)>,
-    /// The requests of its watchers.
-    pub(crate) watched: Vec<(StreamId, StreamRequest)>,
-    /// The batch that it handed to its disk.
+    pub(crate) watch_requests: Vec<(StreamId, StreamRequest)>,
+    /// The batch submitted to the disk.
     pub(crate) submitted: Option<BatchId>,
-    /// The first entry of its log that changed.
+    /// The first log entry that changed.
     pub(crate) changed_from: Option<LogIndex>,
-    /// Whether a batch on its disk failed. The batch's writes may be there or not.
+    /// Whether a disk batch failed. Its writes may or may not be on the disk.
     pub(crate) batch_failed: bool,
-    /// Why it stops after this step.
+    /// Why the member halts after this step.
     pub(crate) halted: Option<HaltReason>,
-    /// The snapshots that it has found damaged at its start.
+    /// The snapshots that the member found damaged at its start.
     pub(crate) unreadable: Vec<DiskPath>,
-    /// Whether it has repaired its log at its start.
+    /// Whether the member repaired its log at its start.
     pub(crate) repaired_log: bool,
 }
 
-/// A message with entries.
+/// An Append message with at least one entry.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Parcel {
-    /// The number of the member that it goes to.
+pub(crate) struct SentAppend {
+    /// The receiver's node index.
     pub(crate) to: usize,
     pub(crate) entries: usize,
-    /// The bytes of their payloads.
+    /// The size of the entries' payloads.
     pub(crate) bytes: u64,
 }
 
@@ -166,9 +162,9 @@ pub(crate) struct Answer {
     pub(crate) revision: i64,
     /// The last index that the member had applied when it answered.
     pub(crate) applied: LogIndex,
-    /// The last index that any client had been told of when the request arrived.
+    /// The last index acknowledged to any client when the request arrived.
     pub(crate) acknowledged: LogIndex,
-    /// It ends a read that took several steps, and has the revision that was checked when the read began.
+    /// Whether this ends a read in several steps, whose revision was checked when it began.
     pub(crate) ends_scan: bool,
 }
 
@@ -177,18 +173,18 @@ pub(crate) struct Answer {
 pub(crate) struct Call {
     pub(crate) request: Request,
     pub(crate) route: Route,
-    /// `None` for the steps of a login, which do not depend on one.
+    /// `None` for the requests of a login, which need no credential.
     pub(crate) credential: Option<String>,
-    /// The last index that any client had been told of.
+    /// The last index acknowledged to any client.
     pub(crate) acknowledged: LogIndex,
     pub(crate) applied: LogIndex,
     /// The member's clock, in nanoseconds.
     pub(crate) time: u64,
     /// The length of the member's queues.
     pub(crate) waiting: usize,
-    /// Whether its store took more than the quota.
+    /// Whether the member's store exceeded the quota.
     pub(crate) is_full: bool,
-    /// Whether a server would tell the sender its status, and send it a backup: see [`Member::authorize`].
+    /// Whether a server would allow the sender a status and a backup: see [`Member::authorize`].
     pub(crate) authorized: [Option<Result<(), Error>>; 2],
 }
 
@@ -211,8 +207,8 @@ impl Activity {
         self.call = None;
         self.received = None;
         self.sent.clear();
-        self.parcels.clear();
-        self.questions.clear();
+        self.sent_appends.clear();
+        self.peer_requests.clear();
         self.confirmations.clear();
         self.repaired_log = false;
         self.sent_term = Term(0);
@@ -221,12 +217,12 @@ impl Activity {
         self.answers.clear();
         self.scans_begun.clear();
         self.replies.clear();
-        self.asked_of_lease = None;
-        self.asked_to_compact = None;
-        self.asked_for_deleted = false;
+        self.lease_request = None;
+        self.compact_request = None;
+        self.wants_deleted_keys = false;
         self.renewed.clear();
         self.watch_responses.clear();
-        self.watched.clear();
+        self.watch_requests.clear();
         self.submitted = None;
         self.changed_from = None;
         self.batch_failed = false;
@@ -244,18 +240,18 @@ pub(crate) fn to_node(id: RaftId) -> NodeId {
 }
 
 impl MemberNode {
-    /// `founds`: on an empty disk it founds the cluster with others, instead of joining it.
+    /// `founds`: on an empty disk the member founds the cluster, instead of joining it.
     ///
     /// # Errors
     /// Why the member does not start, and whether it makes sense to try again.
     pub(crate) fn boot(
         schedule: &Schedule,
         founds: bool,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) -> Result<MemberNode, (NoStart, String)> {
         let plan = &schedule.cluster;
         let node = io.node();
-        // A server draws the number anew at each start, too.
+        // A server also draws its first request id at each start.
         let life = u64::from(io.incarnation());
         let noise = NoiseSeed(schedule.noise_seed.0);
         let drawn = Stream::new(noise, "request-ids", u64::from(node.0), life).next_u64();
@@ -266,33 +262,22 @@ impl MemberNode {
             config: config.clone(),
             heartbeat: plan.heartbeat.as_nanos(),
             housekeeping: plan.read_retry.as_nanos() / 2,
-            upkeep: UPKEEP.as_nanos(),
-            work_pause: COMPACTION.as_nanos(),
+            upkeep: MAINTENANCE_INTERVAL.as_nanos(),
+            work_pause: COMPACTION_PAUSE.as_nanos(),
         };
         let (mut member, report) = Member::start(config, io.disk(), now)
             .map_err(|error| (no_start(&error), error.to_string()))?;
         member.set_step_limit(schedule.steps().map_or(u32::MAX, |steps| steps.limit).into());
-        if report.torn_tail.is_some() {
-            io.mark("torn-tail-repaired");
-        }
-        if !report.flipped_bits.is_empty() {
-            io.mark("flipped-bit-set-right");
-        }
-        if !report.log_damage.is_empty() {
-            io.mark("log-damage-met");
-        }
-        if !report.damaged_snapshots.is_empty() {
-            io.mark("snapshot-passed-over");
-        }
-        if report.started_over.is_some() {
-            io.mark("started-over");
-        }
-        if report.entries > 0 {
-            io.mark("member-recovered-entries");
-        }
-        if report.snapshot.is_some() {
-            io.mark("snapshot-recovered");
-        }
+        let marks = [
+            ("torn-tail-repaired", report.torn_tail.is_some()),
+            ("flipped-bit-set-right", !report.flipped_bits.is_empty()),
+            ("log-damage-met", !report.log_damage.is_empty()),
+            ("snapshot-passed-over", !report.damaged_snapshots.is_empty()),
+            ("started-over", report.started_over.is_some()),
+            ("member-recovered-entries", report.entries > 0),
+            ("snapshot-recovered", report.snapshot.is_some()),
+        ];
+        mark_if(io, marks);
         let mut booted = MemberNode {
             milestones: Milestones::of(&member),
             monitor: Monitor::new(settings, now),
@@ -302,7 +287,7 @@ impl MemberNode {
                 repaired_log: report.torn_tail.is_some() || !report.log_damage.is_empty(),
                 ..Activity::default()
             },
-            sessions: BTreeMap::new(),
+            pending: BTreeMap::new(),
             streams: Streams::default(),
             next_token: 0,
             opened: None,
@@ -316,18 +301,17 @@ impl MemberNode {
             is_short_of_space: false,
             is_alarmed: false,
         };
-        booted.carry_out(io);
+        booted.handle_outputs(io);
         Ok(booted)
     }
 
-    /// Whether the member has refused writes since it is full, and the other members do not know that. Etcd's
-    /// members raise an alarm then, which stops writes everywhere.
+    /// Whether the member is full and refuses writes, but has not raised NOSPACE. In etcd it raises
+    /// that alarm, which stops writes everywhere.
     pub(crate) fn is_full_without_alarm(&self) -> bool {
         let quota = self.quota.filter(|_| self.is_short_of_space);
         quota.is_some_and(|quota| self.member.store().taken_bytes() > quota)
     }
 
-    /// Clears the activity, since nothing happened to the member.
     pub(crate) fn clear_activity(&mut self) {
         self.activity.clear();
     }
@@ -336,7 +320,7 @@ impl MemberNode {
         &mut self,
         input: Input<Message>,
         acknowledged: LogIndex,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         self.activity.clear();
         let now = to_time(io.now());
@@ -345,30 +329,27 @@ impl MemberNode {
         let input = match input {
             Input::Message { message: Message::Peer(message), .. } => {
                 if let PeerMessage::Raft { message, .. } = &message {
-                    self.activity.received = Some(trace_message::to_arrival(message));
+                    self.activity.received = Some(spec_messages::to_arrival(message));
                     if let Some(received) = Confirmation::received(&message.body) {
-                        self.activity.confirmations.push((
-                            message.term,
-                            to_node(message.from).index(),
-                            received,
-                        ));
+                        let from = to_node(message.from).index();
+                        self.activity.confirmations.push((message.term, from, received));
                     }
                 }
                 MemberInput::Peer(message)
             }
             Input::Message { from, message: Message::Request { id, credential, request } } => {
                 let token =
-                    self.open_session((from, id), &request, credential.clone(), acknowledged);
+                    self.accept_request(from, id, &request, credential.clone(), acknowledged);
                 MemberInput::Request { token, credential, request: *request }
             }
             Input::Message { from, message: Message::Stream { connection, number, frame } } => {
-                let asked = self.streams.receive(from, connection.number, number, frame, io);
-                for (stream, request) in asked {
-                    self.activity.watched.push((stream, request.clone()));
+                let requests = self.streams.receive(from, connection.number, number, frame, io);
+                for (stream, request) in requests {
+                    self.activity.watch_requests.push((stream, request.clone()));
                     let input = MemberInput::Watch { stream, request };
                     self.step(now, input, io);
                 }
-                self.carry_out(io);
+                self.handle_outputs(io);
                 return;
             }
             Input::Message { message: Message::Reply { .. }, .. } => {
@@ -381,7 +362,7 @@ impl MemberNode {
             }
         };
         self.step(now, input, io);
-        self.carry_out(io);
+        self.handle_outputs(io);
         if self.is_short_of_space {
             let alarm = Alarm { member: self.member.view().id, kind: AlarmKind::NoSpace };
             self.is_short_of_space = !self.member.cluster_state().alarms().is_active(alarm);
@@ -390,8 +371,8 @@ impl MemberNode {
         self.milestones.note(&self.member, io);
     }
 
-    /// Hands the member an input, which takes time by the work that it causes.
-    fn step(&mut self, now: Time, input: MemberInput, io: &mut Io<'_, Message>) {
+    /// Passes an input to the member, and charges time for the work that it causes.
+    fn step(&mut self, now: Time, input: MemberInput, io: &mut Io<'_>) {
         if let MemberInput::Timer(timer) = input {
             self.activity.timer = Some(timer);
         }
@@ -408,20 +389,21 @@ impl MemberNode {
     }
 
     /// The time until the next step of long work.
-    fn pause(&self, io: &Io<'_, Message>) -> Nanos {
+    fn pause(&self, io: &Io<'_>) -> Nanos {
         let pending = self.steps.filter(|_| self.member.has_pending_work());
-        pending.map_or(COMPACTION + self.delay(io), |steps| steps.pause)
+        pending.map_or(COMPACTION_PAUSE + self.delay(io), |steps| steps.pause)
     }
 
-    /// The delay of background work. It is a fault, so it ends by the world's time.
-    fn delay(&self, io: &Io<'_, Message>) -> Nanos {
+    /// The extra delay of background work. Like any fault, it ends at `heal_at` in world time.
+    fn delay(&self, io: &Io<'_>) -> Nanos {
         self.background_delay
             .min(self.heal_at.saturating_sub(Nanos::from_nanos(io.recorded_at().0)))
     }
 
-    fn open_session(
+    fn accept_request(
         &mut self,
-        (client, id): (NodeId, u32),
+        client: NodeId,
+        id: u32,
         request: &Request,
         credential: Option<String>,
         acknowledged: LogIndex,
@@ -430,12 +412,12 @@ impl MemberNode {
         self.next_token += 1;
         self.opened = Some(token);
         if let Request::Lease(lease) = &request {
-            self.activity.asked_of_lease = Some((token, lease.clone()));
+            self.activity.lease_request = Some((token, lease.clone()));
         }
         if let Request::Compact(compact) = &request {
-            self.activity.asked_to_compact = Some(compact.revision);
+            self.activity.compact_request = Some(compact.revision);
         }
-        self.activity.asked_for_deleted =
+        self.activity.wants_deleted_keys =
             matches!(request, Request::DeleteRange(delete) if delete.prev_kv);
         let credential = credential.filter(|_| !super::login::is_login(request));
         // Only a credential that a server vouches for can be looked up without renewing it.
@@ -452,44 +434,45 @@ impl MemberNode {
             is_full: self.quota.is_some_and(|quota| self.member.store().taken_bytes() > quota),
         });
         self.activity.call = Some(Arc::clone(&call));
-        self.sessions.insert(token, Session { client, id, call, scan: None });
+        self.pending.insert(token, PendingRequest { client, id, call, scan: None });
         token
     }
 
-    fn carry_out(&mut self, io: &mut Io<'_, Message>) {
+    fn handle_outputs(&mut self, io: &mut Io<'_>) {
         let is_moment_awaited = io.is_moment_awaited();
         while let Some(output) = self.member.poll() {
             self.monitor.note_output(&output);
             if is_moment_awaited {
-                moments::of_output(&output, &self.member, io);
+                trigger_moments::of_output(&output, &self.member, io);
             }
             match output {
                 Output::Send(message) => {
-                    let to = self.note_message(&message);
+                    self.note_message(&message);
+                    let to = to_node(message.to());
                     let message = Message::Peer(message);
-                    if let Some(id) = message.question() {
-                        self.activity.questions.push((message.kind(), id));
+                    if let Some(id) = message.request_id() {
+                        self.activity.peer_requests.push((message.kind(), id));
                     }
                     io.send(to, message);
                 }
                 Output::Reply { token, result } => {
-                    let session =
-                        self.sessions.remove(&token).expect("each request is answered once");
-                    // While another member's alarm is active, this one refuses writes that it has room for.
+                    let pending =
+                        self.pending.remove(&token).expect("each request is answered once");
+                    // Under another member's alarm, this one refuses writes despite free space.
                     let is_own = !self.is_alarmed && !has_alarm(&self.member);
                     self.is_short_of_space |= is_own && matches!(result, Err(Error::NoSpace));
                     if let Ok(response) = &result {
                         self.note_renewal(token, response, io);
                         let at_once = self.opened == Some(token);
-                        self.note_answer(&session, response, at_once, io);
+                        self.note_answer(&pending, response, at_once, io);
                     }
-                    let Session { client, id, call, .. } = session;
+                    let PendingRequest { client, id, call, .. } = pending;
                     self.activity.replies.push(Reply { call, result: result.clone() });
                     io.send(client, Message::Reply { id, result: Box::new(result) });
                 }
                 Output::Watch { stream, result } => {
-                    if let Ok(told) = &result {
-                        self.note_watch_response(stream, told);
+                    if let Ok(reply) = &result {
+                        self.note_watch_response(stream, reply);
                     }
                     self.streams.respond(stream, result, io);
                 }
@@ -501,14 +484,14 @@ impl MemberNode {
                             .between(Nanos::from_nanos(0), self.election_timeout),
                         Timer::Heartbeat => self.heartbeat,
                         Timer::Housekeeping => self.housekeeping,
-                        Timer::Upkeep => UPKEEP,
+                        Timer::Upkeep => MAINTENANCE_INTERVAL,
                         Timer::Compaction => self.pause(io),
-                        Timer::Watches => WATCHES + self.delay(io),
+                        Timer::Watches => WATCH_PAUSE + self.delay(io),
                     };
                     // Any further delay is the driver's, and uses up none of the member's bounds.
                     let due = match timer {
-                        Timer::Compaction => after.min(COMPACTION),
-                        Timer::Watches => WATCHES,
+                        Timer::Compaction => after.min(COMPACTION_PAUSE),
+                        Timer::Watches => WATCH_PAUSE,
                         _ => after,
                     };
                     self.monitor.note_timer(timer, due.as_nanos());
@@ -528,60 +511,51 @@ impl MemberNode {
         self.note_scans();
         self.activity.changed_from = self.member.take_changed_from();
         if let Some(first) = self.activity.changed_from.filter(|_| is_moment_awaited) {
-            moments::of_entries(first, &self.member, io);
+            trigger_moments::of_entries(first, &self.member, io);
         }
     }
 
     fn note_scans(&mut self) {
         for (token, revision) in self.member.scans() {
-            let session = self.sessions.get_mut(&token).expect("a scan is not answered yet");
-            if session.scan.is_none_or(|(known, _)| known != revision) {
-                session.scan = Some((revision, self.member.applied()));
+            let pending = self.pending.get_mut(&token).expect("a scan is not answered yet");
+            if pending.scan.is_none_or(|(known, _)| known != revision) {
+                pending.scan = Some((revision, self.member.applied()));
                 self.activity.scans_begun.push(revision);
             }
         }
     }
 
-    /// Notes the facts that a message tells the world, and returns the message's receiver.
-    fn note_message(&mut self, message: &PeerMessage) -> NodeId {
-        let activity = &mut self.activity;
-        match message {
-            PeerMessage::Propose { to, .. }
-            | PeerMessage::Lease { to, .. }
-            | PeerMessage::Ask { to, .. }
-            | PeerMessage::Refuse { to, .. }
-            | PeerMessage::Store { to, .. } => to_node(*to),
-            PeerMessage::Raft { message, .. } => {
-                activity.sent.push((to_node(message.to).0, trace_message::to_trace(message)));
-                activity.sent_term = activity.sent_term.max(message.term);
-                if let Some(sent) = Confirmation::sent(&message.body) {
-                    activity.confirmations.push((message.term, to_node(message.to).index(), sent));
-                }
-                match &message.body {
-                    Body::Append { entries, .. } if !entries.is_empty() => {
-                        activity.parcels.push(Parcel {
-                            to: to_node(message.to).index(),
-                            entries: entries.len(),
-                            bytes: entries.iter().map(|entry| u64::from(entry.size)).sum(),
-                        });
-                    }
-                    Body::RequestVote { .. } => {
-                        activity.granted.push((message.term, to_node(message.from)));
-                    }
-                    Body::RequestVoteReply { granted: true } => {
-                        activity.granted.push((message.term, to_node(message.to)));
-                    }
-                    Body::AppendReply(AppendOutcome::Accepted { matched }) => {
-                        activity.accepted.push((message.term, *matched));
-                    }
-                    _ => {}
-                }
-                to_node(message.to)
+    /// Records an outgoing Raft message in the activity.
+    fn note_message(&mut self, message: &PeerMessage) {
+        let PeerMessage::Raft { message, .. } = message else { return };
+        let (activity, to) = (&mut self.activity, to_node(message.to));
+        activity.sent.push((to.0, spec_messages::to_trace(message)));
+        activity.sent_term = activity.sent_term.max(message.term);
+        if let Some(sent) = Confirmation::sent(&message.body) {
+            activity.confirmations.push((message.term, to.index(), sent));
+        }
+        match &message.body {
+            Body::Append { entries, .. } if !entries.is_empty() => {
+                activity.sent_appends.push(SentAppend {
+                    to: to.index(),
+                    entries: entries.len(),
+                    bytes: entries.iter().map(|entry| u64::from(entry.size)).sum(),
+                });
             }
+            Body::RequestVote { .. } => {
+                activity.granted.push((message.term, to_node(message.from)));
+            }
+            Body::RequestVoteReply { granted: true } => {
+                activity.granted.push((message.term, to));
+            }
+            Body::AppendReply(AppendOutcome::Accepted { matched }) => {
+                activity.accepted.push((message.term, *matched));
+            }
+            _ => {}
         }
     }
 
-    fn note_renewal(&mut self, token: RequestToken, response: &Response, io: &mut Io<'_, Message>) {
+    fn note_renewal(&mut self, token: RequestToken, response: &Response, io: &mut Io<'_>) {
         if let ResponseBody::Lease(LeaseResponse::KeptAlive { id, ttl, .. }) = response.body {
             self.activity.renewed.push((token, id, ttl));
             let leads = self.member.view().role == Role::Leader;
@@ -592,26 +566,23 @@ impl MemberNode {
     /// `at_once`: the member answers in the step in which the request arrived.
     fn note_answer(
         &mut self,
-        session: &Session,
+        pending: &PendingRequest,
         response: &Response,
         at_once: bool,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
-        // A transfer tells the client nothing of the store, and a hash names the revision at which it began.
-        if matches!(Kind::of(&session.call.request), Kind::MoveLeader | Kind::Hash) {
+        // A transfer's answer says nothing about the store, and a hash has its starting revision.
+        if matches!(Kind::of(&pending.call.request), Kind::MoveLeader | Kind::Hash) {
             return;
         }
-        let kind = match session.call.route {
-            Route::Log | Route::Consensus => RequestKind::Write,
-            Route::Linearizable | Route::Lessor => RequestKind::LinearizableRead,
-            Route::Serializable => RequestKind::SerializableRead,
+        let (kind, mark) = match pending.call.route {
+            Route::Log | Route::Consensus => (RequestKind::Write, "write-acknowledged"),
+            Route::Linearizable | Route::Lessor => {
+                (RequestKind::LinearizableRead, "linearizable-read")
+            }
+            Route::Serializable => (RequestKind::SerializableRead, "serializable-read"),
         };
-        io.mark(match kind {
-            RequestKind::Write => "write-acknowledged",
-            RequestKind::LinearizableRead => "linearizable-read",
-            RequestKind::SerializableRead => "serializable-read",
-            RequestKind::Watch => unreachable!("it is no request"),
-        });
+        io.mark(mark);
         if kind == RequestKind::LinearizableRead {
             let view = self.member.view();
             if view.leader != Some(view.id) {
@@ -620,7 +591,7 @@ impl MemberNode {
                 io.mark("lease-read");
             }
         }
-        let scan = session.scan.filter(|(revision, _)| *revision == response.body.revision());
+        let scan = pending.scan.filter(|(revision, _)| *revision == response.body.revision());
         if let Some((revision, _)) = scan {
             let store = self.member.store();
             io.mark("read-in-steps");
@@ -636,22 +607,22 @@ impl MemberNode {
             term: response.term,
             revision: response.body.revision().0,
             applied: scan.map_or(self.member.applied(), |(_, applied)| applied),
-            acknowledged: session.call.acknowledged,
+            acknowledged: pending.call.acknowledged,
             ends_scan: scan.is_some(),
         });
     }
 
-    fn note_watch_response(&mut self, stream: StreamId, told: &StreamResponse) {
+    fn note_watch_response(&mut self, stream: StreamId, reply: &StreamResponse) {
         let applied = self.member.applied();
         self.activity.answers.push(Answer {
             kind: RequestKind::Watch,
-            term: told.term,
-            revision: told.response.revision.0,
+            term: reply.term,
+            revision: reply.response.revision.0,
             applied,
             acknowledged: LogIndex::ZERO,
             ends_scan: false,
         });
-        self.activity.watch_responses.push((stream, told.response.clone()));
+        self.activity.watch_responses.push((stream, reply.response.clone()));
     }
 
     pub(crate) fn describe(&self) -> Value {
@@ -692,27 +663,16 @@ pub(crate) fn to_time(now: LocalTime) -> Time {
     Time(now.as_nanos())
 }
 
+/// A member's timers, indexed by their [`TimerId`].
+const TIMERS: [Timer; 7] = {
+    use Timer::*;
+    [Election, Heartbeat, Housekeeping, Jitter, Upkeep, Compaction, Watches]
+};
+
 fn to_timer_id(timer: Timer) -> TimerId {
-    TimerId(match timer {
-        Timer::Election => 0,
-        Timer::Heartbeat => 1,
-        Timer::Housekeeping => 2,
-        Timer::Jitter => 3,
-        Timer::Upkeep => 4,
-        Timer::Compaction => 5,
-        Timer::Watches => 6,
-    })
+    TimerId(TIMERS.iter().position(|it| *it == timer).expect("TIMERS lists every timer") as u32)
 }
 
 pub(crate) fn from_timer_id(timer: TimerId) -> Timer {
-    match timer.0 {
-        0 => Timer::Election,
-        1 => Timer::Heartbeat,
-        2 => Timer::Housekeeping,
-        3 => Timer::Jitter,
-        4 => Timer::Upkeep,
-        5 => Timer::Compaction,
-        6 => Timer::Watches,
-        other => unreachable!("timer {other} was never set"),
-    }
+    TIMERS[timer.0 as usize]
 }

@@ -6,7 +6,7 @@ use quorate_member::{Error, LeaseMessage, PeerMessage, Request, Response, StoreM
 use quorate_raft::{AppendOutcome, Body};
 use serde_json::{Value, json};
 
-use super::streams::{Connection, Frame};
+use super::watch_streams::{Connection, Frame};
 use crate::engine::DigestHasher;
 use crate::schedule::MessageKind;
 
@@ -22,7 +22,7 @@ pub enum Message {
     Request {
         /// The client's number for the request, from 0.
         id: u32,
-        /// The credential by which the client says who it is.
+        /// The credential that identifies the client.
         credential: Option<String>,
         /// The request itself.
         request: Box<Request>,
@@ -86,8 +86,8 @@ impl Message {
         }
     }
 
-    /// The number by which a member will recognise the answer, if this is a question to another member.
-    pub(super) fn question(&self) -> Option<u64> {
+    /// The id that matches the answer to this message, if it is a request to another member.
+    pub(super) fn request_id(&self) -> Option<u64> {
         let Message::Peer(message) = self else { return None };
         match message {
             PeerMessage::Raft { message, .. } => match message.body {
@@ -271,4 +271,9 @@ fn describe_body(body: &Body) -> Value {
             json!({ "read_index_reply": { "id": id.0, "index": index.0 } })
         }
     }
+}
+
+/// Counts each mark whose condition holds.
+pub(super) fn mark_if<const N: usize>(io: &mut Io<'_>, marks: [(&'static str, bool); N]) {
+    marks.into_iter().filter(|(_, is_reached)| *is_reached).for_each(|(mark, _)| io.mark(mark));
 }

@@ -1,30 +1,38 @@
-//! The nodes of a simulated cluster: members of quorate, and the clients that ask them.
+//! The nodes of a simulated cluster: quorate's members and their clients.
 //!
-//! The first nodes are the members. Then come the spares, which may become members, and the schedule's
-//! clients. A prober follows for each member and each spare, and asks everything of it once the faults are
-//! over. The last nodes are the lockers, the operator, if there is anything for it to do, and the watchers.
-//! [`run`](crate::run) connects the nodes to the world.
+//! Node ids are in this order: members, spares (which may become members), the schedule's clients,
+//! one prober per member and spare, lockers, the operator (if it has work), and watchers. After the
+//! faults, a prober sends its member every kind of request. [`run`](crate::run) connects the nodes
+//! to the world.
 
-mod administration;
 mod alarm_recovery;
-mod authority;
-mod client;
-mod confirmation;
-mod disks;
-mod locker;
-mod login;
+mod coverage_marks;
+pub(crate) mod descriptions;
+mod disk_layout;
 mod member;
 mod message;
-mod milestones;
-mod moments;
-mod operator;
+mod read_index_messages;
 mod session;
 pub(crate) mod settings;
-mod streams;
-mod trace_message;
+mod spec_messages;
 mod translate;
+mod trigger_moments;
+mod watch_streams;
+
+#[path = "../workloads/membership/admin_requests.rs"]
+mod admin_requests;
+#[path = "../workloads/auth/requests.rs"]
+mod auth;
+#[path = "../workloads/kv/client.rs"]
+mod client;
+#[path = "../workloads/locks/client.rs"]
+mod locker;
+#[path = "../workloads/auth/login.rs"]
+mod login;
+#[path = "../workloads/membership/operator.rs"]
+mod operator;
+#[path = "../workloads/watches/client.rs"]
 mod watcher;
-pub(crate) mod wording;
 
 use std::collections::BTreeSet;
 
@@ -40,26 +48,25 @@ use crate::phase::Phase;
 
 pub use client::ClientCounts;
 pub(crate) use client::{ClientNode, FIRST_PROBE_KEY};
-pub(crate) use confirmation::Confirmation;
-pub(crate) use disks::{
+pub(crate) use disk_layout::{
     directory, doubtful, exposed, harmful_rot, is_set_aside, log_is_durable, rot_to_repair,
 };
-pub(crate) use locker::{LockerNode, Loss};
+pub(crate) use locker::{LockerNode, LostKey};
 #[cfg(test)]
 pub(crate) use member::Answer;
 pub(crate) use member::{
-    Activity, Call, MemberNode, Parcel, Reply, RequestKind, from_timer_id, to_node, to_raft_id,
+    Activity, Call, MemberNode, Reply, RequestKind, SentAppend, from_timer_id, to_node, to_raft_id,
     to_time,
 };
 pub use message::Message;
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
-pub(crate) use settings::MAX_REQUEST_BYTES;
-pub(crate) use settings::store_segment_bytes;
-pub use streams::{Connection, Frame};
+pub(crate) use read_index_messages::Confirmation;
+pub(crate) use settings::{MAX_REQUEST_BYTES, store_segment_bytes};
+pub use watch_streams::{Connection, Frame};
 pub(crate) use watcher::WatcherNode;
 
-/// While clients may not write, they look again after this time whether they may.
-pub(crate) const PAUSE: Nanos = Nanos::from_millis(100);
+/// How often clients check whether a quiet phase is over.
+pub(crate) const QUIET_POLL_INTERVAL: Nanos = Nanos::from_millis(100);
 
 /// A node of the cluster's world.
 #[derive(Debug)]
@@ -87,7 +94,7 @@ impl ClusterNode {
     }
 }
 
-/// What all kinds of clients share.
+/// The run's state that all kinds of clients share.
 pub(crate) struct ClientContext<'a> {
     pub(crate) phase: Phase,
     pub(crate) recorder: &'a mut Recorder,
@@ -95,9 +102,9 @@ pub(crate) struct ClientContext<'a> {
     /// The members that watchers and lockers ask. While faults strike, these include nodes outside
     /// the cluster, whose answers may be old, but not wrong.
     pub(crate) members: &'a [NodeId],
-    /// Whether the run has seen an alarm that no prober has begun to end.
+    /// Whether an alarm is active that no prober has begun to clear.
     pub(crate) alarm_is_active: &'a mut bool,
-    /// The keys of the lockers that died as holders.
+    /// The keys of lockers that died while they held their lock.
     pub(crate) left_behind: &'a mut BTreeSet<Bytes>,
 }
 
@@ -142,12 +149,11 @@ impl dyn ClusterView + '_ {
     }
 }
 
-/// Clients have a perfect clock: what it shows, less its beginning, is the world's time.
+/// Converts a client's time to world time. Clients have perfect clocks.
 pub(crate) fn world_time(now: LocalTime) -> quorate_history::Time {
     quorate_history::Time(now.since(LocalTime::EPOCH).as_nanos())
 }
 
-/// Whether a step began a new life of its node.
 pub(crate) fn is_boot(step: &Step) -> bool {
     matches!(step.cause, Cause::Boot { .. })
 }

@@ -1,5 +1,5 @@
-//! A client that sends members one request after the other, and records the outcome of each. It logs in when
-//! a member demands that. If a member refuses it because of a false alarm, it ends the alarm and asks again.
+//! A client session: sends one request at a time, and records each outcome in the history. It logs
+//! in when a member demands that. If a false alarm blocks a request, it disarms and retries.
 
 use std::sync::Arc;
 
@@ -7,104 +7,91 @@ use quorate_auth::Error as AuthError;
 use quorate_history::{ClientId, OperationId, Recorder};
 use quorate_member::{AlarmRequest, Error, Request, Response};
 
-use super::login::{Login, Step, is_login, to_login};
-use super::message::Message;
+use super::login::{Login, LoginStep, is_login, to_login};
+use super::message::{Io, Message};
 use super::operator::FALSE_ALARM;
 use super::translate::{to_operation, to_result};
 use super::world_time;
-use crate::engine::{Io, LocalTime, Nanos, NodeId, TimerId};
+use crate::engine::{LocalTime, Nanos, NodeId, TimerId};
 use crate::schedule::{ROOT, Schedule};
 
-/// The most of these clients that a node has. Each numbers its requests in steps of this size.
+/// A node's sessions number their requests with this stride, so that their ids differ.
 const MAX_SESSIONS_PER_NODE: u32 = 2;
 
 pub(super) type Reply = Result<Response, Error>;
 
-/// One client of the history. A node may have several, to have several requests under way.
+/// One client of the history. A node needs one session for each concurrent request.
 #[derive(Debug)]
 pub(super) struct ClientSession {
     pub(super) client: ClientId,
-    timeout: TimerId,
-    /// How long it waits for an answer.
-    patience: Nanos,
+    timer: TimerId,
+    pub(super) timeout: Nanos,
     schedule: Arc<Schedule>,
     pub(super) login: Login,
-    /// The number of the next request.
+    /// The id of the next request.
     pub(super) next: u32,
     stride: u32,
-    pub(super) open: Option<Open>,
+    pub(super) pending: Option<PendingRequest>,
 }
 
 #[derive(Debug)]
-pub(super) struct Open {
+pub(super) struct PendingRequest {
     id: u32,
     member: NodeId,
     pub(super) operation: OperationId,
-    pub(super) asked: Request,
-    /// The request that this one prepares, and that the client sends next; `None` if this is the wanted one.
-    wanted: Option<Request>,
+    pub(super) request: Request,
+    /// The request to send next, if this one only prepares it: by a login, or by disarming.
+    follow_up: Option<Request>,
 }
 
 impl ClientSession {
-    /// `number`: the client's number among those of its node, from 0 on. The client logs in as `root`, who
-    /// may always do what it needs, whatever becomes of the other users.
+    /// `number` counts the node's sessions from 0. The session logs in as `root`, so changes of the
+    /// other users do not affect it.
     pub(super) fn new(
         client: ClientId,
-        timeout: TimerId,
+        timer: TimerId,
         number: u32,
         schedule: &Arc<Schedule>,
     ) -> ClientSession {
-        assert!(number < MAX_SESSIONS_PER_NODE, "others have such numbers for their requests");
-        let login = Login::of(Some(ROOT.to_owned()));
-        let (patience, schedule) = (schedule.cluster.client_timeout, Arc::clone(schedule));
+        assert!(number < MAX_SESSIONS_PER_NODE, "the ids of requests would collide");
         ClientSession {
             client,
-            timeout,
-            patience,
-            schedule,
-            login,
+            timer,
+            timeout: schedule.cluster.client_timeout,
+            schedule: Arc::clone(schedule),
+            login: Login::of(Some(ROOT.to_owned())),
             next: number,
             stride: MAX_SESSIONS_PER_NODE,
-            open: None,
+            pending: None,
         }
     }
 
-    /// Sets how long the client waits for answers from now on.
-    pub(super) fn wait_for(&mut self, patience: Nanos) {
-        self.patience = patience;
-    }
-
     /// Makes the client log in as another user, who may lack the permissions.
-    pub(super) fn by(self, user: Option<String>) -> ClientSession {
+    pub(super) fn with_user(self, user: Option<String>) -> ClientSession {
         ClientSession { login: user.map_or(self.login, |user| Login::of(Some(user))), ..self }
     }
 
-    /// Makes it the only session of its node. Without a user it never logs in.
+    /// Makes this the only session of its node. Without a user it never logs in.
     pub(super) fn only(self, user: Option<String>) -> ClientSession {
         ClientSession { login: Login::of(user), stride: 1, ..self }
     }
 
-    pub(super) fn is_open(&self) -> bool {
-        self.open.is_some()
-    }
-
-    /// Whether it waits for the answer to the request of this number.
     pub(super) fn waits_for(&self, id: u32) -> bool {
-        self.open.as_ref().is_some_and(|open| open.id == id)
+        self.pending.as_ref().is_some_and(|pending| pending.id == id)
     }
 
-    /// The token by which members know the client, once it had to log in.
+    /// The auth token of the last login.
     pub(super) fn token(&self) -> Option<&str> {
         self.login.token.as_deref()
     }
 
-    /// Sends a request to a member.
-    pub(super) fn ask(
+    /// Sends a request to a member, after a login if one is due.
+    pub(super) fn request(
         &mut self,
         member: NodeId,
         request: Request,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
         match self.login.begin() {
             Some(first) => self.begin(member, first, Some(request), recorder, io),
@@ -118,7 +105,7 @@ impl ClientSession {
         member: NodeId,
         refusal: Error,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) -> bool {
         let first = Some(refusal).filter(|refusal| self.login.is_demanded(*refusal));
         let Some(first) = first.and_then(|_| self.login.begin()) else { return false };
@@ -132,109 +119,106 @@ impl ClientSession {
         &mut self,
         member: NodeId,
 
-        asked: Request,
-        wanted: Option<Request>,
+        request: Request,
+        follow_up: Option<Request>,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) {
-        assert!(self.open.is_none(), "one thing after the other");
-        let operation = if is_login(&asked) { to_login(&asked) } else { to_operation(&asked) };
+        assert!(self.pending.is_none(), "a session has one request at a time");
+        let operation =
+            if is_login(&request) { to_login(&request) } else { to_operation(&request) };
         let operation = recorder.invoke(world_time(io.now()), self.client, operation);
-        self.send(Open { id: 0, member, operation, asked, wanted }, io);
+        self.send(PendingRequest { id: 0, member, operation, request, follow_up }, io);
     }
 
-    fn send(&mut self, open: Open, io: &mut Io<'_, Message>) {
+    fn send(&mut self, pending: PendingRequest, io: &mut Io<'_>) {
         let id = self.next;
         self.next += self.stride;
-        let credential = self.login.token.clone().filter(|_| !is_login(&open.asked));
-        let request = Box::new(open.asked.clone());
-        io.send(open.member, Message::Request { id, credential, request });
-        io.set_timer(self.timeout, self.patience);
-        self.open = Some(Open { id, ..open });
+        let credential = self.login.token.clone().filter(|_| !is_login(&pending.request));
+        let request = Box::new(pending.request.clone());
+        io.send(pending.member, Message::Request { id, credential, request });
+        io.set_timer(self.timer, self.timeout);
+        self.pending = Some(PendingRequest { id, ..pending });
     }
 
-    /// Takes a member's answer to the open request. Returns the outcome, unless the client has more to ask.
+    /// Takes the answer to the pending request. Returns the outcome, unless a request follows.
     ///
     /// # Panics
-    /// If no request is open.
+    /// If no request is pending.
     pub(super) fn answered(
         &mut self,
         result: Reply,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
+        io: &mut Io<'_>,
     ) -> Option<Reply> {
-        let (open, result) = self.complete(result, recorder, io)?;
-        let is_login = is_login(&open.asked);
+        let (pending, result) = self.complete(result, recorder, io)?;
+        let is_login = is_login(&pending.request);
         if let Err(Error::Corrupt) = result {
-            if !self.schedule.phases.sees_to_alarms(io.now().since(LocalTime::EPOCH), false) {
-                // The client tries again at the time when it would have given up.
-                io.set_timer(self.timeout, self.patience);
+            if !self.schedule.phases.handles_alarms(io.now().since(LocalTime::EPOCH), false) {
+                // The client retries when its timeout fires.
+                io.set_timer(self.timer, self.timeout);
                 return None;
             }
             let disarm = Request::Alarm(AlarmRequest::Disarm(FALSE_ALARM));
-            let wanted = Some(open.asked);
-            self.begin(open.member, disarm, wanted, recorder, io);
+            let follow_up = Some(pending.request);
+            self.begin(pending.member, disarm, follow_up, recorder, io);
             return None;
         }
-        let next = match (&result, open.wanted) {
+        let next = match (&result, pending.follow_up) {
             // The client is logged in, or the cluster demands no login any more.
-            (Ok(_) | Err(Error::Auth(AuthError::NotEnabled)), Some(wanted)) => Some(wanted),
+            (Ok(_) | Err(Error::Auth(AuthError::NotEnabled)), Some(follow_up)) => Some(follow_up),
             (Err(error), None) if !is_login && self.login.is_demanded(*error) => {
                 io.mark("login-demanded");
-                Some(open.asked)
+                Some(pending.request)
             }
             _ => None,
         };
-        match next {
-            Some(request) => {
-                self.ask(open.member, request, recorder, io);
-                None
-            }
-            None => Some(result),
-        }
+        let Some(request) = next else { return Some(result) };
+        self.request(pending.member, request, recorder, io);
+        None
     }
 
-    /// Records an answer, and returns it with its request. `None` if a login goes on with its next step.
+    /// Records an answer, and returns it with its request; `None` if a login has another step.
     pub(super) fn complete(
         &mut self,
         mut result: Reply,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
-    ) -> Option<(Open, Reply)> {
-        let open = self.open.take().expect("it waits for an answer");
-        io.cancel_timer(self.timeout);
-        if is_login(&open.asked) {
-            let nonce = format!("c{}n{}", self.client.0, open.id);
-            result = match self.login.take_answer(open.member, result, nonce, io) {
-                Step::Ask(asked) => {
-                    self.send(Open { asked, ..open }, io);
+        io: &mut Io<'_>,
+    ) -> Option<(PendingRequest, Reply)> {
+        let pending = self.pending.take().expect("it waits for an answer");
+        io.cancel_timer(self.timer);
+        if is_login(&pending.request) {
+            let nonce = format!("c{}n{}", self.client.0, pending.id);
+            result = match self.login.take_answer(pending.member, result, nonce, io) {
+                LoginStep::Send(request) => {
+                    self.send(PendingRequest { request, ..pending }, io);
                     return None;
                 }
-                Step::In(response) => {
+                LoginStep::LoggedIn(response) => {
                     io.mark("logged-in");
                     Ok(response)
                 }
-                Step::Out(error) => Err(error),
+                LoginStep::Failed(error) => Err(error),
             };
         }
-        let (now, operation) = (world_time(io.now()), open.operation);
+        let (now, operation) = (world_time(io.now()), pending.operation);
         match &result {
-            Ok(response) => recorder.ok(now, operation, to_result(&open.asked, response)),
+            Ok(response) => recorder.ok(now, operation, to_result(&pending.request, response)),
             Err(error) if error.is_definite() => recorder.fail(now, operation, error.to_string()),
             Err(error) => recorder.info(now, operation, error.to_string()),
         }
-        Some((open, result))
+        Some((pending, result))
     }
 
-    /// Gives the open request up: no member answered in time, or the client no longer needs the answer.
+    /// Abandons the pending request: it timed out, or the client no longer needs the answer.
     pub(super) fn give_up(
         &mut self,
         recorder: &mut Recorder,
-        io: &mut Io<'_, Message>,
-    ) -> Option<Open> {
-        let open = self.open.take()?;
-        io.cancel_timer(self.timeout);
-        recorder.info(world_time(io.now()), open.operation, "the client gave up waiting");
-        Some(open)
+        io: &mut Io<'_>,
+    ) -> Option<PendingRequest> {
+        let pending = self.pending.take()?;
+        io.cancel_timer(self.timer);
+        recorder.info(world_time(io.now()), pending.operation, "the client gave up waiting");
+        Some(pending)
     }
 }

@@ -4,12 +4,21 @@
 //! schedule ([`crate::generate`]). This module reads and checks scenarios and knows those that come
 //! with the program. It draws nothing.
 
-mod authority;
-mod check;
-mod lockers;
-mod membership;
 mod spec;
-mod watchers;
+mod validation;
+
+#[path = "../workloads/auth/settings.rs"]
+mod auth;
+#[path = "../workloads/kv/settings.rs"]
+mod kv;
+#[path = "../workloads/leases/settings.rs"]
+mod leases;
+#[path = "../workloads/locks/settings.rs"]
+mod locks;
+#[path = "../workloads/membership/settings.rs"]
+mod membership;
+#[path = "../workloads/watches/settings.rs"]
+mod watches;
 
 use std::path::Path;
 
@@ -21,8 +30,10 @@ use crate::files;
 use crate::schedule::is_name;
 
 pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
-pub(crate) use membership::{FalseAlarmsSpec, LimitsSpec, MembershipSpec, Project, TransfersSpec};
-pub(crate) use spec::{ActionKind, HoldersSpec, Spec};
+pub(crate) use kv::ActionKind;
+pub(crate) use leases::HoldersSpec;
+pub(crate) use membership::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, TransfersSpec};
+pub(crate) use spec::{LimitsSpec, Spec};
 
 /// The scenarios that come with the program, each with its file's text.
 const SHIPPED: [(&str, &str); 19] = [
@@ -47,7 +58,7 @@ const SHIPPED: [(&str, &str); 19] = [
     ("swarm", include_str!("../../scenarios/swarm.toml")),
 ];
 
-/// A scenario, read and checked: every schedule drawn from it is a possible one.
+/// A validated scenario: every schedule drawn from it can be run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
     name: String,
@@ -59,7 +70,7 @@ pub struct Scenario {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ScenarioError {
-    /// The name is none of the shipped ones.
+    /// No shipped scenario has this name.
     #[error("there is no scenario '{name}'; {hint} {known}, or the path of a .toml file")]
     Unknown {
         /// The name that was asked for.
@@ -69,7 +80,7 @@ pub enum ScenarioError {
         /// The names of the shipped scenarios.
         known: String,
     },
-    /// Its file cannot be read.
+    /// The file cannot be read.
     #[error("{file}: the scenario cannot be read: {reason}; check the path and its permissions")]
     Unreadable {
         /// The file.
@@ -77,7 +88,7 @@ pub enum ScenarioError {
         /// The operating system's error.
         reason: String,
     },
-    /// The file describes a single run, and no runs can be drawn from it.
+    /// The file is a repro file: it describes a single run.
     #[error(
         "{file}: this is a repro file, not a scenario; run it again with: quorate replay {file}"
     )]
@@ -91,8 +102,7 @@ pub enum ScenarioError {
 }
 
 impl Scenario {
-    /// The names of the scenarios that come with the program, in the order in which they are run
-    /// when none is named.
+    /// The names of the shipped scenarios, in the order of the default campaign.
     pub fn shipped_names() -> impl Iterator<Item = &'static str> {
         SHIPPED.iter().map(|(name, _)| *name)
     }
@@ -102,19 +112,14 @@ impl Scenario {
     /// # Panics
     /// If one of them is wrong, which a test rules out.
     pub fn shipped() -> Vec<Scenario> {
-        let read = |(name, text): &(&str, &str)| {
-            Scenario::read(&format!("sim-scenarios/{name}.toml"), text)
-                .unwrap_or_else(|error| panic!("a shipped scenario is wrong: {error}"))
-        };
-        SHIPPED.iter().map(read).collect()
+        let find = |name| Scenario::find(name).expect("the shipped scenarios are valid");
+        Scenario::shipped_names().map(find).collect()
     }
 
-    /// The scenario that a person means by `name`: a shipped one's name, or a file's path (which
-    /// contains a separator or ends in `.toml`).
+    /// Finds a shipped scenario by name, or reads a path that has a separator or ends in `.toml`.
     ///
     /// # Errors
-    /// If there is no such scenario, or it has a mistake; the error's text names the place and the
-    /// remedy.
+    /// If the scenario is missing or invalid; the error names the location and the remedy.
     pub fn find(name: &str) -> Result<Scenario, ScenarioError> {
         if let Some((name, text)) = SHIPPED.iter().find(|(shipped, _)| *shipped == name) {
             return Scenario::read(&format!("sim-scenarios/{name}.toml"), text);
@@ -138,38 +143,38 @@ impl Scenario {
         Err(ScenarioError::Unknown { name: name.to_owned(), hint, known })
     }
 
-    /// Reads a scenario from the text of `file`, whose name without its ending becomes its name.
+    /// Parses a scenario. The stem of `file` becomes its name.
     ///
     /// # Errors
-    /// If the text is no scenario, or describes something impossible.
+    /// If the text is not a valid scenario.
     pub fn read(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        let spec = document::read_all(file, text, check::check)?;
+        let spec = document::read_all(file, text, validation::check)?;
         let stem = Path::new(file).file_stem().unwrap_or_default();
         let name = stem.to_string_lossy().into_owned();
         if !is_name(&name) {
-            let what = format!("'{name}' is no scenario's name");
+            let what = format!("'{name}' is not a valid scenario name");
             let remedy = "name the file with letters, digits, '-' and '_'".to_owned();
             return Err(document::error_at(file, text, "about", what, remedy).into());
         }
         Ok(Scenario { name, spec, text: hash(text) })
     }
 
-    /// Its name.
+    /// The scenario's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The hash of its text, by which a changed scenario is told from the earlier one.
+    /// The hash of the scenario's file, which shows whether it has changed.
     pub fn digest(&self) -> String {
         self.text.to_string()
     }
 
-    /// Its purpose, in a sentence.
+    /// The scenario's purpose, in a sentence.
     pub fn about(&self) -> &str {
         &self.spec.about
     }
 
-    /// The marks and counts that a campaign of it has to reach.
+    /// The marks and counts that a campaign of this scenario has to reach.
     pub fn must_reach(&self) -> impl Iterator<Item = &str> {
         self.spec.must_reach.iter().map(|name| name.0.as_str())
     }

@@ -1,6 +1,7 @@
-//! Draws a request of any [`Kind`], from any user, with any options: valid or not, permitted or not.
+//! Draws a request of any [`Kind`], from any user, with any options: valid or not, permitted or
+//! not.
 //!
-//! A history knows neither all kinds nor borrowed identities. So most of these requests are built to change
+//! A history cannot express every kind, nor borrowed identities. So most of these requests change
 //! nothing that other clients rely on, and only the model judges them.
 
 use bytes::Bytes;
@@ -13,10 +14,10 @@ use quorate_mvcc::{
 };
 use quorate_raft::{Change, MembershipChange};
 
-use super::{END_KEY, FIRST_KEY, options};
+use super::{END_KEY, FIRST_KEY, kv, options};
 use crate::model::Kind;
 use crate::model::validation::{MAX_DEPTH, MAX_OPERATIONS, MAX_TTL};
-use crate::nodes::administration::{BAD_URLS, NOBODY};
+use crate::nodes::admin_requests::{BAD_URLS, UNKNOWN_MEMBER};
 use crate::nodes::client::Knowledge;
 use crate::schedule::{Key, ROOT};
 
@@ -38,15 +39,15 @@ const FREQUENT_KINDS: [Kind; 8] = [
 /// No client writes this key or grants this lease.
 const MISSING_KEY: Bytes = Bytes::from_static(b"k0-");
 const MISSING_LEASE: i64 = -7;
-/// One number in this many stands for a write that takes effect.
-const RECORDED_IN: u32 = 6;
+/// One request in this many is a write that takes effect.
+const RECORDED_ONE_IN: u32 = 6;
 
 pub(crate) struct AnyRequest<'a> {
     key: Key,
     value: Bytes,
     knowledge: &'a Knowledge,
     random: Random,
-    /// Whether the client sends it under its own name, and the history has it.
+    /// Whether the client sends the request as its own user, and records it in the history.
     pub(crate) is_recorded: bool,
 }
 
@@ -58,14 +59,14 @@ impl AnyRequest<'_> {
         knowledge: &Knowledge,
     ) -> AnyRequest<'_> {
         let (random, is_recorded) =
-            (Random::new(number.into()), number.is_multiple_of(RECORDED_IN));
+            (Random::new(number.into()), number.is_multiple_of(RECORDED_ONE_IN));
         AnyRequest { key, value, knowledge, random, is_recorded }
     }
 
     /// A request, and the credential to send with it. `own` is the client's token.
     pub(crate) fn draw(&mut self, own: Option<&str>) -> (Request, Option<String>) {
         let own = own.map(str::to_owned);
-        // Only runs whose clocks let leases last have any.
+        // Only runs with bounded clock drift have leases.
         if self.is_recorded && self.knowledge.lease.is_some() && self.one_in(8) {
             return (
                 Request::Lease(LeaseRequest::Grant { id: None, ttl: Ttl(self.below(2)) }),
@@ -116,25 +117,28 @@ impl AnyRequest<'_> {
             Kind::LeaseList => lease(LeaseRequest::List),
             Kind::AlarmList => Request::Alarm(AlarmRequest::List(flag.then_some(alarm))),
             Kind::AlarmDisarm => {
-                Request::Alarm(AlarmRequest::Disarm(Alarm { member: NOBODY, kind: alarm }))
+                Request::Alarm(AlarmRequest::Disarm(Alarm { member: UNKNOWN_MEMBER, kind: alarm }))
             }
             Kind::Hash => Request::Hash,
             Kind::HashKv => Request::HashKv(self.revision(2)),
             Kind::MemberList => members(MembersRequest::List),
             Kind::MemberAdd => {
                 let peer_urls = vec![self.pick(&BAD_URLS).to_owned()];
-                members(MembersRequest::Add { id: NOBODY, peer_urls, is_learner: flag })
+                members(MembersRequest::Add { id: UNKNOWN_MEMBER, peer_urls, is_learner: flag })
             }
-            Kind::MemberRemove => members(MembersRequest::Remove(NOBODY)),
-            Kind::MemberPromote => members(MembersRequest::Promote(NOBODY)),
+            Kind::MemberRemove => members(MembersRequest::Remove(UNKNOWN_MEMBER)),
+            Kind::MemberPromote => members(MembersRequest::Promote(UNKNOWN_MEMBER)),
             Kind::MemberUpdate => {
                 let url = self.pick(&["https://a:1", "unix:///a", "unixs://", "http://:1"]);
-                members(MembersRequest::Update { id: NOBODY, peer_urls: vec![url.to_owned()] })
+                members(MembersRequest::Update {
+                    id: UNKNOWN_MEMBER,
+                    peer_urls: vec![url.to_owned()],
+                })
             }
             Kind::ChangeMembers => {
-                Request::ChangeMembers(MembershipChange::single(Change::Remove(NOBODY)))
+                Request::ChangeMembers(MembershipChange::single(Change::Remove(UNKNOWN_MEMBER)))
             }
-            Kind::MoveLeader => Request::TransferLeadership(NOBODY),
+            Kind::MoveLeader => Request::TransferLeadership(UNKNOWN_MEMBER),
             Kind::AuthDisable => auth(Auth::Disable),
             Kind::AuthStatus => auth(Auth::Status),
             Kind::Password => auth(Auth::Password { name: user }),
@@ -204,7 +208,7 @@ impl AnyRequest<'_> {
         seen.or(LeaseId::from_wire(MISSING_LEASE)).expect("it is not 0")
     }
 
-    /// In one of this many cases a revision, mostly a recent one.
+    /// Draws a revision, mostly a recent one, in one of `cases` calls.
     fn revision(&mut self, cases: u64) -> Option<Revision> {
         let reach = self.pick(&[3, 12, 80]);
         let revision = match self.is_odd() {
@@ -299,9 +303,8 @@ impl AnyRequest<'_> {
         let branches = |success, failure| TxnRequest { compare: Vec::new(), success, failure };
         match self.below(16) {
             // At the limits of depth and length, or just beyond them.
-            0 => (1..MAX_DEPTH + self.below(2) as usize).fold(TxnRequest::default(), |inner, _| {
-                branches(vec![RequestOp::Txn(inner)], Vec::new())
-            }),
+            0 => (1..MAX_DEPTH + self.below(2) as usize)
+                .fold(TxnRequest::default(), |inner, _| kv::txn(vec![RequestOp::Txn(inner)])),
             1 => {
                 let length = MAX_OPERATIONS - self.below(2) as usize;
                 let long =
@@ -309,10 +312,7 @@ impl AnyRequest<'_> {
                 branches(Vec::new(), vec![RequestOp::Txn(long)])
             }
             // A refusal undoes the operations before it.
-            2..=4 => branches(
-                vec![self.operation(0, true), RequestOp::Put(self.failing_put())],
-                Vec::new(),
-            ),
+            2..=4 => kv::txn(vec![self.operation(0, true), RequestOp::Put(self.failing_put())]),
             // A branch that does not run needs permission and space all the same.
             5..=9 => branches(self.txn(1, false).success, vec![self.operation(0, true)]),
             _ => self.txn(0, false),
@@ -325,7 +325,7 @@ mod tests {
     use super::*;
     use crate::model::Model;
     use crate::model::validation::validate;
-    use crate::nodes::{Message, wording};
+    use crate::nodes::{Message, descriptions};
 
     #[test]
     fn each_kind_draws_a_request_of_that_kind() {
@@ -343,7 +343,7 @@ mod tests {
             let (request, credential) =
                 AnyRequest::new(Key(1), "v".into(), id, &knowledge).draw(None);
             let message = Message::Request { id, credential, request: Box::new(request) };
-            assert!(!wording::of_message(&message).is_empty(), "{message:?}");
+            assert!(!descriptions::of_message(&message).is_empty(), "{message:?}");
         }
     }
 

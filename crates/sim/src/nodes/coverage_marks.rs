@@ -1,0 +1,121 @@
+//! Marks what a member's steps cover: configuration changes, snapshots, transfers and repairs. Some
+//! of these events are also moments that trigger faults.
+
+use quorate_member::{Health, Member};
+use quorate_raft::{Change, LogIndex, MembershipChange, ProtocolView, Role};
+
+use super::message::{Io, mark_if};
+use crate::schedule::Moment;
+
+/// The milestones that a member had reached after its last step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Milestones {
+    configuration: LogIndex,
+    snapshot: LogIndex,
+    leads: bool,
+    hands_over: bool,
+    pending_reads: usize,
+    abstains: bool,
+    leases: usize,
+    alarms: usize,
+    health: Health,
+}
+
+impl Milestones {
+    pub(crate) fn of(member: &Member) -> Milestones {
+        let view = member.view();
+        Milestones {
+            configuration: view.membership.current_index(),
+            snapshot: view.snapshot.index,
+            leads: view.role == Role::Leader,
+            hands_over: view.transfer.is_some(),
+            pending_reads: view.pending_reads,
+            abstains: view.abstains,
+            leases: member.store().leases().len(),
+            alarms: member.cluster_state().alarms().list(None).count(),
+            health: member.health(),
+        }
+    }
+
+    /// Marks the milestones that a step has reached.
+    pub(crate) fn note(&mut self, member: &Member, io: &mut Io<'_>) {
+        let now = Milestones::of(member);
+        if now == *self {
+            return;
+        }
+        let view = member.view();
+        let before = std::mem::replace(self, now);
+        if now.leads && !before.leads {
+            io.moment(Moment::LeaderElected.name());
+        }
+        if now.hands_over && !before.hands_over {
+            io.moment(Moment::TransferBegun.name());
+        }
+        if now.pending_reads > before.pending_reads {
+            io.moment(Moment::ReadPending.name());
+        }
+        if now.snapshot > before.snapshot {
+            // A snapshot that the member took itself covers only entries that it has applied.
+            let came = view.snapshot.index > member.applied();
+            io.mark(if came { "snapshot-installed" } else { "snapshot-taken" });
+            if came {
+                io.moment(Moment::SnapshotInstalled.name());
+            }
+        }
+        if now.alarms > before.alarms {
+            io.moment(Moment::AlarmRaised.name());
+        }
+        let (old, new) = (before.health, now.health);
+        let damage = |health: Health| health.found + health.logs_damaged;
+        if damage(new) > damage(old) {
+            io.moment(Moment::DamageFound.name());
+        }
+        let marks = [
+            ("log-repaired", before.abstains && !now.abstains),
+            ("lease-ended", now.leases < before.leases),
+            ("store-repaired", new.repaired > old.repaired),
+            ("store-fetched", new.fetched > old.fetched),
+            ("scrub-found-damage", new.found_by_scrubbing > old.found_by_scrubbing),
+            ("scrub-found-log-damage", new.logs_damaged > old.logs_damaged),
+            ("log-renewed", new.logs_renewed > old.logs_renewed),
+            ("snapshot-rewritten", new.snapshots_rewritten > old.snapshots_rewritten),
+            ("snapshot-replaced", new.snapshots_replaced > old.snapshots_replaced),
+            ("configuration-rolled-back", now.configuration < before.configuration),
+        ];
+        mark_if(io, marks);
+        if now.leads && now.configuration > before.configuration {
+            io.moment(Moment::GroupChanged.name());
+            note_change(&view, io);
+        }
+        if before.hands_over && !now.hands_over && now.leads {
+            io.mark("transfer-aborted");
+        }
+        if before.leads && !now.leads && !view.configuration.is_voter(view.id) {
+            io.mark("leader-removed");
+        }
+    }
+}
+
+/// Marks the change that a leader has appended, unless its log was only shortened.
+fn note_change(view: &ProtocolView<'_>, io: &mut Io<'_>) {
+    let index = view.membership.current_index();
+    let Some((_, change)) = view.membership.changes(index, index).next() else { return };
+    let (earlier, before) = view.membership.at(index.previous());
+    if change.is_leave() {
+        io.mark("joint-left");
+        if view.log.term(earlier).is_some_and(|entered| entered != view.term) {
+            io.mark("joint-left-by-another-leader");
+        }
+    } else if view.configuration.is_joint() {
+        io.mark("joint-entered");
+        io.moment(Moment::JointEntered.name());
+    }
+    let promotes = |change: &MembershipChange| {
+        let mut votes =
+            change.changes.iter().filter(|change| matches!(change, Change::AddVoter(_)));
+        votes.any(|change| before.learners.contains(&change.member()))
+    };
+    if promotes(change) {
+        io.mark("learner-promoted");
+    }
+}

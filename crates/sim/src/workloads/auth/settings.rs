@@ -1,0 +1,44 @@
+//! The table `[auth]` of a scenario.
+
+use serde::Deserialize;
+
+use crate::engine::Nanos;
+use crate::engine::document::Misfit;
+use crate::engine::quantity::{Ppm, Within, single};
+use crate::scenario::spec::Spec;
+use crate::scenario::validation::check_range;
+
+/// A run has no time for more changes than these.
+const MAX_CHANGES: u32 = 1_000;
+
+/// `[auth]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct AuthSpec {
+    /// The share of runs with users and roles.
+    #[serde(default = "always", deserialize_with = "single")]
+    pub(crate) share: Ppm,
+    /// The number of changes of users, roles and permissions after the initial setup.
+    pub(crate) changes: Within<u32>,
+    /// The time between two changes.
+    #[serde(default = "now_and_then")]
+    pub(crate) think: Within<Nanos>,
+}
+
+fn always() -> Ppm {
+    Ppm(1_000_000)
+}
+
+fn now_and_then() -> Within<Nanos> {
+    Within::new(Nanos::from_millis(1), Nanos::from_millis(150))
+}
+
+pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
+    let Some(auth) = &spec.auth else { return Ok(()) };
+    check_range(
+        "auth.changes",
+        auth.changes,
+        0..=MAX_CHANGES,
+        "no run has time for that many changes",
+    )
+}

@@ -1,0 +1,125 @@
+//! The tables `[membership]`, `[transfers]` and `[false_alarms]` of a scenario.
+
+use serde::Deserialize;
+
+use crate::engine::Nanos;
+use crate::engine::document::{Misfit, misfit, mismatch};
+use crate::engine::quantity::{Choices, Within};
+use crate::scenario::spec::Spec;
+use crate::scenario::validation::check_range;
+
+/// No swarm needs more nodes than these.
+const MAX_MEMBER_NODES: u32 = 15;
+/// A run has no time for more changes than these.
+const MAX_CHANGES: u32 = 100;
+
+/// A sequence of membership changes with one aim; scenario files call it a project.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Reconfiguration {
+    /// One more voter: at once, or first as a learner.
+    Grow,
+    /// One voter less.
+    Shrink,
+    /// Replaces one voter.
+    ReplaceOne,
+    /// Replaces a majority of the voters, one at a time.
+    ReplaceMajority,
+    /// Replaces a majority of the voters in one joint change.
+    ReplaceMajorityAtOnce,
+    /// A joint configuration that lasts until the operator leaves it.
+    ExplicitJoint,
+    /// A voter that becomes a learner for a while.
+    DemotePromote,
+    /// A voter is made the leader, and removed.
+    RemoveLeader,
+    /// A voter leaves and returns with its old disk.
+    Rejoin,
+    /// A voter leaves and returns on another machine, with an empty disk.
+    ReplaceDisk,
+}
+
+/// `[membership]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct MembershipSpec {
+    /// The number of reconfigurations in a run.
+    pub(crate) count: Within<u32>,
+    /// The reconfigurations to choose from.
+    #[serde(default = "all_projects")]
+    pub(crate) projects: Choices<Reconfiguration>,
+    /// The time between the steps of a reconfiguration.
+    #[serde(default = "short_gap")]
+    pub(crate) gap: Within<Nanos>,
+}
+
+fn all_projects() -> Choices<Reconfiguration> {
+    use Reconfiguration::*;
+    Choices::new(vec![
+        Grow,
+        Shrink,
+        ReplaceOne,
+        ReplaceMajority,
+        ReplaceMajorityAtOnce,
+        ExplicitJoint,
+        DemotePromote,
+        RemoveLeader,
+        Rejoin,
+        ReplaceDisk,
+    ])
+}
+
+fn short_gap() -> Within<Nanos> {
+    Within::new(Nanos::ZERO, Nanos::from_millis(400))
+}
+
+/// `[transfers]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TransfersSpec {
+    /// How often leadership is handed over in a run.
+    pub(crate) count: Within<u32>,
+    /// How often leadership is handed over in quick succession each time.
+    #[serde(default = "once_or_more")]
+    pub(crate) burst: Within<u32>,
+}
+
+fn once_or_more() -> Within<u32> {
+    Within::new(1, 3)
+}
+
+/// `[false_alarms]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct FalseAlarmsSpec {
+    /// How often the alarm CORRUPT is raised in a run.
+    pub(crate) count: Within<u32>,
+}
+
+pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
+    let members = spec.cluster.members.all().iter().max().copied().unwrap_or(0);
+    let spares = spec.cluster.spares.all().iter().max().copied().unwrap_or(0);
+    if members + spares > MAX_MEMBER_NODES {
+        return mismatch(
+            "cluster.spares",
+            &["cluster.members"],
+            format!("{members} members and {spares} spares are too many nodes"),
+            format!("give at most {MAX_MEMBER_NODES} together"),
+        );
+    }
+    let counts = [
+        ("membership.count", spec.membership.as_ref().map(|membership| membership.count)),
+        ("transfers.count", spec.transfers.as_ref().map(|transfers| transfers.count)),
+        ("false_alarms.count", spec.false_alarms.as_ref().map(|alarms| alarms.count)),
+        ("transfers.burst", spec.transfers.as_ref().map(|transfers| transfers.burst)),
+    ];
+    for (path, count) in counts {
+        let Some(count) = count else { continue };
+        check_range(path, count, 0..=MAX_CHANGES, "no run has time for that many changes")?;
+    }
+    let longest_gap = Nanos::from_secs(60);
+    if spec.membership.as_ref().is_some_and(|membership| membership.gap.most > longest_gap) {
+        return misfit("membership.gap", "no run lasts that long", "give at most 60s");
+    }
+    Ok(())
+}

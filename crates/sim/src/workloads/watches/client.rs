@@ -1,0 +1,464 @@
+//! The watcher: a client that watches keys, and resumes its watches at one member after another.
+//!
+//! After silence, a cancellation or its planned stay, it resumes after the last revision that it
+//! received. It returns flow-control credit as it reads, and records every response.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use quorate_auth::Error as AuthError;
+use quorate_history::{ClientId, EtcdResponse, EtcdResult, MemberId, OperationId, Term};
+use quorate_member::{Error, StreamRequest, StreamResponse};
+use quorate_mvcc::{CancelReason, Revision, WatchId, WatchNews, WatchRequest};
+use serde_json::{Value as Json, json};
+
+use crate::engine::{Input, Nanos, TimerId};
+use crate::nodes::message::{Io, Message};
+use crate::nodes::session::ClientSession;
+use crate::nodes::translate::{key_range, revision, to_watch, to_watch_response};
+use crate::nodes::watch_streams::{ClientStream, Frame};
+use crate::nodes::{ClientContext, world_time};
+use crate::schedule::{PlannedWatch, Schedule, WatchStart, WatcherPlan};
+
+const CONNECT: TimerId = TimerId(0);
+const CHECK_CONNECTION: TimerId = TimerId(1);
+const READ: TimerId = TimerId(2);
+const LEAVE: TimerId = TimerId(3);
+const TIMEOUT: TimerId = TimerId(4);
+
+/// How long a watcher waits before it tries another member.
+const BACKOFF: Nanos = Nanos::from_millis(20);
+/// The watches' first client id in the history, above those of the ordinary clients.
+const FIRST_CLIENT: u64 = 10_000;
+/// More watches than one watcher has.
+const MAX_WATCHES: u64 = 100;
+/// The number of the watcher's client that logs in.
+const LOGIN_CLIENT: u64 = MAX_WATCHES - 1;
+
+#[derive(Debug)]
+pub(crate) struct WatcherNode {
+    schedule: Arc<Schedule>,
+    index: usize,
+    /// See [`requests_progress`].
+    requests_progress: bool,
+    connection: Option<OpenStream>,
+    /// The number of connections opened so far.
+    connections: u32,
+    watches: Vec<WatchState>,
+    /// The client that logs in when a member demands it.
+    pub(super) session: ClientSession,
+}
+
+/// A connection, as the watcher sees it.
+#[derive(Debug)]
+struct OpenStream {
+    stream: ClientStream,
+    pings: u32,
+    /// How many bytes have arrived and were not read.
+    unread: u64,
+    /// The watches that the member has not confirmed yet, in the order of their requests.
+    unconfirmed: VecDeque<usize>,
+    ids: BTreeMap<WatchId, usize>,
+    /// Whether the watcher ends its watches, to go on at another member.
+    is_leaving: bool,
+}
+
+/// One watch, over all its connections.
+#[derive(Debug)]
+struct WatchState {
+    planned: PlannedWatch,
+    request: WatchRequest,
+    operation: Option<OperationId>,
+    /// The next revision that the watch needs.
+    next: Option<Revision>,
+}
+
+impl WatchState {
+    /// Whether the watch still lacks events up to this revision.
+    fn is_behind(&self, through: Revision) -> bool {
+        !self.planned.passing && self.next.is_none_or(|next| next <= through)
+    }
+
+    fn wants_no_changes(&self) -> bool {
+        self.request.no_put && self.request.no_delete
+    }
+}
+
+/// Whether a watcher relies on progress requests instead of periodic notifications. Members do not
+/// answer those while a watch starts at a future revision, unless the watcher cancels that watch.
+fn requests_progress(plan: &WatcherPlan, index: usize) -> bool {
+    let may_begin_later =
+        |watch: &PlannedWatch| matches!(watch.start, WatchStart::Ahead(_)) && !watch.passing;
+    !index.is_multiple_of(2) && !plan.watches.iter().any(may_begin_later)
+}
+
+/// Each watch is a client of its own in the history.
+fn client(watcher: usize, number: u64) -> ClientId {
+    ClientId(FIRST_CLIENT + watcher as u64 * MAX_WATCHES + number)
+}
+
+impl WatchState {
+    /// `progress`: the member sends periodic progress notifications.
+    fn new(planned: &PlannedWatch, progress: bool) -> WatchState {
+        let (key, range_end) = key_range(planned.keys);
+        let request = WatchRequest {
+            key,
+            range_end,
+            prev_kv: planned.prev_kv,
+            progress,
+            fragment: planned.fragment,
+            no_put: planned.no_put,
+            no_delete: planned.no_delete,
+            ..WatchRequest::default()
+        };
+        WatchState { planned: planned.clone(), request, operation: None, next: None }
+    }
+}
+
+impl WatcherNode {
+    pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> WatcherNode {
+        let plan = &schedule.watchers[index];
+        let requests_progress = requests_progress(plan, index);
+        io.set_timer(CONNECT, plan.begin_at);
+        WatcherNode {
+            schedule: Arc::clone(schedule),
+            index,
+            requests_progress,
+            connection: None,
+            connections: 0,
+            watches: plan
+                .watches
+                .iter()
+                .map(|watch| WatchState::new(watch, !requests_progress))
+                .collect(),
+            session: ClientSession::new(client(index, LOGIN_CLIENT), TIMEOUT, 0, schedule)
+                .with_user(plan.user.clone()),
+        }
+    }
+
+    fn plan(&self) -> &WatcherPlan {
+        &self.schedule.watchers[self.index]
+    }
+
+    /// The sum of the watches' positions, each counted up to `through`.
+    pub(crate) fn position(&self, through: Revision) -> i64 {
+        let next = self.watches.iter().filter_map(|watch| watch.next);
+        next.map(|next| next.0.min(through.0.saturating_add(1))).sum()
+    }
+
+    /// Describes a watch that has not reached `through`. `quiet`: nothing was written since.
+    pub(crate) fn missing_progress(&self, through: Revision, quiet: bool) -> Option<String> {
+        // A user may lack a permission, so only the watches that a member has confirmed count.
+        let is_confirmed =
+            |at| self.connection.iter().any(|it| it.ids.values().any(|of| *of == at));
+        // A watch that filters out all events advances only by progress notifications, which a
+        // member withholds from a lagging stream. Its other watches then show that the stream
+        // works.
+        let is_up_to_date =
+            |watch: &WatchState| !watch.planned.passing && !watch.is_behind(through);
+        let may_wait = !quiet && self.watches.iter().any(is_up_to_date);
+        let lacks = self.watches.iter().enumerate().position(|(at, watch)| {
+            (self.plan().user.is_none() || is_confirmed(at))
+                && watch.is_behind(through)
+                && !(may_wait && (self.requests_progress || watch.wants_no_changes()))
+        });
+        lacks.map(|at| {
+            let next = self.watches[at].next.map_or("nothing".to_owned(), |next| {
+                format!("only what is before revision {next}")
+            });
+            format!(
+                "watch {at} of watcher {} has received {next}, not all up to {through}",
+                self.index
+            )
+        })
+    }
+
+    pub(crate) fn handle(
+        &mut self,
+        input: Input<Message>,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        match input {
+            Input::Timer(CONNECT) => self.connect(run, io),
+            Input::Timer(CHECK_CONNECTION) => self.check_connection(run, io),
+            Input::Timer(READ) => self.read(io),
+            Input::Timer(LEAVE) => self.leave(run, io),
+            Input::Timer(_) => {
+                self.session.give_up(run.recorder, io);
+                io.set_timer(CONNECT, BACKOFF);
+            }
+            Input::Message { message: Message::Reply { id, result }, .. } => {
+                if self.session.waits_for(id)
+                    && self.session.answered(*result, run.recorder, io).is_some()
+                {
+                    io.set_timer(CONNECT, BACKOFF);
+                }
+            }
+            Input::Message { message: Message::Stream { connection, number, frame }, .. } => {
+                let Some(open) = &mut self.connection else { return };
+                for frame in open.stream.receive(connection, number, frame) {
+                    self.handle_frame(frame, run, io);
+                }
+            }
+            Input::Message { .. } | Input::Disk { .. } => unreachable!("watchers get answers only"),
+        }
+    }
+
+    fn connect(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let (first, credit, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
+        let next = run.members[(first + self.connections) as usize % run.members.len()];
+        let member = self.session.login.next_member(next, run.phase.is_healed());
+        self.connections += 1;
+        self.connection = Some(OpenStream {
+            stream: ClientStream::open(member, self.connections),
+            pings: 0,
+            unread: 0,
+            unconfirmed: VecDeque::new(),
+            ids: BTreeMap::new(),
+            is_leaving: false,
+        });
+        if let Some(token) = self.session.token() {
+            let identify = StreamRequest::Identify(token.to_owned());
+            self.send(Frame::Ask(identify), io);
+        }
+        self.send(Frame::Ask(StreamRequest::Room(u64::from(credit))), io);
+        for at in 0..self.watches.len() {
+            self.open(at, run, io);
+        }
+        io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
+        io.set_timer(LEAVE, stays);
+    }
+
+    /// Asks for a watch from the revision that it needs next.
+    fn open(&mut self, at: usize, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let ids = self.index.is_multiple_of(2);
+        let watch = &mut self.watches[at];
+        watch.request.id = ids.then_some(WatchId(at as i64 + 1));
+        let first = |revision: i64| Some(Revision(revision.max(1)));
+        watch.request.start = match (watch.next, watch.planned.start) {
+            // A watch from a future revision would block the others' progress requests.
+            (Some(next), _) if self.requests_progress => first(next.0.min(run.counts.newest)),
+            (Some(next), _) => Some(next),
+            (None, WatchStart::Now) => None,
+            (None, WatchStart::Back(back)) => first(run.counts.newest - i64::from(back)),
+            (None, WatchStart::Ahead(ahead)) => first(run.counts.newest + i64::from(ahead)),
+        };
+        if watch.next.is_some() {
+            io.mark("watch-resumed");
+        }
+        let client = client(self.index, at as u64);
+        let now = world_time(io.now());
+        watch.operation = Some(run.recorder.invoke(now, client, to_watch(&watch.request)));
+        watch.next = watch.request.start;
+        let create = StreamRequest::Create(watch.request.clone());
+        self.connection.as_mut().expect("the watcher is connected").unconfirmed.push_back(at);
+        self.send(Frame::Ask(create), io);
+    }
+
+    fn send(&mut self, frame: Frame, io: &mut Io<'_>) {
+        self.connection.as_mut().expect("the watcher is connected").stream.send(frame, io);
+    }
+
+    /// Pings the member, or leaves it if it is silent or was removed.
+    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let Some(connection) = &mut self.connection else { return };
+        if connection.stream.is_silent() {
+            return self.reconnect("the watcher heard nothing any more", run, io);
+        }
+        if !run.members.contains(&connection.stream.member()) {
+            return self.reconnect("the member has left the cluster", run, io);
+        }
+        connection.pings += 1;
+        let wants_progress =
+            self.requests_progress || (connection.pings.is_multiple_of(2) && !run.phase.is_quiet());
+        self.send(Frame::Ping, io);
+        if wants_progress {
+            self.send(Frame::Ask(StreamRequest::Progress), io);
+        }
+        io.set_timer(CHECK_CONNECTION, self.schedule.cluster.client_timeout);
+    }
+
+    fn read(&mut self, io: &mut Io<'_>) {
+        let Some(connection) = &mut self.connection else { return };
+        let read = std::mem::take(&mut connection.unread);
+        self.send(Frame::Ask(StreamRequest::Room(read)), io);
+    }
+
+    /// Cancels the watches, and moves to another member once that is confirmed.
+    fn leave(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let Some(connection) = &mut self.connection else { return };
+        if !connection.unconfirmed.is_empty() {
+            return self.reconnect("a watch was not confirmed in time", run, io);
+        }
+        // After the faults the watcher stays, and its member has to deliver every event.
+        if run.phase.is_healed() {
+            return;
+        }
+        if connection.ids.is_empty() {
+            return self.reconnect("it left", run, io);
+        }
+        connection.is_leaving = true;
+        for watch in connection.ids.keys().copied().collect::<Vec<_>>() {
+            self.send(Frame::Ask(StreamRequest::Cancel(watch)), io);
+        }
+    }
+
+    fn reconnect(&mut self, why: &'static str, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        for watch in &mut self.watches {
+            if let Some(operation) = watch.operation.take() {
+                run.recorder.info(world_time(io.now()), operation, why);
+            }
+        }
+        self.connection = None;
+        io.cancel_timer(READ);
+        io.cancel_timer(LEAVE);
+        io.set_timer(CONNECT, BACKOFF);
+    }
+
+    fn handle_frame(&mut self, frame: Frame, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        match frame {
+            // An earlier frame has ended the connection.
+            _ if self.connection.is_none() => {}
+            Frame::Tell(result) => match *result {
+                Ok(response) => self.handle_response(&response, run, io),
+                Err(error) => self.handle_error(error, run, io),
+            },
+            Frame::Pong => {}
+            Frame::Ask(_) | Frame::Ping => unreachable!("only watchers send these"),
+        }
+    }
+
+    fn handle_error(&mut self, error: Error, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+        let member = self.connection.as_ref().expect("the watcher is connected").stream.member();
+        self.reconnect("the member ended the stream", run, io);
+        if self.session.log_in(member, error, run.recorder, io) {
+            io.cancel_timer(CONNECT);
+        }
+    }
+
+    fn handle_response(
+        &mut self,
+        reply: &StreamResponse,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        let response = &reply.response;
+        if let WatchNews::Canceled(CancelReason::InvalidToken | CancelReason::NoToken) =
+            response.news
+        {
+            return self.handle_error(Error::Auth(AuthError::InvalidToken), run, io);
+        }
+        let connection = self.connection.as_mut().expect("the watcher is connected");
+        let plan = &self.schedule.watchers[self.index];
+        let (piece, before) = (u64::from(plan.piece.min(plan.room).max(1)), connection.unread);
+        connection.unread += response.size() as u64;
+        if before < piece && piece <= connection.unread {
+            io.set_timer(READ, plan.reading);
+        }
+        if response.news == WatchNews::Created {
+            let at = connection.unconfirmed.pop_front().expect("the watch was requested");
+            connection.ids.insert(response.watch, at);
+        }
+        if let (WatchId::ALL, WatchNews::Canceled(reason)) = (response.watch, &response.news) {
+            let at = connection.unconfirmed.pop_front().expect("the watch was requested");
+            return self.refuse_watch(at, *reason, run, io);
+        }
+        let concerned: Vec<usize> = match response.watch {
+            WatchId::ALL => connection.ids.values().copied().collect(),
+            watch => connection.ids.get(&watch).copied().into_iter().collect(),
+        };
+        let now = world_time(io.now());
+        for at in concerned {
+            let watch = &mut self.watches[at];
+            let operation = watch.operation.expect("it is open");
+            run.recorder.watch(now, operation, to_watch_response(&watch.request, response));
+            match &response.news {
+                WatchNews::Created => {
+                    watch.next.get_or_insert(response.revision.next());
+                    if watch.planned.passing {
+                        io.mark("watch-canceled");
+                        self.send(Frame::Ask(StreamRequest::Cancel(response.watch)), io);
+                    }
+                }
+                WatchNews::Events { events, is_fragment: false } => {
+                    let last = events.last().expect("there is one").kv.mod_revision;
+                    watch.next = Some(last.next());
+                }
+                WatchNews::Events { .. } => io.mark("watch-fragment"),
+                WatchNews::Progress => {
+                    io.mark("watch-progress");
+                    watch.next = watch.next.max(Some(response.revision.next()));
+                }
+                WatchNews::Canceled(reason) => {
+                    self.take_cancellation(at, *reason, reply, run, io);
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Notes that a member refused to create a watch.
+    fn refuse_watch(
+        &mut self,
+        at: usize,
+        reason: CancelReason,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        assert_eq!(reason, CancelReason::NotPermitted, "a planned watch is a possible one");
+        io.mark("watch-not-permitted");
+        let operation = self.watches[at].operation.take().expect("the watch was requested");
+        run.recorder.info(world_time(io.now()), operation, "the watch was refused");
+    }
+
+    fn take_cancellation(
+        &mut self,
+        at: usize,
+        reason: CancelReason,
+        reply: &StreamResponse,
+        run: &mut ClientContext<'_>,
+        io: &mut Io<'_>,
+    ) {
+        let connection = self.connection.as_mut().expect("the watcher is connected");
+        connection.ids.remove(&reply.response.watch);
+        let is_leaving = connection.is_leaving;
+        let watch = &mut self.watches[at];
+        let operation = watch.operation.take().expect("it is open");
+        let result = EtcdResult {
+            revision: Some(revision(reply.response.revision)),
+            member: Some(MemberId(reply.member.0)),
+            term: Some(Term(reply.term.0)),
+            response: EtcdResponse::Done {},
+        };
+        run.recorder.ok(world_time(io.now()), operation, result);
+        match reason {
+            CancelReason::Compacted(oldest) => {
+                io.mark("watch-compacted");
+                watch.next = Some(oldest);
+                // Automatic compaction may pass the highest revision that any client has seen.
+                run.counts.newest = run.counts.newest.max(oldest.0);
+                // Reopening a watch while the others end would keep the watcher here for ever.
+                if !is_leaving {
+                    self.open(at, run, io);
+                }
+            }
+            CancelReason::Asked if watch.planned.passing => watch.next = None,
+            CancelReason::Asked => {}
+            CancelReason::NotPermitted => io.mark("watch-not-permitted"),
+            other => panic!("a planned watch is a possible one, but: {other:?}"),
+        }
+        if is_leaving && self.watches.iter().all(|watch| watch.operation.is_none()) {
+            self.reconnect("it left", run, io);
+        }
+    }
+
+    pub(crate) fn describe(&self) -> Json {
+        let next = self.watches.iter().map(|watch| watch.next.map(|next| next.0));
+        json!({
+            "watcher": self.index,
+            "member": self.connection.as_ref().map(|connection| connection.stream.member().0),
+            "next": next.collect::<Vec<_>>(),
+        })
+    }
+}

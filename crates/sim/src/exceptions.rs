@@ -1,7 +1,6 @@
 //! The table of exceptions: the cases in which a check demands less than its statement says.
 //!
-//! Each use of an exception is counted as a mark, and a campaign's summary lists the counts. So an
-//! exception that hides much shows, and so does one that no run needs any more.
+//! A campaign's summary counts each exception's uses, which exposes both overused and unused ones.
 
 use std::cell::Cell;
 
@@ -18,27 +17,31 @@ macro_rules! exceptions {
 exceptions! {
     /// Fault model: damage does not strike, since the other members could not repair it.
     DamageLeftOut,
-    /// StartsAgain: only the log knows a member's vote, so the start that meets damage there may refuse.
+    /// StartsAgain: only the log holds the vote, so a member may refuse to start if it is damaged.
     RefusesDamagedLog,
-    /// StartsAgain: a damaged member whose log names no other has nobody to ask for what it lost.
+    /// StartsAgain: a damaged member whose log names no peer cannot fetch what it lost.
     RefusesAsSoleMember,
-    /// StopsForItsDisk: a member may stop for damage, so that its next start passes the file over.
+    /// StopsForItsDisk: a member may halt on damage, so that its next start skips the file.
     StopsForDamage,
-    /// AcknowledgedIsDurable: damage has taken entries. The member has to abstain instead.
+    /// AcknowledgedIsDurable: damage has destroyed entries. The member has to abstain instead.
     EntriesLostToDamage,
     /// MonotonicMatch: a follower has reported such a loss, so its match index goes back.
     MatchLostToDamage,
     /// PromotedInStep: the leader cannot know what the learner lost to damage or to a later leader.
     LearnerLostEntries,
-    /// RotRepaired: the run ended before the member could repair it, or the member was removed.
+    /// RotRepaired: the run ended before the member could repair the rot, or the member was
+    /// removed.
     RotNotYetRepaired,
-    /// RepairsAlone: neither a checksum nor the log can restore the bytes (`docs/operating/recovery.md`).
+    /// RepairsAlone: neither a checksum nor the log can restore the bytes
+    /// (`docs/operating/recovery.md`).
     BeyondRepairAlone,
-    /// AsDocumented: while authentication is off, a follower may refuse a renewal by its own, older state.
+    /// AsDocumented: while authentication is off, a follower may refuse a renewal by its own, older
+    /// state.
     RenewalJudgedLocally,
-    /// AsDocumented: the refusal of a change depends on the leader's log and contacts, which the model lacks.
+    /// AsDocumented: a refusal depends on the leader's progress and contacts, which the model
+    /// lacks.
     ChangeRefused,
-    /// AsDocumented: the model does not count hashes or bytes under way, so it cannot tell if their queue is full.
+    /// AsDocumented: the model does not count queued hashes or bytes, so their queue may be full.
     QueueMayBeFull,
     /// AsDocumented: a write has waited for its token, and the store may have filled up meanwhile.
     StoreMayBeFull,
@@ -46,12 +49,13 @@ exceptions! {
     IndivisibleWork,
     /// PlaceKept: a client may have deleted a range with the lock's key.
     LockKeyDeleted,
-    /// The history: a clock jumped forward by too little to be noticed, so the checker judges all but
-    /// the length of leases. NoEarlyExpiry allows them to be shorter by just those jumps.
+    /// The history: a clock jumped forward by too little to be noticed, so the checker judges all
+    /// but the length of leases. NoEarlyExpiry allows them to be shorter by just those jumps.
     LeaseShortenedByClock,
     /// CorruptionNoticed: the altered write was refused or is compacted, so that no hash differs.
     AlterationVanished,
-    /// Liveness: faults may hold up dozens of changes, so the cluster has half its bound after each.
+    /// Liveness: faults may hold up dozens of changes, so the cluster has half its bound after
+    /// each.
     OperatorBacklog,
     /// Liveness: the operator skips a change that makes no sense any more, and records why.
     OperatorSkipped,
@@ -62,16 +66,17 @@ exceptions! {
     FollowerBehind,
     /// Liveness: all else is at rest, and a member with rot has not finished a whole scrub yet.
     SlowScrub,
-    /// Liveness: the operator waits for a hash, whose time grows with the store: steps are tiny here.
+    /// Liveness: the operator waits for a hash, which gets more time while a member works on it.
     SlowHash,
     /// Liveness: a member that refuses its disk waits for a person. StartsAgain judges the refusal.
     RefusingMemberStaysDown,
-    /// Liveness: a member that was to stay down is started, since a quorum or the operator needs it.
+    /// Liveness: a member that was to stay down is started, since a quorum or the operator needs
+    /// it.
     AbsentMemberNeeded,
 }
 
 impl Exception {
-    /// The mark that counts it. A node passes it to `Io::mark`.
+    /// The mark that counts this exception. A node passes it to `Io::mark`.
     pub(crate) fn mark(self) -> &'static str {
         MARKS[self as usize]
     }
@@ -88,8 +93,8 @@ impl Default for Exceptions {
 }
 
 impl Exceptions {
-    /// Returns `applies`, and counts the exception if it does. A check asks where it would fail
-    /// otherwise: `ensure(holds || exceptions.allow(…), …)`.
+    /// Returns `applies`, and counts the exception if so. Call it only where the check would
+    /// otherwise fail: `ensure(holds || exceptions.allow(…), …)`.
     pub(crate) fn allow(&self, exception: Exception, applies: bool) -> bool {
         let count = &self.0[exception as usize];
         count.set(count.get() + u64::from(applies));

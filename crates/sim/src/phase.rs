@@ -4,13 +4,13 @@
 pub(crate) enum Phase {
     /// Faults strike, until the schedule's `heal_at`.
     Faults,
-    /// In some runs nobody writes at first, until the cluster is at rest. Then faults may strike.
+    /// In some runs no client writes until the cluster is at rest. Then more faults may strike.
     Quiet,
     /// Those faults are over, and the cluster has to come to rest again.
     QuietAgain,
     /// Clients write, and every member has to serve them.
     Recovery,
-    /// In some runs a follower's store is altered at last. Invariants and the history have ended.
+    /// Some runs end by altering a follower's store. Invariants and the history stop before that.
     Corruption,
 }
 

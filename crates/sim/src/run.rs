@@ -1,7 +1,7 @@
-//! One run: a schedule lived through, and judged.
+//! Runs one schedule, and judges it.
 //!
-//! A run goes through its [phases](crate::phase), and each phase after the faults has a [`deadline`].
-//! Invariants check every step; the checker judges the history at the end.
+//! A run goes through its [phases](crate::phase), and each phase after the faults has a
+//! [`deadline`]. Invariants check every step; the checker judges the history at the end.
 
 mod corruption;
 mod deadline;
@@ -40,7 +40,7 @@ pub struct Outcome {
     pub trace_hash: TraceHash,
     /// Steps taken.
     pub events: u64,
-    /// World time lived through.
+    /// The simulated time that the run took.
     pub lived: Nanos,
     /// Faults that took effect.
     pub counters: Counters,
@@ -56,17 +56,17 @@ pub struct Outcome {
     pub empty: Option<&'static str>,
     /// The history, as the clients saw it.
     pub history: History,
-    /// A line for each step, if they were asked for.
+    /// A line for each step, if `RunOptions::trace` is set.
     pub trace: Vec<Value>,
     /// Which of the schedule's faults took effect.
     pub took_effect: Vec<bool>,
-    /// The members that were down at the end, since they refused what their disks held, and why.
-    /// Without damage to their disks that is a violation.
+    /// The members that refused to start from their disks at the end, and why. That is a violation
+    /// unless the disks were damaged.
     pub refusals: BTreeMap<NodeId, String>,
 }
 
 impl Outcome {
-    /// The outcome as campaigns take it, but for the history, which the caller moves or copies.
+    /// Converts to the engine's outcome, without the history, which the caller moves or copies.
     pub(crate) fn without_history(&self) -> campaign::Outcome {
         let mut common = campaign::Outcome::default();
         (common.failure, common.empty) = (self.failure.clone(), self.empty);
@@ -86,11 +86,10 @@ impl Outcome {
     }
 }
 
-/// Lives through a schedule.
+/// Runs a schedule.
 ///
 /// # Errors
-/// If the schedule does not describe a world: a fault of a member that there is not, a rate above
-/// one, and the like. The text says which.
+/// If the schedule is invalid, for example with a fault of an unknown member or a rate above one.
 pub fn run(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Outcome, String> {
     let mut world = build(schedule, u64::MAX)?;
     if options.trace {
@@ -113,8 +112,7 @@ fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<Failure
     })
 }
 
-/// Runs a schedule up to a time before its heal. All goes as in a whole [`run`], but only the checks of each
-/// step are made.
+/// Runs a schedule up to a time before `heal_at`, like [`run`] but without the final checks.
 ///
 /// # Errors
 /// If the schedule does not describe a world.
@@ -158,9 +156,9 @@ fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, Str
     World::with_faults(&config, Cluster::new(Arc::clone(schedule)), &schedule.faults, false)
 }
 
-/// Why a run ended before its time.
+/// Why a run ended early.
 pub(super) type Stopped = Stop<Violation>;
-/// What is still missing when the time of a phase is over, if anything is.
+/// The result of a phase: a description of what was missing at its deadline, if anything.
 type Waited = Result<Option<String>, Stopped>;
 
 /// Runs the world up to a time, with the faults that begin until then.
@@ -216,7 +214,7 @@ fn into_outcome(
         let judged = panics::catch(|| judge_history(&mut outcome, schedule));
         let judged = judged.unwrap_or_else(|panic| Some(Failure::of_panic(panic)));
         let judged = judged.map(|it| it.at(WorldTime::ZERO + outcome.lived, outcome.events));
-        // A wrong answer weighs more than a late one, and a late one more than an undecided history.
+        // An invalid history outranks a liveness failure, which outranks an undecided history.
         let undecided = |failure: &Failure| failure.kind == FailureKind::Undecided;
         if outcome.failure.is_none() || judged.as_ref().is_some_and(|failure| !undecided(failure)) {
             outcome.failure = judged.or(outcome.failure);

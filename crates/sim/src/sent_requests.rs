@@ -1,7 +1,7 @@
-//! A schedule's operations as its clients and its operator sent them.
+//! Recovers the requests that clients and the operator sent for a schedule's operations.
 //!
-//! A schedule has an operation as it was drawn (`anything k1 k0 v0 127977208`). The request follows from that and
-//! from what the client knows by then, so only a run shows it.
+//! A schedule holds an operation as it was drawn (`anything k1 k0 v0 127977208`). The request also
+//! depends on the client's earlier responses, so only a run reveals it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::engine::campaign::{self, RunOptions};
 use crate::engine::{NodeId, WorldTime};
 use crate::schedule::{PlannedChange, Schedule};
 
-/// The last request that was sent for each entry of a schedule; earlier ones are logins and attempts that failed.
+/// The last request sent for each operation; earlier ones are logins and failed attempts.
 #[derive(Default)]
 pub(crate) struct SentRequests {
     /// By the client and the operation's position in its plan.
@@ -54,7 +54,7 @@ impl SentRequests {
         self.clients.get(&(client, position)).map(|(_, line)| line.clone())
     }
 
-    /// The line of a change; as it was planned if it took no request.
+    /// The line of an operator's change; the planned action if it needed no request.
     pub(crate) fn of_operator(&self, change: &PlannedChange) -> String {
         let planned = || format!("from {} on: the operator: {}", change.not_before, change.action);
         self.operator.get(&change.to_string()).cloned().unwrap_or_else(planned)

@@ -1,5 +1,5 @@
-//! Invariant 13: The entries that a leader commits by counting end in an entry of its own term (§5.4.2,
-//! figure 8).
+//! Invariant 13: The entries that a leader commits by counting end in an entry of its own term
+//! (§5.4.2, figure 8).
 
 use quorate_raft::Term;
 
@@ -9,7 +9,7 @@ pub(crate) const NAME: &str = "CommitCurrentTerm";
 pub(crate) const STATEMENT: &str =
     "a leader commits by counting only up to an entry of its own term";
 
-/// The node takes more for committed than before.
+/// Called when the node's commit index has advanced.
 pub(super) fn check(change: &Change<'_>) -> Result<(), Violation> {
     if !change.leads() {
         return Ok(());

@@ -1,5 +1,4 @@
-//! Invariant 6: The part of the log that a member takes for committed never shrinks, and stays in its
-//! log.
+//! Invariant 6: A node's commit index never decreases, and entries up to it never change.
 
 use super::{Change, Violation, ensure};
 

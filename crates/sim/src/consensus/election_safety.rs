@@ -10,7 +10,7 @@ use crate::engine::NodeId;
 pub(crate) const NAME: &str = "ElectionSafety";
 pub(crate) const STATEMENT: &str = "at most one leader a term";
 
-/// Every leader that there was.
+/// The leader of each term so far.
 #[derive(Debug, Default)]
 pub(super) struct ElectionSafety {
     leaders: BTreeMap<Term, NodeId>,
@@ -21,7 +21,7 @@ impl ElectionSafety {
         self.leaders.len() as u64
     }
 
-    /// The node has won an election.
+    /// Called when the node has won an election.
     pub(super) fn check(&mut self, change: &Change<'_>) -> Result<(), Violation> {
         let (node, term) = (change.node, change.after.ballot.term);
         let leader = *self.leaders.entry(term).or_insert(node);

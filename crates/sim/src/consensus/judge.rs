@@ -1,4 +1,4 @@
-//! The invariants together, and the data that they look at: a step of one node, and its log.
+//! Runs all of Raft's safety invariants on one step of a node.
 
 use quorate_raft::{LogIndex, Role, Term};
 
@@ -9,17 +9,17 @@ use super::{
 };
 use crate::engine::{NodeId, TraceHash};
 
-/// One entry, which stands for all entries before it as well.
+/// A log entry, reduced to a fingerprint of the log up to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Slot {
     pub(crate) term: Term,
-    /// Hash over the entries up to here: two prefixes are equal if two numbers are.
+    /// A hash of all entries up to this one: equal hashes mean equal prefixes.
     pub(crate) chain: u64,
-    /// The group that the log up to here comes to, where the caller tracks groups.
+    /// The configuration in force at this entry, if the caller tracks configurations.
     pub(crate) group: GroupId,
 }
 
-/// The name of a group in the caller's list.
+/// An index into the caller's list of configurations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GroupId(pub(crate) u32);
 
@@ -50,17 +50,17 @@ pub(crate) struct Change<'a> {
     pub(crate) node: NodeId,
     pub(crate) before: State,
     pub(crate) after: State,
-    /// The last entry that its log had before.
+    /// The log's last index before the step.
     pub(crate) last_before: LogIndex,
-    /// Its log in memory, after the step.
+    /// The log in memory, after the step.
     pub(crate) log: &'a [Slot],
     /// The first entry that changed.
     pub(crate) first_changed: Option<LogIndex>,
-    /// Its life began with this step.
+    /// Whether the node started in this step.
     pub(crate) booted: bool,
-    /// Votes that the node let others know of.
+    /// The votes that the node sent in this step.
     pub(crate) granted: &'a [(Term, NodeId)],
-    /// The term and the vote on its disk, as far as they are known.
+    /// The term and the vote on the node's disk, if they are known.
     pub(crate) durable: Option<Ballot>,
 }
 
@@ -80,7 +80,7 @@ impl Change<'_> {
     }
 }
 
-/// The invariants, with the facts that they remember of earlier steps.
+/// The invariants that keep state between steps.
 #[derive(Debug)]
 pub(crate) struct Judge {
     election_safety: election_safety::ElectionSafety,
@@ -104,7 +104,7 @@ impl Judge {
         self.election_safety.elections()
     }
 
-    /// A node's machine is replaced: the new one knows nothing of the old one's votes.
+    /// Forgets the votes of a node whose machine was replaced.
     pub(crate) fn forget(&mut self, node: NodeId) {
         self.monotonic_term_and_vote.forget(node);
     }

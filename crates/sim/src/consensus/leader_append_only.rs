@@ -8,8 +8,7 @@ pub(crate) const NAME: &str = "LeaderAppendOnly";
 pub(crate) const STATEMENT: &str = "a leader never truncates or overwrites its log";
 
 pub(super) fn check(change: &Change<'_>, first_changed: LogIndex) -> Result<(), Violation> {
-    // The step in which the node wins counts, too: it leads with the log with which it stood for
-    // election.
+    // The step in which the node wins counts too: it must lead with the log of its campaign.
     ensure(!change.leads() || first_changed > change.last_before, NAME, || {
         format!(
             "{} leads term {} and changed its entry {first_changed}, though its log went up to {}",

@@ -23,7 +23,7 @@ impl LeaderCompleteness {
         *committed = (*committed).max(change.after.commit);
     }
 
-    /// The node has won an election.
+    /// Called when the node has won an election.
     pub(super) fn check(&self, change: &Change<'_>, committed: &[Slot]) -> Result<(), Violation> {
         let term = change.after.ballot.term;
         let needed = self.committed_in.range(..term).map(|(_, index)| *index).max();

@@ -8,7 +8,7 @@ use crate::engine::NodeId;
 pub(crate) const NAME: &str = "LogMatching";
 pub(crate) const STATEMENT: &str = "equal index and term imply equal prefixes";
 
-/// Every entry that there was, by index: for each term the one chain that leads to the entry.
+/// All entries seen so far, by index: one slot for each term.
 #[derive(Debug, Default)]
 pub(super) struct LogMatching {
     seen: Vec<Vec<Slot>>,

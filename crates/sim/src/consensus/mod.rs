@@ -1,10 +1,8 @@
-//! The invariants that hold in every group that replicates a log by Raft, whichever implementation it
-//! runs.
+//! The safety invariants of Raft, for any implementation.
 //!
-//! These invariants look at the values that a node's term, vote, role, log and commit index take, and
-//! never at how they come about. [`Consensus`] judges a system that tells it of each of its nodes' steps,
-//! as `examples/raft-rs` does for raft-rs. The same code judges quorate's own members; there the shadow of
-//! `invariants` stands behind it, which knows more.
+//! They look only at a node's term, vote, role, log and commit index. An adapter reports each step
+//! of its nodes to [`Consensus`], as `examples/raft-rs` does for raft-rs. The same code judges
+//! quorate's own members, through the shadow in `invariants`.
 
 pub(crate) mod commit_current_term;
 pub(crate) mod committed_append_only;
@@ -32,7 +30,7 @@ pub(crate) use judge::{Change, GroupId, Judge, Slot, common_prefix, slot_at};
 /// An invariant that did not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Its name.
+    /// The invariant's name.
     pub invariant: &'static str,
     /// A description of the state that was seen.
     pub message: String,
@@ -69,7 +67,7 @@ pub struct State {
     pub ballot: Ballot,
     /// Its role in its term.
     pub role: Role,
-    /// The last entry that it takes for committed.
+    /// The commit index.
     pub commit: LogIndex,
     /// The last entry that its state machine has applied.
     pub applied: LogIndex,
@@ -88,16 +86,16 @@ pub struct Entry {
 /// A change that a step made to a node's log in memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LogChange {
-    /// The node wrote entries in the place of all from an index on.
+    /// The node appended entries, replacing all from `first` on.
     Written {
-        /// The index of the first.
+        /// The index of the first entry.
         first: LogIndex,
         /// The entries, without gaps.
         entries: Vec<Entry>,
     },
-    /// A snapshot took the place of the whole log.
+    /// A snapshot replaced the whole log.
     Restored {
-        /// The last entry that it stands for.
+        /// The index of the last entry that the snapshot covers.
         last: LogIndex,
         /// That entry's term.
         term: Term,
@@ -109,11 +107,11 @@ pub enum LogChange {
 pub struct Seen<'a> {
     /// Its state after the step.
     pub state: State,
-    /// The changes that the step made to its log, in this order. After a start these are all entries that
-    /// the node found. A log whose beginning was compacted away has not changed.
+    /// The step's changes to the log, in order. After a start these are all recovered entries.
+    /// Compacting the log is no change.
     pub log: &'a [LogChange],
-    /// The votes that the step let other nodes know of, each with its term and its candidate. The node's
-    /// vote for itself is among them.
+    /// The votes that the node sent in this step, as term and candidate. A request for votes counts
+    /// as the node's vote for itself.
     pub granted: &'a [(Term, NodeId)],
     /// The term and the vote that its disk would give after a crash, if the adapter knows.
     pub durable: Option<Ballot>,
@@ -128,18 +126,18 @@ pub struct Consensus {
     judge: Judge,
 }
 
-/// The facts that are known of a node.
+/// The checker's copy of a node's state and log.
 #[derive(Clone, Debug, Default)]
 struct Known {
     /// Its state after its latest step; `None` while it is down.
     state: Option<State>,
-    /// Its log in memory, kept whole: when the node forgets the beginning, nothing changes here.
+    /// The log in memory, including the entries that the node has compacted away.
     log: Vec<Slot>,
     durable: Option<Ballot>,
 }
 
 impl Consensus {
-    /// Judges the nodes from 0 on of a world, none of which has started.
+    /// A checker for the nodes `0..nodes`, none of which has started.
     pub fn new(nodes: usize) -> Consensus {
         Consensus {
             nodes: vec![Known::default(); nodes],
@@ -148,7 +146,8 @@ impl Consensus {
         }
     }
 
-    /// Judges the effect of a step on a node. The first step after a [`Consensus::down`] is a start.
+    /// Judges the effect of a step on a node. The first step after a [`Consensus::down`] is a
+    /// start.
     ///
     /// # Errors
     /// The first invariant that does not hold.
@@ -170,8 +169,7 @@ impl Consensus {
         }
         let change = Change {
             node,
-            // A node begins with the term and the vote on its disk, and with no commit that others were
-            // told of.
+            // A node starts with its durable term and vote, and with commit index 0.
             before: known.state.unwrap_or(State {
                 ballot: seen.state.ballot,
                 role: Role::Follower,
@@ -199,7 +197,7 @@ impl Consensus {
         Ok(())
     }
 
-    /// The node is down: the state that it had in memory is gone.
+    /// Notes that the node is down, and has lost the state in its memory.
     pub fn down(&mut self, node: NodeId) {
         let known = &mut self.nodes[node.index()];
         known.state = None;
@@ -218,8 +216,7 @@ impl Consensus {
 }
 
 impl Known {
-    /// Makes the same change to the log here as a step made to the node's. Returns the last entry that
-    /// stayed as before.
+    /// Applies a change to the copy of the log. Returns the index of the last unchanged entry.
     fn follow(
         &mut self,
         node: NodeId,

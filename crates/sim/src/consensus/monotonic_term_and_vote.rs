@@ -1,5 +1,5 @@
-//! Invariant 7: A node's term never goes back, and the node votes once a term, across crashes (§5.1,
-//! §5.2).
+//! Invariant 7: A node's term never goes back, and the node votes once a term, across crashes
+//! (§5.1, §5.2).
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ pub(crate) const NAME: &str = "MonotonicTermAndVote";
 pub(crate) const STATEMENT: &str =
     "the term never goes back and the vote is given once a term, across crashes";
 
-/// Every vote that a node let others know of.
+/// The votes that each node has sent, by term.
 #[derive(Debug)]
 pub(super) struct MonotonicTermAndVote {
     granted: Vec<BTreeMap<Term, NodeId>>,

@@ -1,4 +1,4 @@
-//! Part of invariant 21: A snapshot stands for entries that are committed, and for no others.
+//! Part of invariant 21: A snapshot covers only committed entries.
 
 use quorate_raft::{LogIndex, Term};
 
@@ -7,8 +7,7 @@ use crate::engine::NodeId;
 
 pub(crate) const NAME: &str = "SnapshotConsistent";
 
-/// The committed entries that a node no longer has, or never had, and that its snapshot of entry `last`
-/// stands for.
+/// The committed entries that a node's snapshot at index `last` covers.
 pub(crate) fn replaced_entries(
     committed: &[Slot],
     node: NodeId,

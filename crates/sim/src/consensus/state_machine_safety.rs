@@ -1,5 +1,5 @@
-//! Invariant 5: No two members ever commit different entries at one index (§5.4.3), and no member applies
-//! an entry that is not committed.
+//! Invariant 5: No two members ever commit different entries at one index (§5.4.3), and no member
+//! applies an entry that is not committed.
 
 use quorate_raft::LogIndex;
 
@@ -17,7 +17,7 @@ pub(super) fn check(change: &Change<'_>, committed: &[Slot]) -> Result<(), Viola
         return Ok(());
     }
     let shared = LogIndex(commit.0.min(committed.len() as u64));
-    // Each slot vouches for all slots before it, so that to compare the last one is enough.
+    // A slot's hash covers all earlier entries, so comparing the last slot is enough.
     ensure(slot_at(change.log, shared) == slot_at(committed, shared), NAME, || {
         format!(
             "{node} takes entries up to {commit} for committed, and they differ from what was \

@@ -1,5 +1,5 @@
-//! Each invariant reports what it forbids, and is silent about steps that come close to it. The tests
-//! call the invariants as an adapter does, which tells them one step after the other.
+//! Each invariant reports what it forbids, and is silent about steps that come close to it. The
+//! tests call the invariants as an adapter does, which tells them one step after the other.
 
 use super::*;
 

@@ -1,5 +1,5 @@
-//! Invariant 22: The entries that a client was told of are on the disks of a quorum, whatever crashes
-//! next. After a crash a member still has what was on its disk before.
+//! Invariant 22: The entries that a response reflects are on the disks of a quorum. After a crash a
+//! member still has all of its durable entries.
 
 use quorate_raft::LogIndex;
 
@@ -14,7 +14,7 @@ pub(super) const STATEMENT: &str = "entries that an answer to a client reflects 
 pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     check_doubt(shadow, change.member, change.after.abstains)?;
     for answer in &change.activity.answers {
-        // The founding entry holds nothing that a client could be told of.
+        // No response depends on the founding entry.
         if answer.applied <= FOUNDING {
             continue;
         }
@@ -30,8 +30,8 @@ pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     Ok(())
 }
 
-/// After a crash a member finds on its disk what was there before. If damage has taken some of it, the
-/// member knows how much that may have been, and takes no part in elections until it has it again.
+/// A restarted member has all of its durable entries. If damage has destroyed some, the member
+/// knows an upper bound on the loss, and abstains from elections until it has caught up.
 pub(super) fn check_recovery(
     shadow: &ShadowCluster,
     member: usize,
@@ -62,8 +62,7 @@ pub(super) fn check_recovery(
     })
 }
 
-/// A member whose disk is sound is never in doubt about what it has acknowledged: a leader names no more
-/// to it than it holds.
+/// A member with an undamaged disk never abstains: no leader counts on entries that it lacks.
 fn check_doubt(shadow: &ShadowCluster, member: usize, abstains: bool) -> Checked {
     ensure(shadow.members[member].damage.is_some() || !abstains, NAME, || {
         format!("n{member} abstains from elections, though nothing has damaged its disk")

@@ -1,4 +1,4 @@
-//! Shows quorate's members to the invariants that hold for [any Raft](crate::consensus).
+//! Runs the invariants that hold for [any Raft](crate::consensus) on quorate's members.
 
 use super::shadow::{Change, InForce, ShadowCluster};
 use super::{Checked, Context, Event, Invariant, ensure};

@@ -1,7 +1,7 @@
 //! BoundedSteps: the work of a step depends on its limit, not on the size of a store or a backlog.
 //!
-//! The work is what the store's meter has counted. Each kind of long work may use the limit, and exceed
-//! it by a record. The exceptions are those that `docs/limits.md` names.
+//! The work is what the store's meter has counted. Each kind of long work may use the limit, and
+//! exceed it by a record. The exceptions are those that `docs/limits.md` names.
 
 use prost::Message as _;
 use quorate_member::{EntryKind, Member, Timer};
@@ -19,15 +19,15 @@ pub(super) const NAME: &str = "BoundedSteps";
 pub(super) const STATEMENT: &str =
     "the work of a step depends on its limit, not on the size of a store or a backlog";
 
-/// How many limits one step may use: for a snapshot, the entries behind it, a delete among these,
-/// its watchers, short reads and long ones.
+/// How many times one step may use the limit: for a snapshot, the entries after it, a range delete
+/// among them, that delete's watchers, short reads, and long reads.
 const MAX_BUDGETS: u64 = 6;
 /// The work of applying or fetching a record, without its bytes.
 const RECORD_WORK: u64 = 2_048;
-/// The work of passing the keys of one chunk of the index.
+/// The work of scanning one chunk of the index.
 const CHUNK_WORK: u64 = 8_192;
-/// Hashes and compactions have a budget in bytes. A byte of the smallest records is half this much work,
-/// and after a merge a hash passes as many again to find its place.
+/// The work for each byte of a hash's or a compaction's budget. The smallest records cost half of
+/// this, and after a merge a hash scans as many again to find its position.
 const UPKEEP_BYTE_WORK: u64 = 32;
 
 #[derive(Debug)]
@@ -46,11 +46,11 @@ impl Invariant for BoundedSteps {
             let sizes = entries.map(|entry| entry.payload.len() as u64);
             self.largest = sizes.fold(self.largest, u64::max);
         }
-        // Watchers that are behind get a turn, in which they read whole revisions.
+        // Watchers that are catching up read whole revisions.
         let catches_up =
             activity.timer == Some(Timer::Watches) || !activity.watch_requests.is_empty();
 
-        // Only the last entry of a step exceeds its budget: it was applied, or damage holds it up.
+        // Only a step's last entry may exceed the budget. It is applied, or blocked by damage.
         let last = || {
             Some(
                 operations_at(member, member.applied())?
@@ -99,7 +99,8 @@ impl BoundedSteps {
     }
 }
 
-/// The number of comparisons and operations of an entry's transaction; `None` if it reads a range of keys.
+/// The number of comparisons and operations of an entry's transaction; `None` if it reads a range
+/// of keys.
 fn operations_at(member: &Member, index: LogIndex) -> Option<u64> {
     let entry = member.entry(index).filter(|entry| entry.kind == EntryKind::Request);
     let request = entry.and_then(|entry| InternalRaftRequest::decode(&entry.payload[..]).ok());

@@ -1,10 +1,10 @@
 //! Invariant 15: No log holds an entry of the term of a candidate that may still win: only a leader
 //! of that term can have written it.
 //!
-//! Within one group, votes alone rule that out. A candidate that has not heard of a change of the group
-//! may find enough members of the old group that have not voted in its term, since the new group has
-//! elected a leader without them. The candidate still cannot win: those members of the old group that
-//! decided on the change have it in their logs, and the candidate has not.
+//! Within one group, votes alone rule that out. A candidate that has not heard of a change of the
+//! group may find enough members of the old group that have not voted in its term, since the new
+//! group has elected a leader without them. The candidate still cannot win: those members of the
+//! old group that decided on the change have it in their logs, and the candidate has not.
 
 use quorate_raft::Role;
 

@@ -1,9 +1,8 @@
 //! ComesBack: a restart would not change the state of a member that is at rest.
 //!
-//! A member has its state in memory and on its disk, and a difference between the two shows only when the
-//! member starts again. So the check copies the disk of a member at rest, starts another member from the
-//! copy, and compares the two: vote and log, applied entries, and the files that each keeps. A start
-//! removes files that no member needs; a member at rest has none.
+//! A difference between a member's memory and its disk shows only at a restart. So the check starts
+//! a second member from a copy of the disk, and compares vote, log, applied state and files. A
+//! start removes obsolete files; a member at rest must have none.
 
 use std::collections::BTreeSet;
 
@@ -34,12 +33,11 @@ pub(super) fn check_all(run: &Context<'_>, stores_agree: &StoresAgree) -> Checke
     })
 }
 
-/// `chance`, if there is one, decides which part of the copy's disk rots.
+/// With a `rot_seed`, the copy's disk is damaged afterwards.
 fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, chance: Option<u64>) -> Checked {
     let Some(MemberNode { member: running, .. }) = run.cluster.member(node) else { return Ok(()) };
     let (schedule, sound) = (run.schedule, run.cluster.disk(node));
-    // The run waits for the disks of the cluster's members only. A member that was removed may have heard of a
-    // new term just now.
+    // The run does not wait for the disk of a removed member, which may be writing a new term.
     if running.is_writing() {
         return Ok(());
     }
@@ -76,14 +74,12 @@ fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, chance: Option<u
     repairs_alone::check(original, chance)
 }
 
-/// The store knows that versions are dead once no read can see them any more, so that their space comes
-/// free. A start drops whatever the last compaction before its snapshot has left behind. Merged segments
-/// have deletions that a start takes for dead and a merge for alive: they are needed for a while.
+/// The running store counts no more live bytes than a restarted one, or it would leak space. Merged
+/// segments are skipped: a merge keeps tombstones for a while that a start counts as dead.
 fn check_space(node: NodeId, now: &Store, then: &Store) -> Checked {
     let then = then.segments();
     for segment in now.segments().iter().filter(|segment| !segment.is_merged) {
-        // A start may not know yet that the last entries are committed, and so lack the data that they
-        // have written.
+        // The copy may not know that the last entries are committed, and so lack their data.
         let is_same =
             |again: &&SegmentUse| (again.id, again.data_bytes) == (segment.id, segment.data_bytes);
         let Some(again) = then.iter().find(is_same) else { continue };
@@ -99,7 +95,7 @@ fn check_space(node: NodeId, now: &Store, then: &Store) -> Checked {
     Ok(())
 }
 
-/// A member's vote and the end of its log, and the files that it keeps.
+/// The state that a restart must preserve.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Known {
     pub(super) ballot: (Term, Option<RaftId>),

@@ -1,5 +1,5 @@
-//! Invariant 14: Committed entries are on the disks of a quorum of the group in force; the leader's own
-//! copy counts only if synced.
+//! Invariant 14: Committed entries are on the disks of a quorum of the group in force; the leader's
+//! own copy counts only if synced.
 
 use super::shadow::{Change, FOUNDING, ShadowCluster};
 use super::{Checked, ensure};

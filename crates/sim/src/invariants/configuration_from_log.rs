@@ -1,6 +1,6 @@
-//! Invariant 16: The group in force at a member is the latest one in its log, committed or not, and the
-//! snapshot's if the log has none (§6). So the group changes back when the log is truncated, and a
-//! restart does not change it.
+//! Invariant 16: The group in force at a member is the latest one in its log, committed or not, and
+//! the snapshot's if the log has none (§6). So the group changes back when the log is truncated,
+//! and a restart does not change it.
 
 use quorate_raft::{Configuration, LogIndex};
 
@@ -13,7 +13,7 @@ pub(super) const NAME: &str = "ConfigurationFromLog";
 pub(super) const STATEMENT: &str =
     "the group in force is the latest one in the log, else the snapshot's";
 
-/// The group that each member went by at the last look, and the group that its log said then.
+/// Each member's configuration and its log's group, when they last compared equal.
 #[derive(Debug)]
 pub(crate) struct ConfigurationFromLog {
     found_right: Vec<(Configuration, GroupId)>,
@@ -22,7 +22,7 @@ pub(crate) struct ConfigurationFromLog {
 impl Invariant for ConfigurationFromLog {
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         let found_right = &mut self.found_right[change.member];
-        // In most steps neither group has changed, and to see that is cheaper than to compare the two.
+        // Usually neither has changed, which is cheaper to test than converting the configuration.
         if found_right.1 == change.group && found_right.0 == *change.configuration {
             return Ok(());
         }
@@ -48,7 +48,7 @@ fn compare(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     })
 }
 
-/// An entry changes the group to one that cannot follow the group before it.
+/// The violation for an entry whose membership change is invalid in the preceding group.
 pub(super) fn impossible(member: usize, index: LogIndex) -> Violation {
     let message = format!(
         "entry {index} of n{member}'s log changes the membership as is not possible after what \

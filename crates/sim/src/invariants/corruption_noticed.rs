@@ -1,4 +1,5 @@
-//! CorruptionNoticed: members compare hashes of their stores, and raise an alarm for one that differs.
+//! CorruptionNoticed: members compare hashes of their stores, and raise an alarm for one that
+//! differs.
 //!
 //! No member differs in a correct run, so the last phase alters one on purpose (`run/corruption`).
 
@@ -17,7 +18,8 @@ pub(crate) fn is_noticed(cluster: &dyn ClusterView, node: NodeId) -> bool {
     cluster.members().any(|(_, member, _)| member.cluster_state().alarms().is_active(alarm))
 }
 
-/// Whether a member has applied its entries up to the last `altered` one, and hashes as another does.
+/// Whether a member has applied its entries up to the last `altered` one, and hashes as another
+/// does.
 pub(crate) fn has_vanished(cluster: &dyn ClusterView, node: NodeId, altered: LogIndex) -> bool {
     let Some((_, member, disk)) = cluster.members().find(|it| it.0 == node) else { return false };
     let Ok(own) = member.store().reader(disk).hash_kv(None) else { return false };

@@ -1,4 +1,4 @@
-//! Damage to disks in the shadow: which members have not made up for it yet, and where more may happen.
+//! Tracks damage to each member's disk, until the member has repaired it.
 
 use quorate_raft::LogIndex;
 use quorate_vfs::MemDisk;
@@ -8,25 +8,26 @@ use super::{Checked, rot_repaired};
 use crate::engine::FileKind;
 use crate::nodes::{MemberNode, doubtful};
 
-/// The steps that are still needed before a member has made up for damage to its disk.
+/// Damage to a member's disk that is not repaired yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Damage {
-    /// The log has damage that no start has met yet, so a vote may be lost.
+    /// The log was damaged since the last start, so a vote may be lost.
     pub(crate) in_log: bool,
-    /// The member may know of no other: it has none, or the entries that name them may be lost.
+    /// The member may know of no peer: it has none, or the entries that name them may be lost.
     pub(crate) may_be_alone: bool,
     /// The member has to start again, since it reads log and snapshots only then.
     pub(crate) needs_start: bool,
-    /// The scrubber has to pass over the whole store, since a start does not read the store's values.
+    /// The scrubber has to pass over the whole store, since a start does not read the store's
+    /// values.
     pub(crate) needs_scrub: bool,
-    /// The number of rounds after which the scrubber has done so.
+    /// The count of scrubs at which that pass is complete.
     scrubbed_after: Option<u64>,
-    /// The member knows of damage to its store, which it forgets when it dies.
+    /// The member has detected damage to its store. It forgets that in a crash.
     is_known: bool,
 }
 
 impl Damage {
-    /// The member has started, and its scrubber begins to count anew.
+    /// The damage after a restart, which resets the member's count of scrubs.
     pub(super) fn after_start(self) -> Damage {
         let needs_scrub = self.needs_scrub || self.is_known;
         Damage { in_log: false, needs_start: false, needs_scrub, scrubbed_after: None, ..self }
@@ -34,7 +35,7 @@ impl Damage {
 }
 
 impl ShadowCluster {
-    /// A fault destroys durable data in a member's files.
+    /// Notes that a fault has destroyed durable data in a member's files.
     pub(crate) fn damage(&mut self, member: usize, files: FileKind) {
         let (log, hard) = (&self.members[member].durable, self.members[member].durable_hard);
         let is_alone = self.groups_after(log, hard.commit).any(|group| group.is_only(member));
@@ -51,8 +52,8 @@ impl ShadowCluster {
         }
     }
 
-    /// Notes whether a member has made up for damage: it has started or scrubbed since, has caught up,
-    /// knows of no damage, takes part in elections, and will do so when it starts again.
+    /// Clears a member's damage once it is repaired: the member has restarted or scrubbed, has
+    /// caught up, knows of no damage, and does not abstain, now or after a restart.
     pub(crate) fn note_repairs(
         &mut self,
         member: usize,
@@ -62,7 +63,7 @@ impl ShadowCluster {
         let replica = &mut self.members[member];
         let Some(damage) = &mut replica.damage else { return Ok(()) };
         if damage.needs_scrub {
-            // The round that is under way may have passed the damaged place already.
+            // The current scrub may already have passed the damaged bytes.
             let rounds = node.member.health().scrubs;
             damage.needs_scrub = rounds < *damage.scrubbed_after.get_or_insert(rounds + 2);
         }

@@ -1,10 +1,9 @@
-//! Drills: how a member would recover if the worst happened to its disk right now.
+//! Recovery drills: crashes, damage and restarts on a copy of a member's disk.
 //!
-//! Recovery goes wrong where a rare log meets a rare fault: entries were replaced a moment ago and then rot,
-//! or the repair of one damage is interrupted by the next. Runs hardly ever bring the two together. So soon
-//! after something rare has happened to a log, a copy of the disk loses power, rots and is started from,
-//! several times in a row. The invariants judge each start as they judge a real one. The run itself goes on as
-//! if nothing had happened.
+//! Recovery bugs need a rare log and a rare fault at once: entries rot just after a truncation, or
+//! new damage interrupts a repair. Runs hardly ever combine the two. So soon after a rare change to
+//! a log, a copy of the disk loses power, rots and is recovered, several times in a row. The
+//! invariants judge each of these starts like a real one. The run itself is not affected.
 
 use quorate_member::{Config, Member, Time};
 use quorate_vfs::{DiskFailure, MemDisk};
@@ -15,18 +14,18 @@ use crate::consensus::{common_prefix, state_machine_safety};
 use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
 use crate::nodes::{exposed, is_set_aside};
 
-/// A drill comes with one of this many batches behind the rare event.
+/// A drill follows the rare event within this many disk batches.
 const WITHIN_BATCHES: u64 = 6;
-/// How often a drill follows an event that many runs have dozens of.
+/// The chance of a drill after a common event: a snapshot or a membership change.
 const AFTER_USUAL: u32 = 20_000;
 const STARTS: usize = 3;
 const ROTS: u32 = 700_000;
 const FILES: [FileKind; 4] = [FileKind::Log, FileKind::Log, FileKind::LogEnd, FileKind::Snapshot];
-/// How often a start is interrupted, and within how many of its operations on the disk.
+/// The chance that a start is interrupted, and the disk operations that it may complete first.
 const INTERRUPTED: u32 = 300_000;
 const WITHIN_OPERATIONS: u64 = 10;
 
-/// The drills that are left to a run.
+/// Schedules the drills of a run.
 #[derive(Debug)]
 pub(super) struct Drills {
     left: u32,
@@ -58,7 +57,7 @@ impl Drills {
         false
     }
 
-    /// Holds a drill on a copy of a sound disk. The shadow is as it was afterwards.
+    /// Runs a drill, unless the disk is damaged already. Restores the shadow afterwards.
     pub(super) fn hold(
         &mut self,
         shadow: &mut ShadowCluster,
@@ -94,7 +93,7 @@ struct Drill<'a> {
     config: &'a Config,
     disk: MemDisk,
     stream: &'a mut Stream,
-    /// What has happened to the disk so far.
+    /// The drill's events so far, for the report.
     story: Vec<String>,
 }
 
@@ -102,7 +101,7 @@ impl Drill<'_> {
     fn run(&mut self) -> Checked {
         for _ in 0..STARTS {
             self.lose_power();
-            // Nobody has to repair a copy, so it also rots where the fault model spares the disk.
+            // A copy needs no repair, so the limits of the fault model do not apply.
             if self.stream.chance(ROTS) && !self.shadow.members[self.member].durable.is_empty() {
                 self.rot();
             }
@@ -126,8 +125,8 @@ impl Drill<'_> {
         self.story.push("the power fails".to_owned());
     }
 
-    /// Flips two bits, since checksums set a single one right. The newest bytes are the likeliest to rot: the
-    /// rare event has written them.
+    /// Flips two bits, since checksums correct a single one. Prefers the newest bytes, which the
+    /// rare event has written.
     fn rot(&mut self) {
         let files = *self.stream.pick(&FILES);
         let mut parts = exposed(&self.disk, files);
@@ -148,7 +147,7 @@ impl Drill<'_> {
     fn interrupt_a_start(&mut self) {
         let (after, spared) = (self.stream.below(WITHIN_OPERATIONS) as u32, self.stream.next_u64());
         self.disk.arm(DiskFailure::Operation { after, spared });
-        // The next start is judged, however far this one comes.
+        // Only the next start is judged.
         let _ = Member::start(self.config.clone(), &mut self.disk, Time(0));
         self.disk.disarm();
         self.story.push(format!("a start ends after {after} changes of the disk"));
@@ -170,7 +169,7 @@ impl Drill<'_> {
     }
 }
 
-/// One of `count` places: among all, or in the last half, quarter, eighth or sixteenth.
+/// Draws an index below `count`: from all, or from the last half, quarter, eighth or sixteenth.
 pub(super) fn near_the_end(stream: &mut Stream, count: u64) -> u64 {
     let within = (count >> stream.below(5)).max(1);
     count - 1 - stream.below(within)

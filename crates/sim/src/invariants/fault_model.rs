@@ -15,7 +15,7 @@ use crate::engine::{Fault, Nanos, NodeId};
 use crate::exceptions::Exception;
 use crate::schedule::{Phases, PlannedChange, Schedule};
 
-/// A leader cannot tell a shorter jump of its clock from time that has passed.
+/// A leader cannot distinguish a shorter clock jump from the passing of time.
 const MIN_NOTICED_JUMP_NS: i64 = 1_100_000_000;
 
 /// By how much leases may end early: the sum of the forward jumps that no leader can notice.
@@ -28,7 +28,7 @@ pub(crate) fn unnoticed_jumps(schedule: &Schedule) -> Nanos {
 }
 
 impl ShadowCluster {
-    /// Whether a fault may damage a member's disk, while the operator has `asked` for a group.
+    /// Whether a fault may damage a member's disk. `asked` is the operator's pending configuration.
     pub(crate) fn may_damage_now(&self, node: NodeId, asked: Option<&Configuration>) -> bool {
         let is_repairable = self.may_damage(node.index())
             && asked.is_none_or(|next| self.has_sound_quorum(next, Some(node)));
@@ -57,8 +57,8 @@ impl ShadowCluster {
             && !self.exceptions.allow(Exception::DamageLeftOut, is_fatal)
     }
 
-    /// The members that stay down at first when the faults are over: those of the schedule's that
-    /// neither a quorum nor one of the operator's `planned` changes needs.
+    /// The members that stay down after the faults: those that the schedule names, unless a quorum
+    /// or one of the operator's `planned` changes needs them.
     pub(crate) fn absent(&self, phases: &Phases, planned: &[PlannedChange]) -> Vec<NodeId> {
         let leaving = Vec::from_iter(planned.iter().flat_map(|it| it.action.leaving()));
         let down = self.members.iter().filter(|replica| phases.stay_down && !replica.running);
@@ -83,8 +83,8 @@ impl ShadowCluster {
             && self.is_quorum_everywhere(left, leaving)
     }
 
-    /// Whether `some` are a quorum of every group that any member goes by, or may come to go by,
-    /// with and without the members that are `leaving`.
+    /// Whether `some` are a quorum of every group that is in force at any member, or may come into
+    /// force, both with and without the `leaving` members.
     fn is_quorum_everywhere(&self, some: Members, leaving: Members) -> bool {
         let decides = |group: Group| group.is_empty() || group.has_quorum(some);
         self.members.iter().all(|replica| {
@@ -94,15 +94,13 @@ impl ShadowCluster {
         })
     }
 
-    /// Whether a member's machine may be replaced by one with an empty disk. No leader may count on what
-    /// the member has. No member that still goes by a group with this one may be able to win an election
-    /// with the vote of a member that has forgotten everything. To remove the member is not enough, since
-    /// the members that have not heard of its removal could elect one of themselves.
+    /// Whether a member's disk may be wiped. Its removal is not enough, since members that have not
+    /// learnt of it could still elect each other. So no leader may count on the member's log, and
+    /// no member with an old group may be able to win with the wiped member's vote.
     ///
-    /// Nor may the members that have forgotten everything and those that are far behind be a quorum of
-    /// any group that there was. A leader sends the log from its beginning to one of them that returns.
-    /// That member then goes by each of these groups in turn, and the others could elect it. Any member
-    /// may crash at any time, and then know only what is on its disk.
+    /// Nor may wiped and lagging members form a quorum of any past group: a wiped member that
+    /// rejoins receives the log from its start, adopts each past group in turn, and could be
+    /// elected in it. Any member may crash at any time, so the durable logs count too.
     pub(crate) fn may_replace(&self, member: usize) -> bool {
         if self.logs().any(|log| self.elects_anew(member, log)) {
             return false;
@@ -119,10 +117,8 @@ impl ShadowCluster {
         })
     }
 
-    /// Whether a member that has forgotten everything could be elected while a leader sends it this log
-    /// anew. Its voters would be other members that have forgotten everything, and those that are far
-    /// behind. Only the last entry under each group matters: with a shorter log the member wins fewer
-    /// votes.
+    /// Whether wiped and lagging members could elect a wiped member while it receives `log` again.
+    /// Only the last entry of each group matters: a shorter log wins fewer votes.
     fn elects_anew(&self, member: usize, log: &[Slot]) -> bool {
         let is_last =
             |end: &usize| log.get(*end).is_none_or(|next| next.group != log[end - 1].group);
@@ -138,8 +134,7 @@ impl ShadowCluster {
         })
     }
 
-    /// Whether a member with this log could win an election with the vote of `member`, which grants its
-    /// vote whatever it held before.
+    /// Whether a candidate with this log could win if `member` votes for it unconditionally.
     fn could_be_elected_by(&self, member: usize, log: &[Slot], commit: LogIndex) -> bool {
         let last = last_of(log);
         let votes = self.members_where(|voter| voter.last_after_crash() <= last).with(member);

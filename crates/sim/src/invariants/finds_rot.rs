@@ -1,11 +1,8 @@
-//! FindsRot: a member notices whatever rots in its log or its snapshots' files, wherever it lies.
+//! FindsRot: a member's scrubber detects bit rot anywhere in its log and snapshot files.
 //!
-//! Rot strikes few places in a run, and late rot fewer still, so that a search which leaves something out
-//! would pass for a complete one. So where the simulation has started a copy of a member at rest
-//! ([`comes_back`]), the copy searches all of its disk once. Then a bit of these files flips, anywhere, and a
-//! second search has to find it. A search that only begins well does not find it.
-//!
-//! [`comes_back`]: super::comes_back
+//! A run damages few bytes, so a scrubber that skips some would go unnoticed. Therefore the copy of
+//! a member that ComesBack has started scrubs its whole disk once. Then a random bit flips, and the
+//! second scrub has to find it, which also proves that scrubbing repeats.
 
 use quorate_member::{BatchId, Health, Input, Member, Output, Time, Timer};
 use quorate_vfs::{DiskOp, MemDisk, ReadDisk};
@@ -18,15 +15,15 @@ pub(super) const NAME: &str = "FindsRot";
 pub(super) const STATEMENT: &str =
     "a member's next search finds whatever has rotted in its log or its snapshots' files";
 
-/// The number of bytes that the copy reads in each step of its searches: no file is larger.
+/// A read size that covers any file in one step.
 pub(super) const AT_ONCE: usize = 1 << 30;
-/// No compaction here has more steps.
+/// More steps than any simulated compaction takes.
 const MOST_COMPACTION_STEPS: usize = 10_000;
-/// The time that the copy rests between two steps.
+/// The time between two steps of the scrubber.
 const STEP_NS: u64 = 200_000_000;
 
-/// Carries out the operations that a member wants of its disk, and adds their batches to `begun`. Returns
-/// whether a compaction is to go on.
+/// Executes a member's disk operations, and adds their batches to `begun`. Returns whether a
+/// compaction has more to do.
 pub(super) fn carry_out(member: &mut Member, disk: &mut MemDisk, begun: &mut Vec<BatchId>) -> bool {
     let mut compacts = false;
     while let Some(output) = member.poll() {
@@ -42,8 +39,7 @@ pub(super) fn carry_out(member: &mut Member, disk: &mut MemDisk, begun: &mut Vec
     compacts
 }
 
-/// A member on a disk of its own, which carries out operations at once. No other member or client talks
-/// to it.
+/// A member without peers or clients, on a disk that completes operations at once.
 #[derive(Debug)]
 pub(super) struct Alone<'a> {
     pub(super) member: &'a mut Member,
@@ -52,8 +48,8 @@ pub(super) struct Alone<'a> {
 }
 
 impl Alone<'_> {
-    /// Carries out the operations that the member wants of its disk, and reports them done. Returns
-    /// whether a compaction is to go on.
+    /// Executes and completes the member's disk batches. Returns whether a compaction has more to
+    /// do.
     pub(super) fn complete_operations(&mut self, mut batches: Vec<BatchId>) -> bool {
         let mut compacts = false;
         loop {
@@ -68,8 +64,7 @@ impl Alone<'_> {
         }
     }
 
-    /// Lets the member look after its disk for one step. The member searches the output of a merge once the
-    /// merge is done.
+    /// Runs one step of maintenance, and finishes merges, whose output is scrubbed only then.
     pub(super) fn look_after_disk(&mut self) {
         self.member.handle(self.now, Input::Timer(Timer::Upkeep), self.disk);
         for _ in 0..MOST_COMPACTION_STEPS {
@@ -94,15 +89,14 @@ impl Alone<'_> {
     }
 }
 
-/// The number of steps in which a member searches its log, one file in each, and the files of its snapshots
-/// at the end of each round. It reads a file that looks wrong once more, and the last round may have begun
-/// before the rot.
+/// Enough steps for two scrubs, since the first may have begun before the rot. A scrub reads one
+/// log file a step and then the snapshots, and rereads a file that looks damaged.
 pub(super) fn steps(disk: &MemDisk) -> usize {
     2 * disk.list(&directory(FileKind::Log)).map_or(0, |files| files.len()) + 4
 }
 
-/// Flips a bit of a disk that the member has searched, and lets the member search it again. `begun`: the
-/// batches that the member had begun before, and that were written.
+/// Scrubs, flips a bit, and scrubs again. `begun` are batches that are written, but whose
+/// completion the member has not seen.
 pub(super) fn check(
     node: NodeId,
     mut alone: Alone<'_>,
@@ -111,13 +105,12 @@ pub(super) fn check(
     chance: u64,
 ) -> Checked {
     alone.complete_operations(begun);
-    // One round, and the beginning of the next.
+    // One scrub, and the start of the next.
     alone.search(steps / 2);
-    // The member's writes are as durable as the rest, so that a bit flips in the present files, not in
-    // earlier ones.
+    // Make all writes durable, so that the bit flips in the files' current contents.
     alone.disk.power_loss(|_| true);
     let mut stream = Stream::new(NoiseSeed(chance), "finds-rot", u64::from(node.0), 0);
-    // Stores hold bytes that nobody needs any more, and that no search has to look at.
+    // The store is left out: it holds dead bytes, which the scrubber need not read.
     let mut parts = exposed(alone.disk, FileKind::Log);
     parts.extend(exposed(alone.disk, FileKind::Snapshot));
     parts.retain(|part| !is_set_aside(&part.file));

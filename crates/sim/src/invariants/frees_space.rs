@@ -1,8 +1,7 @@
 //! Part of Liveness: a member at rest has freed the space that it no longer needs.
 //!
-//! A store that never gives space back answers every request, so no other check sees it. The sizes here come
-//! from the files themselves and from what the store's history still holds, not from the member's own account
-//! of what is dead.
+//! A store that leaks space still answers every request, so no other check notices. The sizes come
+//! from the files and from the readable history, not from the member's own accounting.
 
 use quorate_member::Member;
 use quorate_mvcc::{Change, HistoryReader};
@@ -13,18 +12,18 @@ use quorate_wal::snap::{self, SnapshotId};
 use crate::engine::FileKind;
 use crate::nodes::{directory, is_set_aside, store_segment_bytes};
 
-/// What a change takes in a store's files beside its key, which is there twice, and its value.
+/// The bytes of a record beside its value and two copies of its key.
 const MAX_RECORD_OVERHEAD: usize = 64;
-/// A member keeps two snapshots, for the case that the newer one is damaged.
+/// A member keeps two snapshots, in case the newer one is damaged.
 const MAX_SNAPSHOTS: usize = 2;
-/// The store's files may take so many times the space of its live data (`docs/limits.md`).
+/// The allowed ratio of the store's files to its live data (`docs/limits.md`).
 const MAX_AMPLIFICATION: u64 = 3;
-/// Two files of the store may have been begun just now.
+/// The number of newly opened segments, which do not count.
 const NEW_FILES: u64 = 2;
 /// How much of the history is read in one step.
 const READ_BYTES: usize = 1 << 20;
 
-/// Says which space a member does not give back, if there is any.
+/// Describes space that the member has failed to free, if there is any.
 pub(crate) fn kept_in_vain(
     member: &Member,
     disk: &MemDisk,
@@ -56,11 +55,11 @@ fn snapshots_and_log(disk: &MemDisk) -> Option<String> {
     })
 }
 
-/// Compares the size of the store's files with that of the changes that can still be seen.
+/// Compares the size of the store's files with that of its readable history.
 fn store(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<String> {
     let held: u64 =
         files(disk, FileKind::Store).iter().filter_map(|file| disk.data_end(file).ok()).sum();
-    // The history is read only if it decides.
+    // Skip reading the history where the files are small anyway.
     if held <= NEW_FILES * segment_bytes {
         return None;
     }
@@ -69,7 +68,7 @@ fn store(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<String> 
         .then(|| format!("{held} bytes of its store, of which {live} are alive"))
 }
 
-/// The size of all changes that can still be seen, at most. `None` if the disk does not give them.
+/// An upper bound on the size of the readable history; `None` if a read fails.
 fn live_bytes(member: &Member, disk: &MemDisk) -> Option<u64> {
     let size =
         |change: &Change| 2 * change.kv.key.len() + change.kv.value.len() + MAX_RECORD_OVERHEAD;

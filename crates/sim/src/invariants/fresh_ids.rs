@@ -1,7 +1,7 @@
-//! FreshIds: a restarted member asks nothing under a number that one of its earlier lives has used.
+//! FreshIds: a restarted member does not reuse the id of an earlier request to a peer.
 //!
-//! An answer to the earlier life may still be under way, and would pass for the answer to the new question.
-//! That takes a late copy of just that answer at just that moment; the numbers show the danger at each restart.
+//! A delayed response to the old request would pass for the response to the new one. Runs rarely
+//! produce that coincidence, but a reused id shows at every restart.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -14,7 +14,7 @@ pub(super) const NAME: &str = "FreshIds";
 pub(super) const STATEMENT: &str =
     "a restarted member asks nothing under a number that it has used before";
 
-/// The numbers that each member has used for each kind of question. They count up within a life.
+/// The ids that each member has used for each kind of request. They count up between restarts.
 #[derive(Debug, Default)]
 pub(super) struct FreshIds(BTreeMap<(usize, MessageKind), Used>);
 

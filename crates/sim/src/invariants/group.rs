@@ -1,7 +1,8 @@
-//! The members of a group, and what counts as a quorum of it: the invariants' own arithmetic.
+//! Raft configurations ("groups") and their quorums, implemented independently for the checks.
 //!
-//! A checker that shared raft's configurations would share their mistakes. So this module reads changes
-//! from the entries' payloads. It keeps sets of members as bits, and counts every majority itself.
+//! A checker that shared raft's configurations would share their mistakes. So this module reads
+//! changes from the entries' payloads. It keeps sets of members as bits, and counts every majority
+//! itself.
 
 use std::fmt;
 use std::iter::successors;
@@ -17,14 +18,14 @@ use crate::engine::NodeId;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Members([u64; WORDS]);
 
-/// Room for as many nodes as the largest schedule has.
+/// Enough bits for the nodes of the largest schedule.
 const WORDS: usize = 4;
 
-/// The members of a group, as one entry of the log leaves it.
+/// A Raft configuration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Group {
     pub(crate) voters: Members,
-    /// The voters of the old group, while two majorities have to agree; otherwise empty.
+    /// The old voters of a joint configuration; otherwise empty.
     pub(crate) outgoing: Members,
     pub(crate) learners: Members,
     /// Voters of the old group that are learners once the joint one is left.
@@ -33,7 +34,7 @@ pub(crate) struct Group {
 }
 
 impl Members {
-    /// Nodes that a set can hold.
+    /// The capacity of a set.
     pub(crate) const LIMIT: usize = 64 * WORDS;
 
     pub(crate) fn contains(self, node: usize) -> bool {
@@ -65,7 +66,7 @@ impl Members {
         self == Members::default()
     }
 
-    /// The nodes in the set, in their order.
+    /// The nodes in ascending order.
     pub(crate) fn nodes(self) -> impl Iterator<Item = usize> {
         self.0.into_iter().enumerate().flat_map(|(place, word)| {
             let left = |word: u64| (word > 0).then_some(word);
@@ -113,8 +114,8 @@ impl Group {
         }
     }
 
-    /// The group that a change leads to, given the payload of its entry; none if no such change can
-    /// follow this group.
+    /// The group after the membership change in an entry's payload; `None` if the change is
+    /// invalid.
     pub(crate) fn changed_by(self, payload: &Bytes) -> Option<Group> {
         let change = ConfChangeV2::decode(payload.clone()).ok()?;
         if change.changes.is_empty() {
@@ -165,7 +166,7 @@ impl Group {
         Group { voters, outgoing, ..self }
     }
 
-    /// Whether the group is empty, as it is at a member that knows of no group.
+    /// Whether the group has no voters, as at a member with an empty log.
     pub(crate) fn is_empty(self) -> bool {
         self.voters.is_empty()
     }
@@ -187,19 +188,18 @@ impl Group {
         self.voters.or(self.outgoing)
     }
 
-    /// Whether these members are enough to decide. An empty group decides nothing.
+    /// Whether `some` are a quorum. An empty group has none.
     pub(crate) fn has_quorum(self, some: Members) -> bool {
         self.voters.majority_in(some) && (!self.is_joint() || self.outgoing.majority_in(some))
     }
 }
 
-/// Whether two groups can each find a quorum that has no member in common with the other's. Each quorum
-/// consists of some given members of its group.
+/// Whether two groups have disjoint quorums, each drawn from the members that are paired with it.
 pub(crate) fn can_be_disjoint(one: (Group, Members), other: (Group, Members)) -> bool {
     let halves = [one.0.voters, one.0.outgoing, other.0.voters, other.0.outgoing];
     let (mine, theirs) = (one.0.electorate().and(one.1), other.0.electorate().and(other.1));
     let contested = mine.and(theirs);
-    // The number of members that each half still needs, when each side has those that only it can have.
+    // The votes that each majority still lacks once both sides have their uncontested members.
     let sure = [mine, mine, theirs, theirs].map(|side| side.without(contested));
     let missing = std::array::from_fn(|half| {
         let needed = if halves[half].is_empty() { 0 } else { halves[half].count() / 2 + 1 };
@@ -208,8 +208,8 @@ pub(crate) fn can_be_disjoint(one: (Group, Members), other: (Group, Members)) ->
     if one.0.is_empty() || other.0.is_empty() {
         return false;
     }
-    // Members that belong to the same halves are interchangeable: only the number of each kind that goes
-    // to each side counts.
+    // Members that belong to the same halves are interchangeable: only the number of each kind that
+    // goes to each side counts.
     let mut kinds = [0; 16];
     for node in contested.nodes() {
         let belongs = |half: usize| usize::from(halves[half].contains(node)) << half;
@@ -218,7 +218,7 @@ pub(crate) fn can_be_disjoint(one: (Group, Members), other: (Group, Members)) ->
     can_share(&kinds, 0, missing)
 }
 
-/// Whether the members of each kind from `kind` on can be shared out so that no half misses any.
+/// Whether the members of the kinds from `kind` on can be split to supply all `missing` votes.
 fn can_share(kinds: &[u32; 16], kind: usize, missing: [u32; 4]) -> bool {
     let Some(&count) = kinds.get(kind) else { return missing == [0; 4] };
     (0..=count).any(|taken| {

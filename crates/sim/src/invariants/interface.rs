@@ -1,4 +1,4 @@
-//! What an invariant implements, and what it may look at.
+//! The trait `Invariant`, and the views of a run that it receives.
 
 use quorate_vfs::MemDisk;
 
@@ -18,7 +18,7 @@ pub(super) trait Invariant {
         Ok(())
     }
 
-    /// Judges the same step with a look at the member itself, once every `check` has passed.
+    /// Judges the same step with access to the member itself, once every `check` has passed.
     fn inspect(&mut self, _: &MemberStep<'_>, _: &Context<'_>) -> Checked {
         Ok(())
     }
@@ -36,16 +36,16 @@ pub(super) struct MemberStep<'a> {
     pub(super) disk: &'a MemDisk,
 }
 
-/// What else happens in a run. All but the last two concern the node of [`Context::step`].
+/// Events other than a member's steps. All but the last two concern the node of [`Context::step`].
 #[derive(Clone, Copy)]
 pub(crate) enum Event<'a> {
-    /// The shadow is still as before the start. `check` and `inspect` follow.
+    /// The member has started. The shadow is not updated yet; `check` and `inspect` follow.
     Started(&'a MemberNode),
     /// The member refuses to start, for this reason.
     Refused(&'a str),
     /// The member has crashed, lost power or halted.
     Stopped,
-    /// A machine with an empty disk has taken the member's place.
+    /// The member's machine was replaced by one with an empty disk.
     Replaced,
     Damaged,
     /// A step of any node that is no member.
@@ -78,7 +78,7 @@ impl<F: Fn(&Change<'_>, &ShadowCluster) -> Checked> Invariant for F {
     }
 }
 
-/// The list of invariants is made of pairs, so that a method which does nothing costs nothing.
+/// The list of invariants is a nest of pairs, so that empty methods compile to nothing.
 impl<A: Invariant, B: Invariant> Invariant for (A, B) {
     #[inline(always)]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {

@@ -1,6 +1,6 @@
-//! KeepsHistory: members compact by themselves only what is older than the history that they are told to keep.
+//! KeepsHistory: automatic compaction removes only revisions older than the retention period.
 //!
-//! The checker excuses every read that was refused as compacted, since it cannot know who asked for that.
+//! The history checker accepts any `Compacted` error, since it cannot know who compacted.
 
 use std::collections::BTreeSet;
 
@@ -16,11 +16,11 @@ pub(super) const STATEMENT: &str =
 
 #[derive(Debug)]
 pub(crate) struct KeepsHistory {
-    /// How much history stays readable at least, by the world's clock, if nobody asks for a compaction.
+    /// The shortest retention period, in world time.
     kept: Nanos,
-    /// The time from which each revision existed at some member.
+    /// The time at which each revision first existed at any member.
     made: Vec<WorldTime>,
-    /// The revisions of which clients asked for a compaction.
+    /// The revisions at which clients have requested a compaction.
     asked: BTreeSet<Revision>,
     /// The latest compaction at any member.
     compacted: Revision,
@@ -49,7 +49,7 @@ impl KeepsHistory {
             return Ok(());
         }
         self.compacted = compacted;
-        // A read of an earlier time needs the revision that was in force then.
+        // The previous revision was current until this one was written.
         let since = self.made[compacted.0 as usize];
         let is_old = now.since(since) >= self.kept;
         let is_asked = self.asked.contains(&compacted);

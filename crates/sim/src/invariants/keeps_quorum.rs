@@ -1,8 +1,8 @@
-//! KeepsQuorum: a leader takes the vote from no live member if the voters that are left would have no quorum
-//! (etcd's strict reconfiguration).
+//! KeepsQuorum: a leader removes or demotes no live voter if the other live voters would be no
+//! quorum (etcd's strict reconfiguration check).
 //!
-//! The cluster would stand still until a missing member returns. In a run they all do, so that no client sees
-//! more than a pause.
+//! The cluster would stall until a missing member returns. In a run they all return, so clients
+//! would see only a pause.
 
 use super::group::{Group, Members};
 use super::reads_confirmed::ReadsConfirmed;
@@ -13,7 +13,7 @@ use crate::nodes::to_node;
 pub(super) const NAME: &str = "KeepsQuorum";
 pub(super) const STATEMENT: &str = "a leader removes no live voter without which it has no quorum";
 
-/// Also runs the invariant that knows who has just answered a leader.
+/// Also runs `ReadsConfirmed`, which tracks the followers that answer heartbeats.
 pub(super) struct KeepsQuorum(ReadsConfirmed);
 
 impl KeepsQuorum {
@@ -37,14 +37,14 @@ impl Invariant for KeepsQuorum {
     }
 }
 
-/// `live` have just answered the leader. It knows that all members outside of `heard` are missing.
+/// `live` have just answered the leader. The leader must consider all but `heard` unreachable.
 pub(super) fn check(
     change: &Change<'_>,
     [before, after]: [Group; 2],
     live: Members,
     heard: Members,
 ) -> Checked {
-    // An operator who changes several members at once is trusted to know.
+    // The rule does not apply to joint changes: the operator is trusted with them.
     if !is_leader(change.before.role)
         || !is_leader(change.after.role)
         || before.is_joint()

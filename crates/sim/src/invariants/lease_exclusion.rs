@@ -1,5 +1,5 @@
-//! Invariant 20: While a leader's lease is valid by its own clock, no other member leads in a later term,
-//! as long as the clocks keep within the bound that the leases are made for (dissertation 6.4.1).
+//! Invariant 20: While a leader's read lease is valid by its own clock, no other member leads in a
+//! later term, provided that clock drift is within the configured bound (dissertation 6.4.1).
 
 use quorate_raft::{Role, Term};
 
@@ -27,8 +27,7 @@ impl Invariant for LeaseExclusion {
 }
 
 impl LeaseExclusion {
-    /// `lease_of` returns the term in which a running member holds a lease by its own clock now, if it
-    /// holds one.
+    /// `lease_of` returns the term of the read lease that a member holds now, if any.
     pub(super) fn check(
         &mut self,
         change: &Change<'_>,
@@ -37,8 +36,9 @@ impl LeaseExclusion {
     ) -> Checked {
         let (member, term) = (change.member, change.after.term);
         if change.became(Role::Leader) {
-            // A delayed win of an older term breaks no other member's lease. The late winner may not
-            // begin a lease of its own either: the check below looks at that in the winner's own steps.
+            // A delayed win of an older term breaks no other member's lease. The late winner may
+            // not begin a lease of its own either: the check below looks at that in the winner's
+            // own steps.
             for other in (0..members).filter(|&other| other != member) {
                 let lease = lease_of(other).filter(|held| *held < term);
                 ensure(lease.is_none(), NAME, || violated(other, lease, term, member))?;

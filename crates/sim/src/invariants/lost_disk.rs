@@ -1,8 +1,8 @@
-//! RefusesLostDisk: a member that has run before takes no part in its cluster with an empty disk, or with the
-//! disk of another member.
+//! RefusesLostDisk: a member that has run before takes no part in its cluster with an empty disk,
+//! or with the disk of another member.
 //!
-//! A run cannot wipe the disk of a member and go on, since Raft promises nothing then. So once in a run, beside
-//! it, a copy of one member restarts and stands for election, while another one starts with the wrong disk.
+//! A run cannot wipe a member's disk and continue, since Raft promises nothing then. So the check
+//! works on copies, at most once a run: one member campaigns, and another has the wrong disk.
 
 use quorate_member::{HaltReason, Input, Member, Output, PeerMessage, RecoveryError, Time, Timer};
 use quorate_raft::Body;
@@ -16,14 +16,15 @@ pub(super) const NAME: &str = "RefusesLostDisk";
 pub(super) const STATEMENT: &str =
     "a member that has run before refuses an empty disk, and another member's";
 
-/// The share of runs that have the check, in parts of a million.
+/// The share of runs that make the check.
 const SHARE_OF_RUNS: u32 = 250_000;
-/// The check comes within 2 to the power of this many batches of the cluster's disks.
+/// The check runs within `2^MAX_BATCHES_EXPONENT` disk batches.
 const MAX_BATCHES_EXPONENT: u64 = 10;
 
 #[derive(Debug)]
 pub(super) struct LostDisk {
-    /// The batches that disks complete before the check; `None` if there is no check, or it is over.
+    /// The batches that disks complete before the check; `None` if there is no check, or it is
+    /// over.
     batches_left: Option<u64>,
     stream: Stream,
 }
@@ -51,7 +52,7 @@ impl Invariant for LostDisk {
         }
         self.batches_left = None;
         let (witness, victim) = (to_node(view.id), *self.stream.pick(&voters));
-        // A sole founder elects itself before it hears of anybody.
+        // A sole founder elects itself before any peer can object.
         let may_found = victim.0 < schedule.cluster.members && schedule.cluster.members > 1;
         let founds = may_found && self.stream.chance(500_000);
         let start = |node, founds, disk: &mut MemDisk| {
@@ -88,8 +89,8 @@ impl LostDisk {
     }
 }
 
-/// The first member stands for election, and the two exchange messages until the second one halts. An error says
-/// what the second one does instead.
+/// The first member stands for election, and the two exchange messages until the second one halts.
+/// An error says what the second one does instead.
 fn elect(mut pair: [(Member, MemDisk); 2]) -> Result<(), &'static str> {
     let ids = pair.each_ref().map(|(member, _)| member.view().id);
     let mut inputs = vec![(0, Input::Timer(Timer::Jitter)), (0, Input::Timer(Timer::Election))];

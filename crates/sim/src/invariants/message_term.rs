@@ -1,6 +1,5 @@
-//! Invariant 12: A message's term is on its sender's disk, since a member that forgot its term could
-//! lead, or vote, in it twice. The term that a client is told is on the disk, too, since it must never go
-//! back.
+//! Invariant 12: A message's term is on its sender's disk, since a member that forgot its term
+//! could lead or vote in it twice. So is the term in a response, which must never decrease.
 
 use super::shadow::{Change, ShadowCluster};
 use super::{Checked, ensure};

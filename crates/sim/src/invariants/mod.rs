@@ -1,9 +1,9 @@
 //! The invariants of quorate's members: one file for each, and one line in the list below.
 //!
-//! They see everything: each member's protocol state, what it sent in a step, and what is really on
-//! its disk (`shadow`). They look only at what a step changed; full scans come at the end of a run.
-//! Those that hold for any Raft are in [`consensus`](crate::consensus). The number in a file's
-//! header is that of `docs/internals/specification.md`. `drills` adds starts that the run does not have.
+//! They see each member's protocol state, its messages, and what is really on its disk (`shadow`).
+//! They look only at a step's changes; full scans come at the end of a run. Those that hold for any
+//! Raft are in [`consensus`](crate::consensus). The number in a file's header is that of
+//! `docs/internals/specification.md`.
 
 mod acknowledged_is_durable;
 mod any_raft;
@@ -177,7 +177,7 @@ impl Invariants {
                 Some(Event::Damaged)
             }
             (_, Some(ClusterNode::Member(node))) => return self.observe_member(seen, node),
-            // The member did not start, and is as it was.
+            // The member did not start, so nothing has changed.
             _ => None,
         };
         event.map_or(Ok(()), |event| self.on(event, seen))
@@ -231,7 +231,7 @@ fn check_recovery(shadow: &ShadowCluster, member: usize, recovered: &Recovered) 
     )
 }
 
-/// A read of every key that there is.
+/// A range request for all keys.
 pub(crate) fn every_key() -> RangeRequest {
     let (key, range_end) = (Bytes::from_static(b"\0"), Bytes::from_static(b"\0"));
     RangeRequest { key, range_end, ..RangeRequest::default() }

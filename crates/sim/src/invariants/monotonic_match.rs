@@ -1,6 +1,6 @@
 //! Invariant 8: Within a term a match index never goes back; it lies below the next index; and the
-//! entries up to it are on the follower's disk. The same holds on the follower's side: the entries that
-//! it acknowledges are on its disk.
+//! entries up to it are on the follower's disk. The same holds on the follower's side: the entries
+//! that it acknowledges are on its disk.
 
 use quorate_raft::{LogIndex, Role, Term};
 
@@ -81,8 +81,7 @@ impl MonotonicMatch {
         self.matched.iter_mut().for_each(|seen| seen[member] = (Term(0), LogIndex::ZERO));
     }
 
-    /// A member that no longer belongs to the group begins anew when it returns, perhaps with another
-    /// disk.
+    /// Resets the match index of removed members, which may rejoin with another disk.
     fn forget_others(&mut self, change: &Change<'_>) {
         for (peer, seen) in self.matched[change.member].iter_mut().enumerate() {
             if !change.progress.iter().any(|progress| to_node(progress.id).index() == peer) {
@@ -92,8 +91,7 @@ impl MonotonicMatch {
     }
 }
 
-/// Whether the entries that one log holds up to an index are on a disk. Entries past that log's end are
-/// not.
+/// Whether `disk` durably holds the entries of `log` up to `index`; false beyond the end of `log`.
 fn is_on_disk(disk: &ShadowMember, log: &ShadowMember, index: LogIndex) -> bool {
     let slot = slot_at(&log.log, index);
     (slot.is_some() || index == LogIndex::ZERO) && disk.vouches_for(index, slot)
@@ -102,8 +100,8 @@ fn is_on_disk(disk: &ShadowMember, log: &ShadowMember, index: LogIndex) -> bool 
 fn check_acknowledgements(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let replica = &shadow.members[change.member];
     for (term, matched) in &change.activity.accepted {
-        // An acknowledgement of an older term waited for its write, and the log has changed since. Like
-        // any late message, it is true of the time when it was made.
+        // An acknowledgement of an older term waited for its write, and the log has changed since.
+        // Like any late message, it is true of the time when it was made.
         if *term < change.after.term {
             continue;
         }

@@ -1,5 +1,5 @@
-//! Invariant 10: A candidate that passes a voter's up-to-date check has every entry that the voter knows to
-//! be committed (§5.4.1).
+//! Invariant 10: A candidate that passes a voter's up-to-date check has every entry that the voter
+//! knows to be committed (§5.4.1).
 
 use quorate_raft::Role;
 
@@ -17,7 +17,7 @@ pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let news = (before.term, before.vote) != (after.term, after.vote);
     let Some(candidate) = after.vote.filter(|_| news && !change.booted) else { return Ok(()) };
     let replica = &shadow.members[to_node(candidate).index()];
-    // The check applies only while the candidate has the log with which it asked.
+    // The check applies only while the candidate still has the log of its campaign.
     if !replica.running || replica.state.term != after.term || replica.state.role == Role::Follower
     {
         return Ok(());

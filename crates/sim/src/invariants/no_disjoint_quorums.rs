@@ -1,6 +1,5 @@
-//! Invariant 18: Take any two members that could be elected now, each with the votes of the members whose
-//! logs are not ahead of its own. The quorums that could elect them have a voter in common. So only one
-//! of the two can be elected in a term, whatever groups they go by (§6).
+//! Invariant 18: If two members could be elected now, any quorums that could elect them intersect.
+//! So at most one of them wins a term, even if their configurations differ (§6).
 
 use super::group::{Group, Members, can_be_disjoint};
 use super::shadow::{Change, ShadowCluster};

@@ -1,6 +1,6 @@
-//! Invariant 17: A leader changes the group only once the change before is committed, and once an entry
-//! of its own term is committed (the bug of 2015 in single-server changes). Every quorum of the new group
-//! has a member in common with every quorum of the old one (dissertation 4.1, 4.3).
+//! Invariant 17: A leader changes the membership only once the previous change and an entry of its
+//! own term are committed (the single-server bug of 2015). Every quorum of the new group intersects
+//! every quorum of the old one (dissertation 4.1, 4.3).
 
 use quorate_raft::LogIndex;
 

@@ -1,5 +1,5 @@
-//! A leader gives a learner a vote only once the learner has most of its log. Otherwise the cluster may
-//! need, for its next quorum, a member that cannot be part of one yet (dissertation 4.2.1).
+//! PromotedInStep: a leader promotes a learner only once the learner has nearly all of its log.
+//! Otherwise the next quorum may need a member that is still catching up (dissertation 4.2.1).
 
 use super::group::Members;
 use super::shadow::{Change, ShadowCluster};
@@ -10,12 +10,12 @@ pub(super) const NAME: &str = "PromotedInStep";
 pub(super) const STATEMENT: &str =
     "a learner becomes a voter only when it has most of the leader's log";
 
-/// Members promote a learner at nine tenths of the log. Here a little less is enough, since this check
-/// looks at the disk later than the leader did.
+/// Members promote a learner at nine tenths of the log. Here a little less is enough, since this
+/// check looks at the disk later than the leader did.
 const LEAST_TENTHS: u64 = 8;
 
 pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
-    // A leader that has just been elected brings changes of earlier leaders with it.
+    // A new leader's log may hold changes that earlier leaders made.
     let leads = is_leader(change.after.role) && is_leader(change.before.role);
     if change.group == change.group_before || !leads {
         return Ok(());

@@ -1,5 +1,5 @@
-//! Invariant 9: If a member knows an entry to be committed, every quorum of its group has a member with that
-//! entry. So no candidate without the entry wins an election.
+//! Invariant 9: If a member knows an entry to be committed, every quorum of its group has a member
+//! with that entry. So no candidate without the entry wins an election.
 
 use super::shadow::{Change, FOUNDING, ShadowCluster};
 use super::{Checked, Context, Event, Invariant, ensure};
@@ -28,7 +28,7 @@ impl Invariant for QuorumLog {
     }
 }
 
-/// Checks one member that runs.
+/// Checks one running member.
 pub(super) fn check(shadow: &ShadowCluster, member: usize) -> Checked {
     let replica = &shadow.members[member];
     let commit = replica.state.commit;
@@ -48,7 +48,7 @@ pub(super) fn check(shadow: &ShadowCluster, member: usize) -> Checked {
     })
 }
 
-/// Checks all members that run, after a member's log was shortened.
+/// Checks all running members, after some log has become shorter.
 pub(super) fn check_all(shadow: &ShadowCluster) -> Checked {
     (0..shadow.members.len())
         .filter(|&member| shadow.members[member].running)

@@ -1,5 +1,4 @@
-//! Invariant 19: A member answers a linearizable read from a state that has everything that any client
-//! had been told of before the read began.
+//! Invariant 19: A linearizable read reflects every entry that any earlier response reflected.
 
 use super::shadow::{Change, ShadowCluster};
 use super::{Checked, ensure};

@@ -1,9 +1,8 @@
-//! ReadsConfirmed: a leader gives a follower a read index only when a quorum has answered heartbeats that it
-//! sent after the question came (dissertation 6.4).
+//! ReadsConfirmed: a leader sends a follower a read index only when a quorum has answered
+//! heartbeats that were sent after the request arrived (dissertation 6.4).
 //!
-//! A read that older answers confirm is stale only if another leader has committed something in that very
-//! moment, which few runs bring about. This check looks at the reason why a read is right, and so sees every
-//! read that merely happens to be.
+//! A read that older heartbeats confirm is stale only if another leader has just committed, which
+//! is rare. This check also reports the reads that are correct only by luck.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +28,7 @@ struct Rounds {
     sent: u64,
     /// The last round that each member has answered.
     answered: BTreeMap<usize, u64>,
-    /// The questions, each with the last round that was sent before it came.
+    /// The ReadIndex requests, each with the last round that was sent before it arrived.
     asked: BTreeMap<(usize, ReadId), u64>,
 }
 
@@ -48,7 +47,7 @@ impl ReadsConfirmed {
             .collect()
     }
 
-    /// `groups` are those that the member went by before the step and after it.
+    /// `groups` are those in force at the member before and after the step.
     pub(super) fn check(&mut self, change: &Change<'_>, groups: [Group; 2]) -> Checked {
         if !is_leader(change.after.role) {
             return Ok(());
@@ -67,7 +66,7 @@ impl ReadsConfirmed {
                     let answered = rounds.answered.entry(peer).or_default();
                     *answered = round.max(*answered);
                 }
-                // The network may repeat a question, which is as old as its first copy.
+                // The network may duplicate a request. Its first arrival counts.
                 Confirmation::ReadIndex(id) => {
                     rounds.asked.entry((peer, id)).or_insert(rounds.sent);
                 }

@@ -1,10 +1,9 @@
-//! RepairsAlone: a member without others repairs whatever its own disk can repair.
+//! RepairsAlone: a single-member cluster repairs all damage that its own disk allows it to.
 //!
-//! The faults of a run leave the disk of such a member alone, since most damage would rightly stop it for good,
-//! and the run with it. So copies of its disk are damaged when it is at rest, before a member starts from
-//! them or while it runs. That member has to end with the store of the original. It may give up only where
-//! `docs/operating/recovery.md` says so: on a batch that is too long for the search for a flipped bit, and on a record
-//! whose value the log no longer has.
+//! A run does not damage such a member, since that would usually stop it for good. So copies of its
+//! disk are damaged, before a start or while running, and each must end with the original's store.
+//! It may give up only where `docs/operating/recovery.md` says so: on a batch that is too long for
+//! single-bit correction, and on a record whose value the log no longer has.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -25,7 +24,7 @@ pub(super) const NAME: &str = "RepairsAlone";
 pub(super) const STATEMENT: &str = "a member without others sets a flipped bit right, and \
     brings back a record whose value its log has";
 
-/// The number of copies that are damaged, each in one place.
+/// The number of copies. Each has one damaged byte.
 const COPIES: usize = 4;
 const FILES: [FileKind; 8] = [
     FileKind::Log,
@@ -38,10 +37,10 @@ const FILES: [FileKind; 8] = [
     FileKind::Store,
 ];
 const HALF: u32 = 500_000;
-/// A member that finds damage may stop, so that a start can pass a snapshot over. The last life shows that the
-/// repairs are durable.
+/// A member that finds damage may halt, so that its next start skips a snapshot. The last start
+/// shows that the repairs are durable.
 const LIVES: usize = 3;
-/// Checksums find a flipped bit in no more bytes than these.
+/// The longest data in which a checksum can locate a flipped bit.
 const LONGEST_CORRECTED: u64 = 4 << 10;
 
 /// A member at rest, and its sound disk.
@@ -88,7 +87,7 @@ pub(super) fn check(original: Original<'_>, chance: u64) -> Checked {
 fn differs(found: Result<KvHash, String>, expected: &KvHash) -> Option<String> {
     match found {
         Err(error) => Some(format!("cannot read its store afterwards: {error}")),
-        // The copy has compacted by itself, so that it hashes less.
+        // The copy has compacted automatically, so the hashes are not comparable.
         Ok(found) if found.compact_revision > expected.compact_revision => None,
         Ok(found) if found == *expected => None,
         Ok(_) => Some(format!("has another history up to revision {}", expected.hash_revision)),
@@ -98,7 +97,7 @@ fn differs(found: Result<KvHash, String>, expected: &KvHash) -> Option<String> {
 struct Rot {
     file: DiskPath,
     byte: u64,
-    /// Two bits have flipped, so that no checksum sets them right.
+    /// Two bits have flipped, which no checksum corrects.
     is_double: bool,
     is_in_long_batch: bool,
     while_running: bool,
@@ -119,7 +118,7 @@ struct DamagedCopy<'a> {
 }
 
 impl DamagedCopy<'_> {
-    /// Damages the disk and starts from it several times. Returns the hash of the last life's store.
+    /// Damages the disk and starts from it several times. Returns the final store's hash.
     fn live(&mut self, stream: &mut Stream) -> Result<Result<KvHash, String>, RecoveryError> {
         let Original { config, now, member: original, .. } = self.original;
         let while_running = stream.chance(HALF);
@@ -141,15 +140,15 @@ impl DamagedCopy<'_> {
                 self.damage(stream, true);
             }
             let steps = finds_rot::steps(&self.disk);
-            // The time stands still, so that no lease ends and no history grows old.
+            // Time stands still, so that no lease expires and no automatic compaction is due.
             let mut alone = Alone { member: &mut member, disk: &mut self.disk, now };
             (0..steps).for_each(|_| alone.look_after_disk());
             life += 1;
         }
     }
 
-    /// Only records of the store lose two bits: nothing else has a second copy on the disk. The newest bytes
-    /// are the likeliest to rot, since the log still has their values.
+    /// Flips two bits only in the store's records: nothing else has a second copy on the disk.
+    /// Prefers the newest bytes, whose values the log still has.
     fn damage(&mut self, stream: &mut Stream, while_running: bool) {
         let files = *stream.pick(&FILES);
         let mut parts = exposed(&self.disk, files);
@@ -174,7 +173,7 @@ impl DamagedCopy<'_> {
         inspect::segments(&self.disk, &directory(FileKind::Log)).map_or(Vec::new(), |found| found.0)
     }
 
-    /// The length of the log's batch that has a byte; 0 if a seal or another file has it.
+    /// The length of the log batch that contains `byte`; 0 if it is in a seal or another file.
     fn batch_bytes(&self, file: &DiskPath, byte: u64) -> u64 {
         let segments = self.log_segments();
         let Some(segment) = segments.iter().find(|segment| segment.file == *file) else { return 0 };
@@ -199,18 +198,17 @@ impl DamagedCopy<'_> {
             return rot.is_in_long_batch;
         };
         let Some(value) = value_of(change, store) else {
-            // A deletion is written anew from the keys' file. But a start may need a value that a later entry
-            // compacts away.
+            // A tombstone is rebuilt from the keys file. But a start may need a value that a later
+            // entry compacts away.
             return rot.is_double && change.revision < store.compact_revision();
         };
         let is_corrected =
             !rot.is_double && (change.key.len() + value.len()) as u64 <= LONGEST_CORRECTED / 2;
-        // The keys' file has all of a record without a value.
+        // The keys file is enough to rebuild a record with an empty value.
         !is_corrected && !value.is_empty() && !self.log_has(&change.key, value)
     }
 
-    /// Whether any request in the log's files puts this value to this key. The search goes by bytes, and so
-    /// knows nothing of the requests in which a put can stand.
+    /// Whether the log has a put of this key and value. A byte search finds it in any request.
     fn log_has(&self, key: &Bytes, value: Bytes) -> bool {
         let put = PutRequest { key: key.clone(), value, ..PutRequest::default() }.encode_to_vec();
         self.log_segments().iter().any(|segment| {

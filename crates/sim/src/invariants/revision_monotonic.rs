@@ -1,8 +1,9 @@
-//! Invariant 24: The revision and the term that one member tells its clients never go back, even across
-//! restarts. Within a life of the member, its store's revision and its compacted revision never go back
-//! either. All entries that a member has applied are on its own disk, or a restart could take them back.
+//! Invariant 24: The revision and the term in one member's responses never decrease, even across
+//! restarts. Between restarts, neither do its store's revision and compacted revision. Applied
+//! entries are on the member's own disk, or a restart could undo them.
 //!
-//! A read that takes several steps answers as of the first, so that is where its revision is checked.
+//! A read that takes several steps answers as of the first, so that is where its revision is
+//! checked.
 
 use quorate_mvcc::Revision;
 use quorate_raft::Term;
@@ -19,11 +20,11 @@ pub(super) const STATEMENT: &str =
 struct Answered {
     term: Term,
     revision: i64,
-    /// The store's revision and its compacted revision, in the present life.
+    /// The store's revision and compacted revision; reset at a restart.
     store: (Revision, Revision),
 }
 
-/// The revisions and terms that each member has told its clients.
+/// The highest revision and term in each member's responses.
 #[derive(Debug)]
 pub(crate) struct RevisionMonotonic {
     told: Vec<Answered>,

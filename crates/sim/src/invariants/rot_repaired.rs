@@ -1,9 +1,9 @@
 //! RotRepaired: members find and repair what has rotted on their disks.
 //!
-//! Rot shows only where a member reads, which may be after the other copies are gone. So members look for
-//! it all the time. At the end of a run, when the faults are long over, no rot may be left on the disk of
-//! a member that has started or scrubbed since and knows of no damage. The simulated disk remembers which
-//! bits it flipped. And a member that reports a repair of its log is rid of the damaged file.
+//! Reads may meet rot only after the other copies are gone, so members scrub continuously. At the
+//! end of a run no rot may remain at a member that has restarted or scrubbed since, and reports no
+//! damage. The simulated disk remembers the bits that it flipped. A member that reports its log as
+//! repaired must no longer use the damaged file.
 
 use quorate_vfs::{DiskPath, MemDisk};
 
@@ -23,8 +23,7 @@ pub(super) fn check(
     member: usize,
     left: Option<(&DiskPath, u64)>,
 ) -> Checked {
-    // A member gets rid of some damaged files by new snapshots. Each needs a new entry, and a member that was
-    // removed gets none.
+    // Some repairs need a new snapshot, and so a new entry, which a removed member never gets.
     let group = shadow.committed.last().map(|slot| shadow.groups.get(slot.group).group);
     let is_removed = group.is_some_and(|group| !group.contains(member));
     let is_early = shadow.members[member].damage.is_some() || is_removed;
@@ -32,8 +31,8 @@ pub(super) fn check(
     refuse(member, left.filter(|_| is_late()))
 }
 
-/// Checks the log when a member takes its disk for sound again. Repairs of the store may still be on
-/// their way to the disk, but the member sets the log right when it reads it.
+/// Checks the log when a member considers its disk repaired. Repairs of the store may not be
+/// written yet, but the member corrects the log as it reads it.
 pub(super) fn check_log(member: usize, disk: &MemDisk) -> Checked {
     let log = directory(FileKind::Log);
     refuse(member, harmful_rot(disk).find(|(file, _)| file.is_in(&log)))
@@ -46,7 +45,7 @@ fn refuse(member: usize, left: Option<(&DiskPath, u64)>) -> Checked {
     })
 }
 
-/// For each member, how often it has found its log damaged since its start, and in which file the last time.
+/// For each member, how often it has found log damage since its start, and the latest such file.
 #[derive(Debug)]
 pub(super) struct RotRepaired(Vec<Option<(u64, DiskPath)>>);
 
@@ -70,8 +69,7 @@ impl RotRepaired {
         RotRepaired(vec![None; members])
     }
 
-    /// A member counts further damage only once it has reported its log renewed, so that has to be in another
-    /// file.
+    /// `count` rises only after the previous damage was repaired, so `file` must be a new one.
     pub(super) fn check(&mut self, member: usize, count: u64, file: Option<&DiskPath>) -> Checked {
         let known = &mut self.0[member];
         if known.as_ref().map_or(0, |(count, _)| *count) == count {

@@ -1,9 +1,8 @@
 //! The simulator's own copy of each member's log, in memory and on disk, and of the group in force.
 //!
-//! A log is kept as the term of each entry and a hash over the log up to it, so that two prefixes
-//! are equal if two numbers are. It is kept whole: a snapshot stands for the committed entries that
-//! it replaces. The member's word does not count for what is on its disk: a batch is durable once
-//! the disk has carried it out and holds nothing unsynced.
+//! A log is stored as each entry's term and a chained hash, so comparing prefixes is cheap. It
+//! includes the entries that a snapshot has replaced. The member is not asked what is durable: a
+//! batch is durable once the disk has completed it and holds nothing unsynced.
 
 use std::cell::OnceCell;
 use std::hash::{Hash as _, Hasher as _};
@@ -25,11 +24,11 @@ use crate::engine::{DigestHasher, NodeId, Step};
 use crate::exceptions::Exceptions;
 use crate::nodes::{Activity, MemberNode, doubtful, to_node};
 
-/// The entry with which a group begins. Each founder writes it by itself before it does anything
-/// else, and it is committed by definition.
+/// The index of the entry with the initial configuration. Each founder writes it locally, and it is
+/// committed by definition.
 pub(crate) const FOUNDING: LogIndex = LogIndex(1);
 
-/// A group, and the entry from which on it is in force.
+/// A group, and the index of the entry that put it in force.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct InForce {
     pub(crate) since: LogIndex,
@@ -45,28 +44,25 @@ pub(crate) struct Groups(Vec<InForce>);
 pub(crate) struct ShadowMember {
     pub(crate) node: NodeId,
     pub(crate) running: bool,
-    /// Its log in memory; empty while it is down.
+    /// The log in memory; empty while the member is down.
     pub(crate) log: Vec<Slot>,
-    /// Its log on its disk.
+    /// The log on disk.
     pub(crate) durable: Vec<Slot>,
-    /// Its hard state on its disk.
     pub(crate) durable_hard: HardState,
-    /// Its state in memory; as it was, while it is down.
+    /// The state in memory; the last known one while the member is down.
     pub(crate) state: State,
-    /// The batch on its disk that is not done.
+    /// The batch that the disk has not completed.
     flight: Option<Flight>,
-    /// The first entry that changed since the last batch was handed out.
+    /// The position of the first entry that changed since the last batch was submitted.
     unsubmitted: Option<usize>,
-    /// The disk has lost something that was durable, and the member has not made up for that yet.
     pub(crate) damage: Option<Damage>,
-    /// The disk was damaged once, whether the member has made up for that or not.
+    /// The disk has ever been damaged, repaired or not.
     pub(crate) was_damaged: bool,
-    /// The machine has taken the place of another one with the same id.
+    /// The machine has replaced another one with the same id.
     pub(crate) was_replaced: bool,
-    /// The files of its snapshots were damaged once, whether the member has made up for that or not.
+    /// A snapshot file has ever been damaged, repaired or not.
     pub(crate) had_damaged_snapshots: bool,
-    /// The logs that it held durably before its disk lost them, one for each loss, while it is in doubt
-    /// about them.
+    /// The durable log before each loss to damage, until the member has recovered.
     pub(crate) lost: Vec<Vec<Slot>>,
     /// The highest entry that the member may ever have had and lost.
     pub(crate) doubtful: LogIndex,
@@ -80,14 +76,14 @@ pub(crate) struct State {
     pub(crate) role: Role,
     pub(crate) commit: LogIndex,
     pub(crate) applied: LogIndex,
-    /// The last entry that it has forgotten.
+    /// The last index that is compacted out of the log.
     pub(crate) base: LogIndex,
     pub(crate) last_index: LogIndex,
-    /// Its latest snapshot.
+    /// The index of the latest snapshot.
     pub(crate) snapshot: LogIndex,
-    /// The member takes no part in elections, since its disk has lost entries that a quorum may rest on.
+    /// The member neither votes nor campaigns, since its disk may have lost acknowledged entries.
     pub(crate) abstains: bool,
-    /// The number of stores of other members that it has taken over since it started.
+    /// How often the member has fetched a peer's store since it started.
     pub(crate) fetched: u64,
 }
 
@@ -114,11 +110,10 @@ struct Flight {
 pub(crate) struct Recovered {
     pub(crate) log: Vec<Slot>,
     pub(crate) hard: HardState,
-    /// The last entry that a snapshot stands for.
+    /// The last index that a snapshot covers.
     pub(crate) base: LogIndex,
-    /// Whether the member takes no part in elections, because its disk has lost something.
     pub(crate) abstains: bool,
-    /// The last entry that its log says is in doubt.
+    /// The highest index that the log marks as possibly lost.
     pub(crate) doubtful: LogIndex,
 }
 
@@ -128,22 +123,22 @@ pub(crate) struct Change<'a> {
     pub(crate) member: usize,
     pub(crate) before: State,
     pub(crate) after: State,
-    /// The group in force, as its log has it.
+    /// The group in force according to the shadow's log.
     pub(crate) group_before: GroupId,
     pub(crate) group: GroupId,
-    /// The group in force, as the member has it.
+    /// The group in force according to the member.
     pub(crate) configuration: &'a Configuration,
     pub(crate) snapshot: &'a Snapshot,
     /// The progress of its followers, if it leads.
     pub(crate) progress: &'a [Progress],
     pub(crate) activity: &'a Activity,
     pub(crate) store: StoreState,
-    /// The state that it replicates beside the store's keys, and a digest of that.
+    /// The replicated state beside the keys.
     pub(crate) cluster: &'a ClusterState,
     pub(super) cluster_digest: OnceCell<u64>,
     /// The first entry that changed.
     pub(crate) first_changed: Option<LogIndex>,
-    /// The member's life began with this step.
+    /// Whether the member started in this step.
     pub(crate) booted: bool,
 }
 
@@ -154,12 +149,11 @@ pub(crate) struct ShadowCluster {
     pub(crate) groups: Groups,
     /// The log that was ever committed, by any member.
     pub(crate) committed: Vec<Slot>,
-    /// The group in force at the member that was the first to know the last of these entries committed.
+    /// The group whose quorum committed the last of these entries.
     pub(crate) committed_by: GroupId,
-    /// The last entry that any client was told of.
+    /// The highest index that any response has reflected.
     pub(crate) acknowledged: LogIndex,
-    /// For each member, the last entry that it may have had and forgotten, since its machine was
-    /// replaced.
+    /// For each member, the highest index that it may have held before its machine was replaced.
     pub(super) forgotten: Vec<LogIndex>,
     /// Elections won so far.
     pub(crate) elections: u64,
@@ -231,8 +225,8 @@ impl Change<'_> {
         *self.cluster_digest.get_or_init(|| digest_of(self.cluster))
     }
 
-    /// The group that decided what is committed. The member may have appended a change of the group,
-    /// itself not committed, later in the same step: the new group decides from the next step on.
+    /// The group whose quorum decided the commit index. An uncommitted change that the member
+    /// appended later in the same step counts only from the next step on.
     pub(crate) fn decided_by(&self, groups: &Groups) -> GroupId {
         let is_later = groups.get(self.group).since > self.after.commit;
         if is_later && !self.booted { self.group_before } else { self.group }
@@ -262,8 +256,7 @@ impl Change<'_> {
         }
     }
 
-    /// The step changed nothing in the member's protocol state, and no other member heard of a vote. Most
-    /// steps are like this.
+    /// Whether the step changed no protocol state and sent no vote. Most steps are quiet.
     pub(crate) fn is_quiet(&self) -> bool {
         let told = !self.activity.granted.is_empty();
         self.before == self.after && self.first_changed.is_none() && !told
@@ -277,12 +270,12 @@ impl Change<'_> {
         self.after.role == role && (self.before.role != role || self.before.term != self.after.term)
     }
 
-    /// The log lost entries that it had.
+    /// Whether the step removed or overwrote entries.
     pub(crate) fn truncated(&self) -> bool {
         self.first_changed.is_some_and(|first| first <= self.before.last_index)
     }
 
-    /// The store holds what came with a snapshot, and not what the log's entries led to.
+    /// Whether the step loaded the store from a snapshot.
     pub(crate) fn restored(&self) -> bool {
         let applied = if self.booted { LogIndex::ZERO } else { self.before.applied };
         let from_consensus = applied < self.after.base && self.after.base <= self.after.applied;
@@ -301,7 +294,7 @@ impl Groups {
 
     pub(crate) fn enter(&mut self, since: LogIndex, group: Group) -> GroupId {
         let entry = InForce { since, group };
-        // There are few groups, and most look-ups ask for one that was entered shortly before.
+        // There are few groups, and lookups are usually for a recent one.
         let known = self.0.iter().rposition(|known| *known == entry);
         let position = known.unwrap_or_else(|| {
             self.0.push(entry);
@@ -341,13 +334,13 @@ impl ShadowMember {
         last_of(self.current_log())
     }
 
-    /// The term and index that the member would still give for its last entry after a crash.
+    /// A lower bound on [`last`](Self::last) after a crash.
     pub(super) fn last_after_crash(&self) -> (Term, LogIndex) {
         self.last().min(last_of(&self.durable))
     }
 
-    /// Whether the member's present log has this entry at an index. Index 0 stands before all entries,
-    /// and every log has it.
+    /// Whether the member's present log has this entry at an index. Index 0 stands before all
+    /// entries, and every log has it.
     pub(crate) fn holds(&self, index: LogIndex, slot: Option<Slot>) -> bool {
         slot_at(self.current_log(), index) == slot
     }
@@ -357,11 +350,9 @@ impl ShadowMember {
         slot_at(&self.durable, index) == slot
     }
 
-    /// Whether a quorum may count on the member for the entry. The entry is on its disk, or was there
-    /// before damage that the disk is still in doubt about. After such damage the member takes no part in
-    /// elections until it has the entry again. It may take part as soon as it has the entry in memory. If
-    /// it then restarts without the entry, it abstains again, and a vote waits until all that it rests on
-    /// is on the disk.
+    /// Whether the member counts towards the entry's quorum: the entry is on its disk, or was lost
+    /// to damage. After such a loss the member abstains until it has the entry in memory again.
+    /// That is safe, since it abstains again after a restart, and a vote waits for earlier writes.
     pub(crate) fn vouches_for(&self, index: LogIndex, slot: Option<Slot>) -> bool {
         let had = || self.lost.iter().any(|log| slot_at(log, index) == slot);
         self.holds_durably(index, slot) || had()
@@ -372,17 +363,16 @@ impl ShadowMember {
         if self.running { self.state.abstains } else { !self.lost.is_empty() }
     }
 
-    /// The group in force.
     pub(crate) fn group(&self) -> GroupId {
         self.current_log().last().map_or(GroupId::default(), |slot| slot.group)
     }
 
-    /// The log in memory has changed after its first `kept` entries.
+    /// Notes that the log in memory has changed after its first `kept` entries.
     pub(crate) fn changed_after(&mut self, kept: usize) {
         self.unsubmitted = Some(self.unsubmitted.map_or(kept, |earlier| earlier.min(kept)));
     }
 
-    /// The member has handed to its disk everything that the disk did not know of yet.
+    /// Notes a disk batch, which holds all changes since the previous one.
     pub(crate) fn submitted(&mut self, token: u64) {
         let State { term, vote, commit, .. } = self.state;
         let first = self.unsubmitted.take();
@@ -419,12 +409,12 @@ impl ShadowCluster {
         self.groups.get(self.members[member].group()).group
     }
 
-    /// The members whose disks hold the entry, or held it before damage that they are in doubt about.
+    /// The members whose disks hold the entry, or held it before damage that they are in doubt
+    /// about.
     pub(crate) fn durable_copies(&self, index: LogIndex, slot: Slot) -> Members {
         self.members_where(|replica| replica.vouches_for(index, Some(slot)))
     }
 
-    /// The members for which something holds.
     pub(crate) fn members_where(&self, which: impl Fn(&ShadowMember) -> bool) -> Members {
         let members = self.members.iter().enumerate();
         members.filter_map(|(member, replica)| which(replica).then_some(member)).collect()
@@ -449,7 +439,7 @@ impl ShadowCluster {
         self.groups_after(replica.current_log(), commit)
     }
 
-    /// The groups that a log has come to, and may come back to, if it is committed up to `commit`.
+    /// The groups of a log from index `commit` on. A truncation could restore any of them.
     pub(super) fn groups_after(
         &self,
         log: &[Slot],
@@ -463,8 +453,8 @@ impl ShadowCluster {
     /// committed, and the members whose disks do hold it.
     pub(crate) fn vouched_for(&self, change: &Change<'_>, index: LogIndex) -> (Group, Members) {
         let replica = &self.members[change.member];
-        // For every entry known to be committed, a quorum of the group that decided then was found to
-        // hold it.
+        // For every entry known to be committed, a quorum of the group that decided then was found
+        // to hold it.
         let known = index.0 as usize <= self.committed.len();
         let group = if known { self.committed_by } else { change.decided_by(&self.groups) };
         let copies = slot_at(&replica.log, index)
@@ -479,7 +469,7 @@ impl ShadowCluster {
         replica.unsubmitted = None;
     }
 
-    /// The member's machine is gone, and another one with an empty disk takes its place.
+    /// Notes that a machine with an empty disk has replaced the member's.
     pub(crate) fn replace(&mut self, member: usize) {
         let longest = self.logs().map(<[Slot]>::len).max();
         self.forgotten[member] = LogIndex(longest.unwrap_or(0) as u64);
@@ -510,8 +500,7 @@ impl ShadowCluster {
         Ok(Recovered { log, hard, base, abstains, doubtful })
     }
 
-    /// The number of entries on the disk that a crash could not touch: all but those that the batch under
-    /// way was about to replace.
+    /// The number of durable entries that the pending batch does not overwrite.
     pub(crate) fn untouched(&self, member: usize) -> usize {
         let replica = &self.members[member];
         let replaced = replica.flight.as_ref().and_then(|flight| flight.entries.as_ref());
@@ -533,8 +522,7 @@ impl ShadowCluster {
             replica.durable.clone_from(&log);
             replica.durable_hard = hard;
         } else {
-            // Some of the entries that the member read are in the page cache alone: only those that were
-            // known to be on the disk before are on it.
+            // Some recovered entries may be only in the page cache. Keep those known to be durable.
             replica.durable.truncate(common);
             // The other entries reach the disk together with the next batch.
             replica.unsubmitted = (common < log.len()).then_some(common);
@@ -552,14 +540,13 @@ impl ShadowCluster {
         replica.log = log;
     }
 
-    /// The disk has carried a batch out.
+    /// Notes a completed batch. `clean` means that the log's files hold nothing unsynced.
     pub(crate) fn completed(&mut self, member: usize, token: u64, clean: bool) {
         let replica = &mut self.members[member];
         let flight = replica.flight.take().expect("what completes was submitted");
         assert_eq!(flight.token, token, "one batch is under way at a time");
         if !clean {
-            // The write that makes the disk clean puts these entries on it, too: they count with a later
-            // batch.
+            // These entries become durable with the later batch that syncs them.
             if let Some((first, _)) = flight.entries {
                 replica.changed_after(first);
             }
@@ -637,8 +624,7 @@ impl ShadowCluster {
         Ok(first_changed)
     }
 
-    /// Records the entries that the step has committed and acknowledged, once no invariant has refused
-    /// the step.
+    /// Records the step's commits and responses, once all invariants have passed.
     pub(crate) fn record_committed(&mut self, change: &Change<'_>) {
         let replica = &self.members[change.member];
         self.elections += u64::from(change.became(Role::Leader));

@@ -1,5 +1,5 @@
-//! Invariant 21: A snapshot's index, term and configuration are those of the committed log there. Its
-//! content is the same as that of members that applied the entries themselves.
+//! Invariant 21: A snapshot's index, term and configuration are those of the committed log there.
+//! Its content is the same as that of members that applied the entries themselves.
 
 use std::collections::BTreeMap;
 
@@ -52,8 +52,7 @@ pub(super) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     })
 }
 
-/// Compares a store that came from a snapshot with those of others, as far as they reach back to
-/// the same revisions.
+/// Compares a restored store with the other members' stores, up to their common revision.
 pub(super) fn check_store<'a>(
     member: usize,
     restored: Reader<'_>,
@@ -62,7 +61,8 @@ pub(super) fn check_store<'a>(
     // Most of the others are at the same revision.
     let mut hashes = BTreeMap::new();
     for (other, store) in others {
-        // The hashes of two stores are not comparable if their histories begin at different revisions.
+        // The hashes of two stores are not comparable if their histories begin at different
+        // revisions.
         if restored.compact_revision() != store.compact_revision() {
             continue;
         }
@@ -80,7 +80,7 @@ pub(super) fn check_store<'a>(
     Ok(())
 }
 
-/// The committed entries that a member no longer has, or never had, and that its snapshot stands for.
+/// The committed entries that a member has compacted out of its log, or never received.
 pub(super) fn replaced_entries<'a>(
     committed: &'a [Slot],
     member: NodeId,
@@ -90,7 +90,7 @@ pub(super) fn replaced_entries<'a>(
     snapshot::replaced_entries(committed, member, base, view.log.term(base).unwrap_or_default())
 }
 
-/// Whether a log has the entry after which the member's own begins.
+/// Whether `log` contains the entry that precedes the member's first one.
 pub(super) fn has_base(log: &[Slot], view: &ProtocolView<'_>) -> bool {
     let base = view.log.base();
     base == LogIndex::ZERO || slot_at(log, base).map(|slot| slot.term) == view.log.term(base)

@@ -1,6 +1,6 @@
-//! Every event of a member is a step of the specification, message by message: the message that arrived,
-//! the member's state afterwards and the messages that it sent. The specification knows nothing of
-//! quorate's code, so that a mistake is missed only if both make it.
+//! Every event of a member is a step of the specification, message by message: the message that
+//! arrived, the member's state afterwards and the messages that it sent. The specification knows
+//! nothing of quorate's code, so that a mistake is missed only if both make it.
 
 use quorate_member::Member;
 use quorate_raft as raft;
@@ -53,8 +53,7 @@ fn shown(member: &Member) -> Shown {
             raft::Role::PreCandidate | raft::Role::Follower => trace::Role::Follower,
         },
         end,
-        // While a member writes a snapshot that replaces the log, it does not say how much of that is on
-        // the disk.
+        // `durable_index` lags while the member writes a snapshot that replaces its log.
         durable: view.durable_index.max(view.log.base()).0,
         commit: view.commit.0,
     }

@@ -1,8 +1,8 @@
-//! StartsAgain: a member starts from whatever crashes, losses of power and failed operations leave on its
-//! disk. It also starts from whatever damage leaves there, except in its log: only the log knows its
-//! vote. The member gets all other destroyed data from other members, unless it knows
-//! of none. It uses the files that are sound: it sets no file aside because a read went
-//! wrong. A start finishes its repairs: it leaves a log in which the next one finds nothing to repair.
+//! StartsAgain: a member recovers from any crash, power loss and failed disk operation.
+//!
+//! It also starts after damage, and fetches the lost data from its peers. It may refuse only if it
+//! knows no peer, or if the damage is in its log, which alone holds its vote. It sets no intact
+//! file aside after a bad read, and a start leaves nothing in the log to repair.
 
 use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
@@ -43,7 +43,7 @@ impl Invariant for StartsAgain {
     }
 }
 
-/// The member has refused to start for this reason.
+/// Judges a member's refusal to start.
 pub(super) fn check(
     shadow: &ShadowCluster,
     member: usize,
@@ -66,8 +66,8 @@ pub(super) fn check(
     })
 }
 
-/// Whether an intact record of the log names another member that has stayed since: a snapshot's record names
-/// the whole group, and an entry the members that it adds.
+/// Whether an intact record of the log names another member that has stayed since: a snapshot's
+/// record names the whole group, and an entry the members that it adds.
 fn names_another_member(shadow: &ShadowCluster, member: usize, disk: &MemDisk) -> bool {
     let Ok(intact) = Wal::read(disk, &directory(FileKind::Log)) else { return false };
     let log = &shadow.members[member].durable;
@@ -89,7 +89,7 @@ fn names_another_member(shadow: &ShadowCluster, member: usize, disk: &MemDisk) -
     })
 }
 
-/// The member has started, and takes these snapshots for damaged.
+/// Judges the snapshots that a member found `unreadable` at its start.
 pub(super) fn check_snapshots(
     shadow: &ShadowCluster,
     member: usize,
@@ -101,7 +101,7 @@ pub(super) fn check_snapshots(
     })
 }
 
-/// The member has started. Whatever it has left unrepaired would lie among the records that it writes next.
+/// A start must repair the log fully, or new records would follow damaged ones.
 pub(super) fn check_repairs(member: usize, disk: &MemDisk) -> Checked {
     let left = match Wal::read(disk, &directory(FileKind::Log)) {
         Err(error) => error.to_string(),
@@ -117,8 +117,8 @@ pub(super) fn check_repairs(member: usize, disk: &MemDisk) -> Checked {
     })
 }
 
-/// Checks at the end of a run that a member has set files aside as damaged only if a fault had damaged
-/// its disk.
+/// Checks at the end of a run that a member has set files aside as damaged only if a fault had
+/// damaged its disk.
 pub(super) fn check_set_aside(shadow: &ShadowCluster, member: usize, disk: &MemDisk) -> Checked {
     if shadow.members[member].was_damaged {
         return Ok(());

@@ -1,5 +1,5 @@
-//! StopsForItsDisk: a member stops only because its disk failed, is damaged or was replaced, never because the member
-//! asked the disk for an impossible operation.
+//! StopsForItsDisk: a member halts only because its disk failed, is damaged or was replaced, never
+//! because it issued an invalid disk operation.
 
 use quorate_member::HaltReason;
 use quorate_vfs::DiskError;
@@ -22,7 +22,8 @@ pub(super) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
         HaltReason::Disk(error) => {
             matches!(error, DiskError::Io { .. } | DiskError::NoSpace { .. })
         }
-        // A member that has not heard of its removal yet may tell a replaced machine that it has run.
+        // A peer that missed the member's removal may report that the replaced member has run
+        // before.
         HaltReason::AlreadyStarted(_) => shadow.members[member].was_replaced,
         _ => shadow
             .exceptions

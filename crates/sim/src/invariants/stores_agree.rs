@@ -1,5 +1,5 @@
-//! Invariant 23: Members that applied the same entries hold the same store, leases included, and agree on
-//! the state that they replicate beside it; equal revisions have equal hashes.
+//! Invariant 23: Members that applied the same entries hold the same store, leases included, and
+//! agree on the state that they replicate beside it; equal revisions have equal hashes.
 
 use std::hash::{Hash, Hasher};
 
@@ -15,7 +15,7 @@ use crate::nodes::FALSE_ALARM;
 pub(super) const NAME: &str = "StoresAgree";
 pub(super) const STATEMENT: &str = "members that applied the same entries hold the same store";
 
-/// The digest of all replicated state after each entry, where some member stopped to apply there.
+/// The store's digest and the cluster state at each index at which a member's step has ended.
 #[derive(Debug, Default)]
 pub(crate) struct StoresAgree {
     digests: Vec<Option<u64>>,
@@ -23,8 +23,8 @@ pub(crate) struct StoresAgree {
 
 impl Invariant for StoresAgree {
     fn check(&mut self, change: &Change<'_>, _: &ShadowCluster) -> Checked {
-        // Members raise this alarm when they find that their stores differ. The operator raises it, too,
-        // but names no member.
+        // Members raise this alarm when they find that their stores differ. The operator raises it,
+        // too, but names no member.
         let mut corrupt = change.cluster.alarms().list(Some(AlarmKind::Corrupt));
         if let Some(alarm) = corrupt.find(|alarm| *alarm != FALSE_ALARM) {
             let whose = alarm.member;

@@ -1,8 +1,7 @@
-//! WithinLimits: a leader keeps to the limits on what is under way.
+//! WithinLimits: a leader obeys its limits on message size, in-flight and uncommitted entries.
 //!
-//! The limits decide nothing, so that no other check sees one that is gone: a follower that answers late
-//! then costs its leader as much memory as clients have written meanwhile. So the check counts the entries
-//! that a leader sends to each follower after it heard from that follower last.
+//! Correctness does not depend on these limits, so no other check misses them. But without them a
+//! slow follower costs its leader unbounded memory.
 
 use quorate_raft::{Log, LogIndex};
 
@@ -15,7 +14,6 @@ use crate::schedule::LimitsPlan;
 pub(super) const NAME: &str = "WithinLimits";
 pub(super) const STATEMENT: &str = "a leader keeps to the limits on entries that are under way";
 
-/// The limits, and how much each leader has under way.
 #[derive(Debug)]
 pub(crate) struct WithinLimits {
     limits: LimitsPlan,
@@ -23,7 +21,7 @@ pub(crate) struct WithinLimits {
     under_way: Vec<Vec<UnderWay>>,
 }
 
-/// The messages with entries since the follower was heard last, and their bytes.
+/// The messages with entries sent since the follower's last message, and their bytes.
 #[derive(Clone, Copy, Debug, Default)]
 struct UnderWay {
     messages: u32,

@@ -25,7 +25,7 @@ pub(crate) struct Auth {
     pub(crate) enabled: bool,
     changes: u64,
     pub(crate) users: BTreeMap<String, User>,
-    /// Each role's permissions by their first keys, and then in the order of their grants.
+    /// Each role's permissions, sorted by key and then by the order of their grants.
     pub(crate) roles: BTreeMap<String, Vec<Permission>>,
 }
 
@@ -34,7 +34,8 @@ pub(crate) struct User {
     /// The hash of the password. A user without one cannot log in.
     password: Option<String>,
     pub(super) roles: BTreeSet<String>,
-    /// Logins before this revision are void: the user was added, got a new password, or authentication was off.
+    /// Logins before this revision are invalid. Adding the user, changing the password and
+    /// disabling authentication advance it.
     logged_out: AuthRevision,
 }
 
@@ -43,7 +44,7 @@ impl Auth {
         AuthRevision(1 + self.changes)
     }
 
-    /// Whether a login as this user at this revision still counts.
+    /// Whether a login as this user at this revision is still valid.
     pub(crate) fn honours(&self, login: &Identity) -> bool {
         self.users.get(&login.user).is_some_and(|user| login.revision >= user.logged_out)
     }
@@ -69,7 +70,7 @@ impl Auth {
         require(self.users.contains_key(&by.user), PermissionDenied)
     }
 
-    /// Anybody may log in, and users may ask about themselves. All else is for administrators.
+    /// Anybody may log in, and users may read their own user and roles. All else needs `root`.
     pub(super) fn admit(&self, by: Option<&Identity>, request: &Request) -> Result<(), Error> {
         let user = by.and_then(|by| self.users.get(&by.user));
         match request {
@@ -83,7 +84,7 @@ impl Auth {
         }
     }
 
-    /// Carries out a request. A token is named after the entry `index` that makes it.
+    /// Executes a request. A token ends with the `index` of the entry that issues it.
     pub(super) fn execute(
         self: &mut Arc<Auth>,
         request: &Request,
@@ -118,7 +119,7 @@ impl Auth {
         })
     }
 
-    /// Returns whether the change takes a revision.
+    /// Returns whether the change increments the auth revision.
     fn change(&mut self, request: &Request) -> Result<bool, Error> {
         let logged_out = AuthRevision(self.revision().0 + 1);
         let Auth { enabled, users, roles, .. } = self;
@@ -189,7 +190,7 @@ impl Auth {
         Ok(true)
     }
 
-    /// A permission for the same keys takes the place of the one before.
+    /// A permission replaces an earlier one for the same range.
     fn grant(&mut self, role: &str, permission: &Permission) -> Result<(), Error> {
         let Permission { kind, key, range_end } = permission;
         require(!key.is_empty() && contains((key, range_end), key), InvalidManagement)?;

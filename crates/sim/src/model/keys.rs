@@ -13,7 +13,7 @@ use quorate_mvcc::{
 
 use super::{Execution, Model, require};
 
-/// Whether a range has a key. No end means one key, and one zero byte means all keys from the first on.
+/// Whether a range contains a key. An empty end means a single key, and `\0` no upper bound.
 pub(crate) fn contains((first, range_end): (&[u8], &[u8]), key: &[u8]) -> bool {
     match range_end {
         [] => key == first,
@@ -48,7 +48,8 @@ impl Execution<'_> {
         kvs
     }
 
-    /// The past revision that a request names, if it can be read. One below 1 means the present.
+    /// The requested revision, if it is readable. `None` and revisions below 1 mean the current
+    /// one.
     pub(super) fn readable(&self, revision: Option<Revision>) -> Result<Option<Revision>, Error> {
         let Some(revision) = revision.filter(|revision| revision.0 > 0) else { return Ok(None) };
         require(revision <= self.state.revision, StoreError::FutureRevision)?;
@@ -67,7 +68,8 @@ impl Execution<'_> {
         let modified = [range.min_mod_revision, range.max_mod_revision];
         let created = [range.min_create_revision, range.max_create_revision];
         if range.sort_order == SortOrder::None && [modified, created] == [[None; 2]; 2] {
-            // Without an order or a filter, etcd fetches one key beyond the limit and sorts only these.
+            // Without an order or a filter, etcd fetches one key beyond the limit and sorts only
+            // these.
             kvs.truncate(limit.saturating_add(1));
         }
         let passes = |at, [min, max]: [Option<Revision>; 2]| {
@@ -136,7 +138,8 @@ impl Execution<'_> {
         for operation in if succeeded { &txn.success } else { &txn.failure } {
             responses.push(match operation {
                 RequestOp::Range(range) => {
-                    // Within a transaction, etcd compares even a negative revision with the compaction.
+                    // Within a transaction, etcd compares even a negative revision with the
+                    // compaction.
                     let is_kept = range.revision.is_none_or(|at| at >= self.state.compacted);
                     require(is_kept, StoreError::Compacted)?;
                     ResponseOp::Range(self.range(range)?)

@@ -1,4 +1,5 @@
-//! The list of all kinds of requests. The model has a rule for each kind, and workloads draw from the same list.
+//! The list of all kinds of requests. The model has a rule for each kind, and workloads draw from
+//! the same list.
 
 use quorate_auth::Request as Auth;
 use quorate_member::{AlarmRequest, LeaseRequest, MembersRequest, Request};
@@ -9,13 +10,13 @@ use quorate_mvcc::{Compare, DeleteRangeRequest, PutRequest, RangeRequest, Reques
 pub(crate) enum Route {
     /// The request becomes an entry of the log.
     Log,
-    /// The member reads a state that has all that any client was told before.
+    /// The member reads a state that includes all earlier responses.
     Linearizable,
-    /// The member reads the state that it has.
+    /// The member reads its local state.
     Serializable,
-    /// The leader, which counts the time of leases, answers linearizably.
+    /// The leader, which tracks the leases' deadlines, answers linearizably.
     Lessor,
-    /// The leader changes the membership, or hands over.
+    /// The leader changes the membership, or transfers its leadership.
     Consensus,
 }
 
@@ -97,7 +98,7 @@ impl Route {
         match request {
             Request::Range(range) if range.serializable => Route::Serializable,
             Request::Txn(txn) if !any_part(request, writes) => {
-                // A transaction without operations has not said that an old answer would do.
+                // A transaction without operations has not opted in to stale reads.
                 let is_serializable = operations(txn).next().is_some()
                     && operations(txn)
                         .all(|it| matches!(it, RequestOp::Range(it) if it.serializable));

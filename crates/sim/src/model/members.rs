@@ -1,4 +1,5 @@
-//! The rules of the Cluster service: the members, their names and URLs, and the changes that etcd refuses.
+//! The rules of the Cluster service: the members, their names and URLs, and the changes that etcd
+//! refuses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ const MAX_LEARNERS: usize = 1;
 pub(crate) struct Members {
     pub(crate) configuration: Configuration,
     pub(crate) known: BTreeMap<NodeId, KnownMember>,
-    /// The version that all members speak, once it is decided.
+    /// The cluster version, once it is decided.
     pub(crate) version: Option<Version>,
 }
 
@@ -31,7 +32,7 @@ impl Members {
         Members { known: known.collect(), configuration, version: self.version }
     }
 
-    /// Carries out a request. A change of the membership is only judged, since consensus makes it.
+    /// Executes a request. It only validates membership changes; `reconfigured` applies them.
     pub(super) fn execute(self: &mut Arc<Members>, request: &MembersRequest) -> Result<(), Error> {
         let Configuration { voters, learners, .. } = &self.configuration;
         let has_started = |id: &NodeId| !self.known[id].attributes.name.is_empty();
@@ -65,7 +66,7 @@ impl Members {
             }
             MembersRequest::Publish { id, attributes } => {
                 let mut member = member(id)?;
-                // The peer URLs that an administrator gave go before the member's own.
+                // Peer URLs set by an administrator override the member's own.
                 let given = std::mem::replace(&mut member.attributes, attributes.clone()).peer_urls;
                 if !given.is_empty() {
                     member.attributes.peer_urls = given;

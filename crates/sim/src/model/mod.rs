@@ -1,7 +1,8 @@
-//! The reference model: a sequential etcd in memory, which says what each request has to be answered with.
+//! The reference model: a sequential etcd in memory, which computes each request's response.
 //!
-//! It shares the types of requests and responses with the members, and none of their logic. It forgets
-//! nothing, so it can answer as of any entry of the log: members apply the same entry at different times.
+//! It shares the types of requests and responses with the members, and none of their logic. It
+//! forgets nothing, so it can answer as of any entry of the log: members apply the same entry at
+//! different times.
 
 mod auth;
 mod keys;
@@ -42,7 +43,7 @@ pub(crate) struct Model {
     ever_attached: BTreeSet<(LeaseId, Bytes)>,
     /// All changes of keys, in order.
     pub(crate) events: Vec<Event>,
-    /// Each token's entry, and the login that it stands for.
+    /// The index at which each token was issued, and its login.
     pub(crate) tokens: BTreeMap<String, (LogIndex, Identity)>,
 }
 
@@ -60,7 +61,7 @@ pub(crate) struct State {
     pub(crate) members: Arc<members::Members>,
 }
 
-/// The values that something has had, each from a time on; `None` while it did not exist.
+/// The versions of a key or a lease, each with its start; `None` marks a deletion.
 #[derive(Debug)]
 struct Versions<Time, T>(Vec<(Time, Option<T>)>);
 
@@ -70,10 +71,10 @@ impl<Time: Ord, T> Versions<Time, T> {
     }
 }
 
-/// A request under way, with its changes. A refusal drops them all.
+/// A request being executed, with its pending changes. An error discards them.
 struct Execution<'a> {
     model: &'a Model,
-    /// The entry whose state the request finds.
+    /// The index of the state on which the request runs.
     at: LogIndex,
     state: State,
     events: Vec<Event>,
@@ -141,8 +142,8 @@ impl Model {
         Ok(response)
     }
 
-    /// The outcome that an [admitted](Model::admit) request would have after an entry. Hashes are 0, and a
-    /// lease has all of its time left.
+    /// The outcome that an [admitted](Model::admit) request would have after an entry. Hashes are
+    /// 0, and a lease has all of its time left.
     pub(crate) fn answer(&self, at: LogIndex, request: &Request) -> Outcome {
         self.begin(at).run(request)
     }
@@ -152,7 +153,7 @@ impl Model {
         Execution { model: self, at, state, events: Vec::new(), leases: Vec::new() }
     }
 
-    /// The user that a credential stands for after an entry, whatever its age.
+    /// The user that a credential identifies after an entry. Token expiry is ignored.
     pub(crate) fn identify(
         &self,
         at: LogIndex,
@@ -160,7 +161,8 @@ impl Model {
     ) -> Result<Option<Identity>, Error> {
         let auth = &self.state(at).auth;
         let Some(credential) = credential.filter(|_| auth.enabled) else { return Ok(None) };
-        // A server vouches for the user of a certificate, and for the user and revision of a signed token.
+        // A server vouches for the user of a certificate, and for the user and revision of a signed
+        // token.
         let login = match credential.strip_prefix('\0').and_then(|rest| rest.split_once('\0')) {
             Some(("", user)) => {
                 return Ok(Some(Identity { user: user.into(), revision: auth.revision() }));
@@ -177,7 +179,7 @@ impl Model {
 }
 
 impl Execution<'_> {
-    /// A request takes one revision with its first change of a key.
+    /// A request's first change of a key increments the revision.
     fn revision(&self) -> Revision {
         Revision(self.state.revision.0 + i64::from(!self.events.is_empty()))
     }

@@ -12,7 +12,7 @@ use super::kinds::{Part, any_part, needs_space};
 use super::{Model, require};
 
 impl Model {
-    /// Whether a request is carried out after an entry. A sender without permission is not told of an alarm.
+    /// Checks a request's permissions after an entry, and then the alarms.
     pub(crate) fn admit(
         &self,
         at: LogIndex,
@@ -54,7 +54,7 @@ impl Model {
         require(!(is_active(AlarmKind::NoSpace) && needs_space(request)), Error::NoSpace)
     }
 
-    /// A request reaches the keys that it names in either branch, and the keys of its leases.
+    /// Whether the user may access the keys in both branches of a request, and those of its leases.
     fn may_reach_keys(&self, at: LogIndex, user: &str, request: &Request) -> bool {
         let auth = &self.state(at).auth;
         let of_lease =
@@ -84,14 +84,15 @@ impl Model {
 }
 
 impl Auth {
-    /// Whether a user may read or write all keys of a range. A range without keys needs its first one.
+    /// Whether a user may read or write all keys of a range. A range without keys needs its first
+    /// one.
     pub(crate) fn permits(&self, user: &str, need: PermissionKind, range: (&[u8], &[u8])) -> bool {
         let Some(user) = self.users.get(user) else { return false };
         let granted = user.roles.iter().filter_map(|role| self.roles.get(role)).flatten();
         let granted = granted.filter(|it| it.kind == need || it.kind == ReadWrite);
         let is_covered =
             |key: &[u8]| granted.clone().any(|it| contains((&it.key, &it.range_end), key));
-        // The first key that is not covered begins the range, or comes right behind a permission.
+        // The first uncovered key is the range's start, or directly follows a permission's range.
         let is_gap = |key: &[u8]| contains(range, key) && !is_covered(key);
         let has_gap = || {
             granted.clone().any(|it| match &it.range_end[..] {

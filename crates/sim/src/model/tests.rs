@@ -1,4 +1,5 @@
-//! The model alone, on cases whose outcome etcd documents. Every simulated run compares it with the members.
+//! The model alone, on cases whose outcome etcd documents. Every simulated run compares it with the
+//! members.
 
 use quorate_auth::{Permission, PermissionKind};
 use quorate_member::{AlarmKind, LeaseRequest};

@@ -8,17 +8,17 @@ use super::keys::contains;
 use super::kinds::{Part, any_part, operations};
 use super::require;
 
-/// etcd's default for the operations of a transaction.
+/// etcd's default limit on the operations of a transaction.
 pub(crate) const MAX_OPERATIONS: usize = 128;
 /// How deep transactions may nest.
 pub(crate) const MAX_DEPTH: usize = 32;
-/// The longest life of a lease, in seconds.
+/// In seconds.
 pub(crate) const MAX_TTL: u64 = 9_000_000_000;
-/// The most bytes that the encoding adds to a part of a request, and to the whole.
+/// Upper bounds on the bytes that encoding adds to each part of a request, and to the whole.
 const PART_OVERHEAD: usize = 96;
 const REQUEST_OVERHEAD: usize = 512;
 
-/// Reports the first flaw in the order of the request, and keys that are written twice last.
+/// Returns the first error in request order. Duplicate keys are checked last.
 pub(crate) fn validate(request: &Request) -> Result<(), Error> {
     match request {
         Request::Range(range) => validate_part(Part::Range(range)),

@@ -1,5 +1,5 @@
-//! [`Phase::Corruption`]: one follower gets other values than the others with the probers' writes,
-//! as if its memory had failed where no checksum helps. The cluster has to notice.
+//! [`Phase::Corruption`]: one follower receives altered values in the probers' writes, as if its
+//! memory had failed where no checksum helps. The cluster has to raise the alarm CORRUPT.
 
 use bytes::Bytes;
 use quorate_member::PeerMessage;
@@ -15,7 +15,7 @@ use crate::nodes::{FIRST_PROBE_KEY, Message, to_node, to_raft_id};
 use crate::phase::Phase;
 use crate::schedule::{Key, Schedule};
 
-/// How long writes are altered at most. A schedule's bound may be hours, for slow newcomers.
+/// A cap on the time in which writes are altered, since `live_within` may be hours.
 const MAX_ALTERING_TIME: Nanos = Nanos::from_secs(30);
 
 pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
@@ -46,8 +46,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
     })
 }
 
-/// The first follower from `first` on. A majority of members that are alike has to be left, and all members
-/// have to answer.
+/// The first follower from `first` on, if all members run and the others are a majority.
 fn follower(world: &World<Cluster>, first: NodeId) -> Option<NodeId> {
     let leader = leader(world)?.view();
     let mut members: Vec<NodeId> =
@@ -82,7 +81,7 @@ fn altered(payload: &Bytes) -> Option<Bytes> {
     let last =
         usize::from(length).checked_sub(1).filter(|last| tag == 0x12 && *last < rest.len())?;
     let mut altered = payload.to_vec();
-    // A digit becomes the next or the one before.
+    // A digit stays a digit.
     altered[value + 2 + last] ^= 1;
     Some(altered.into())
 }

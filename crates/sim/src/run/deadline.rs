@@ -20,7 +20,7 @@ pub(super) struct Deadline {
 }
 
 impl Deadline {
-    /// The schedule's bound from now on, and the time that the phase's own timers take.
+    /// A deadline `bound` from now, plus the time that the phase's own `timers` take.
     pub(super) fn new(world: &World<Cluster>, bound: Nanos, timers: Nanos) -> Deadline {
         let after_change = Nanos::from_nanos(bound.as_nanos() / 2) + timers;
         Deadline { planned: world.now() + bound + timers, extension: None, after_change }
@@ -41,8 +41,8 @@ impl Deadline {
         }
     }
 
-    /// Runs the world until nothing is `missing`, or the time is over. An extension is counted once,
-    /// and only if the phase would have failed without it.
+    /// Runs the world until nothing is `missing`, or the time is over. An extension is counted
+    /// once, and only if the phase would have failed without it.
     pub(super) fn wait(
         mut self,
         world: &mut World<Cluster>,
@@ -89,7 +89,7 @@ fn hash_time(world: &World<Cluster>) -> Option<Nanos> {
     Some(MAX_HASH_STEP_TIME * steps.max()?)
 }
 
-/// The highest value that a number has had, and when it got there.
+/// The highest value of a measure of progress, and when it was reached.
 #[derive(Default)]
 pub(super) struct Progress<T>(Option<(T, WorldTime)>);
 

@@ -1,8 +1,8 @@
 //! The check Liveness: the faults are over, and the cluster has to recover within a bound.
 //!
-//! In some runs a few members stay down at first. The others, who are a quorum, have to elect a leader,
-//! commit, serve every kind of request and finish changes of the membership without them. Then the absent
-//! members return, and within the same bound all members have to recover.
+//! In some runs a few members stay down at first. The others, who are a quorum, have to elect a
+//! leader, commit, serve every kind of request and finish changes of the membership without them.
+//! Then the absent members return, and within the same bound all members have to recover.
 
 use quorate_member::{Attributes, Member};
 use quorate_mvcc::Revision;
@@ -19,13 +19,13 @@ use crate::nodes::{ClusterNode, to_node};
 use crate::phase::Phase;
 use crate::schedule::Schedule;
 
-/// How long [`Phase::Recovery`] lasts at least, so that the schedule's clients go on in it.
+/// The minimum length of [`Phase::Recovery`], so that the schedule's clients work in it.
 const MIN_RECOVERY: Nanos = Nanos::from_millis(1_500);
-/// How long it goes on at least when absent members have returned.
+/// The minimum time that the phase continues after absent members have returned.
 const MIN_AFTER_RETURN: Nanos = Nanos::from_millis(300);
 /// How long a member may take to apply what its leader has applied, while clients go on writing.
 const MAX_FOLLOWER_LAG: Nanos = Nanos::from_secs(1);
-/// The time within which a watcher that lacks something is told more.
+/// How long a slow watcher or hash may make no progress.
 const MAX_WATCHER_STALL: Nanos = Nanos::from_secs(1);
 
 /// Heals the cluster, and waits until it has recovered.
@@ -79,7 +79,7 @@ fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
     world.system_mut().record_fault(now, event);
 }
 
-/// Members have to serve their probers, lockers to hold their names, and watchers to get their events.
+/// Waits until members serve their probers, lockers hold their locks, and watchers are up to date.
 fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Waited {
     let newest = Revision(world.system().counts.newest_after_heal);
     let (mut watchers, mut applied) = (Progress::default(), None);
@@ -137,15 +137,15 @@ pub(super) fn running(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &
     world.view().running().filter_map(|(id, node)| Some((id, &node.as_member()?.member)))
 }
 
-/// The member that leads. Of several leaders only the one of the last term may still commit.
+/// The leader with the highest term, which alone can still commit.
 pub(super) fn leader(world: &World<Cluster>) -> Option<&Member> {
     let leaders = running(world).map(|it| it.1).filter(|it| it.view().role == Role::Leader);
     leaders.max_by_key(|member| member.view().term)
 }
 
-/// Says what the members lack to have recovered, if anything. The operator has to be done. Each member that then
-/// belongs to the cluster, except for the absent, has to be up, to have answered everything, and to have
-/// applied as much as its leader, or all up to `applied`.
+/// Describes why the members have not recovered, if so. The operator must be done. Each member that
+/// is not absent must run, have served its prober, and have reached `applied`, or else its leader's
+/// applied index.
 pub(super) fn missing_at_members(
     world: &World<Cluster>,
     applied: Option<LogIndex>,
@@ -176,7 +176,6 @@ pub(super) fn missing_at_members(
     })
 }
 
-/// Says what a member lacks to be as far as its leader, or as `applied`, if anything.
 fn missing_at_member(
     system: &Cluster,
     node: NodeId,
@@ -200,8 +199,7 @@ fn missing_at_member(
     None
 }
 
-/// Whether a member's list of members has what a member publishes about itself. The administrator may change
-/// where the others reach it.
+/// Whether the member list of `at` has a member's attributes. The operator may change peer URLs.
 fn is_listed(at: &Member, id: RaftId, own: &Attributes) -> bool {
     at.cluster_state().members().any(|listed| {
         let Attributes { name, client_urls, version, .. } = &listed.attributes;

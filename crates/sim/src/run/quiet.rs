@@ -1,14 +1,11 @@
-//! The quiet phases: the faults are over, nobody writes, and the cluster has to come to rest.
+//! The quiet phases: the faults are over, no client writes, and the cluster has to come to rest.
 //!
-//! Where clients write until the end, the next write heals anything that waits for another entry, and no
-//! check sees that it would have waited for ever. So in some runs there is no further write at first. Every
-//! member still has to answer reads and to come as far as its leader. Watchers have to hear that they know
-//! everything, waiting lockers have to come to hold their names, and leases have to end in time. Members have
-//! to repair rotten files and to free the [space](frees_space) that they no longer need. Then the log has to
-//! stay as it is.
+//! Constant writes hide bugs in which something waits for the next entry. So some runs pause all
+//! writes. Every member must still serve reads and catch up, watchers get progress notifications,
+//! waiting lockers get their locks, and leases expire. Members must repair rot and free
+//! [space](frees_space). Then the log must stop growing.
 //!
-//! In some runs that is not yet the end: members die once more, or their disks rot. The cluster then has to
-//! come to rest again, without a write that would bring missing entries along.
+//! In some runs members then crash or rot once more, and the cluster has to come to rest again.
 
 use std::collections::BTreeMap;
 
@@ -26,15 +23,15 @@ use crate::nodes::{ClusterNode, MemberNode, rot_to_repair, to_raft_id};
 use crate::phase::Phase;
 use crate::schedule::{Action, LeaseAction, Schedule};
 
-/// The time in which a member has looked for rot in one of its store's files, twice.
+/// The time in which a member scrubs one of its store's files twice.
 const SCRUB_TIME_PER_FILE: Nanos = Nanos::from_secs(1);
-/// How many times as long the run waits for a round of that search that is still under way. Each snapshot ends
-/// a block of a file's keys, and a step of the search may read a single block.
+/// The factor by which an unfinished scrub may exceed that time. Each snapshot ends a block of a
+/// keys file, and a step of the scrubber may read only one block.
 const MAX_SCRUB_FACTOR: u64 = 4;
-/// How much less time than the other members know, in seconds, a lease may have left. Leaders tell them more
-/// often than once a second, in whole seconds.
+/// The seconds by which a lease's checkpoint may exceed its remaining TTL. Leaders checkpoint more
+/// than once a second, in whole seconds.
 const MAX_CHECKPOINT_LAG: u64 = 3;
-/// How long the log has to stay as it is before the cluster counts as at rest.
+/// How long the log must not grow before the cluster counts as at rest.
 const REST_PERIOD: Nanos = Nanos::from_millis(500);
 
 /// Waits until the cluster is at rest, lets the schedule's last faults strike, and waits again.
@@ -67,11 +64,11 @@ pub(super) fn come_to_rest(world: &mut World<Cluster>, schedule: &Schedule) -> W
 fn wait_until_at_rest(world: &mut World<Cluster>, schedule: &Schedule, phase: Phase) -> Waited {
     world.system_mut().enter(phase);
     let (within, newest) = (schedule.phases.live_within, Revision(world.system().counts.newest));
-    // A locker gets the lock of a dead holder when the holder's lease has ended, and leaves a lease itself.
-    // And no lease ends before a client has seen to an alarm.
+    // A locker waits for a dead holder's lease, and then leaves a lease of its own to expire. No
+    // lease expires until a client has disarmed the alarms.
     let alarms = schedule.phases.alarms_seen_every.unwrap_or(Nanos::ZERO) * 2;
     let leases = longest_lease(schedule, within) * 2;
-    // A leader looks every such time, and may have looked just before.
+    // A leader compacts once a retention period, and may just have done so.
     let history = schedule.cluster.retention.unwrap_or(Nanos::ZERO) * 3;
     let scrub = scrub_time(world, schedule);
     let deadline = Deadline::new(world, within, leases + alarms + history + scrub);
@@ -80,7 +77,7 @@ fn wait_until_at_rest(world: &mut World<Cluster>, schedule: &Schedule, phase: Ph
     let (mut log, mut watchers) = (Progress::default(), Progress::default());
     let missing = deadline.wait(world, |world, deadline| {
         let (now, work) = (world.now(), pending_work(world, newest, within));
-        // The round that was under way at first may have passed the rot already.
+        // The scrub that was running at the phase's start may already have passed the rot.
         let is_searching = |(node, member): (NodeId, &Member)| {
             member.health().scrubs < rounds.get(&node).unwrap_or(&0) + 2
                 && unrepaired_rot(world, node, member).is_some()
@@ -107,8 +104,8 @@ fn wait_until_at_rest(world: &mut World<Cluster>, schedule: &Schedule, phase: Ph
     Ok(missing)
 }
 
-/// No lease ends under an alarm, so a prober has to end it. And the prober of a removed member is
-/// done: that member never hears that an alarm has ended.
+/// Makes a prober disarm any alarm, since no lease expires under one. Marks the probers of removed
+/// members as done, since those members never learn that an alarm has ended.
 fn instruct_probers(world: &mut World<Cluster>) {
     let Some(leader) = leader(world) else { return };
     let has_alarm = leader.cluster_state().alarms().list(None).next().is_some();
@@ -126,8 +123,7 @@ fn is_awaited(seconds: u64, within: Nanos) -> bool {
     Nanos::from_secs(seconds.saturating_mul(2)) < within
 }
 
-/// How long a leader keeps the longest lease that the run waits for. That is as long as the lease's holder
-/// may take it to last, by the slowest clock that there may be.
+/// The longest TTL that the run waits for, stretched by the allowance for clock drift.
 fn longest_lease(schedule: &Schedule, within: Nanos) -> Nanos {
     let actions = schedule.clients.iter().flat_map(|client| &client.operations);
     let granted = actions.filter_map(|planned| match planned.action {
@@ -140,14 +136,14 @@ fn longest_lease(schedule: &Schedule, within: Nanos) -> Nanos {
     Nanos::from_millis(longest * 1_000 * (1_000_000 + drift) / (1_000_000 - drift))
 }
 
-/// How long members may take to look through all files of their stores.
+/// How long members may take to scrub their stores.
 fn scrub_time(world: &World<Cluster>, schedule: &Schedule) -> Nanos {
     let segments = running(world).map(|(_, member)| member.store().segments().len() as u64);
     let is_looked_for = schedule.damages_disks();
     SCRUB_TIME_PER_FILE * segments.max().filter(|_| is_looked_for).unwrap_or(0)
 }
 
-/// Whether a node belongs to the cluster, as the leader has it.
+/// Whether a node is in the leader's configuration.
 fn belongs(world: &World<Cluster>, node: NodeId) -> bool {
     leader(world).is_some_and(|leader| leader.view().configuration.contains(to_raft_id(node)))
 }
@@ -186,8 +182,7 @@ fn pending_work(world: &World<Cluster>, newest: Revision, within: Nanos) -> Opti
     })
 }
 
-/// Names a lease of which only the leader knows how little time it has left. With each new leader it would
-/// begin anew.
+/// Names a lease whose checkpoint is stale, so that each new leader would extend it.
 fn unknown_time_left(leader: &Member) -> Option<String> {
     leader.store().leases().after(None).find_map(|(id, lease)| {
         let (left, known) = (leader.lease_time_left(id)?.0, lease.remaining.unwrap_or(lease.ttl).0);
@@ -200,8 +195,7 @@ fn unknown_time_left(leader: &Member) -> Option<String> {
     })
 }
 
-/// Says which history is still there of a store that has not changed for long, where members keep that of some
-/// time only.
+/// Names the revisions that automatic compaction has yet to remove from an idle store.
 fn old_history(world: &World<Cluster>, schedule: &Schedule) -> Option<String> {
     let retention = schedule.cluster.retention?;
     let store = leader(world)?.store();
@@ -232,7 +226,6 @@ fn pending_work_of(node: NodeId, state: &MemberNode) -> Option<String> {
         .then(|| format!("{node} refuses writes for lack of space, and raises no alarm"))
 }
 
-/// Names space on a member's disk that the member does not give back, if there is any.
 fn space_kept_in_vain(world: &World<Cluster>, schedule: &Schedule) -> Option<String> {
     let wal_segment_bytes = schedule.cluster.wal_segment_bytes;
     members(world).find_map(|(node, member)| {

@@ -1,4 +1,4 @@
-//! Shows the state of a run's members after any of its steps. For that the run is repeated up to the step.
+//! Replays a run up to a step, and describes the members' state there.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ pub(super) struct Rewound {
 }
 
 impl Rewound {
-    /// Records the members' state, if the step has come.
+    /// Records the members' state once the step is reached.
     pub(super) fn look(&mut self, step: &Step, view: &View<'_, Cluster>) {
         if self.found.is_none() && step.index >= self.step {
             let nodes =
@@ -39,21 +39,20 @@ impl Rewound {
     }
 }
 
-/// Lives through a schedule up to a step, and describes each member as it is then: its place in the protocol,
-/// its log, the followers that it leads, its store, leases and watches, and its files with the number of
-/// bytes that are not synced. `None` if the run has fewer steps.
+/// Runs a schedule up to a step, and describes each member: its Raft state, log, followers, store,
+/// leases and watches, and its files with their unsynced bytes. `None` if the run has fewer steps.
 ///
 /// # Errors
 /// If the schedule does not describe a world.
 pub fn rewind(schedule: &Arc<Schedule>, step: u64) -> Result<Option<Value>, String> {
     let mut world = super::build(schedule, step.saturating_add(1))?;
     world.system_mut().rewound = Some(Rewound { step, found: None });
-    // The caller knows how the whole run ends.
+    // The run's failure, if any, is of no interest here.
     super::run_phases(&mut world, schedule);
     Ok(world.into_system().rewound.and_then(|rewound| rewound.found))
 }
 
-/// Describes a member; `None` behind the last one.
+/// Describes a member; `None` if the node is no member.
 fn describe(node: NodeId, view: &View<'_, Cluster>) -> Option<Value> {
     let disk = view.disk(node)?;
     let kinds = [FileKind::Log, FileKind::Snapshot, FileKind::Store];

@@ -1,5 +1,5 @@
-//! Connects the nodes of a cluster to the world, records what clients saw, and lets the invariants look
-//! after every step. It judges nothing itself.
+//! The cluster as the engine's `System`: boots the nodes, dispatches their inputs, records the
+//! history, and calls the invariants after every step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,10 +29,9 @@ use crate::nodes::{
 use crate::phase::Phase;
 use crate::schedule::{PlannedChange, Schedule};
 
-/// Under this number the history lists what members do unasked.
+/// The client id under which the history lists automatic compactions.
 const MEMBERS_THEMSELVES: u64 = 1_000_000;
 
-/// The cluster in its world.
 pub(crate) struct Cluster {
     phase: Phase,
     pub(super) schedule: Arc<Schedule>,
@@ -40,20 +39,21 @@ pub(crate) struct Cluster {
     invariants: Invariants,
     pub(super) counts: ClientCounts,
     pub(super) alarm_is_active: bool,
-    /// The members that watchers and lockers ask.
+    /// The members to which watchers and lockers connect.
     reachable: Vec<NodeId>,
     /// The latest compaction at any member.
     compacted: Revision,
     /// For each client node, which of its requests have reached a member: a connection delivers a
     /// request once or never, however often the network delivers its packets.
     delivered: Vec<Vec<bool>>,
-    /// The operator's request that a member may still take.
+    /// The id of the operator's open request, until a member receives it.
     operator_asks: Option<u32>,
     /// The latest configuration that is committed anywhere, and the index of its entry.
     committed: (LogIndex, Configuration),
-    /// The member nodes whose machine was replaced. They no longer found the cluster when they start.
+    /// The member nodes whose machine was replaced. They no longer found the cluster when they
+    /// start.
     replaced: Vec<bool>,
-    /// The members that refuse what their disks hold, and why.
+    /// The members that refuse to start from their disks, and why.
     pub(super) refusals: BTreeMap<NodeId, String>,
     /// The members that stay down at first when the faults are over.
     pub(super) absent: Vec<NodeId>,
@@ -127,12 +127,12 @@ impl Cluster {
         self.operator_in(view).map_or(&[], OperatorNode::planned)
     }
 
-    /// The first watcher's node, behind all others.
+    /// The first watcher's node. Watchers come last.
     pub(crate) fn first_watcher(&self) -> usize {
         self.members() + self.clients() + usize::from(self.operator().is_some())
     }
 
-    /// The first locker's node, behind the probers.
+    /// The first locker's node. Lockers follow the probers.
     fn first_locker(&self) -> usize {
         self.members() + self.schedule.clients.len() + self.members()
     }
@@ -153,7 +153,7 @@ impl Cluster {
         }
     }
 
-    /// Shows the invariants an event between two steps.
+    /// Passes an event between two steps to the invariants.
     pub(super) fn check(world: &World<Cluster>, event: Event<'_>) -> Result<(), Stopped> {
         let (system, step) = (world.system(), world.last_step().expect("members have started"));
         let history = system.recorder.events();
@@ -179,8 +179,8 @@ impl Cluster {
         self.recorder.fault(quorate_history::Time(at.as_nanos()), fault);
     }
 
-    /// Members have compacted, perhaps by themselves. For those who judge the history, somebody has asked for
-    /// that and does not know what became of it.
+    /// Records a possibly automatic compaction in the history, as a request with an unknown
+    /// outcome.
     fn record_compaction(&mut self, at: WorldTime, revision: Revision) {
         if revision <= self.compacted || self.schedule.cluster.retention.is_none() {
             return;
@@ -196,7 +196,7 @@ impl Cluster {
         self.history.unwrap_or_else(|| self.recorder.into_history())
     }
 
-    /// Notes the configuration that a member takes for committed, if it is a newer one.
+    /// Notes a member's committed configuration, if it is the newest so far.
     fn note_committed(&mut self, node: &MemberNode) {
         let view = node.member.view();
         if view.membership.current_index() <= self.committed.0 {

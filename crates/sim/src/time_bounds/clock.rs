@@ -1,15 +1,16 @@
 //! A member's two measures of time, and the comparison of each with a promise's bounds.
 //!
 //! Upper bounds count *running time*: the member's own clock, stopped while one of its timers is
-//! overdue. A pause, a long step or a clock jump then uses up no bound, and a timer never takes more
-//! running time than it was set for. Lower bounds count all *elapsed time* on the member's clock.
+//! overdue. A pause, a long step or a clock jump then uses up no bound, and a timer never takes
+//! more running time than it was set for. Lower bounds count all *elapsed time* on the member's
+//! clock.
 
 use quorate_member::{Time, Timer};
 
 use super::promises::{Bounds, Promise, SECOND, Settings};
 use crate::engine::Nanos;
 
-/// A moment in a member's life, in nanoseconds since its start.
+/// A point in time, in nanoseconds since the member's start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Instant {
     elapsed: u64,
@@ -42,7 +43,7 @@ impl Clock {
     pub(super) fn advance(&mut self, reading: Time, fired: Option<Timer>) {
         let gap = reading.0.saturating_sub(std::mem::replace(&mut self.reading, reading).0);
         let due = self.deadlines.iter().fold(NOT_SET, |first, due| first.min(*due));
-        // No part of a longer gap counts for leases.
+        // A member counts no part of a longer gap towards its leases.
         if gap <= SECOND {
             self.now.running += gap.min(due.saturating_sub(self.now.elapsed));
         }

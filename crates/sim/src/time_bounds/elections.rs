@@ -1,7 +1,7 @@
 //! Promises about elections (§5.2), CheckQuorum (dissertation 6.2) and leadership transfers (3.10).
 //!
-//! Every voter campaigns in time, asks every other voter, gets each vote that it is entitled to, and
-//! wins with a quorum. So only split votes and lost messages can delay an election.
+//! Every voter campaigns in time, asks every other voter, gets each vote that it is entitled to,
+//! and wins with a quorum. So only split votes and lost messages can delay an election.
 
 use std::collections::BTreeMap;
 
@@ -14,12 +14,13 @@ use super::promises::Promise;
 
 #[derive(Debug, Default)]
 pub(super) struct Elections {
-    /// The term, role and leader after the last step, and since when they are these and durable.
+    /// The term, role and leader after the last step, and since when they are unchanged and
+    /// durable.
     state: Option<(Term, Role, Option<NodeId>)>,
     pub(super) stable_since: Instant,
-    /// The highest index and term that it has had as a leader.
+    /// The member's highest index and term as a leader.
     pub(super) last_led: (LogIndex, Term),
-    /// When the election timeout last had to restart, and when it last may have.
+    /// The last certain restart of the election timeout, and the last possible one.
     must_restart: Instant,
     may_restart: Instant,
     was_loyal: bool,
@@ -29,7 +30,7 @@ pub(super) struct Elections {
     votes: BTreeMap<NodeId, bool>,
     /// When each follower last answered this member as its leader.
     replies: BTreeMap<NodeId, Instant>,
-    /// The entry of a leader's configuration, and since when it leads with it.
+    /// The index of a leader's configuration, and since when the leader has used it.
     configuration: (LogIndex, Instant),
     /// The transferee, the transfer's start, and whether the transferee has had the whole log.
     transfer: Option<(NodeId, Instant, bool)>,

@@ -1,8 +1,8 @@
-//! Promises about what a leader removes when its time is over: leases, and old revisions.
+//! Promises about lease expiry and automatic compaction.
 //!
-//! A commit has no bound under faults. But a leader that has applied its whole log has nothing under
-//! way, so whatever is overdue then was never proposed. `NoEarlyExpiry` and `KeepsHistory` check the
-//! lower bounds, which hold across leaders.
+//! A commit has no time bound under faults. But a leader that has applied its whole log has no
+//! pending proposal, so anything overdue then was never proposed. `NoEarlyExpiry` and
+//! `KeepsHistory` check the lower bounds, which hold across leaders.
 
 use std::collections::BTreeMap;
 

@@ -64,7 +64,8 @@ impl Messages {
     }
 }
 
-/// Whether a member has to handle Raft messages. With an empty log it first asks if it has run before.
+/// Whether a member has to handle Raft messages. With an empty log, it first checks with its peers
+/// that it has not run before.
 pub(super) fn takes_messages(member: &Member) -> bool {
     member.view().log.last_index() > LogIndex(1)
 }

@@ -1,9 +1,9 @@
 //! Checks that a member acts neither too early nor too late, also while faults run.
 //!
-//! A monitor sees one member's inputs and outputs for one life. It notes since when the conditions of
-//! each of the [`promises`] have held, and the [`clock`] compares that with the promise's bounds. All
-//! promises are local: they count from what has reached the member, so that lost messages, partitions
-//! and split votes need no allowance, and no bound depends on chance.
+//! A monitor sees one member's inputs and outputs from its start to its crash. It notes since when
+//! the conditions of each of the [`promises`] have held, and the [`clock`] compares that with the
+//! promise's bounds. All promises count from what has reached the member, so lost messages,
+//! partitions and split votes need no allowance, and no bound depends on chance.
 
 mod clock;
 mod elections;
@@ -68,7 +68,7 @@ impl Monitor {
         self.clock.violation.as_deref()
     }
 
-    /// The followers that a leader may still take for alive.
+    /// The followers that a leader may still consider alive.
     pub(crate) fn heard(&self) -> impl Iterator<Item = NodeId> {
         self.elections.heard(&self.clock)
     }
@@ -128,7 +128,8 @@ impl Monitor {
         if let Some(timer @ (Timer::Heartbeat | Timer::Housekeeping | Timer::Upkeep)) = timer {
             self.check_periodically(member, timer);
         }
-        // A single member that has lost a record ignores all inputs while it writes that down.
+        // A sole member that has lost a record ignores all inputs while it records the loss on
+        // disk.
         let may_halt =
             is_damaged && member.is_writing() && member.view().configuration.members().len() <= 1;
         if self.has_halted || may_halt {

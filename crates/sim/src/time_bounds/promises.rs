@@ -36,7 +36,7 @@ pub(super) enum Promise {
     RetryWrite,
     ExpireLease(Ttl),
     ExpireRenewedLease(Ttl),
-    /// With the number of leases up to this one, in the order of their ids.
+    /// Holds the lease's rank in the order of ids.
     AdoptLease(usize),
     RetryExpiry,
     Compact,
@@ -53,7 +53,7 @@ pub(super) struct Bounds {
 }
 
 impl Promise {
-    // Callers name one promise, so that only its row is left of the table.
+    // Callers pass a constant, so inlining reduces the table to one row.
     #[inline(always)]
     pub(super) fn bounds(self, settings: &Settings) -> Bounds {
         let Settings { ref config, heartbeat, housekeeping, upkeep, work_pause } = *settings;

@@ -1,4 +1,4 @@
-//! Promises about heartbeats, and about the way of an entry from the leader's log into each store.
+//! Promises about heartbeats, replication, commits, applying entries, and snapshots.
 
 use std::collections::BTreeMap;
 
@@ -157,7 +157,8 @@ impl Replication {
         if let Some(since) = self.fetch.filter(|_| member.is_receiving_snapshot()) {
             clock.check_not_late(Promise::RefetchChunk, since);
         }
-        // A member that started from an older snapshot takes none until it has passed the damaged one.
+        // A member that started from an older snapshot takes none until it has passed the damaged
+        // one.
         let entries = member.applied().0.saturating_sub(member.view().snapshot.index.0);
         if entries >= clock.settings.config.snapshot_every && member.is_caught_up() && !is_blocked {
             clock.report(Promise::TakeSnapshot, "late");

@@ -1,4 +1,4 @@
-//! Promises about clients' requests: they time out on time, and a lost message does not cause that.
+//! Promises about clients' requests: they time out on time, and are retried after a lost message.
 
 use quorate_member::{
     Error, Input, LeaseMessage, LeaseRequest, Member, PeerMessage, Request, RequestToken, Timer,
@@ -22,9 +22,9 @@ pub(super) struct Requests {
 
 #[derive(Clone, Copy, Debug)]
 enum Kind {
-    /// It needs an answer of the leader.
+    /// The request needs a response from the leader.
     Read,
-    /// It went to the leader of this term.
+    /// The request went to the leader of this term.
     Write(Term),
     Other,
 }
@@ -34,7 +34,7 @@ impl Requests {
         match input {
             Input::Request { token, request, credential } => {
                 let kind = match request {
-                    // A hash takes as long as the store is large.
+                    // A hash has no timeout, since its duration grows with the store.
                     Request::Hash | Request::HashKv(_) => return,
                     Request::Range(_)
                     | Request::Lease(

@@ -1,5 +1,4 @@
-//! Promises to watch streams whose clients can take more. `WatchPrefix` checks that a watch was sent
-//! all events before its position.
+//! Promises to watch streams that have flow control credit. `WatchPrefix` checks the events.
 
 use std::collections::BTreeMap;
 
@@ -17,9 +16,9 @@ struct Stream {
     /// The flow control window in bytes, and since when it is open.
     window: i64,
     open_since: Instant,
-    /// The sum of the positions of the watches that are behind, and since when it is that.
+    /// The sum of the positions of the lagging watches, and when it last changed.
     behind: (i64, Instant),
-    /// When each watch last got a response, and whether that was more than its confirmation.
+    /// When each watch last got a response, and whether that was other than `Created`.
     responses: BTreeMap<WatchId, (Instant, bool)>,
 }
 

@@ -1,5 +1,6 @@
-//! Judges each answer of a member. A write has the outcome of its entry. A read has the model's answer in
-//! a state that the member had while the request was open. Any other refusal needs a cause.
+//! Judges each answer of a member. A write has the outcome of its entry. A read has the model's
+//! answer in a state that the member had while the request was open. Any other refusal needs a
+//! cause.
 
 use quorate_auth::Error as AuthError;
 use quorate_member::{Error, LeaseResponse, Member, MembersRequest, Request, ResponseBody};
@@ -15,9 +16,9 @@ use crate::model::validation::{encoded_bytes, validate};
 use crate::model::{Kind, Outcome, Route, needs_space};
 use crate::nodes::{Call, Reply};
 
-/// No run has this many bytes under way, so that a higher limit refuses nothing.
+/// No run has a backlog of this size, so a higher limit cannot justify a refusal.
 const MAX_BACKLOG_BYTES: u64 = 64 << 20;
-/// A report cuts a request or an answer off after this many characters.
+/// A report truncates a request or a response to this many characters.
 const MAX_SHOWN: usize = 1_500;
 
 type Answer<'a> = Result<&'a ResponseBody, Error>;
@@ -58,7 +59,7 @@ impl<'a> Answering<'a> {
     }
 }
 
-/// The entries from `last` down to `first`: the newest state is the likeliest one.
+/// The indexes from `last` down to `first`: the newest state is the likeliest to match.
 fn window(first: LogIndex, last: LogIndex) -> impl Iterator<Item = LogIndex> + Clone {
     (first.0..=last.0).rev().map(LogIndex)
 }
@@ -71,7 +72,7 @@ impl AsDocumented {
             Ok(response) if response.member != by.id() => {
                 return Err(format!("answers in the name of member {}", response.member));
             }
-            // Clients and their histories rely on this.
+            // Clients rely on `is_definite` to record `fail` or `info` in the history.
             Err(error) if error.is_definite() == is_timeout(*error) => {
                 return Err(format!("is wrong about whether '{error}' may have had an effect"));
             }
@@ -128,7 +129,7 @@ impl AsDocumented {
         if call.waiting >= self.members[by.member].config.max_waiting_requests {
             return Err(Error::TooManyRequests);
         }
-        // A token is looked at first, and that may take until there is space again.
+        // The member checks a token first, and the store may have free space again by then.
         if call.is_full && call.credential.is_none() && needs_space(&call.request) {
             return Err(Error::NoSpace);
         }
@@ -154,7 +155,7 @@ impl AsDocumented {
         found.map(|position| self.members[by.member].logged.remove(position)).is_some()
     }
 
-    /// The entry that made the client's token.
+    /// The index of the entry that issued the client's token.
     fn token_entry(&self, call: &Call) -> LogIndex {
         let token = call.credential.as_ref().and_then(|token| self.model.tokens.get(token));
         token.map_or(LogIndex::ZERO, |(made, _)| *made)
@@ -176,7 +177,8 @@ impl AsDocumented {
         let first = if may_be_stale { call.applied } else { call.applied.max(call.acknowledged) };
         let mut states = window(first, by.applied);
         let is_answer = |at| agrees(answer, &self.model.answer(at, &call.request));
-        // A hash begins anew after a compaction, and a follower relays what the leader saw before.
+        // A hash restarts after a compaction, and a follower relays the leader's earlier view of a
+        // lease. So these requests may be authorized in one state and answered from another.
         let is_admitted = (is_gone || matches!(kind, Kind::Hash | Kind::HashKv))
             && states.clone().any(|at| self.admit(call, at).is_ok());
         let is_right = states.any(|at| match self.admit(call, at) {
@@ -189,7 +191,7 @@ impl AsDocumented {
         }
     }
 
-    /// The hash function is not specified, but equal histories have equal hashes, and a longer one has another.
+    /// The hash function is unspecified, but two histories must hash alike only if they are equal.
     fn note_hash(&mut self, told: &KvHash, by: &Answering<'_>) -> bool {
         let history = (told.compact_revision, told.hash_revision);
         self.hashes.entry(history).or_insert(told.hash);
@@ -233,7 +235,7 @@ impl AsDocumented {
         is_right && admissions.any(|it| it.is_ok())
     }
 
-    /// Whether an entry makes the change that was asked for, and etcd allows it in the group before.
+    /// Whether the entry `at` makes the requested change, and etcd allows that change there.
     fn is_changed_at(&self, at: LogIndex, request: &Request, body: &ResponseBody) -> bool {
         let group_at = |at| &self.model.state(at).members.configuration;
         let (state, group, before) = (self.model.state(at), group_at(at), LogIndex(at.0 - 1));
@@ -305,8 +307,8 @@ impl AsDocumented {
         }
     }
 
-    /// A token may be void, expired or forgotten. A member waits for one that it does not know yet, unless the
-    /// request is a read that came while authentication was off.
+    /// A token may be void, expired or forgotten. A member waits for one that it does not know yet,
+    /// unless the request is a read that came while authentication was off.
     fn may_refuse_token(&self, call: &Call, by: &Answering<'_>) -> bool {
         let Some(token) = &call.credential else { return false };
         let is_on = |at| self.model.state(at).auth.enabled;
@@ -365,7 +367,7 @@ fn agrees(answer: Answer<'_>, expected: &Outcome) -> bool {
     };
     match (told, expected) {
         (Hash { revision, .. }, _) => *expected == Hash { revision: *revision, hash: 0 },
-        // The header's revision is from the end of the work.
+        // The header has the revision at which the hash was finished.
         (HashKv(told), HashKv(begun)) => {
             told.revision >= begun.revision
                 && *begun == KvHash { revision: begun.revision, hash: 0, ..*told }

@@ -1,4 +1,4 @@
-//! Compares a member's state with the model's, so that a mistake shows before a client happens to ask.
+//! Compares a member's state with the model's, so that a bug shows even if no client reads it.
 
 use std::collections::BTreeSet;
 use std::fmt::{Debug, Display};
@@ -15,14 +15,14 @@ use quorate_vfs::MemDisk;
 use super::{AsDocumented, Verdict};
 use crate::invariants::{Change, every_key};
 
-/// What was compared already.
+/// How far the full comparison has come.
 #[derive(Debug, Default)]
 pub(super) struct Compared {
-    /// The last entry. `StoresAgree` compares the members that apply it later with the first one.
+    /// The last index compared. `StoresAgree` covers the members that apply it later.
     index: LogIndex,
     /// A member's users and roles at that entry.
     auth: AuthStore,
-    /// The keys at which permissions begin or end, or ever have.
+    /// Every key at which a permission's range has ever begun or ended.
     borders: BTreeSet<Bytes>,
 }
 
@@ -46,7 +46,7 @@ fn expect_all<T: PartialEq + Debug>(
 }
 
 impl AsDocumented {
-    /// Compares all that takes no read of the store.
+    /// Compares the state that the member keeps in memory.
     pub(super) fn compare_state(&mut self, change: &Change<'_>, member: &Member) -> Verdict {
         let (at, store, cluster) = (change.after.applied, member.store(), change.cluster);
         let (state, compared) = (self.model.state(at), self.model.state(self.compared.index));
@@ -87,8 +87,8 @@ impl AsDocumented {
         })
     }
 
-    /// Compares all leases and keys. `keys_only` needs the index alone; otherwise values are read, also those
-    /// of the oldest revision.
+    /// Compares all leases and keys. Unless `keys_only`, it also reads the values, at the current
+    /// and at the compacted revision.
     pub(super) fn compare_keys(&self, member: &Member, disk: &MemDisk, keys_only: bool) -> Verdict {
         let state = self.model.state(member.applied());
         let oldest = Some(state.compacted).filter(|oldest| oldest.0 > 0 && !keys_only);
@@ -107,7 +107,7 @@ impl AsDocumented {
         self.compare_leases(member)
     }
 
-    /// Compares users and roles as root sees them, the tokens that count, and what each user may do.
+    /// Compares users and roles as root sees them, valid tokens, and each user's permissions.
     pub(super) fn compare_auth(&mut self, at: LogIndex, store: &AuthStore) -> Verdict {
         let (model, borders) = (&self.model, &mut self.compared.borders);
         let (auth, revision) = (&model.state(at).auth, model.state(at).revision);

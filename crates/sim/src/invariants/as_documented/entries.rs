@@ -1,7 +1,8 @@
 //! Feeds the committed log to the model, and requires a cause for each entry.
 //!
-//! The member's decoder reads an entry, but is not trusted: the result has to equal a request that a client
-//! sent to the entry's requester. Each request justifies one entry, and a refused one none.
+//! The member's decoder reads an entry, but is not trusted: the result has to equal a request that
+//! a client sent to the entry's requester. Each request justifies one entry, and a refused one
+//! none.
 
 use std::borrow::Cow;
 
@@ -24,7 +25,7 @@ use crate::model::validation::validate;
 use crate::model::{Outcome, Route};
 use crate::nodes::Call;
 
-/// A client's entry, and the outcome that it has to have.
+/// A client's entry, and its outcome in the model.
 #[derive(Debug)]
 pub(super) struct Logged {
     pub(super) index: LogIndex,
@@ -41,7 +42,7 @@ struct Envelope {
 }
 
 impl AsDocumented {
-    /// The first member that applies an entry still has it in its log.
+    /// Feeds the next entry to the model. The first member to apply it still has it in its log.
     pub(super) fn follow_entry(
         &mut self,
         member: &Member,
@@ -100,7 +101,7 @@ impl MemberRecord {
         }
     }
 
-    /// A lease lives for one and a half election timeouts at least.
+    /// The request as the member proposes it: a lease's TTL is at least 1.5 election timeouts.
     pub(super) fn as_proposed<'a>(&self, request: &'a Request) -> Cow<'a, Request> {
         let Request::Lease(LeaseRequest::Grant { id, ttl }) = *request else {
             return Cow::Borrowed(request);
@@ -109,7 +110,7 @@ impl MemberRecord {
         Cow::Owned(Request::Lease(LeaseRequest::Grant { id, ttl: ttl.max(least) }))
     }
 
-    /// Returns whether such a write was under way.
+    /// Removes a matching write from `proposed`. Returns whether there was one.
     pub(super) fn take_proposed(&mut self, request: &Request) -> bool {
         let found = (self.proposed.iter().rposition(|sent| sent == request))
             .or_else(|| self.proposed.iter().rposition(|sent| becomes(sent, request)));
@@ -127,7 +128,7 @@ impl MemberRecord {
                 alarm.kind == AlarmKind::Corrupt
                     || alarm.member == self.config.id && self.config.quota_bytes.is_some()
             }
-            // It repeats the peer URLs that an administrator has given it.
+            // The member republishes the peer URLs that an administrator has given it.
             Request::Members(MembersRequest::Publish { id, attributes }) => {
                 let peer_urls = attributes.peer_urls.clone();
                 *id == self.config.id && *attributes == Attributes { peer_urls, ..own.clone() }
@@ -138,7 +139,8 @@ impl MemberRecord {
     }
 }
 
-/// Whether a proposed write may become this entry. The member chooses a positive id for a lease without one.
+/// Whether a proposed write may become this entry. The member chooses a positive id for a lease
+/// without one.
 pub(super) fn becomes(proposed: &Request, logged: &Request) -> bool {
     match (proposed, logged) {
         (

@@ -1,8 +1,8 @@
 //! AsDocumented: members do what the [reference model](crate::model) does.
 //!
-//! Members that all make the same mistake agree with each other, and a history shows neither a wrong
-//! refusal nor what a role allows. So the model follows the committed log, with the first member that
-//! applies an entry.
+//! Members that all make the same mistake agree with each other, and a history shows neither a
+//! wrong refusal nor what a role allows. So the model follows the committed log, with the first
+//! member that applies an entry.
 //!
 //! | file | what it judges |
 //! | --- | --- |
@@ -39,20 +39,20 @@ pub(super) const NAME: &str = "AsDocumented";
 pub(super) const STATEMENT: &str = "every answer, every refusal and every member's state is what \
     a sequential model of etcd makes of the committed log";
 
-/// An error says what a member has done wrong, and follows the member's name.
+/// The error describes a member's mistake, as a sentence without its subject.
 type Verdict = Result<(), String>;
 
 #[derive(Debug)]
 pub(super) struct AsDocumented {
     model: Model,
     members: Vec<MemberRecord>,
-    /// The hash that members have told for each compacted revision and revision.
+    /// The hash that members have returned for each compacted revision and revision.
     hashes: BTreeMap<(Revision, Revision), u64>,
     compared: comparison::Compared,
     watch_prefix: WatchPrefix,
 }
 
-/// What the check remembers of one member.
+/// The check's state for one member.
 #[derive(Debug)]
 struct MemberRecord {
     config: Config,
@@ -61,9 +61,9 @@ struct MemberRecord {
     /// The entries of its clients that it has not applied yet.
     logged: Vec<Logged>,
     tokens: TokenLifetimes,
-    /// The token that each watch stream has shown.
+    /// The auth token of each watch stream.
     streams: BTreeMap<StreamId, String>,
-    /// How often it has found damage in its store.
+    /// How often the member has found damage in its store.
     damage_found: u64,
 }
 
@@ -123,7 +123,7 @@ impl AsDocumented {
         }
         let record = &mut self.members[change.member];
         record.tokens.note_uses(activity);
-        // A member that meets damage may have broken off a change, which a later write would cover up.
+        // Damage may have interrupted a write, and a later write would hide the half-done change.
         let found = member.health().found;
         let has_met_damage = !member.store().is_in_long_write()
             && std::mem::replace(&mut record.damage_found, found) < found;

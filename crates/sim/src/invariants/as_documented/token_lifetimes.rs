@@ -1,7 +1,7 @@
-//! A member honours a token as long as clients show it within its time to live, and no longer.
+//! A member accepts an auth token until it has been unused for its TTL, and no longer.
 //!
-//! Each member counts that time by its own clock. After a restart or a snapshot it may have forgotten a
-//! token, so the check says nothing of older ones.
+//! Each member counts that time by its own clock. After a restart or a snapshot it may have
+//! forgotten a token, so the check says nothing of older ones.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ struct LastUse {
 pub(super) struct TokenLifetimes {
     ttl: u64,
     known: BTreeMap<String, LastUse>,
-    /// How many open requests and streams have shown each token. The member may look it up at any time.
+    /// How many open requests and streams carry each token. They may renew it at any time.
     open: BTreeMap<String, u32>,
 }
 
@@ -32,7 +32,7 @@ impl TokenLifetimes {
         TokenLifetimes { ttl, known: BTreeMap::new(), open: BTreeMap::new() }
     }
 
-    /// A member learns a token when it applies the entry that makes it.
+    /// A member learns a token when it applies the entry that issues it.
     pub(super) fn follow(&mut self, model: &Model, change: &Change<'_>) {
         if change.booted || change.restored() {
             return self.known.clear();

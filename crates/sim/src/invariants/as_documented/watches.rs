@@ -1,4 +1,4 @@
-//! A watch goes on only while its client could read the same keys.
+//! A watch stays open only while its client may read the watched keys.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ impl AsDocumented {
             return Ok(());
         }
         member.watches().requests().try_for_each(|(stream, id, watch)| {
-            // A watch takes the empty key for the first one that can exist.
+            // In a watch, the empty key means the smallest possible key.
             let key = watch.key.clone().max(Bytes::from_static(&[0]));
             let read =
                 RangeRequest { key, range_end: watch.range_end.clone(), ..Default::default() };

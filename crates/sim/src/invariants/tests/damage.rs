@@ -1,6 +1,6 @@
-//! A member whose damaged disk has lost entries breaks no promise, as long as the member says so and
-//! takes no part in elections. Without damage, or if the member does not say so, the loss is a broken
-//! promise.
+//! A member whose damaged disk has lost entries breaks no promise, as long as the member says so
+//! and takes no part in elections. Without damage, or if the member does not say so, the loss is a
+//! broken promise.
 
 use quorate_member::HaltReason;
 use quorate_mvcc::OpenError;

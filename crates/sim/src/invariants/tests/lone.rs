@@ -11,7 +11,8 @@ use crate::engine::NodeId;
 use crate::nodes::settings;
 use crate::scenario::Scenario;
 
-/// A member without others that has written something and has just started again; its disk; and its settings.
+/// A member without others that has written something and has just started again; its disk; and its
+/// settings.
 pub(in crate::invariants) fn lone_member() -> (Member, MemDisk, Config) {
     let text = "about = 'one member'\n[cluster]\nmembers = 1\nwal_segment = '4KiB'\n";
     let scenario = Scenario::read("one.toml", text).expect("it is right");

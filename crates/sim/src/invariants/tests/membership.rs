@@ -175,8 +175,8 @@ fn committed_is_durable_goes_by_the_group_that_committed_the_entry() {
         committed_is_durable::check(&Made::committing(shadow, member, 2).change(), shadow)
     };
     assert_reports(commits(&shadow, 1), committed_is_durable::NAME, "[n0 n1], no quorum");
-    // n0 was the first to know the entry committed, when it went by a smaller group that n1 has not heard
-    // of.
+    // n0 was the first to know the entry committed, when it went by a smaller group that n1 has not
+    // heard of.
     shadow.committed = log(&[1, 2]);
     shadow.committed_by = shadow.groups.enter(LogIndex(3), Group::of(&voters(&[0, 1, 2])));
     assert_eq!(commits(&shadow, 1), Ok(()));

@@ -1,7 +1,7 @@
 //! Each invariant reports what it forbids, and is silent about steps that come close to it.
 //!
-//! The tests make up shadow and steps, since correct members never break an invariant. The canaries show
-//! that members with a mistake do.
+//! The tests make up shadow and steps, since correct members never break an invariant. The canaries
+//! show that members with a mistake do.
 
 mod clients;
 mod damage;

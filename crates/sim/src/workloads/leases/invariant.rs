@@ -1,8 +1,8 @@
 //! Invariant 25: No lease ends by time before all of its time has passed since its grant and since
 //! the call of each renewal that was answered, on the world's clock.
 //!
-//! A lease that ends without any client having asked for it has expired, whichever member proposed the
-//! end: the check does not take the members' word for that.
+//! A lease that ends without any client having asked for it has expired, whichever member proposed
+//! the end: the check does not take the members' word for that.
 
 use std::collections::BTreeMap;
 
@@ -20,8 +20,8 @@ pub(super) const NAME: &str = "NoEarlyExpiry";
 pub(super) const STATEMENT: &str =
     "no lease ends by time before all of its time has passed since its last renewal";
 
-/// The first bytes of entries that grant and revoke leases: fields 8 and 9 of the message, which come
-/// before its header.
+/// The first bytes of entries that grant and revoke leases: fields 8 and 9 of the message, which
+/// come before its header.
 const GRANT: u8 = 8 << 3 | 2;
 const REVOKE: u8 = 9 << 3 | 2;
 
@@ -62,8 +62,8 @@ impl NoEarlyExpiry {
         NoEarlyExpiry { allowance, ..NoEarlyExpiry::default() }
     }
 
-    /// `payload` returns the payload of an entry in the member's log, and `None` where a snapshot stands
-    /// for the entry. `lease` returns a lease that the member's store has.
+    /// `payload` returns the payload of an entry in the member's log, and `None` where a snapshot
+    /// stands for the entry. `lease` returns a lease that the member's store has.
     pub(super) fn check<'a>(
         &mut self,
         now: WorldTime,
@@ -82,7 +82,8 @@ impl NoEarlyExpiry {
         }
         // Another member has applied the entries that a snapshot stands for before.
         let applied = (self.seen.0 + 1..=change.after.applied.0).map(LogIndex).filter_map(payload);
-        // The store shows only the result of all these entries, so a revocation excuses any of them.
+        // The store shows only the result of all these entries, so a revocation excuses any of
+        // them.
         let mut revoked = BTreeMap::<LeaseId, bool>::new();
         for (id, may_be_of_client) in applied.filter_map(lease_of_entry) {
             *revoked.entry(id).or_default() |= may_be_of_client && self.take_revocation(id);
@@ -99,14 +100,15 @@ impl NoEarlyExpiry {
         Ok(())
     }
 
-    /// Whether a client's revocation was under way. Each excuses one entry, also if the member refuses that.
+    /// Whether a client's revocation was under way. Each excuses one entry, also if the member
+    /// refuses that.
     fn take_revocation(&mut self, id: LeaseId) -> bool {
         let under_way = self.under_way.get_mut(&id).filter(|count| **count > 0);
         under_way.map(|count| *count -= 1).is_some()
     }
 
-    /// An entry was to grant or to revoke a lease. The present lease shows whether it did: the member may
-    /// have refused the entry, for an alarm or for want of a permission.
+    /// An entry was to grant or to revoke a lease. The present lease shows whether it did: the
+    /// member may have refused the entry, for an alarm or for want of a permission.
     fn note_grant_or_end(
         &mut self,
         now: WorldTime,
@@ -152,8 +154,8 @@ fn judge(id: LeaseId, life: &Life, allowance: Nanos) -> Result<(), Violation> {
     })
 }
 
-/// The lease that an entry is to grant or to revoke, and whether the entry may be a client's revocation:
-/// those name no grant.
+/// The lease that an entry is to grant or to revoke, and whether the entry may be a client's
+/// revocation: those name no grant.
 fn lease_of_entry(payload: &[u8]) -> Option<(LeaseId, bool)> {
     if !matches!(payload.first(), Some(&(GRANT | REVOKE))) {
         return None;

@@ -1,9 +1,9 @@
-//! PlaceKept: a client loses its lock, its leadership or its place in the queue only with its lease, or to a
-//! client that deletes a range of keys.
+//! PlaceKept: a client loses its lock, its leadership or its place in the queue only with its
+//! lease, or to a client that deletes a range of keys.
 //!
-//! The checker cannot see this. Each request of a recipe is a valid operation by itself, and a name that nobody
-//! holds is not held twice. So when a locker finds its place gone, and no range with its key was deleted, its
-//! lease has to be gone too at every member that has come as far.
+//! The checker cannot see this. Each request of a recipe is a valid operation by itself, and a name
+//! that nobody holds is not held twice. So when a locker finds its place gone, and no range with
+//! its key was deleted, its lease has to be gone too at every member that has come as far.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! Invariant 26: Each watcher was told exactly the changes that it asked for, in order, up to the
-//! revision at which its member says that the watch is.
+//! Invariant 26: Each watch was sent exactly the matching events, in order, up to the revision that
+//! its member reports for it.
 //!
 //! The reference model says what each revision changed.
 
@@ -22,10 +22,9 @@ pub(super) const STATEMENT: &str =
 
 type Name = (usize, StreamId, WatchId);
 
-/// The changes that all watchers were told.
 #[derive(Debug, Default)]
 pub(crate) struct WatchPrefix {
-    /// The watches that each stream has asked for and that were not confirmed yet.
+    /// Each stream's create requests that have no response yet.
     asked: BTreeMap<(usize, StreamId), VecDeque<WatchRequest>>,
     watches: BTreeMap<Name, Watched>,
 }
@@ -33,9 +32,9 @@ pub(crate) struct WatchPrefix {
 #[derive(Debug)]
 struct Watched {
     request: WatchRequest,
-    /// The watcher was told all changes before this revision.
+    /// The watch was sent all events before this revision.
     next: Revision,
-    /// The parts of a response that is not complete yet.
+    /// The events of a fragmented response so far.
     part: Vec<Event>,
 }
 
@@ -108,7 +107,7 @@ impl WatchPrefix {
         Ok(())
     }
 
-    /// No watch is farther than its watcher was told.
+    /// No watch's position is past an event that it was not sent.
     fn check_positions(&mut self, member: usize, node: &MemberNode, truth: &[Event]) -> Checked {
         let all =
             (member, StreamId(0), WatchId(i64::MIN))..(member + 1, StreamId(0), WatchId(i64::MIN));
@@ -137,7 +136,7 @@ impl Watched {
             && !(if event.kind == EventKind::Put { *no_put } else { *no_delete })
     }
 
-    /// The changes that the watcher has to be told up to a revision.
+    /// The events up to a revision that the watch has yet to receive.
     fn expected<'a>(
         &self,
         truth: &'a [Event],

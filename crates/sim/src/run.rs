@@ -8,6 +8,7 @@ mod deadline;
 mod liveness;
 mod quiet;
 mod rewind;
+mod slow_clients;
 mod system;
 
 use std::collections::BTreeMap;

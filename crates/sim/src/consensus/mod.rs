@@ -13,6 +13,7 @@ pub(crate) mod leader_completeness;
 pub(crate) mod log_matching;
 pub(crate) mod monotonic_log;
 pub(crate) mod monotonic_term_and_vote;
+pub(crate) mod quorum;
 pub(crate) mod snapshot;
 pub(crate) mod state_machine_safety;
 

@@ -5,6 +5,7 @@ use super::{Checked, Context, Event, Invariant, ensure};
 use crate::consensus::{Judge, log_matching, monotonic_term_and_vote};
 
 impl Invariant for Judge {
+    #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         if change.is_quiet() {
             return Ok(());
@@ -30,8 +31,7 @@ impl Invariant for Judge {
 
 /// A member whose disk was replaced has forgotten its votes, so it may not belong to the group.
 pub(super) fn check_replacement(shadow: &ShadowCluster, member: usize) -> Checked {
-    let group = shadow.committed.last().map_or(Default::default(), |slot| slot.group);
-    let InForce { since, group } = shadow.groups.get(group);
+    let InForce { since, group } = shadow.groups.get(shadow.committed_group());
     ensure(!group.contains(member), monotonic_term_and_vote::NAME, || {
         format!(
             "n{member} gets an empty disk, with which it forgets its votes, though it belongs to \

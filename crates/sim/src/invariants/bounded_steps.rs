@@ -39,6 +39,7 @@ pub(super) struct BoundedSteps {
 }
 
 impl Invariant for BoundedSteps {
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let MemberNode { member, activity, .. } = step.node;
         if let (Some(first), Some(_)) = (activity.changed_from, self.limit) {

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use quorate_member::{Config, Member};
 use quorate_mvcc::{SegmentUse, Store};
 use quorate_raft::{LogIndex, NodeId as RaftId, ProtocolView, Term};
-use quorate_vfs::{MemDisk, ReadDisk};
+use quorate_vfs::MemDisk;
 
 use super::finds_rot::{self, Alone};
 use super::repairs_alone::{self, Original};
@@ -17,7 +17,7 @@ use super::shadow::StoreState;
 use super::stores_agree::StoresAgree;
 use super::{Checked, Context, Violation, ensure};
 use crate::engine::{FileKind, NodeId};
-use crate::nodes::{MemberNode, directory, settings, to_time};
+use crate::nodes::{MemberNode, settings, to_time};
 
 pub(super) const NAME: &str = "ComesBack";
 pub(super) const STATEMENT: &str = "a member that is at rest would be after a restart what it \
@@ -38,7 +38,7 @@ fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, chance: Option<u
     let Some(MemberNode { member: running, .. }) = run.cluster.member(node) else { return Ok(()) };
     let (schedule, sound) = (run.schedule, run.cluster.disk(node));
     // The run does not wait for the disk of a removed member, which may be writing a new term.
-    if running.is_writing() {
+    if run.shadow.members[node.index()].is_writing() {
         return Ok(());
     }
     let mut disk = sound.clone();
@@ -131,9 +131,6 @@ pub(super) fn compare(node: NodeId, now: &Known, then: &Known, is_alone: bool) -
 }
 
 fn files(disk: &MemDisk) -> BTreeSet<String> {
-    [FileKind::Log, FileKind::Store, FileKind::Snapshot]
-        .into_iter()
-        .flat_map(|kind| disk.list(&directory(kind)).unwrap_or_default())
-        .map(|file| file.as_str().to_owned())
-        .collect()
+    let kinds = [FileKind::Log, FileKind::Store, FileKind::Snapshot];
+    crate::invariants::files(disk, &kinds).map(|file| file.as_str().to_owned()).collect()
 }

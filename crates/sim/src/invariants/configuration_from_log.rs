@@ -4,10 +4,10 @@
 
 use quorate_raft::{Configuration, LogIndex};
 
-use super::group::Group;
 use super::shadow::{Change, ShadowCluster};
 use super::{Checked, Invariant, Violation, ensure};
 use crate::consensus::GroupId;
+use crate::consensus::quorum::Group;
 
 pub(super) const NAME: &str = "ConfigurationFromLog";
 pub(super) const STATEMENT: &str =
@@ -20,6 +20,7 @@ pub(crate) struct ConfigurationFromLog {
 }
 
 impl Invariant for ConfigurationFromLog {
+    #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         let found_right = &mut self.found_right[change.member];
         // Usually neither has changed, which is cheaper to test than converting the configuration.

@@ -8,9 +8,9 @@
 
 use quorate_raft::{Configuration, LogIndex, Role};
 
-use super::group::{Group, Members};
 use super::shadow::{FOUNDING, InForce, ShadowCluster, last_of};
 use crate::consensus::Slot;
+use crate::consensus::quorum::{Group, Members};
 use crate::engine::{Fault, Nanos, NodeId};
 use crate::exceptions::Exception;
 use crate::schedule::{Phases, PlannedChange, Schedule};
@@ -124,7 +124,7 @@ impl ShadowCluster {
             |end: &usize| log.get(*end).is_none_or(|next| next.group != log[end - 1].group);
         (1..=log.len()).filter(is_last).any(|end| {
             let last = last_of(&log[..end]);
-            let InForce { since, group } = self.groups.get(log[end - 1].group);
+            let InForce { since, group } = *self.groups.get(log[end - 1].group);
             let since = since.max(FOUNDING);
             let forgetful: Members =
                 (0..self.members.len()).filter(|other| self.forgotten[*other] >= since).collect();

@@ -5,10 +5,11 @@
 
 use quorate_member::Member;
 use quorate_mvcc::{Change, HistoryReader};
-use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
+use quorate_vfs::{MemDisk, ReadDisk};
 use quorate_wal::inspect;
 use quorate_wal::snap::{self, SnapshotId};
 
+use super::files;
 use crate::engine::FileKind;
 use crate::nodes::{directory, is_set_aside, store_segment_bytes};
 
@@ -32,15 +33,9 @@ pub(crate) fn kept_in_vain(
     snapshots_and_log(disk).or_else(|| store(member, disk, store_segment_bytes(wal_segment_bytes)))
 }
 
-fn files(disk: &MemDisk, kind: FileKind) -> Vec<DiskPath> {
-    let mut files = disk.list(&directory(kind)).unwrap_or_default();
-    files.retain(|file| !is_set_aside(file));
-    files
-}
-
 /// Looks for snapshots before the last two, and for segments of the log that only those need.
 fn snapshots_and_log(disk: &MemDisk) -> Option<String> {
-    let files = files(disk, FileKind::Snapshot).len();
+    let files = files(disk, &[FileKind::Snapshot]).filter(|file| !is_set_aside(file)).count();
     if files > MAX_SNAPSHOTS {
         return Some(format!("{files} files of snapshots, of which it needs two"));
     }
@@ -57,8 +52,8 @@ fn snapshots_and_log(disk: &MemDisk) -> Option<String> {
 
 /// Compares the size of the store's files with that of its readable history.
 fn store(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<String> {
-    let held: u64 =
-        files(disk, FileKind::Store).iter().filter_map(|file| disk.data_end(file).ok()).sum();
+    let in_use = files(disk, &[FileKind::Store]).filter(|file| !is_set_aside(file));
+    let held: u64 = in_use.filter_map(|file| disk.data_end(&file).ok()).sum();
     // Skip reading the history where the files are small anyway.
     if held <= NEW_FILES * segment_bytes {
         return None;

@@ -25,6 +25,7 @@ struct Used {
 }
 
 impl Invariant for FreshIds {
+    #[inline]
     fn check(&mut self, change: &Change<'_>, _: &ShadowCluster) -> Checked {
         let member = change.member;
         if change.booted {

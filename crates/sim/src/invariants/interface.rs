@@ -11,7 +11,8 @@ use crate::schedule::Schedule;
 pub(crate) type Checked = Result<(), Violation>;
 
 /// An invariant implements the methods that it needs. One that needs only `check`, and remembers
-/// nothing, is a plain function.
+/// nothing, is a plain function. Mark `check` and `inspect` as `#[inline]`: in most steps they have
+/// less to do than a call costs.
 pub(super) trait Invariant {
     /// Judges a member's step by what it changed.
     fn check(&mut self, _: &Change<'_>, _: &ShadowCluster) -> Checked {

@@ -27,6 +27,7 @@ pub(crate) struct KeepsHistory {
 }
 
 impl Invariant for KeepsHistory {
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         self.check(run.step.time, step.change)
     }

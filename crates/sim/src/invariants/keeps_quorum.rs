@@ -4,10 +4,10 @@
 //! The cluster would stall until a missing member returns. In a run they all return, so clients
 //! would see only a pause.
 
-use super::group::{Group, Members};
 use super::reads_confirmed::ReadsConfirmed;
 use super::shadow::Change;
 use super::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
+use crate::consensus::quorum::{Group, Members};
 use crate::nodes::to_node;
 
 pub(super) const NAME: &str = "KeepsQuorum";
@@ -23,9 +23,11 @@ impl KeepsQuorum {
 }
 
 impl Invariant for KeepsQuorum {
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let (KeepsQuorum(reads), change) = (self, step.change);
-        if !is_leader(change.before.role) && !is_leader(change.after.role) {
+        let is_idle = change.leads_on() && change.activity.confirmations.is_empty();
+        if is_idle || !is_leader(change.after.role) {
             return Ok(());
         }
         let groups = [change.group_before, change.group].map(|id| run.shadow.groups.get(id).group);

@@ -11,6 +11,7 @@ use quorate_vfs::MemDisk;
 use super::{Checked, Context, Invariant, MemberStep, Violation, ensure};
 use crate::engine::{Cause, NodeId, NoiseSeed, Stream};
 use crate::nodes::{settings, to_node};
+use crate::schedule::Schedule;
 
 pub(super) const NAME: &str = "RefusesLostDisk";
 pub(super) const STATEMENT: &str =
@@ -30,6 +31,7 @@ pub(super) struct LostDisk {
 }
 
 impl Invariant for LostDisk {
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let Some(left) = &mut self.batches_left else { return Ok(()) };
         let is_sound = step.node.activity.halted.is_none()
@@ -37,11 +39,19 @@ impl Invariant for LostDisk {
         if !is_sound || !matches!(run.step.cause, Cause::Disk { .. }) {
             return Ok(());
         }
-        let (schedule, witness) = (run.schedule, &step.node.member);
         *left = left.saturating_sub(1);
+        if *left == 0 { self.swap_disks(step, run.schedule) } else { Ok(()) }
+    }
+}
+
+impl LostDisk {
+    // Members on the stack make this frame too large to set up in every step.
+    #[inline(never)]
+    fn swap_disks(&mut self, step: &MemberStep<'_>, schedule: &Schedule) -> Checked {
+        let witness = &step.node.member;
         let view = witness.view();
         let is_settled = view.membership.current_index() <= witness.applied();
-        if *left > 0 || !is_settled || view.abstains || !view.configuration.is_voter(view.id) {
+        if !is_settled || view.abstains || !view.configuration.is_voter(view.id) {
             return Ok(());
         }
         let started = witness.cluster_state().members().filter(|it| !it.attributes.name.is_empty());
@@ -78,9 +88,7 @@ impl Invariant for LostDisk {
             ),
         })
     }
-}
 
-impl LostDisk {
     pub(super) fn new(seed: NoiseSeed) -> LostDisk {
         let mut stream = Stream::new(seed, "lost-disk", 0, 0);
         let within = 2 << stream.below(MAX_BATCHES_EXPONENT);

@@ -20,7 +20,6 @@ pub(crate) mod fault_model;
 mod finds_rot;
 pub(crate) mod frees_space;
 mod fresh_ids;
-mod group;
 mod interface;
 mod keeps_history;
 mod keeps_quorum;
@@ -62,14 +61,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_mvcc::RangeRequest;
 use quorate_raft::Role;
+use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 
 use crate::consensus::{
     Judge, Violation, commit_current_term, committed_append_only, election_safety, ensure,
     leader_append_only, leader_completeness, log_matching, monotonic_log, monotonic_term_and_vote,
     state_machine_safety,
 };
-use crate::engine::{Cause, NoiseSeed, Step};
-use crate::nodes::{ClusterNode, ClusterView, MemberNode, log_is_durable, settings};
+use crate::engine::{Cause, FileKind, NoiseSeed, Step};
+use crate::nodes::{ClusterNode, ClusterView, MemberNode, directory, log_is_durable, settings};
 use crate::schedule::Schedule;
 pub(crate) use interface::{Checked, Event};
 use interface::{Context, Invariant, MemberStep};
@@ -115,10 +115,9 @@ invariants! { |schedule, members|
     acknowledged_is_durable => acknowledged_is_durable::check;
     revision_monotonic => revision_monotonic::RevisionMonotonic::new(members);
     within_limits => within_limits::WithinLimits::new(members, schedule.cluster.limits.clone());
-    no_early_expiry => no_early_expiry::NoEarlyExpiry::new(fault_model::unnoticed_jumps(schedule));
     keeps_history => keeps_history::KeepsHistory::new(schedule.history_kept());
     lease_exclusion => lease_exclusion::LeaseExclusion::default();
-    as_documented, watch_prefix => as_documented::AsDocumented::new(schedule);
+    as_documented, no_early_expiry, watch_prefix => as_documented::AsDocumented::new(schedule);
     place_kept => place_kept::PlaceKept;
     keeps_quorum, reads_confirmed => keeps_quorum::KeepsQuorum::new(members);
     specification => specification::Specification::default();
@@ -235,6 +234,11 @@ fn check_recovery(shadow: &ShadowCluster, member: usize, recovered: &Recovered) 
 pub(crate) fn every_key() -> RangeRequest {
     let (key, range_end) = (Bytes::from_static(b"\0"), Bytes::from_static(b"\0"));
     RangeRequest { key, range_end, ..RangeRequest::default() }
+}
+
+/// A member's files of these kinds.
+pub(crate) fn files(disk: &MemDisk, kinds: &[FileKind]) -> impl Iterator<Item = DiskPath> {
+    kinds.iter().flat_map(|kind| disk.list(&directory(*kind)).unwrap_or_default())
 }
 
 fn is_leader(role: Role) -> bool {

@@ -21,6 +21,7 @@ pub(crate) struct MonotonicMatch {
 }
 
 impl Invariant for MonotonicMatch {
+    #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         check_acknowledgements(change, shadow)?;
         if change.after.role != Role::Leader {

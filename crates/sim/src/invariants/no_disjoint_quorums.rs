@@ -1,9 +1,9 @@
 //! Invariant 18: If two members could be elected now, any quorums that could elect them intersect.
 //! So at most one of them wins a term, even if their configurations differ (§6).
 
-use super::group::{Group, Members, can_be_disjoint};
 use super::shadow::{Change, ShadowCluster};
 use super::{Checked, Context, Event, Invariant, ensure};
+use crate::consensus::quorum::{Group, Members, can_be_disjoint};
 
 pub(super) const NAME: &str = "NoDisjointQuorums";
 pub(super) const STATEMENT: &str =
@@ -12,6 +12,7 @@ pub(super) const STATEMENT: &str =
 pub(super) struct NoDisjointQuorums;
 
 impl Invariant for NoDisjointQuorums {
+    #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         if change.booted || change.first_changed.is_some() { check(shadow) } else { Ok(()) }
     }
@@ -33,33 +34,35 @@ struct Candidate {
 }
 
 pub(super) fn check(shadow: &ShadowCluster) -> Checked {
-    // Majorities of one group always have a voter in common.
-    let first = shadow.members[0].group();
-    if shadow.members.iter().all(|replica| replica.group() == first) {
+    // Quorums of one group always intersect, so one member of a violating pair has another group
+    // than the committed one.
+    let (members, committed) = (0..shadow.members.len(), shadow.committed_group());
+    let mut outsiders =
+        members.clone().filter(|member| shadow.members[*member].group() != committed);
+    if !outsiders.any(|member| electable(shadow, member).is_some()) {
         return Ok(());
     }
-    let mut electable = Vec::new();
-    for (member, replica) in shadow.members.iter().enumerate() {
-        // A member that votes by a group which may still be taken back stands for election, too,
-        // though its own vote may not count (dissertation 4.2.2).
-        let mut groups = shadow.possible_groups(replica);
-        if replica.abstains() || !groups.any(|group| group.electorate().contains(member)) {
-            continue;
-        }
-        let group = shadow.group(member);
-        let willing = shadow.willing_voters(replica);
-        if group.has_quorum(willing) {
-            electable.push(Candidate { member, group, willing });
-        }
-    }
-    for (position, one) in electable.iter().enumerate() {
-        for other in &electable[position + 1..] {
+    let candidates = Vec::from_iter(members.filter_map(|member| electable(shadow, member)));
+    for (position, one) in candidates.iter().enumerate() {
+        for other in &candidates[position + 1..] {
             let apart = one.group != other.group
                 && can_be_disjoint((one.group, one.willing), (other.group, other.willing));
             ensure(!apart, NAME, || violated(one, other))?;
         }
     }
     Ok(())
+}
+
+fn electable(shadow: &ShadowCluster, member: usize) -> Option<Candidate> {
+    let replica = &shadow.members[member];
+    // A voter whose removal is not committed campaigns too, though its own vote does not count
+    // (dissertation 4.2.2).
+    let mut groups = shadow.possible_groups(replica);
+    if replica.abstains() || !groups.any(|group| group.electorate().contains(member)) {
+        return None;
+    }
+    let (group, willing) = (shadow.group(member), shadow.willing_voters(replica));
+    group.has_quorum(willing).then_some(Candidate { member, group, willing })
 }
 
 fn violated(one: &Candidate, other: &Candidate) -> String {

@@ -4,9 +4,9 @@
 
 use quorate_raft::LogIndex;
 
-use super::group::{Group, can_be_disjoint};
 use super::shadow::{Change, ShadowCluster};
 use super::{Checked, ensure, is_leader};
+use crate::consensus::quorum::{Group, can_be_disjoint};
 use crate::consensus::slot_at;
 
 pub(super) const NAME: &str = "OnePendingConfiguration";

@@ -1,9 +1,9 @@
 //! PromotedInStep: a leader promotes a learner only once the learner has nearly all of its log.
 //! Otherwise the next quorum may need a member that is still catching up (dissertation 4.2.1).
 
-use super::group::Members;
 use super::shadow::{Change, ShadowCluster};
 use super::{Checked, ensure, is_leader};
+use crate::consensus::quorum::Members;
 use crate::exceptions::Exception;
 
 pub(super) const NAME: &str = "PromotedInStep";

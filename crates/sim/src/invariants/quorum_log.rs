@@ -12,6 +12,7 @@ pub(super) const STATEMENT: &str = "if a member knows an entry to be committed, 
 pub(super) struct QuorumLog;
 
 impl Invariant for QuorumLog {
+    #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         if change.booted || change.truncated() {
             return check_all(shadow);

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use quorate_raft::{ReadId, Term};
 
-use super::group::{Group, Members};
 use super::shadow::Change;
 use super::{Checked, ensure, is_leader};
+use crate::consensus::quorum::{Group, Members};
 use crate::nodes::Confirmation;
 
 pub(super) const NAME: &str = "ReadsConfirmed";

@@ -34,6 +34,7 @@ const NEW_STORE: (Revision, Revision) = (Revision::INITIAL, Revision::NEVER_COMP
 const NOTHING: Answered = Answered { term: Term(0), revision: 0, store: NEW_STORE };
 
 impl Invariant for RevisionMonotonic {
+    #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         let (replica, applied) = (&shadow.members[change.member], change.after.applied);
         ensure(replica.holds_durably(applied, slot_at(&replica.log, applied)), NAME, || {

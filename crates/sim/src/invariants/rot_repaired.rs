@@ -50,6 +50,7 @@ fn refuse(member: usize, left: Option<(&DiskPath, u64)>) -> Checked {
 pub(super) struct RotRepaired(Vec<Option<(u64, DiskPath)>>);
 
 impl Invariant for RotRepaired {
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let member = &step.node.member;
         let rotten = member.log_damage().map(|rot| &rot.segment);

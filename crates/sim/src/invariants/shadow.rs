@@ -4,7 +4,6 @@
 //! includes the entries that a snapshot has replaced. The member is not asked what is durable: a
 //! batch is durable once the disk has completed it and holds nothing unsynced.
 
-use std::cell::OnceCell;
 use std::hash::{Hash as _, Hasher as _};
 
 use quorate_member::{ClusterState, EntryKind, Member};
@@ -17,8 +16,8 @@ use quorate_raft::{
 use quorate_vfs::MemDisk;
 
 use super::damage::Damage;
-use super::group::{Group, Members};
 use super::{Checked, Violation, configuration_from_log, snapshot_consistent};
+use crate::consensus::quorum::{Group, Members};
 use crate::consensus::{self, Ballot, Entry, GroupId, Slot, common_prefix, slot_at};
 use crate::engine::{DigestHasher, NodeId, Step};
 use crate::exceptions::Exceptions;
@@ -135,7 +134,6 @@ pub(crate) struct Change<'a> {
     pub(crate) store: StoreState,
     /// The replicated state beside the keys.
     pub(crate) cluster: &'a ClusterState,
-    pub(super) cluster_digest: OnceCell<u64>,
     /// The first entry that changed.
     pub(crate) first_changed: Option<LogIndex>,
     /// Whether the member started in this step.
@@ -213,18 +211,7 @@ impl StoreState {
     }
 }
 
-/// A digest of the state that members replicate beside the store's keys.
-pub(super) fn digest_of(cluster: &ClusterState) -> u64 {
-    let mut digest = DigestHasher::new();
-    cluster.hash(&mut digest);
-    digest.finish()
-}
-
 impl Change<'_> {
-    pub(super) fn cluster_digest(&self) -> u64 {
-        *self.cluster_digest.get_or_init(|| digest_of(self.cluster))
-    }
-
     /// The group whose quorum decided the commit index. An uncommitted change that the member
     /// appended later in the same step counts only from the next step on.
     pub(crate) fn decided_by(&self, groups: &Groups) -> GroupId {
@@ -288,8 +275,13 @@ impl Groups {
         Groups(vec![InForce { since: LogIndex::ZERO, group: Group::default() }])
     }
 
-    pub(crate) fn get(&self, id: GroupId) -> InForce {
-        self.0[id.0 as usize]
+    pub(crate) fn get(&self, id: GroupId) -> &InForce {
+        &self.0[id.0 as usize]
+    }
+
+    /// All groups that a leader can have had.
+    pub(crate) fn all(&self) -> impl Iterator<Item = Group> {
+        self.0[1..].iter().map(|it| it.group)
     }
 
     pub(crate) fn enter(&mut self, since: LogIndex, group: Group) -> GroupId {
@@ -358,6 +350,11 @@ impl ShadowMember {
         self.holds_durably(index, slot) || had()
     }
 
+    /// Whether the disk has a batch that it has not completed.
+    pub(crate) fn is_writing(&self) -> bool {
+        self.flight.is_some()
+    }
+
     /// Whether the member takes no part in elections, now or when it starts again.
     pub(crate) fn abstains(&self) -> bool {
         if self.running { self.state.abstains } else { !self.lost.is_empty() }
@@ -409,15 +406,13 @@ impl ShadowCluster {
         self.groups.get(self.members[member].group()).group
     }
 
-    /// The members whose disks hold the entry, or held it before damage that they are in doubt
-    /// about.
-    pub(crate) fn durable_copies(&self, index: LogIndex, slot: Slot) -> Members {
-        self.members_where(|replica| replica.vouches_for(index, Some(slot)))
+    /// The group in force at the last committed entry.
+    pub(crate) fn committed_group(&self) -> GroupId {
+        self.committed.last().map_or(GroupId::default(), |slot| slot.group)
     }
 
     pub(crate) fn members_where(&self, which: impl Fn(&ShadowMember) -> bool) -> Members {
-        let members = self.members.iter().enumerate();
-        members.filter_map(|(member, replica)| which(replica).then_some(member)).collect()
+        self.members.iter().filter(|it| which(it)).map(|it| it.node.index()).collect()
     }
 
     /// Every log that there is: the members' logs in memory and on disk, and the committed log.
@@ -429,7 +424,8 @@ impl ShadowCluster {
 
     /// The members that would vote for a candidate, as far as logs decide.
     pub(crate) fn willing_voters(&self, candidate: &ShadowMember) -> Members {
-        self.members_where(|voter| !voter.abstains() && voter.last() <= candidate.last())
+        let last = candidate.last();
+        self.members_where(|voter| !voter.abstains() && voter.last() <= last)
     }
 
     /// The group in force at a member, and those before it that a truncation could bring back.
@@ -457,8 +453,8 @@ impl ShadowCluster {
         // to hold it.
         let known = index.0 as usize <= self.committed.len();
         let group = if known { self.committed_by } else { change.decided_by(&self.groups) };
-        let copies = slot_at(&replica.log, index)
-            .map_or(Members::default(), |slot| self.durable_copies(index, slot));
+        let slot = slot_at(&replica.log, index);
+        let copies = self.members_where(|it| slot.is_some() && it.vouches_for(index, slot));
         (self.groups.get(group).group, copies)
     }
 
@@ -486,14 +482,9 @@ impl ShadowCluster {
     ) -> Result<Recovered, Violation> {
         let view = started.view();
         let base = view.log.base();
-        let prefix = snapshot_consistent::replaced_entries(
-            &self.committed,
-            self.members[member].node,
-            &view,
-        )?;
-        let mut log = Vec::with_capacity(view.log.last_index().0 as usize);
-        log.extend_from_slice(prefix);
-        extend(&mut log, &mut self.groups, member, started, view.log.last_index())?;
+        let node = self.members[member].node;
+        let mut log = snapshot_consistent::replaced_entries(&self.committed, node, &view)?.to_vec();
+        extend(&mut log, &mut self.groups, member, started)?;
         let hard = HardState { term: view.term, vote: view.vote, commit: view.commit };
         let abstains = view.abstains;
         let doubtful = if abstains { doubtful(disk) } else { LogIndex::ZERO };
@@ -589,7 +580,6 @@ impl ShadowCluster {
             activity: &node.activity,
             store: StoreState::of(node.member.store()),
             cluster: node.member.cluster_state(),
-            cluster_digest: OnceCell::new(),
             first_changed,
             booted,
         })
@@ -613,12 +603,12 @@ impl ShadowCluster {
             replica.log.truncate(kept);
             replica.log.extend_from_slice(&prefix[kept..]);
             replica.changed_after(kept);
-            extend(&mut replica.log, groups, member, &node.member, view.log.last_index())?;
+            extend(&mut replica.log, groups, member, &node.member)?;
             first_changed = Some(LogIndex(kept as u64 + 1));
         } else if let Some(first) = first_changed {
             let kept = first.previous().0 as usize;
             replica.log.truncate(kept);
-            extend(&mut replica.log, groups, member, &node.member, view.log.last_index())?;
+            extend(&mut replica.log, groups, member, &node.member)?;
             replica.changed_after(kept);
         }
         Ok(first_changed)
@@ -640,14 +630,9 @@ impl ShadowCluster {
     }
 }
 
-/// Adds the member's entries up to `last` to the slots.
-fn extend(
-    log: &mut Vec<Slot>,
-    groups: &mut Groups,
-    member: usize,
-    source: &Member,
-    last: LogIndex,
-) -> Checked {
+/// Appends a slot for each of the member's entries that `log` lacks.
+fn extend(log: &mut Vec<Slot>, groups: &mut Groups, member: usize, source: &Member) -> Checked {
+    let last = source.view().log.last_index();
     for index in (log.len() as u64 + 1..=last.0).map(LogIndex) {
         let entry = source.entry(index).expect("the log has all entries to its end");
         let mut group = log.last().map_or(GroupId::default(), |slot| slot.group);

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use quorate_mvcc::Reader;
 use quorate_raft::{LogIndex, ProtocolView};
 
-use super::group::Group;
 use super::shadow::{Change, ShadowCluster};
 use super::{Checked, Context, Invariant, MemberStep, Violation, ensure};
+use crate::consensus::quorum::Group;
 use crate::consensus::{Slot, slot_at, snapshot};
 use crate::engine::NodeId;
 
@@ -19,10 +19,12 @@ pub(super) const STATEMENT: &str =
 pub(super) struct SnapshotConsistent;
 
 impl Invariant for SnapshotConsistent {
+    #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         check(change, shadow)
     }
 
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         if !step.change.restored() {
             return Ok(());

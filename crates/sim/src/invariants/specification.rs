@@ -6,7 +6,8 @@ use quorate_member::Member;
 use quorate_raft as raft;
 use quorate_spec::trace::{self, End, Group, Run, ServerId, Shown};
 
-use super::{Checked, Context, Event, Invariant, MemberStep, Violation, group};
+use super::{Checked, Context, Event, Invariant, MemberStep, Violation};
+use crate::consensus::quorum;
 use crate::nodes::to_node;
 
 pub(super) const NAME: &str = "Specification";
@@ -17,6 +18,7 @@ pub(super) const STATEMENT: &str = "every event of a member is a step of the spe
 pub(crate) struct Specification(Run);
 
 impl Invariant for Specification {
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let (activity, groups) = (&step.node.activity, &run.shadow.groups);
         let received = activity.received.as_ref().unwrap_or(&trace::Event::Other);
@@ -59,9 +61,8 @@ fn shown(member: &Member) -> Shown {
     }
 }
 
-impl Group for group::Group {
+impl Group for quorum::Group {
     fn has_quorum(&self, agrees: &dyn Fn(ServerId) -> bool) -> bool {
-        let all = self.voters.or(self.outgoing).nodes();
-        group::Group::has_quorum(*self, all.filter(|node| agrees(*node as ServerId)).collect())
+        self.has_quorum_where(|id| agrees(to_node(id).0))
     }
 }

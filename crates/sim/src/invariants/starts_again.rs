@@ -5,11 +5,11 @@
 //! file aside after a bad read, and a start leaves nothing in the log to repair.
 
 use quorate_raft::LogIndex;
-use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
+use quorate_vfs::{DiskPath, MemDisk};
 use quorate_wal::Wal;
 
 use super::shadow::ShadowCluster;
-use super::{Checked, Context, Event, Invariant, MemberStep, Violation, ensure};
+use super::{Checked, Context, Event, Invariant, MemberStep, Violation, ensure, files};
 use crate::consensus::slot_at;
 use crate::engine::FileKind;
 use crate::exceptions::Exception;
@@ -22,6 +22,7 @@ pub(super) const STATEMENT: &str = "a member starts from whatever crashes, losse
 pub(super) struct StartsAgain;
 
 impl Invariant for StartsAgain {
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         if step.node.activity.repaired_log {
             check_repairs(run.member(), step.disk)?;
@@ -123,9 +124,7 @@ pub(super) fn check_set_aside(shadow: &ShadowCluster, member: usize, disk: &MemD
     if shadow.members[member].was_damaged {
         return Ok(());
     }
-    let kinds = [FileKind::Log, FileKind::Snapshot];
-    let files = kinds.into_iter().flat_map(|kind| disk.list(&directory(kind)).unwrap_or_default());
-    let aside = files.into_iter().find(is_set_aside);
+    let aside = files(disk, &[FileKind::Log, FileKind::Snapshot]).find(is_set_aside);
     ensure(aside.is_none(), NAME, || {
         let file = aside.expect("one was found");
         format!("n{member} has set {file} aside, though nothing on its disk was damaged")

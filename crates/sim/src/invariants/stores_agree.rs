@@ -1,15 +1,15 @@
 //! Invariant 23: Members that applied the same entries hold the same store, leases included, and
 //! agree on the state that they replicate beside it; equal revisions have equal hashes.
 
-use std::hash::{Hash, Hasher};
+use std::collections::BTreeMap;
 
 use quorate_member::{AlarmKind, ClusterState};
 use quorate_mvcc::Reader;
 use quorate_raft::LogIndex;
 
-use super::shadow::{Change, ShadowCluster, StoreState, digest_of};
+use super::shadow::{Change, ShadowCluster, StoreState};
 use super::{Checked, Context, Event, Invariant, ensure};
-use crate::engine::{DigestHasher, NodeId};
+use crate::engine::NodeId;
 use crate::nodes::FALSE_ALARM;
 
 pub(super) const NAME: &str = "StoresAgree";
@@ -18,10 +18,14 @@ pub(super) const STATEMENT: &str = "members that applied the same entries hold t
 /// The store's digest and the cluster state at each index at which a member's step has ended.
 #[derive(Debug, Default)]
 pub(crate) struct StoresAgree {
-    digests: Vec<Option<u64>>,
+    /// The digest, and a position in `cluster_states`.
+    states: Vec<Option<(u64, usize)>>,
+    /// Few entries change the cluster state, so consecutive indexes share a copy.
+    cluster_states: Vec<ClusterState>,
 }
 
 impl Invariant for StoresAgree {
+    #[inline]
     fn check(&mut self, change: &Change<'_>, _: &ShadowCluster) -> Checked {
         // Members raise this alarm when they find that their stores differ. The operator raises it,
         // too, but names no member.
@@ -35,12 +39,17 @@ impl Invariant for StoresAgree {
             return Ok(());
         }
         let position = applied.0 as usize;
-        if self.digests.len() <= position {
-            self.digests.resize(position + 1, None);
+        if self.states.len() <= position {
+            self.states.resize(position + 1, None);
         }
-        let digest = digest(&change.store, change.cluster_digest());
-        let expected = *self.digests[position].get_or_insert(digest);
-        ensure(digest == expected, NAME, || {
+        if self.states[position].is_none() {
+            if self.cluster_states.last() != Some(change.cluster) {
+                self.cluster_states.push(change.cluster.clone());
+            }
+            self.states[position] = Some((change.store.digest, self.cluster_states.len() - 1));
+            return Ok(());
+        }
+        ensure(self.allows(applied, &change.store, change.cluster), NAME, || {
             format!(
                 "n{} has applied {applied} and holds another state than another member did",
                 change.member
@@ -65,34 +74,24 @@ impl StoresAgree {
         store: &StoreState,
         cluster: &ClusterState,
     ) -> bool {
-        let expected = self.digests.get(applied.0 as usize).copied().flatten();
-        expected.is_none_or(|expected| expected == digest(store, digest_of(cluster)))
+        let expected = self.states.get(applied.0 as usize).copied().flatten();
+        expected.is_none_or(|(digest, at)| {
+            digest == store.digest && self.cluster_states[at] == *cluster
+        })
     }
-}
-
-fn digest(store: &StoreState, cluster: u64) -> u64 {
-    let mut digest = DigestHasher::new();
-    (store.digest, cluster).hash(&mut digest);
-    digest.finish()
 }
 
 /// Compares the full contents of the stores.
 pub(super) fn compare<'a>(stores: impl IntoIterator<Item = (NodeId, Reader<'a>)>) -> Checked {
-    let mut seen = Vec::new();
+    let mut hashes = BTreeMap::new();
     for (node, store) in stores {
         // Other invariants judge whether a member repairs a store that it cannot read.
         let Ok(hash) = store.hash_kv(None) else { continue };
-        for (other, other_hash) in &seen {
-            let same = |one: &quorate_mvcc::KvHash, two: &quorate_mvcc::KvHash| {
-                (one.hash_revision, one.compact_revision)
-                    != (two.hash_revision, two.compact_revision)
-                    || one.hash == two.hash
-            };
-            ensure(same(&hash, other_hash), NAME, || {
-                format!("{node} and {other} hash differently at revision {}", hash.hash_revision)
-            })?;
-        }
-        seen.push((node, hash));
+        let history = (hash.compact_revision, hash.hash_revision);
+        let (other, expected) = *hashes.entry(history).or_insert((node, hash.hash));
+        ensure(hash.hash == expected, NAME, || {
+            format!("{node} and {other} hash differently at revision {}", hash.hash_revision)
+        })?;
     }
     Ok(())
 }

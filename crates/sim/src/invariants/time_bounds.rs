@@ -8,6 +8,7 @@ pub(super) const STATEMENT: &str = "a member acts neither earlier nor later than
 pub(super) struct TimeBounds;
 
 impl Invariant for TimeBounds {
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let Some(violation) = step.node.monitor.violation() else { return Ok(()) };
         Err(Violation { invariant: NAME, message: format!("{} {violation}", run.step.node) })

@@ -29,6 +29,7 @@ struct UnderWay {
 }
 
 impl Invariant for WithinLimits {
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         self.check(run.step.cause, step.change, step.node.member.view().log)
     }
@@ -41,11 +42,11 @@ impl WithinLimits {
 
     pub(super) fn check(&mut self, cause: Cause, change: &Change<'_>, log: &Log) -> Checked {
         let under_way = &mut self.under_way[change.member];
-        if !change.leads_on() {
-            under_way.fill(UnderWay::default());
-        }
         if !is_leader(change.after.role) {
             return Ok(());
+        }
+        if !change.leads_on() {
+            under_way.fill(UnderWay::default());
         }
         if let Cause::Message { from, .. } = cause
             && let Some(heard) = under_way.get_mut(from.index())

@@ -54,8 +54,6 @@ pub(crate) struct State {
     pub(crate) compacted: Revision,
     pub(crate) key_count: u64,
     grants: u64,
-    /// The last entry that changed a lease.
-    pub(crate) leases_changed: LogIndex,
     pub(crate) alarms: BTreeSet<Alarm>,
     pub(crate) auth: Arc<auth::Auth>,
     pub(crate) members: Arc<members::Members>,
@@ -129,7 +127,6 @@ impl Model {
         }
         self.events.extend(events);
         for (id, lease) in leases {
-            state.leases_changed = index;
             self.leases.entry(id).or_insert(Versions(Vec::new())).0.push((index, lease));
         }
         if let Request::Auth(AuthRequest::Authenticate { name, .. }) = request

@@ -4,15 +4,12 @@ use super::Waited;
 use super::system::Cluster;
 use crate::engine::{Nanos, World, WorldTime};
 use crate::exceptions::Exception;
-use crate::nodes::settings;
 
 const POLL_INTERVAL: Nanos = Nanos::from_millis(50);
-/// A hash takes a step every 20 ms. It may wait behind another one, and a compaction restarts it.
-const MAX_HASH_STEP_TIME: Nanos = Nanos::from_millis(80);
 
 pub(super) struct Deadline {
     /// The time that the schedule allows.
-    planned: WorldTime,
+    pub(super) planned: WorldTime,
     /// The latest time that an exception allows.
     extension: Option<(WorldTime, Exception)>,
     /// The time that the cluster has after each of the operator's changes.
@@ -55,11 +52,6 @@ impl Deadline {
             if std::mem::replace(&mut left, backlog(world)) > left {
                 self.extend(Exception::OperatorBacklog, now + self.after_change);
             }
-            if self.has_passed(now)
-                && let Some(time) = hash_time(world)
-            {
-                self.extend(Exception::SlowHash, self.planned + time);
-            }
             let missing = missing(world, &mut self);
             if missing.is_none() || now >= self.end() {
                 return Ok(missing);
@@ -73,20 +65,6 @@ impl Deadline {
             world.run_until((now + POLL_INTERVAL).min(self.end()))?;
         }
     }
-}
-
-/// How long a hash of the largest store may take, if the operator waits for one.
-fn hash_time(world: &World<Cluster>) -> Option<Nanos> {
-    world.system().operator_in(&world.view()).filter(|operator| operator.wants_hash())?;
-    let steps = world.view().running().filter_map(|(id, node)| {
-        let bytes = node.as_member()?.member.store().taken_bytes();
-        Some(
-            bytes
-                / settings::config(&world.system().schedule, id, false, 0).upkeep_bytes.max(1)
-                    as u64,
-        )
-    });
-    Some(MAX_HASH_STEP_TIME * steps.max()?)
 }
 
 /// The highest value of a measure of progress, and when it was reached.

@@ -9,7 +9,8 @@ use quorate_mvcc::Revision;
 use quorate_raft::{LogIndex, NodeId as RaftId, Role};
 use serde_json::json;
 
-use super::deadline::{Deadline, Progress};
+use super::deadline::Deadline;
+use super::slow_clients::SlowClients;
 use super::system::Cluster;
 use super::{Waited, quiet};
 use crate::engine::{Nanos, NodeId, World};
@@ -25,8 +26,6 @@ const MIN_RECOVERY: Nanos = Nanos::from_millis(1_500);
 const MIN_AFTER_RETURN: Nanos = Nanos::from_millis(300);
 /// How long a member may take to apply what its leader has applied, while clients go on writing.
 const MAX_FOLLOWER_LAG: Nanos = Nanos::from_secs(1);
-/// How long a slow watcher or hash may make no progress.
-const MAX_WATCHER_STALL: Nanos = Nanos::from_secs(1);
 
 /// Heals the cluster, and waits until it has recovered.
 pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
@@ -82,14 +81,15 @@ fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
 /// Waits until members serve their probers, lockers hold their locks, and watchers are up to date.
 fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Waited {
     let newest = Revision(world.system().counts.newest_after_heal);
-    let (mut watchers, mut applied) = (Progress::default(), None);
+    let (mut slow, mut applied) = (SlowClients::default(), None);
     deadline.wait(world, |world, deadline| {
+        slow.wait_for_hash(world, deadline);
         let unserved = missing_at_members(world, Some(LogIndex::ZERO));
         if let Some(missing) = unserved.or_else(|| missing_at_lockers(world)) {
             return Some(missing);
         }
         if let Some(missing) = missing_at_watchers(world) {
-            wait_for_watchers(world, newest, &mut watchers, deadline);
+            slow.wait_for_watchers(world, newest, deadline);
             return Some(missing);
         }
         if applied.is_none() && world.now() >= deadline.end() {
@@ -98,23 +98,6 @@ fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Waite
         }
         missing_at_members(world, applied)
     })
-}
-
-/// Extends a deadline that has passed, for as long as watchers come closer to a revision.
-pub(super) fn wait_for_watchers(
-    world: &World<Cluster>,
-    through: Revision,
-    progress: &mut Progress<i64>,
-    deadline: &mut Deadline,
-) {
-    let positions = world.view().running().filter_map(|(_, node)| match node {
-        ClusterNode::Watcher(watcher) => Some(watcher.position(through)),
-        _ => None,
-    });
-    if deadline.has_passed(world.now()) && !world.system().schedule.watchers.is_empty() {
-        let advanced = progress.advanced_at(positions.sum(), world.now());
-        deadline.extend(Exception::SlowWatcher, advanced + MAX_WATCHER_STALL);
-    }
 }
 
 fn missing_at_lockers(world: &World<Cluster>) -> Option<String> {

@@ -14,7 +14,8 @@ use quorate_mvcc::{LeaseId, Revision};
 
 use super::Waited;
 use super::deadline::{Deadline, Progress};
-use super::liveness::{leader, missing_at_members, running, wait_for_watchers};
+use super::liveness::{leader, missing_at_members, running};
+use super::slow_clients::SlowClients;
 use super::system::Cluster;
 use crate::engine::{Nanos, NodeId, ScheduledFault, World};
 use crate::exceptions::Exception;
@@ -74,7 +75,7 @@ fn wait_until_at_rest(world: &mut World<Cluster>, schedule: &Schedule, phase: Ph
     let deadline = Deadline::new(world, within, leases + alarms + history + scrub);
     let scrubs_until = deadline.end() + scrub * MAX_SCRUB_FACTOR;
     let rounds = BTreeMap::from_iter(running(world).map(|(node, it)| (node, it.health().scrubs)));
-    let (mut log, mut watchers) = (Progress::default(), Progress::default());
+    let (mut log, mut slow) = (Progress::default(), SlowClients::default());
     let missing = deadline.wait(world, |world, deadline| {
         let (now, work) = (world.now(), pending_work(world, newest, within));
         // The scrub that was running at the phase's start may already have passed the rot.
@@ -85,7 +86,8 @@ fn wait_until_at_rest(world: &mut World<Cluster>, schedule: &Schedule, phase: Ph
         if work.is_none() && now < scrubs_until && members(world).any(is_searching) {
             deadline.extend(Exception::SlowScrub, now + within);
         }
-        wait_for_watchers(world, Revision(i64::MAX), &mut watchers, deadline);
+        slow.wait_for_hash(world, deadline);
+        slow.wait_for_watchers(world, Revision(i64::MAX), deadline);
         let missing = work
             .or_else(|| members(world).find_map(|(node, state)| unrepaired_rot(world, node, state)))
             .or_else(|| old_history(world, schedule))

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::system::Cluster;
 use crate::engine::{FileKind, NodeId, Step, View};
-use crate::invariants::every_key;
-use crate::nodes::{ClusterNode, MemberNode, directory, to_node};
+use crate::invariants::{every_key, files};
+use crate::nodes::{ClusterNode, MemberNode, to_node};
 use crate::schedule::Schedule;
 
 /// How many items of each list are shown: the last entries of a log, the first keys of a store.
@@ -56,9 +56,11 @@ pub fn rewind(schedule: &Arc<Schedule>, step: u64) -> Result<Option<Value>, Stri
 fn describe(node: NodeId, view: &View<'_, Cluster>) -> Option<Value> {
     let disk = view.disk(node)?;
     let kinds = [FileKind::Log, FileKind::Snapshot, FileKind::Store];
-    let files = kinds.into_iter().flat_map(|kind| disk.list(&directory(kind)).unwrap_or_default());
-    let file = |file: DiskPath| json!({ "file": file.as_str(), "bytes": disk.len(&file).unwrap_or(0), "unsynced": disk.dirty_bytes(&file) });
-    let files: Vec<Value> = files.map(file).collect();
+    let file = |file: DiskPath| {
+        let (bytes, unsynced) = (disk.len(&file).unwrap_or(0), disk.dirty_bytes(&file));
+        json!({ "file": file.as_str(), "bytes": bytes, "unsynced": unsynced })
+    };
+    let files: Vec<Value> = files(disk, &kinds).map(file).collect();
     let member = view.node(node).and_then(ClusterNode::as_member).map(|it| alive(it, disk));
     Some(json!({ "name": node.to_string(), "running": member, "files": files }))
 }

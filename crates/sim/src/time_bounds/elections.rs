@@ -9,8 +9,9 @@ use quorate_member::{Member, Timer};
 use quorate_raft::{Body, LogIndex, Message, NodeId, Role, Term};
 
 use super::clock::{Clock, Instant};
-use super::messages::{Kind, Messages, has_quorum, takes_messages, voters};
+use super::messages::{Kind, Messages, takes_messages, voters};
 use super::promises::Promise;
+use crate::consensus::quorum::Group;
 
 #[derive(Debug, Default)]
 pub(super) struct Elections {
@@ -53,7 +54,7 @@ impl Elections {
         let own_log = || (view.log.last_term(), view.log.last_index());
         let is_voter = || voters(view.configuration).any(|id| id == view.id);
         let is_free = view.leader_silent && view.role != Role::Leader;
-        let may_vote = |log| term >= view.term && log >= own_log() && !member.view().abstains;
+        let may_vote = |log| term >= view.term && log >= own_log() && !view.abstains;
         match *body {
             Body::PreVote { last_index, last_term, priority } if listens => {
                 let log = (last_term, last_index);
@@ -90,7 +91,7 @@ impl Elections {
             Body::AppendReply(_) | Body::HeartbeatReply { .. } if view.role == Role::Leader => {
                 self.replies.entry(from).and_modify(|replied| *replied = now);
             }
-            Body::TimeoutNow if listens && is_voter() && !member.view().abstains => {
+            Body::TimeoutNow if listens && is_voter() && !view.abstains => {
                 expect_at_voters(member, Kind::RequestVote, messages);
             }
             _ => {}
@@ -141,12 +142,12 @@ impl Elections {
         }
         // Only a leader's message can make a member eligible, and that restarts the timeout.
         let mut electorate = view.membership.since(view.commit).flat_map(voters);
-        if electorate.any(|id| id == view.id) && !member.view().abstains {
+        if electorate.any(|id| id == view.id) && !view.abstains {
             clock.check_not_late(Promise::Campaign, self.may_restart);
         }
         let grants = |id| id == view.id || self.votes.get(&id) == Some(&true);
-        let is_counting = view.role != Role::Follower && !member.is_writing();
-        if is_counting && has_quorum(view.configuration, grants) {
+        let is_counting = view.role != Role::Follower && !messages.is_writing;
+        if is_counting && Group::of(view.configuration).has_quorum_where(grants) {
             clock.report(Promise::WinElection, "late");
         }
     }
@@ -163,7 +164,7 @@ impl Elections {
         if led == Some(view.term) && voters(view.configuration).any(|id| id == view.id) {
             let is_recent = |replied: &Instant| clock.is_early(Promise::StepDown, *replied);
             let is_heard = |id| id == view.id || self.replies.get(&id).is_some_and(is_recent);
-            if has_quorum(view.configuration, is_heard) {
+            if Group::of(view.configuration).has_quorum_where(is_heard) {
                 clock.report(Promise::StepDown, "early");
             }
         }
@@ -203,7 +204,9 @@ impl Elections {
             self.replies = view.progress.iter().map(|peer| joined(peer.id)).collect();
         }
         let is_heard = |id| id == view.id || self.heard(clock).any(|peer| peer == id);
-        if timer == Some(Timer::Heartbeat) && !has_quorum(view.configuration, is_heard) {
+        if timer == Some(Timer::Heartbeat)
+            && !Group::of(view.configuration).has_quorum_where(is_heard)
+        {
             clock.check_not_late(Promise::StepDown, self.configuration.1);
         }
         if let Some((to, since, _)) = self.transfer.take_if(|(to, ..)| view.transfer != Some(*to))

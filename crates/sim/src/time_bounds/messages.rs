@@ -24,6 +24,8 @@ pub(super) enum Kind {
 
 #[derive(Debug, Default)]
 pub(super) struct Messages {
+    /// Whether the disk has a batch that it has not completed.
+    pub(super) is_writing: bool,
     expected: Vec<(NodeId, Kind)>,
     /// The messages of this step, each with the two kinds that it counts as.
     sent: Vec<(NodeId, [Kind; 2])>,
@@ -54,11 +56,11 @@ impl Messages {
         self.sent.push((message.to, kinds));
     }
 
-    pub(super) fn check(&mut self, member: &Member, clock: &mut Clock) {
-        let Messages { expected, sent } = self;
+    pub(super) fn check(&mut self, clock: &mut Clock) {
+        let Messages { is_writing, expected, sent } = self;
         expected.retain(|(to, kind)| !sent.iter().any(|it| it.0 == *to && it.1.contains(kind)));
         sent.clear();
-        if let Some((to, kind)) = expected.first().filter(|_| !member.is_writing()) {
+        if let Some((to, kind)) = expected.first().filter(|_| !*is_writing) {
             clock.report(Promise::Send, &format!("late with {kind:?} to n{}", to.0 - 1));
         }
     }
@@ -72,11 +74,4 @@ pub(super) fn takes_messages(member: &Member) -> bool {
 
 pub(super) fn voters(configuration: &Configuration) -> impl Iterator<Item = NodeId> {
     configuration.voters.iter().chain(&configuration.outgoing).copied()
-}
-
-/// Counts a quorum without Raft's own arithmetic, whose mistakes a check must not share.
-pub(super) fn has_quorum(configuration: &Configuration, counts: impl Fn(NodeId) -> bool) -> bool {
-    let is_majority = |all: &[NodeId]| 2 * all.iter().filter(|id| counts(**id)).count() > all.len();
-    is_majority(&configuration.voters)
-        && (configuration.outgoing.is_empty() || is_majority(&configuration.outgoing))
 }

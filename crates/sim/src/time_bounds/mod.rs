@@ -73,10 +73,16 @@ impl Monitor {
         self.elections.heard(&self.clock)
     }
 
+    /// The steps of background work that the member has taken while a client waited for a hash.
+    pub(crate) fn hash_steps(&self) -> u64 {
+        self.requests.hash_steps
+    }
+
     /// Notes an input before the member handles it.
     pub(crate) fn note_input(&mut self, reading: Time, input: &Input, member: &Member) {
         self.timer = if let Input::Timer(timer) = input { Some(*timer) } else { None };
         self.clock.advance(reading, self.timer);
+        self.messages.is_writing &= !matches!(input, Input::Disk { .. });
         let now = self.clock.now;
         if let Input::Peer(PeerMessage::Raft { message, .. }) = input {
             self.elections.note_message(message, member, &self.clock, &mut self.messages);
@@ -102,7 +108,8 @@ impl Monitor {
                 self.watches.note_response(*stream, result.as_ref().ok(), &mut self.clock);
             }
             Output::Halt(_) => self.has_halted = true,
-            Output::SetTimer(_) | Output::Disk { .. } => {}
+            Output::Disk { .. } => self.messages.is_writing = true,
+            Output::SetTimer(_) => {}
         }
     }
 
@@ -124,14 +131,15 @@ impl Monitor {
         self.elections.check(member, timer, clock, messages);
         self.replication.check(member, timer, self.blocked_at, clock, messages);
         self.expiry.note_step(member, clock.now);
-        messages.check(member, clock);
+        messages.check(clock);
         if let Some(timer @ (Timer::Heartbeat | Timer::Housekeeping | Timer::Upkeep)) = timer {
             self.check_periodically(member, timer);
         }
         // A sole member that has lost a record ignores all inputs while it records the loss on
         // disk.
-        let may_halt =
-            is_damaged && member.is_writing() && member.view().configuration.members().len() <= 1;
+        let may_halt = is_damaged
+            && self.messages.is_writing
+            && member.view().configuration.members().len() <= 1;
         if self.has_halted || may_halt {
             self.clock.violation = None;
         }
@@ -149,7 +157,9 @@ impl Monitor {
         self.expiry.check(member, clock);
         if timer == Timer::Upkeep {
             self.last_upkeep = clock.now;
-            self.replication.check_snapshots(member, self.is_blocked, clock);
+            if !self.messages.is_writing {
+                self.replication.check_snapshots(member, self.is_blocked, clock);
+            }
             self.watches.check(member, self.blocked_at, clock);
         }
     }

@@ -6,8 +6,9 @@ use quorate_member::{Input, Member, PeerMessage, StoreMessage, Timer};
 use quorate_raft::{AppendOutcome, Body, LogIndex, Message, NodeId, ProgressState, Role};
 
 use super::clock::{Clock, Instant};
-use super::messages::{Kind, Messages, has_quorum, takes_messages};
+use super::messages::{Kind, Messages, takes_messages};
 use super::promises::Promise;
+use crate::consensus::quorum::Group;
 
 #[derive(Debug, Default)]
 pub(super) struct Replication {
@@ -42,7 +43,7 @@ impl Replication {
                 if matches!(body, Body::Heartbeat { .. }) {
                     messages.expect(from, Kind::HeartbeatReply);
                 }
-                if term >= view.term && commit <= last && !member.view().abstains {
+                if term >= view.term && commit <= last && !view.abstains {
                     self.commit = self.commit.max(commit);
                 }
             }
@@ -110,8 +111,10 @@ impl Replication {
         let (before, last) = (std::mem::replace(&mut self.commit, view.commit), view.durable_index);
         let has_all =
             |id| id == view.id || view.progress.iter().any(|it| (it.id, it.matched) == (id, last));
-        let may_commit = view.role == Role::Leader && view.commit < last && !member.is_writing();
-        if view.commit < before || may_commit && has_quorum(view.configuration, has_all) {
+        let may_commit = view.role == Role::Leader && view.commit < last && !messages.is_writing;
+        if view.commit < before
+            || may_commit && Group::of(view.configuration).has_quorum_where(has_all)
+        {
             clock.report(Promise::Commit, "late");
         }
         if view.progress.is_empty() {
@@ -151,7 +154,7 @@ impl Replication {
     }
 
     pub(super) fn check_snapshots(&self, member: &Member, is_blocked: bool, clock: &mut Clock) {
-        if member.is_writing() || member.has_pending_work() {
+        if member.has_pending_work() {
             return;
         }
         if let Some(since) = self.fetch.filter(|_| member.is_receiving_snapshot()) {

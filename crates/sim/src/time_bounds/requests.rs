@@ -18,6 +18,8 @@ pub(super) struct Requests {
     read_index: LogIndex,
     /// The last term in which the member forwarded a write.
     forwarded: Term,
+    open_hashes: Vec<RequestToken>,
+    pub(super) hash_steps: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +37,7 @@ impl Requests {
             Input::Request { token, request, credential } => {
                 let kind = match request {
                     // A hash has no timeout, since its duration grows with the store.
-                    Request::Hash | Request::HashKv(_) => return,
+                    Request::Hash | Request::HashKv(_) => return self.open_hashes.push(*token),
                     Request::Range(_)
                     | Request::Lease(
                         LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. },
@@ -48,6 +50,7 @@ impl Requests {
                 };
                 self.open.push((*token, now, kind));
             }
+            Input::Timer(Timer::Compaction) if !self.open_hashes.is_empty() => self.hash_steps += 1,
             Input::Peer(
                 PeerMessage::Raft {
                     message: Message { body: Body::ReadIndexReply { index, .. }, .. },
@@ -74,6 +77,7 @@ impl Requests {
         error: Option<&Error>,
         clock: &mut Clock,
     ) {
+        self.open_hashes.retain(|token| *token != to);
         let Some(position) = self.open.iter().position(|(token, ..)| *token == to) else { return };
         let (_, since, _) = self.open.swap_remove(position);
         clock.check_not_late(Promise::TimeOut, since);

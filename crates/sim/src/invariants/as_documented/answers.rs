@@ -5,13 +5,14 @@
 use quorate_auth::Error as AuthError;
 use quorate_member::{Error, LeaseResponse, Member, MembersRequest, Request, ResponseBody};
 use quorate_mvcc::{Error as StoreError, KvHash};
-use quorate_raft::{Change as MemberChange, Configuration, LogIndex, NodeId, Transition};
+use quorate_raft::{LogIndex, NodeId};
 
 use super::comparison::expect;
 use super::entries::{Logged, becomes};
 use super::{AsDocumented, Verdict};
-use crate::exceptions::{Exception, Exceptions};
-use crate::invariants::Change;
+use crate::consensus::GroupId;
+use crate::exceptions::Exception;
+use crate::invariants::{Change, ShadowCluster};
 use crate::model::validation::{encoded_bytes, validate};
 use crate::model::{Kind, Outcome, Route, needs_space};
 use crate::nodes::{Call, Reply};
@@ -21,7 +22,7 @@ const MAX_BACKLOG_BYTES: u64 = 64 << 20;
 /// A report truncates a request or a response to this many characters.
 const MAX_SHOWN: usize = 1_500;
 
-type Answer<'a> = Result<&'a ResponseBody, Error>;
+pub(super) type Answer<'a> = Result<&'a ResponseBody, Error>;
 
 /// The member that answers, after its step.
 pub(super) struct Answering<'a> {
@@ -29,10 +30,11 @@ pub(super) struct Answering<'a> {
     pub(super) applied: LogIndex,
     pub(super) now: u64,
     pub(super) leader: Option<NodeId>,
-    pub(super) configuration: &'a Configuration,
+    /// The group in force before and after the step.
+    pub(super) groups: [GroupId; 2],
     /// Whether the request arrived in the same step.
     pub(super) at_once: bool,
-    pub(super) exceptions: &'a Exceptions,
+    pub(super) shadow: &'a ShadowCluster,
 }
 
 impl<'a> Answering<'a> {
@@ -40,7 +42,7 @@ impl<'a> Answering<'a> {
         change: &Change<'a>,
         member: &Member,
         reply: &Reply,
-        exceptions: &'a Exceptions,
+        shadow: &'a ShadowCluster,
     ) -> Answering<'a> {
         let arrived = change.activity.call.as_ref();
         Answering {
@@ -48,9 +50,9 @@ impl<'a> Answering<'a> {
             applied: change.after.applied,
             now: change.activity.now,
             leader: member.view().leader,
-            configuration: change.configuration,
+            groups: [change.group_before, change.group],
             at_once: arrived.is_some_and(|call| std::sync::Arc::ptr_eq(call, &reply.call)),
-            exceptions,
+            shadow,
         }
     }
 
@@ -60,7 +62,7 @@ impl<'a> Answering<'a> {
 }
 
 /// The indexes from `last` down to `first`: the newest state is the likeliest to match.
-fn window(first: LogIndex, last: LogIndex) -> impl Iterator<Item = LogIndex> + Clone {
+pub(super) fn window(first: LogIndex, last: LogIndex) -> impl Iterator<Item = LogIndex> + Clone {
     (first.0..=last.0).rev().map(LogIndex)
 }
 
@@ -156,12 +158,12 @@ impl AsDocumented {
     }
 
     /// The index of the entry that issued the client's token.
-    fn token_entry(&self, call: &Call) -> LogIndex {
+    pub(super) fn token_entry(&self, call: &Call) -> LogIndex {
         let token = call.credential.as_ref().and_then(|token| self.model.tokens.get(token));
         token.map_or(LogIndex::ZERO, |(made, _)| *made)
     }
 
-    fn admit(&self, call: &Call, at: LogIndex) -> Result<(), Error> {
+    pub(super) fn admit(&self, call: &Call, at: LogIndex) -> Result<(), Error> {
         let user = self.model.identify(at, call.credential.as_deref())?;
         self.model.admit(at, user.as_ref(), &call.request)
     }
@@ -173,7 +175,7 @@ impl AsDocumented {
             && matches!(answer, Err(Error::Corrupt | Error::Auth(_)))
             && window(call.applied, by.applied).any(|at| !self.model.state(at).auth.enabled);
         let may_be_stale = call.route == Route::Serializable
-            || by.exceptions.allow(Exception::RenewalJudgedLocally, is_judged_early);
+            || by.shadow.exceptions.allow(Exception::RenewalJudgedLocally, is_judged_early);
         let first = if may_be_stale { call.applied } else { call.applied.max(call.acknowledged) };
         let mut states = window(first, by.applied);
         let is_answer = |at| agrees(answer, &self.model.answer(at, &call.request));
@@ -200,74 +202,6 @@ impl AsDocumented {
             && comparable.all(|(other, hash)| (*other == history) == (*hash == told.hash))
     }
 
-    /// Judges a change of the membership or of the leader.
-    fn is_decided(&self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> bool {
-        let mut states = window(call.applied.max(self.token_entry(call)), by.applied);
-        let mut admissions = states.clone().map(|at| self.admit(call, at));
-        if admissions.clone().any(|it| it.is_err_and(|refusal| is_refusal(answer, refusal))) {
-            return true;
-        }
-        // Another member's state is not known here: it may be ahead, or a deposed leader's.
-        let leaders_states = match by.at_once {
-            true => window(call.applied, by.applied),
-            false => window(LogIndex::ZERO, self.model.last_index()),
-        };
-        let mut verdicts = leaders_states.map(|at| self.model.answer(at, &call.request).map(drop));
-        let is_right = match (&call.request, answer) {
-            (Request::TransferLeadership(to), Ok(_)) => {
-                by.leader == Some(*to)
-                    && agrees(answer, &self.model.answer(by.applied, &call.request))
-            }
-            (Request::TransferLeadership(to), Err(refusal)) => {
-                let Configuration { voters, outgoing, .. } = by.configuration;
-                refusal == Error::BadTransferee
-                    && !(by.at_once && voters.iter().chain(outgoing).any(|id| id == to))
-            }
-            (request, Ok(body)) => {
-                states.any(|at| at > call.applied && self.is_changed_at(at, request, body))
-            }
-            (_, Err(Error::Change(_))) => by.exceptions.allow(Exception::ChangeRefused, true),
-            (_, Err(Error::Unhealthy | Error::LearnerNotReady)) => {
-                by.exceptions.allow(Exception::ChangeRefused, verdicts.any(|it| it.is_ok()))
-            }
-            (_, Err(refusal)) => verdicts.any(|it| it == Err(refusal)),
-        };
-        is_right && admissions.any(|it| it.is_ok())
-    }
-
-    /// Whether the entry `at` makes the requested change, and etcd allows that change there.
-    fn is_changed_at(&self, at: LogIndex, request: &Request, body: &ResponseBody) -> bool {
-        let group_at = |at| &self.model.state(at).members.configuration;
-        let (state, group, before) = (self.model.state(at), group_at(at), LogIndex(at.0 - 1));
-        let learns = |id| group.learners.contains(id) || group.learners_next.contains(id);
-        let is_made = match request {
-            Request::Members(MembersRequest::Add { id, peer_urls, is_learner }) => {
-                let added = state.members.known.get(id);
-                added.is_some_and(|it| {
-                    it.is_learner == *is_learner && it.attributes.peer_urls == *peer_urls
-                })
-            }
-            Request::Members(MembersRequest::Remove(id)) => !state.members.known.contains_key(id),
-            Request::Members(MembersRequest::Promote(id)) => group.voters.contains(id),
-            Request::ChangeMembers(asked) if asked.changes.is_empty() => group.outgoing.is_empty(),
-            Request::ChangeMembers(asked) => {
-                let stays_joint = !group.outgoing.is_empty() && !group.auto_leave;
-                stays_joint == (asked.transition == Transition::JointExplicit)
-                    && asked.changes.iter().all(|change| match change {
-                        MemberChange::AddVoter(id) => group.voters.contains(id),
-                        MemberChange::AddLearner(id) => learns(id),
-                        MemberChange::Remove(id) => !group.voters.contains(id) && !learns(id),
-                    })
-            }
-            _ => false,
-        };
-        let mut earlier =
-            window(LogIndex::ZERO, before).take_while(|at| group_at(*at) == group_at(before));
-        is_made
-            && *body == state.member_list()
-            && earlier.any(|at| self.model.answer(at, request).is_ok())
-    }
-
     /// Whether the member's own condition explains a refusal.
     fn has_cause(&self, refusal: Error, call: &Call, by: &Answering<'_>) -> bool {
         let (config, kind) = (&self.members[by.member].config, Kind::of(&call.request));
@@ -287,7 +221,7 @@ impl AsDocumented {
                 });
                 let may_be_full = matches!(kind, Kind::Hash | Kind::HashKv)
                     || needs_leader && limits.any(|limit| limit < MAX_BACKLOG_BYTES);
-                by.exceptions.allow(Exception::QueueMayBeFull, may_be_full)
+                by.shadow.exceptions.allow(Exception::QueueMayBeFull, may_be_full)
             }
             Error::TooLarge => {
                 call.route == Route::Log && encoded_bytes(&call.request) > config.max_request_bytes
@@ -297,7 +231,7 @@ impl AsDocumented {
                     call.credential.is_some() && !(by.at_once && by.applied == call.applied);
                 needs_space(&call.request)
                     && (call.is_full
-                        || by.exceptions.allow(
+                        || by.shadow.exceptions.allow(
                             Exception::StoreMayBeFull,
                             has_waited && config.quota_bytes.is_some(),
                         ))
@@ -355,12 +289,12 @@ fn is_timeout(error: Error) -> bool {
 }
 
 /// An invalid token does not count: `may_refuse_token` has a stricter rule for it.
-fn is_refusal(answer: Answer<'_>, refusal: Error) -> bool {
+pub(super) fn is_refusal(answer: Answer<'_>, refusal: Error) -> bool {
     answer == Err(refusal) && refusal != Error::Auth(AuthError::InvalidToken)
 }
 
 /// Whether an answer equals the model's, but for the fields that the log does not determine.
-fn agrees(answer: Answer<'_>, expected: &Outcome) -> bool {
+pub(super) fn agrees(answer: Answer<'_>, expected: &Outcome) -> bool {
     use ResponseBody::{Hash, HashKv, Lease, Members};
     let (Ok(told), Ok(expected)) = (answer, expected) else {
         return answer.err() == expected.as_ref().err().copied();

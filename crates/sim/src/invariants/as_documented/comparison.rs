@@ -20,6 +20,8 @@ use crate::invariants::{Change, every_key};
 pub(super) struct Compared {
     /// The last index compared. `StoresAgree` covers the members that apply it later.
     index: LogIndex,
+    /// Whether a lease entry has been applied since, successfully or not.
+    pub(super) leases_are_due: bool,
     /// A member's users and roles at that entry.
     auth: AuthStore,
     /// Every key at which a permission's range has ever begun or ended.
@@ -56,7 +58,7 @@ impl AsDocumented {
         if at <= self.compared.index && !change.booted && !change.restored() {
             return Ok(());
         }
-        if state.leases_changed > self.compared.index {
+        if std::mem::take(&mut self.compared.leases_are_due) {
             self.compare_leases(member)?;
         }
         expect_all("the alarm", cluster.alarms().list(None), state.alarms.iter().copied())?;

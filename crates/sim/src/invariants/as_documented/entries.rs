@@ -15,12 +15,12 @@ use quorate_mvcc::Ttl;
 use quorate_proto::etcdserverpb::RequestHeader;
 use quorate_proto::quoratepb::ChangeContext;
 use quorate_proto::raftpb::ConfChangeV2;
-use quorate_raft::{Configuration, LogIndex, NodeId};
+use quorate_raft::{Configuration, LogIndex};
 
 use super::{AsDocumented, MemberRecord, Verdict};
+use crate::consensus::quorum::{Group, Members};
 use crate::consensus::slot_at;
 use crate::invariants::ShadowCluster;
-use crate::invariants::group::{Group, Members};
 use crate::model::validation::validate;
 use crate::model::{Outcome, Route};
 use crate::nodes::Call;
@@ -87,6 +87,12 @@ impl AsDocumented {
         }
         let sender = (revision.0 > 0).then_some(Identity { user: header.username, revision });
         let outcome = self.model.apply(sender.as_ref(), &request);
+        if let Request::Lease(lease) = &request {
+            self.compared.leases_are_due = true;
+            if outcome.is_ok() {
+                self.no_early_expiry.entries.push((lease.clone(), is_own));
+            }
+        }
         if !is_own {
             requester.logged.push(Logged { index, sender, request, outcome });
         }
@@ -152,7 +158,7 @@ pub(super) fn becomes(proposed: &Request, logged: &Request) -> bool {
 }
 
 fn configuration(group: Group) -> Configuration {
-    let ids = |members: Members| members.nodes().map(|node| NodeId(node as u64 + 1)).collect();
+    let ids = |members: Members| members.ids().collect();
     Configuration {
         voters: ids(group.voters),
         outgoing: ids(group.outgoing),

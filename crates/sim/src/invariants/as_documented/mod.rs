@@ -8,13 +8,15 @@
 //! | --- | --- |
 //! | `entries` | Each entry is a request that a client sent, or one that members make themselves. |
 //! | `answers` | Each field of each response, and the reason of each refusal. |
+//! | `membership_changes` | The answers to membership changes and leadership transfers. |
 //! | `comparison` | The state of each member. |
 //! | `token_lifetimes` | How long a member honours a token. |
-//! | `watches` | Who may go on watching. |
+//! | `watches` | The permissions of open watches. |
 
 mod answers;
 mod comparison;
 mod entries;
+mod membership_changes;
 #[cfg(test)]
 mod tests;
 mod token_lifetimes;
@@ -25,6 +27,8 @@ use std::collections::BTreeMap;
 use quorate_member::{Config, Request};
 use quorate_mvcc::{Revision, StreamId};
 
+use super::fault_model::unnoticed_jumps;
+use super::no_early_expiry::NoEarlyExpiry;
 use super::watch_prefix::WatchPrefix;
 use super::{Checked, Context, Event, Invariant, MemberStep, Violation};
 use crate::engine::NodeId;
@@ -49,6 +53,7 @@ pub(super) struct AsDocumented {
     /// The hash that members have returned for each compacted revision and revision.
     hashes: BTreeMap<(Revision, Revision), u64>,
     compared: comparison::Compared,
+    no_early_expiry: NoEarlyExpiry,
     watch_prefix: WatchPrefix,
 }
 
@@ -68,8 +73,10 @@ struct MemberRecord {
 }
 
 impl Invariant for AsDocumented {
+    #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         self.judge(step, run).map_err(|wrong| violation(run.step.node, &wrong))?;
+        self.no_early_expiry.check(run.step.time, run.member(), step.change.activity)?;
         self.watch_prefix.check(step, &self.model)
     }
 
@@ -101,6 +108,7 @@ impl AsDocumented {
             members: (0..schedule.cluster.member_nodes()).map(record).collect(),
             hashes: BTreeMap::new(),
             compared: comparison::Compared::default(),
+            no_early_expiry: NoEarlyExpiry::new(unnoticed_jumps(schedule)),
             watch_prefix: WatchPrefix::default(),
         }
     }
@@ -131,7 +139,7 @@ impl AsDocumented {
             self.compare_keys(member, disk, true)?;
         }
         for reply in &activity.replies {
-            self.check_reply(reply, &Answering::of(change, member, reply, &run.shadow.exceptions))?;
+            self.check_reply(reply, &Answering::of(change, member, reply, run.shadow))?;
         }
         if has_applied || !activity.watch_requests.is_empty() {
             self.members[change.member].logged.retain(|entry| entry.index > applied);

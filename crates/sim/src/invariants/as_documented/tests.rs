@@ -1,5 +1,8 @@
 //! The check accepts right answers and entries, and reports wrong ones.
 
+mod lease_expiry;
+mod refused_changes;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,9 +14,11 @@ use quorate_auth::{
 use quorate_member::{Error, Response, ResponseBody};
 use quorate_mvcc::{Error as StoreError, PutRequest, PutResponse, RangeRequest};
 use quorate_proto::etcdserverpb::RequestHeader;
-use quorate_raft::{Configuration, LogIndex, NodeId as RaftId, Term};
+use quorate_raft::{LogIndex, NodeId as RaftId, Term};
 
 use super::*;
+use crate::consensus::quorum::Group;
+use crate::invariants::ShadowCluster;
 use crate::model::{Outcome, Route};
 use crate::nodes::{Call, Reply};
 use crate::scenario::Scenario;
@@ -57,14 +62,18 @@ impl AsDocumented {
     }
 
     fn accepts(&mut self, call: &Arc<Call>, outcome: Outcome) -> bool {
+        let mut shadow = ShadowCluster::new(3);
+        let (voters, learners) = ((0..2).collect(), (2..3).collect());
+        let group =
+            shadow.groups.enter(LogIndex(1), Group { voters, learners, ..Group::default() });
         let result = outcome.map(|body| Response { member: RaftId(1), term: Term(1), body });
         let by = Answering {
-            exceptions: &crate::exceptions::Exceptions::default(),
+            shadow: &shadow,
             member: 0,
             applied: self.model.last_index(),
             now: 1,
             leader: None,
-            configuration: &Configuration::default(),
+            groups: [group; 2],
             at_once: false,
         };
         self.check_reply(&Reply { call: Arc::clone(call), result }, &by).is_ok()

@@ -8,14 +8,11 @@ mod damage;
 mod durability;
 mod elections;
 mod history;
-mod leases;
 mod limits;
 mod lone;
 mod membership;
 mod quorums;
 mod snapshots;
-
-use std::cell::OnceCell;
 
 use quorate_member::ClusterState;
 use quorate_mvcc::Revision;
@@ -24,9 +21,9 @@ use quorate_raft::{
 };
 
 pub(super) use self::lone::lone_member;
-use super::group::Group;
 use super::shadow::{Change, FOUNDING, Recovered, ShadowCluster, State, StoreState};
 use super::{Invariant, Violation, statement};
+use crate::consensus::quorum::Group;
 use crate::consensus::{GroupId, Slot};
 use crate::engine::NodeId;
 use crate::nodes::{Activity, Answer, RequestKind, to_raft_id};
@@ -153,7 +150,6 @@ impl Made {
             activity: &self.activity,
             store: self.store,
             cluster: &self.cluster,
-            cluster_digest: OnceCell::new(),
             first_changed: self.first_changed,
             booted: self.booted,
         }

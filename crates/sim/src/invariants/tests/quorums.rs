@@ -2,10 +2,10 @@
 
 use quorate_raft::{ReadId, Role, Term};
 
-use super::super::group::{Group, Members};
 use super::super::keeps_quorum;
 use super::super::reads_confirmed::{self, ReadsConfirmed};
 use super::{Made, assert_reports, shadow, voters};
+use crate::consensus::quorum::{Group, Members};
 use crate::nodes::Confirmation::{Heartbeat, HeartbeatReply, ReadIndex, ReadIndexReply};
 
 fn leader() -> Made {

@@ -1,60 +1,37 @@
-//! Invariant 25: No lease ends by time before all of its time has passed since its grant and since
-//! the call of each renewal that was answered, on the world's clock.
+//! Invariant 25: A lease does not expire until its TTL has passed, in world time, since its grant
+//! and since the arrival of each successful renewal.
 //!
-//! A lease that ends without any client having asked for it has expired, whichever member proposed
-//! the end: the check does not take the members' word for that.
+//! The reference model says which entries grant and end leases, and which of them no client sent.
 
 use std::collections::BTreeMap;
 
-use prost::Message as _;
 use quorate_member::{LeaseRequest, RequestToken};
-use quorate_mvcc::{GrantNumber, Lease, LeaseId, Ttl};
-use quorate_proto::etcdserverpb::InternalRaftRequest;
-use quorate_raft::LogIndex;
+use quorate_mvcc::LeaseId;
 
 use crate::engine::{Nanos, WorldTime};
-use crate::invariants::shadow::Change;
-use crate::invariants::{Checked, Context, Invariant, MemberStep, Violation, ensure};
+use crate::invariants::{Checked, ensure};
+use crate::nodes::Activity;
 
 pub(super) const NAME: &str = "NoEarlyExpiry";
 pub(super) const STATEMENT: &str =
-    "no lease ends by time before all of its time has passed since its last renewal";
-
-/// The first bytes of entries that grant and revoke leases: fields 8 and 9 of the message, which
-/// come before its header.
-const GRANT: u8 = 8 << 3 | 2;
-const REVOKE: u8 = 9 << 3 | 2;
+    "no lease expires before its TTL has passed since its last renewal";
 
 #[derive(Debug, Default)]
 pub(crate) struct NoEarlyExpiry {
     /// By how much the clock faults of this run may shorten a lease.
-    pub(super) allowance: Nanos,
-    /// The last entry that the check has seen: it sees each when the first member applies it.
-    seen: LogIndex,
-    leases: BTreeMap<LeaseId, Life>,
-    /// How many revocations of each lease clients have asked for that no member has applied yet.
-    under_way: BTreeMap<LeaseId, u32>,
-    /// The time at which each renewal was asked for, by the member and the request's number there.
-    asked: BTreeMap<(usize, RequestToken), WorldTime>,
+    allowance: Nanos,
+    /// The successful lease entries that no member had applied before this step, and whether a
+    /// member proposed each by itself.
+    pub(super) entries: Vec<(LeaseRequest, bool)>,
+    leases: BTreeMap<LeaseId, Lifetime>,
+    /// When each open renewal arrived, by member and request.
+    renewals: BTreeMap<(usize, RequestToken), WorldTime>,
 }
 
-/// The facts that the check knows of a lease.
 #[derive(Clone, Copy, Debug)]
-struct Life {
-    grant: GrantNumber,
+struct Lifetime {
     lives_until: WorldTime,
-    /// The time at which the lease was seen to be gone, by time alone.
     expired: Option<WorldTime>,
-}
-
-impl Invariant for NoEarlyExpiry {
-    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
-        let member = &step.node.member;
-        let payload = |index| member.entry(index).map(|entry| &entry.payload[..]);
-        self.check(run.step.time, step.change, payload, |id| {
-            member.store().leases().get(id).copied()
-        })
-    }
 }
 
 impl NoEarlyExpiry {
@@ -62,111 +39,42 @@ impl NoEarlyExpiry {
         NoEarlyExpiry { allowance, ..NoEarlyExpiry::default() }
     }
 
-    /// `payload` returns the payload of an entry in the member's log, and `None` where a snapshot
-    /// stands for the entry. `lease` returns a lease that the member's store has.
-    pub(super) fn check<'a>(
-        &mut self,
-        now: WorldTime,
-        change: &Change<'_>,
-        payload: impl Fn(LogIndex) -> Option<&'a [u8]>,
-        lease: impl Fn(LeaseId) -> Option<Lease>,
-    ) -> Result<(), Violation> {
-        match &change.activity.lease_request {
-            Some((_, LeaseRequest::Revoke(revoke))) => {
-                *self.under_way.entry(revoke.id).or_default() += 1;
+    pub(super) fn check(&mut self, now: WorldTime, member: usize, activity: &Activity) -> Checked {
+        if let Some((token, LeaseRequest::KeepAlive(_))) = activity.lease_request {
+            self.renewals.insert((member, token), now);
+        }
+        for (request, is_own) in &self.entries {
+            match *request {
+                LeaseRequest::Grant { id: Some(id), ttl } => {
+                    let lives_until = now + Nanos::from_secs(ttl.0);
+                    self.leases.insert(id, Lifetime { lives_until, expired: None });
+                }
+                LeaseRequest::Revoke(ref expiry) if *is_own => {
+                    let lifetime = self.leases.get_mut(&expiry.id).expect("the lease was granted");
+                    lifetime.expired = Some(now);
+                    lifetime.check(expiry.id, self.allowance)?;
+                }
+                LeaseRequest::Revoke(ref revoke) => drop(self.leases.remove(&revoke.id)),
+                _ => {}
             }
-            Some((token, LeaseRequest::KeepAlive(_))) => {
-                self.asked.insert((change.member, *token), now);
-            }
-            _ => {}
         }
-        // Another member has applied the entries that a snapshot stands for before.
-        let applied = (self.seen.0 + 1..=change.after.applied.0).map(LogIndex).filter_map(payload);
-        // The store shows only the result of all these entries, so a revocation excuses any of
-        // them.
-        let mut revoked = BTreeMap::<LeaseId, bool>::new();
-        for (id, may_be_of_client) in applied.filter_map(lease_of_entry) {
-            *revoked.entry(id).or_default() |= may_be_of_client && self.take_revocation(id);
-        }
-        for (id, is_revoked) in revoked {
-            self.note_grant_or_end(now, id, lease(id), is_revoked)?;
-        }
-        self.seen = self.seen.max(change.after.applied);
-        for &(token, id, ttl) in &change.activity.renewed {
-            let asked = self.asked.remove(&(change.member, token));
-            let asked = asked.expect("what is answered was asked");
-            self.renew(id, asked, ttl)?;
+        self.entries.clear();
+        for &(token, id, ttl) in &activity.renewed {
+            let arrived = self.renewals.remove(&(member, token)).expect("the renewal has arrived");
+            let Some(lifetime) = self.leases.get_mut(&id) else { continue };
+            lifetime.lives_until = lifetime.lives_until.max(arrived + Nanos::from_secs(ttl.0));
+            lifetime.check(id, self.allowance)?;
         }
         Ok(())
     }
-
-    /// Whether a client's revocation was under way. Each excuses one entry, also if the member
-    /// refuses that.
-    fn take_revocation(&mut self, id: LeaseId) -> bool {
-        let under_way = self.under_way.get_mut(&id).filter(|count| **count > 0);
-        under_way.map(|count| *count -= 1).is_some()
-    }
-
-    /// An entry was to grant or to revoke a lease. The present lease shows whether it did: the
-    /// member may have refused the entry, for an alarm or for want of a permission.
-    fn note_grant_or_end(
-        &mut self,
-        now: WorldTime,
-        id: LeaseId,
-        present: Option<Lease>,
-        is_revoked: bool,
-    ) -> Result<(), Violation> {
-        if let Some(life) = self.leases.get_mut(&id)
-            && life.expired.is_none()
-            && present.is_none_or(|present| present.grant != life.grant)
-        {
-            if is_revoked {
-                self.leases.remove(&id);
-            } else {
-                life.expired = Some(now);
-                judge(id, life, self.allowance)?;
-            }
-        }
-        if let Some(Lease { grant, ttl, .. }) = present
-            && self.leases.get(&id).is_none_or(|life| life.grant != grant)
-        {
-            self.leases.insert(id, Life { grant, lives_until: now + time(ttl), expired: None });
-        }
-        Ok(())
-    }
-
-    /// A client was told that its renewal succeeded.
-    fn renew(&mut self, id: LeaseId, asked: WorldTime, ttl: Ttl) -> Result<(), Violation> {
-        let Some(life) = self.leases.get_mut(&id) else { return Ok(()) };
-        life.lives_until = life.lives_until.max(asked + time(ttl));
-        judge(id, life, self.allowance)
-    }
 }
 
-fn judge(id: LeaseId, life: &Life, allowance: Nanos) -> Result<(), Violation> {
-    let Life { lives_until, expired, .. } = *life;
-    ensure(expired.is_none_or(|expired| expired + allowance >= lives_until), NAME, || {
-        format!(
-            "lease {} expired at {}, but was to live until {lives_until} at least",
-            LeaseId::to_wire(Some(id)),
-            expired.unwrap_or(lives_until)
-        )
-    })
-}
-
-/// The lease that an entry is to grant or to revoke, and whether the entry may be a client's
-/// revocation: those name no grant.
-fn lease_of_entry(payload: &[u8]) -> Option<(LeaseId, bool)> {
-    if !matches!(payload.first(), Some(&(GRANT | REVOKE))) {
-        return None;
+impl Lifetime {
+    fn check(self, id: LeaseId, allowance: Nanos) -> Checked {
+        let Lifetime { lives_until, expired: Some(expired) } = self else { return Ok(()) };
+        ensure(expired + allowance >= lives_until, NAME, || {
+            let id = LeaseId::to_wire(Some(id));
+            format!("lease {id} expired at {expired}, but was to live until {lives_until} at least")
+        })
     }
-    let request = InternalRaftRequest::decode(payload).expect("a member applied it");
-    let granted = request.lease_grant.map(|grant| (grant.id, false));
-    let revoked = request.lease_revoke.map(|revoke| (revoke.id, revoke.grant.is_none()));
-    let (id, may_be_of_client) = granted.or(revoked)?;
-    Some((LeaseId::from_wire(id)?, may_be_of_client))
-}
-
-fn time(ttl: Ttl) -> Nanos {
-    Nanos::from_secs(ttl.0)
 }

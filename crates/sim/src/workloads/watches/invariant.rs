@@ -59,15 +59,17 @@ impl WatchPrefix {
                 _ => {}
             }
         }
+        if activity.watch_responses.is_empty() {
+            let may_advance = change.after.applied != change.before.applied;
+            return if may_advance { self.check_positions(member, node, truth) } else { Ok(()) };
+        }
+        // A step may apply several compactions, and answer between them.
+        let applied = change.before.applied.0..=change.after.applied.0;
+        let compacted: Vec<_> = applied.map(|at| model.state(LogIndex(at)).compacted).collect();
         for (stream, response) in &activity.watch_responses {
-            // A step may apply several compactions, and answer between them.
-            let applied = change.before.applied.0..=change.after.applied.0;
-            let compacted: Vec<_> = applied.map(|at| model.state(LogIndex(at)).compacted).collect();
             self.check_response(member, *stream, response, truth, &compacted)?;
         }
-        let is_news =
-            !activity.watch_responses.is_empty() || change.after.applied != change.before.applied;
-        if is_news { self.check_positions(member, node, truth) } else { Ok(()) }
+        self.check_positions(member, node, truth)
     }
 
     fn check_response(

@@ -41,6 +41,10 @@ impl Members {
         self.0[node / 64] >> (node % 64) & 1 == 1
     }
 
+    pub(crate) fn has(self, id: RaftId) -> bool {
+        node_of(id).is_some_and(|node| self.contains(node))
+    }
+
     #[must_use]
     pub(crate) fn with(mut self, node: usize) -> Members {
         self.0[node / 64] |= 1 << (node % 64);
@@ -75,12 +79,20 @@ impl Members {
         })
     }
 
+    pub(crate) fn ids(self) -> impl Iterator<Item = RaftId> {
+        self.nodes().map(|node| RaftId(node as u64 + 1))
+    }
+
     fn zip(self, other: Members, word: impl Fn(u64, u64) -> u64) -> Members {
         Members(std::array::from_fn(|index| word(self.0[index], other.0[index])))
     }
 
     fn count(self) -> u32 {
-        self.0.iter().map(|word| word.count_ones()).sum()
+        // Without the `popcnt` instruction, skipping the empty words pays.
+        match self.0 {
+            [word, 0, 0, 0] => word.count_ones(),
+            words => words.iter().map(|word| word.count_ones()).sum(),
+        }
     }
 
     /// Whether more than half of these members are in `some`.
@@ -89,10 +101,7 @@ impl Members {
     }
 
     fn of(ids: &[RaftId]) -> Members {
-        ids.iter().fold(Members::default(), |set, id| match node_of(*id) {
-            Some(node) => set.with(node),
-            None => set,
-        })
+        ids.iter().copied().filter_map(node_of).collect()
     }
 }
 
@@ -186,6 +195,13 @@ impl Group {
     /// All members whose vote counts.
     pub(crate) fn electorate(self) -> Members {
         self.voters.or(self.outgoing)
+    }
+
+    /// Whether the voters that `counts` accepts are a quorum.
+    pub(crate) fn has_quorum_where(self, counts: impl Fn(RaftId) -> bool) -> bool {
+        self.has_quorum(
+            self.electorate().ids().filter(|id| counts(*id)).filter_map(node_of).collect(),
+        )
     }
 
     /// Whether `some` are a quorum. An empty group has none.

@@ -1,0 +1,58 @@
+//! Extends a deadline that has passed, for as long as watchers or a hash make progress.
+
+use quorate_mvcc::Revision;
+
+use super::deadline::{Deadline, Progress};
+use super::system::Cluster;
+use crate::engine::{Nanos, World};
+use crate::exceptions::Exception;
+use crate::nodes::{ClusterNode, settings};
+
+/// How long watchers or a hash may make no progress.
+const MAX_STALL: Nanos = Nanos::from_secs(1);
+/// A hash takes a step every 20 ms. It may wait behind another one, and a compaction restarts it.
+const MAX_HASH_STEP_TIME: Nanos = Nanos::from_millis(80);
+
+#[derive(Default)]
+pub(super) struct SlowClients {
+    watch_positions: Progress<i64>,
+    hash_steps: Progress<u64>,
+}
+
+impl SlowClients {
+    /// Watchers make progress while they come closer to the revision `through`.
+    pub(super) fn wait_for_watchers(
+        &mut self,
+        world: &World<Cluster>,
+        through: Revision,
+        deadline: &mut Deadline,
+    ) {
+        let positions = world.view().running().filter_map(|(_, node)| match node {
+            ClusterNode::Watcher(watcher) => Some(watcher.position(through)),
+            _ => None,
+        });
+        if deadline.has_passed(world.now()) && !world.system().schedule.watchers.is_empty() {
+            let advanced = self.watch_positions.advanced_at(positions.sum(), world.now());
+            deadline.extend(Exception::SlowWatcher, advanced + MAX_STALL);
+        }
+    }
+
+    /// The operator's hash makes progress while a member takes steps for it. A hash that never ends
+    /// takes steps too, so the size of the largest store limits the extension.
+    pub(super) fn wait_for_hash(&mut self, world: &World<Cluster>, deadline: &mut Deadline) {
+        let operator = world.system().operator_in(&world.view());
+        if !deadline.has_passed(world.now()) || !operator.is_some_and(|it| it.wants_hash()) {
+            return;
+        }
+        let (mut taken, mut needed) = (0, 0);
+        for (id, node) in world.view().running() {
+            let Some(node) = node.as_member() else { continue };
+            let step_bytes = settings::config(&world.system().schedule, id, false, 0).upkeep_bytes;
+            taken += node.monitor.hash_steps();
+            needed = needed.max(node.member.store().taken_bytes() / step_bytes.max(1) as u64);
+        }
+        let advanced = self.hash_steps.advanced_at(taken, world.now());
+        let limit = deadline.planned + MAX_HASH_STEP_TIME * needed;
+        deadline.extend(Exception::SlowHash, limit.min(advanced + MAX_STALL));
+    }
+}

@@ -3,10 +3,10 @@
 //! A run goes through its [phases](crate::phase), and each phase after the faults has a
 //! [`deadline`]. Invariants check every step; the checker judges the history at the end.
 
-mod corruption;
+mod corruption_phase;
 mod deadline;
 mod liveness;
-mod quiet;
+mod quiet_phases;
 mod rewind;
 mod slow_clients;
 mod system;
@@ -107,8 +107,8 @@ fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<Failure
             return Ok(Some(liveness_failure(schedule, &missing)));
         }
         Cluster::check(world, invariants::Event::End)?;
-        let invariant = invariants::corruption_noticed::NAME;
-        let unnoticed = corruption::run(world, schedule)?;
+        let invariant = invariants::store::corruption_alarm::NAME;
+        let unnoticed = corruption_phase::run(world, schedule)?;
         Ok(unnoticed.map(|message| from_violation(Violation { invariant, message })))
     })
 }

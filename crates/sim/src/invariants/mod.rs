@@ -4,53 +4,27 @@
 //! They look only at a step's changes; full scans come at the end of a run. Those that hold for any
 //! Raft are in [`consensus`](crate::consensus). The number in a file's header is that of
 //! `docs/internals/specification.md`.
+//!
+//! `reference_model` compares members with the model. `raft`, `membership`, `reads`, `store` and
+//! `disk` group the other invariants by subject. Those of leases, locks and watches lie beside
+//! their workloads. `fault_model` says which faults may strike.
 
-mod acknowledged_is_durable;
-mod any_raft;
-mod as_documented;
-mod bounded_steps;
-mod candidate_term_not_in_log;
-mod comes_back;
-mod committed_is_durable;
-mod configuration_from_log;
-pub(crate) mod corruption_noticed;
-mod damage;
-mod drills;
+mod disk;
 pub(crate) mod fault_model;
-mod finds_rot;
-pub(crate) mod frees_space;
-mod fresh_ids;
 mod interface;
-mod keeps_history;
-mod keeps_quorum;
-mod lease_exclusion;
-mod lost_disk;
-mod message_term;
-mod monotonic_match;
-mod more_up_to_date;
-mod no_disjoint_quorums;
+mod membership;
 #[path = "../workloads/leases/invariant.rs"]
 mod no_early_expiry;
-mod one_pending_configuration;
 #[path = "../workloads/locks/invariant.rs"]
 mod place_kept;
-mod promoted_in_step;
-mod quorum_log;
-mod read_safety;
-mod reads_confirmed;
-mod repairs_alone;
-mod revision_monotonic;
-mod rot_repaired;
+mod raft;
+mod reads;
+mod reference_model;
 mod shadow;
-mod snapshot_consistent;
-mod specification;
-mod starts_again;
-mod stops_for_its_disk;
-mod stores_agree;
+pub(crate) mod store;
 mod time_bounds;
 #[path = "../workloads/watches/invariant.rs"]
 mod watch_prefix;
-mod within_limits;
 
 #[cfg(test)]
 mod tests;
@@ -63,6 +37,7 @@ use quorate_mvcc::RangeRequest;
 use quorate_raft::Role;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 
+use self::{disk::*, membership::*, raft::*, reads::*, store::*};
 use crate::consensus::{
     Judge, Violation, commit_current_term, committed_append_only, election_safety, ensure,
     leader_append_only, leader_completeness, log_matching, monotonic_log, monotonic_term_and_vote,
@@ -89,41 +64,41 @@ macro_rules! invariants {
     };
 }
 
-// The first violation names the failure, so the general `specification` follows the special ones.
+// The first violation names the failure, so the general `follows_specification` follows the special ones.
 invariants! { |schedule, members|
-    stops_for_its_disk => stops_for_its_disk::check;
-    message_term => message_term::check;
+    halt_reasons => halt_reasons::check;
+    message_term_is_durable => message_term_is_durable::check;
     election_safety, leader_append_only, log_matching, leader_completeness, state_machine_safety,
         committed_append_only, monotonic_term_and_vote, monotonic_log, commit_current_term
         => Judge::new(members);
     candidate_term_not_in_log => candidate_term_not_in_log::check;
-    more_up_to_date => more_up_to_date::check;
-    monotonic_match => monotonic_match::MonotonicMatch::new(members);
+    candidate_up_to_date => candidate_up_to_date::check;
+    monotonic_match_index => monotonic_match_index::MonotonicMatch::new(members);
     committed_is_durable => committed_is_durable::check;
     configuration_from_log => configuration_from_log::ConfigurationFromLog::new(members);
     one_pending_configuration => one_pending_configuration::check;
-    promoted_in_step => promoted_in_step::check;
+    learner_promotion => learner_promotion::check;
     snapshot_consistent => snapshot_consistent::SnapshotConsistent;
-    quorum_log => quorum_log::QuorumLog;
+    quorum_has_committed => quorum_has_committed::QuorumLog;
     no_disjoint_quorums => no_disjoint_quorums::NoDisjointQuorums;
     rot_repaired => rot_repaired::RotRepaired::new(members);
-    starts_again => starts_again::StartsAgain;
-    stores_agree, comes_back, finds_rot, repairs_alone, corruption_noticed
+    starts_after_faults => starts_after_faults::StartsAgain;
+    stores_agree, restart_preserves_state, scrubber_finds_rot, sole_member_repairs, corruption_alarm
         => stores_agree::StoresAgree::default();
-    read_safety => read_safety::check;
-    fresh_ids => fresh_ids::FreshIds::default();
+    no_stale_reads => no_stale_reads::check;
+    fresh_request_ids => fresh_request_ids::FreshIds::default();
     acknowledged_is_durable => acknowledged_is_durable::check;
     revision_monotonic => revision_monotonic::RevisionMonotonic::new(members);
-    within_limits => within_limits::WithinLimits::new(members, schedule.cluster.limits.clone());
-    keeps_history => keeps_history::KeepsHistory::new(schedule.history_kept());
+    inflight_limits => inflight_limits::WithinLimits::new(members, schedule.cluster.limits.clone());
+    history_retention => history_retention::KeepsHistory::new(schedule.history_kept());
     lease_exclusion => lease_exclusion::LeaseExclusion::default();
-    as_documented, no_early_expiry, watch_prefix => as_documented::AsDocumented::new(schedule);
+    reference_model, no_early_expiry, watch_prefix => reference_model::AsDocumented::new(schedule);
     place_kept => place_kept::PlaceKept;
-    keeps_quorum, reads_confirmed => keeps_quorum::KeepsQuorum::new(members);
-    specification => specification::Specification::default();
-    bounded_steps => bounded_steps::BoundedSteps::new(schedule);
+    removal_keeps_quorum, read_index_confirmed => removal_keeps_quorum::KeepsQuorum::new(members);
+    follows_specification => follows_specification::Specification::default();
+    bounded_step_work => bounded_step_work::BoundedSteps::new(schedule);
     time_bounds => time_bounds::TimeBounds;
-    lost_disk => lost_disk::LostDisk::new(NoiseSeed(schedule.noise_seed.0));
+    refuses_lost_disk => refuses_lost_disk::LostDisk::new(NoiseSeed(schedule.noise_seed.0));
 }
 
 /// The statement of an invariant, in one sentence.
@@ -137,7 +112,7 @@ pub(crate) struct Invariants {
     pub(crate) shadow: ShadowCluster,
     /// The run raises some events between steps, while it has borrowed the world.
     all: RefCell<Box<dyn Invariant>>,
-    drills: drills::Drills,
+    drills: recovery_drills::Drills,
     schedule: Arc<Schedule>,
 }
 
@@ -153,7 +128,7 @@ impl Invariants {
     pub(crate) fn new(schedule: Arc<Schedule>) -> Invariants {
         let members = schedule.cluster.member_nodes() as usize;
         let seed = NoiseSeed(schedule.noise_seed.0);
-        let drills = drills::Drills::new(members, schedule.phases.drills, seed);
+        let drills = recovery_drills::Drills::new(members, schedule.phases.drills, seed);
         let all = RefCell::new(all(&schedule, members));
         Invariants { shadow: ShadowCluster::new(members), all, drills, schedule }
     }

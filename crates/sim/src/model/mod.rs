@@ -6,10 +6,10 @@
 
 mod auth;
 mod keys;
-mod kinds;
 mod leases;
 mod members;
 mod permissions;
+mod request_kinds;
 #[cfg(test)]
 mod tests;
 pub(crate) mod validation;
@@ -29,7 +29,7 @@ use quorate_mvcc::{
 use quorate_raft::{Configuration, LogIndex};
 
 pub(crate) use keys::contains;
-pub(crate) use kinds::{Kind, Part, Route, any_part, needs_space};
+pub(crate) use request_kinds::{Kind, Part, Route, any_part, needs_space};
 
 /// A response, or the reason for a refusal.
 pub(crate) type Outcome = Result<ResponseBody, Error>;

@@ -8,7 +8,7 @@ use quorate_raft::LogIndex;
 
 use super::auth::{Auth, ROOT};
 use super::keys::contains;
-use super::kinds::{Part, any_part, needs_space};
+use super::request_kinds::{Part, any_part, needs_space};
 use super::{Model, require};
 
 impl Model {

@@ -5,7 +5,7 @@ use quorate_member::{Error, LeaseRequest, MembersRequest, Request};
 use quorate_mvcc::{CompareTarget, Error as StoreError, RequestOp, TxnRequest};
 
 use super::keys::contains;
-use super::kinds::{Part, any_part, operations};
+use super::request_kinds::{Part, any_part, operations};
 use super::require;
 
 /// etcd's default limit on the operations of a transaction.

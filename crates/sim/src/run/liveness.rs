@@ -12,7 +12,7 @@ use serde_json::json;
 use super::deadline::Deadline;
 use super::slow_clients::SlowClients;
 use super::system::Cluster;
-use super::{Waited, quiet};
+use super::{Waited, quiet_phases};
 use crate::engine::{Nanos, NodeId, World};
 use crate::exceptions::Exception;
 use crate::nodes::settings::attributes;
@@ -38,7 +38,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
     absent.iter().try_for_each(|node| world.keep_down(*node))?;
     heal(world, &absent);
     if schedule.phases.quiet
-        && let Some(missing) = quiet::come_to_rest(world, schedule)?
+        && let Some(missing) = quiet_phases::come_to_rest(world, schedule)?
     {
         return Ok(Some(format!("and without a write, {missing}")));
     }

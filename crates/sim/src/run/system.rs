@@ -12,7 +12,7 @@ use quorate_vfs::DiskPath;
 use serde_json::{Map, Value};
 
 use super::Stopped;
-use super::corruption;
+use super::corruption_phase;
 use super::rewind::Rewound;
 use crate::consensus::Violation;
 use crate::engine::{
@@ -275,7 +275,7 @@ impl System for Cluster {
         io: &mut Io<'_, Message>,
     ) {
         if self.altered == Some(io.node()) {
-            corruption::alter(&mut input);
+            corruption_phase::alter(&mut input);
         }
         match node {
             ClusterNode::Member(member) => {

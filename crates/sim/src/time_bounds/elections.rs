@@ -9,7 +9,7 @@ use quorate_member::{Member, Timer};
 use quorate_raft::{Body, LogIndex, Message, NodeId, Role, Term};
 
 use super::clock::{Clock, Instant};
-use super::messages::{Kind, Messages, takes_messages, voters};
+use super::expected_messages::{Kind, Messages, takes_messages, voters};
 use super::promises::Promise;
 use crate::consensus::quorum::Group;
 

@@ -7,8 +7,8 @@
 
 mod clock;
 mod elections;
+mod expected_messages;
 mod expiry;
-mod messages;
 mod promises;
 mod replication;
 mod requests;
@@ -27,7 +27,7 @@ pub(crate) use self::promises::Settings;
 #[derive(Debug)]
 pub(crate) struct Monitor {
     clock: Clock,
-    messages: messages::Messages,
+    messages: expected_messages::Messages,
     elections: elections::Elections,
     replication: replication::Replication,
     requests: requests::Requests,
@@ -48,7 +48,7 @@ impl Monitor {
     pub(crate) fn new(settings: Settings, now: Time) -> Monitor {
         Monitor {
             clock: Clock::new(settings, now),
-            messages: messages::Messages::default(),
+            messages: expected_messages::Messages::default(),
             elections: elections::Elections::default(),
             replication: replication::Replication::default(),
             requests: requests::Requests::default(),

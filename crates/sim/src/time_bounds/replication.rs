@@ -6,7 +6,7 @@ use quorate_member::{Input, Member, PeerMessage, StoreMessage, Timer};
 use quorate_raft::{AppendOutcome, Body, LogIndex, Message, NodeId, ProgressState, Role};
 
 use super::clock::{Clock, Instant};
-use super::messages::{Kind, Messages, takes_messages};
+use super::expected_messages::{Kind, Messages, takes_messages};
 use super::promises::Promise;
 use crate::consensus::quorum::Group;
 

@@ -2,10 +2,11 @@
 
 use quorate_raft::{LogIndex, Progress, Role, Term};
 
-use super::super::comes_back::{self, Known};
-use super::super::monotonic_match::{self, MonotonicMatch};
-use super::super::{acknowledged_is_durable, committed_is_durable, quorum_log};
 use super::*;
+use crate::invariants::disk::acknowledged_is_durable;
+use crate::invariants::disk::restart_preserves_state::{self, Known};
+use crate::invariants::raft::monotonic_match_index::{self, MonotonicMatch};
+use crate::invariants::raft::{committed_is_durable, quorum_has_committed};
 
 /// A step of n0, which leads a term and takes n1 to hold its log up to `matched`.
 fn leads(shadow: &ShadowCluster, term: u64, matched: u64, next: u64) -> Made {
@@ -22,11 +23,11 @@ fn monotonic_match_reports_a_match_that_goes_back_within_a_term() {
     let mut invariant = MonotonicMatch::new(3);
     assert_eq!(invariant.check(&leads(&shadow, 1, 2, 3).change(), &shadow), Ok(()));
     let back = invariant.check(&leads(&shadow, 1, 1, 3).change(), &shadow);
-    assert_reports(back, monotonic_match::NAME, "n1 at match 1 after 2");
+    assert_reports(back, monotonic_match_index::NAME, "n1 at match 1 after 2");
     let another = invariant.check(&leads(&shadow, 2, 0, 3).change(), &shadow);
     assert_eq!(another, Ok(()), "a new term begins knowing nothing");
     let past_next = invariant.check(&leads(&shadow, 2, 2, 2).change(), &shadow);
-    assert_reports(past_next, monotonic_match::NAME, "match 2 and next 2");
+    assert_reports(past_next, monotonic_match_index::NAME, "match 2 and next 2");
 }
 
 #[test]
@@ -37,8 +38,16 @@ fn monotonic_match_reports_a_leader_that_counts_entries_that_are_not_durable() {
         MonotonicMatch::new(3).check(&leads(shadow, 1, matched, 4).change(), shadow)
     };
     assert_eq!(relies(&shadow, 1), Ok(()));
-    assert_reports(relies(&shadow, 2), monotonic_match::NAME, "up to 2, which is not on its disk");
-    assert_reports(relies(&shadow, 3), monotonic_match::NAME, "up to 3, which is not on its disk");
+    assert_reports(
+        relies(&shadow, 2),
+        monotonic_match_index::NAME,
+        "up to 2, which is not on its disk",
+    );
+    assert_reports(
+        relies(&shadow, 3),
+        monotonic_match_index::NAME,
+        "up to 3, which is not on its disk",
+    );
     shadow.members[1].durable_hard.term = Term(2);
     assert_eq!(relies(&shadow, 2), Ok(()), "a later leader may have overwritten it");
 }
@@ -54,8 +63,8 @@ fn monotonic_match_reports_a_follower_that_acknowledges_entries_that_are_not_dur
     };
     assert_eq!(accepts(2, 1), Ok(()));
     assert_eq!(accepts(2, 0), Ok(()), "nothing is everywhere");
-    assert_reports(accepts(2, 2), monotonic_match::NAME, "up to 2 in term 2");
-    assert_reports(accepts(2, 3), monotonic_match::NAME, "up to 3 in term 2");
+    assert_reports(accepts(2, 2), monotonic_match_index::NAME, "up to 2 in term 2");
+    assert_reports(accepts(2, 3), monotonic_match_index::NAME, "up to 3 in term 2");
     assert_eq!(accepts(1, 2), Ok(()), "it speaks of an older term's log");
 }
 
@@ -64,12 +73,24 @@ fn quorum_log_reports_a_quorum_that_could_elect_a_leader_without_a_committed_ent
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1]]);
     shadow.committed = log(&[1, 1]);
     shadow.members[0].state.commit = LogIndex(2);
-    assert_eq!(quorum_log::check_all(&shadow), Ok(()), "each majority has one of the two");
+    assert_eq!(
+        quorum_has_committed::check_all(&shadow),
+        Ok(()),
+        "each majority has one of the two"
+    );
     shadow.members[1].durable.pop();
-    assert_eq!(quorum_log::check_all(&shadow), Ok(()), "it runs, and has the entry in memory");
+    assert_eq!(
+        quorum_has_committed::check_all(&shadow),
+        Ok(()),
+        "it runs, and has the entry in memory"
+    );
     shadow.crash(1);
-    let lacking = quorum_log::check_all(&shadow);
-    assert_reports(lacking, quorum_log::NAME, "[n1 n2] are a quorum of n0 n1 n2 and lack entry 2");
+    let lacking = quorum_has_committed::check_all(&shadow);
+    assert_reports(
+        lacking,
+        quorum_has_committed::NAME,
+        "[n1 n2] are a quorum of n0 n1 n2 and lack entry 2",
+    );
 }
 
 #[test]
@@ -183,17 +204,26 @@ fn comes_back_reports_state_that_a_restart_would_change() {
         last: (LogIndex(7), Term(3)),
         files: ["member/store/2".to_owned()].into(),
     };
-    let compare = |then: &Known, is_alone| comes_back::compare(NodeId(0), &now, then, is_alone);
+    let compare =
+        |then: &Known, is_alone| restart_preserves_state::compare(NodeId(0), &now, then, is_alone);
     assert_eq!(compare(&now, false), Ok(()));
     let elected = Known { ballot: (Term(4), Some(raft_id(0))), ..now.clone() };
     assert_eq!(compare(&elected, true), Ok(()), "a single voter elects itself");
-    assert_reports(compare(&elected, false), comes_back::NAME, "has the term and vote");
+    assert_reports(
+        compare(&elected, false),
+        restart_preserves_state::NAME,
+        "has the term and vote",
+    );
     let longer = Known { last: (LogIndex(8), Term(3)), ..now.clone() };
-    assert_reports(compare(&longer, false), comes_back::NAME, "the log of n0 ends with");
+    assert_reports(
+        compare(&longer, false),
+        restart_preserves_state::NAME,
+        "the log of n0 ends with",
+    );
     let tidier = Known { files: Default::default(), ..now.clone() };
     assert_reports(
         compare(&tidier, false),
-        comes_back::NAME,
+        restart_preserves_state::NAME,
         "would remove at a restart: member/store/2",
     );
 }

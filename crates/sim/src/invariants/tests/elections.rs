@@ -2,8 +2,10 @@
 
 use quorate_raft::{LogIndex, Role, Term};
 
-use super::super::{candidate_term_not_in_log, message_term, more_up_to_date};
 use super::*;
+use crate::invariants::raft::{
+    candidate_term_not_in_log, candidate_up_to_date, message_term_is_durable,
+};
 
 #[test]
 fn more_up_to_date_reports_a_vote_for_a_candidate_that_lacks_a_committed_entry() {
@@ -18,17 +20,17 @@ fn more_up_to_date_reports_a_vote_for_a_candidate_that_lacks_a_committed_entry()
         made.after.vote = Some(raft_id(candidate));
         made
     };
-    assert_eq!(more_up_to_date::check(&votes(2).change(), &shadow), Ok(()));
-    let lacking = more_up_to_date::check(&votes(1).change(), &shadow);
-    assert_reports(lacking, more_up_to_date::NAME, "for n1, which lacks entry 2");
+    assert_eq!(candidate_up_to_date::check(&votes(2).change(), &shadow), Ok(()));
+    let lacking = candidate_up_to_date::check(&votes(1).change(), &shadow);
+    assert_reports(lacking, candidate_up_to_date::NAME, "for n1, which lacks entry 2");
     let mut uncommitted = votes(1);
     uncommitted.after.commit = LogIndex(1);
-    assert_eq!(more_up_to_date::check(&uncommitted.change(), &shadow), Ok(()));
+    assert_eq!(candidate_up_to_date::check(&uncommitted.change(), &shadow), Ok(()));
     let late = votes(1);
     let mut moved_on = super::shadow(&[&[1, 1], &[1], &[1, 1, 1]]);
     moved_on.members[1].state.term = Term(3);
     assert_eq!(
-        more_up_to_date::check(&late.change(), &moved_on),
+        candidate_up_to_date::check(&late.change(), &moved_on),
         Ok(()),
         "it stands in another term by now, and its log may be another"
     );
@@ -39,16 +41,20 @@ fn message_term_reports_a_message_or_answer_whose_term_is_not_durable() {
     let shadow = shadow(&[&[2], &[2], &[2]]);
     let mut sends = Made::idle(&shadow, 0);
     sends.activity.sent_term = Term(2);
-    assert_eq!(message_term::check(&sends.change(), &shadow), Ok(()));
+    assert_eq!(message_term_is_durable::check(&sends.change(), &shadow), Ok(()));
     sends.activity.sent_term = Term(3);
-    let sent = message_term::check(&sends.change(), &shadow);
-    assert_reports(sent, message_term::NAME, "a message of term 3, but 2 is on its disk");
+    let sent = message_term_is_durable::check(&sends.change(), &shadow);
+    assert_reports(
+        sent,
+        message_term_is_durable::NAME,
+        "a message of term 3, but 2 is on its disk",
+    );
     let mut answers = Made::idle(&shadow, 0);
     answers.activity.answers.push(answer(RequestKind::Write, 2, 5, 1));
-    assert_eq!(message_term::check(&answers.change(), &shadow), Ok(()));
+    assert_eq!(message_term_is_durable::check(&answers.change(), &shadow), Ok(()));
     answers.activity.answers.push(answer(RequestKind::SerializableRead, 3, 5, 1));
-    let told = message_term::check(&answers.change(), &shadow);
-    assert_reports(told, message_term::NAME, "told a client of term 3");
+    let told = message_term_is_durable::check(&answers.change(), &shadow);
+    assert_reports(told, message_term_is_durable::NAME, "told a client of term 3");
 }
 
 #[test]

@@ -2,14 +2,13 @@
 
 use quorate_raft::{LogIndex, Progress, Role, Term};
 
-use super::super::configuration_from_log::{self, ConfigurationFromLog};
-use super::super::monotonic_match::MonotonicMatch;
-use super::super::no_disjoint_quorums;
-use super::super::{
-    any_raft, committed_is_durable, monotonic_term_and_vote, one_pending_configuration,
-    promoted_in_step,
-};
 use super::*;
+use crate::invariants::membership::configuration_from_log::{self, ConfigurationFromLog};
+use crate::invariants::membership::no_disjoint_quorums;
+use crate::invariants::membership::{learner_promotion, one_pending_configuration};
+use crate::invariants::monotonic_term_and_vote;
+use crate::invariants::raft::monotonic_match_index::MonotonicMatch;
+use crate::invariants::raft::{committed_is_durable, generic_safety};
 
 /// A joint group, in which two majorities have to agree.
 fn joint(incoming: &[u32], outgoing: &[u32]) -> Configuration {
@@ -100,9 +99,9 @@ fn promoted_in_step_reports_a_vote_for_a_learner_that_lacks_much_of_the_log() {
     let mut promotes = changes(&mut shadow, 10, &voters(&[0, 1, 2, 3]));
     (promotes.before.role, promotes.group_before) = (Role::Leader, before);
     let check =
-        |made: &Made, shadow: &ShadowCluster| promoted_in_step::check(&made.change(), shadow);
+        |made: &Made, shadow: &ShadowCluster| learner_promotion::check(&made.change(), shadow);
     let early = check(&promotes, &shadow);
-    assert_reports(early, promoted_in_step::NAME, "n0 gives n3 a vote, which has 7 of its 10");
+    assert_reports(early, learner_promotion::NAME, "n0 gives n3 a vote, which has 7 of its 10");
     shadow.members[3].durable = log(&[2; 8]);
     assert_eq!(check(&promotes, &shadow), Ok(()), "that is most of it");
     shadow.members[3].durable.clear();
@@ -233,12 +232,12 @@ fn a_disk_is_not_replaced_while_a_leader_counts_on_its_entries() {
 fn monotonic_term_and_vote_reports_an_empty_disk_at_a_member_of_the_group() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     shadow.committed = shadow.members[0].log.clone();
-    let member = any_raft::check_replacement(&shadow, 2);
+    let member = generic_safety::check_replacement(&shadow, 2);
     assert_reports(member, monotonic_term_and_vote::NAME, "n2 gets an empty disk");
     change_group(&mut shadow, 0, 1, &voters(&[0, 1]));
     shadow.committed = shadow.members[0].log.clone();
-    assert_eq!(any_raft::check_replacement(&shadow, 2), Ok(()), "it was removed");
-    let removed = any_raft::check_replacement(&shadow, 1);
+    assert_eq!(generic_safety::check_replacement(&shadow, 2), Ok(()), "it was removed");
+    let removed = generic_safety::check_replacement(&shadow, 1);
     assert_reports(removed, monotonic_term_and_vote::NAME, "the group n0 n1 of entry 3");
 }
 
@@ -268,7 +267,7 @@ fn monotonic_match_begins_anew_when_a_member_is_added_again() {
     assert_eq!(anew, Ok(()), "its match went back, as its disk did");
     let with_both = leads(&shadow, &[(1, 2), (2, 2)]);
     let kept = invariant.check(&with_both.change(), &shadow);
-    let name = super::super::monotonic_match::NAME;
+    let name = super::super::monotonic_match_index::NAME;
     assert_reports(kept, name, "counts on n2 up to 2, which is not on its disk");
     assert_eq!(invariant.check(&with_both.change(), &shadow), Ok(()), "it was reported");
     invariant.forget(2);

@@ -3,16 +3,16 @@
 //! The tests make up shadow and steps, since correct members never break an invariant. The canaries
 //! show that members with a mistake do.
 
-mod clients;
-mod damage;
+mod disk_damage;
 mod durability;
 mod elections;
-mod history;
-mod limits;
-mod lone;
+mod history_retention;
+mod inflight_limits;
 mod membership;
 mod quorums;
+mod responses_and_stores;
 mod snapshots;
+mod sole_member;
 
 use quorate_member::ClusterState;
 use quorate_mvcc::Revision;
@@ -20,7 +20,7 @@ use quorate_raft::{
     Configuration, HardState, LogIndex, NodeId as RaftId, Progress, Role, Snapshot, Term,
 };
 
-pub(super) use self::lone::lone_member;
+pub(super) use self::sole_member::lone_member;
 use super::shadow::{Change, FOUNDING, Recovered, ShadowCluster, State, StoreState};
 use super::{Invariant, Violation, statement};
 use crate::consensus::quorum::Group;

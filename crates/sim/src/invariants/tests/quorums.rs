@@ -2,10 +2,10 @@
 
 use quorate_raft::{ReadId, Role, Term};
 
-use super::super::keeps_quorum;
-use super::super::reads_confirmed::{self, ReadsConfirmed};
 use super::{Made, assert_reports, shadow, voters};
 use crate::consensus::quorum::{Group, Members};
+use crate::invariants::membership::removal_keeps_quorum;
+use crate::invariants::reads::read_index_confirmed::{self, ReadsConfirmed};
 use crate::nodes::Confirmation::{Heartbeat, HeartbeatReply, ReadIndex, ReadIndexReply};
 
 fn leader() -> Made {
@@ -29,8 +29,8 @@ fn only_answers_to_later_heartbeats_of_this_term_confirm_a_read() {
         ReadsConfirmed::new(3).check(&made.change(), [Group::of(&made.configuration); 2])
     };
     assert_eq!(check(2, 2), Ok(()));
-    assert_reports(check(2, 1), reads_confirmed::NAME, "only [n0] have confirmed");
-    assert_reports(check(1, 2), reads_confirmed::NAME, "only [n0] have confirmed");
+    assert_reports(check(2, 1), read_index_confirmed::NAME, "only [n0] have confirmed");
+    assert_reports(check(1, 2), read_index_confirmed::NAME, "only [n0] have confirmed");
 }
 
 #[test]
@@ -38,10 +38,10 @@ fn a_live_voter_is_removed_only_if_a_quorum_is_left() {
     let check = |heard: &[usize]| {
         let heard: Members = heard.iter().copied().collect();
         let groups = [voters(&[0, 1, 2]), voters(&[0, 1])].map(|group| Group::of(&group));
-        keeps_quorum::check(&leader().change(), groups, heard, heard)
+        removal_keeps_quorum::check(&leader().change(), groups, heard, heard)
     };
     assert_eq!(check(&[1, 2]), Ok(()));
     assert_eq!(check(&[1]), Ok(()));
     assert_eq!(check(&[]), Ok(()), "the removed member is missing anyway");
-    assert_reports(check(&[2]), keeps_quorum::NAME, "takes the vote from [n2]");
+    assert_reports(check(&[2]), removal_keeps_quorum::NAME, "takes the vote from [n2]");
 }

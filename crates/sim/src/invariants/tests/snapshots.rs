@@ -5,9 +5,9 @@ use quorate_mvcc::{PutRequest, Store};
 use quorate_raft::{HardState, Log, LogIndex, Options, Raft, Restored, Role, Snapshot, Term};
 use quorate_vfs::MemDisk;
 
-use super::super::lease_exclusion::{self, LeaseExclusion};
-use super::super::snapshot_consistent;
 use super::*;
+use crate::invariants::raft::snapshot_consistent;
+use crate::invariants::reads::lease_exclusion::{self, LeaseExclusion};
 
 fn snapshot(index: u64, term: u64, nodes: &[u32]) -> Snapshot {
     Snapshot { index: LogIndex(index), term: Term(term), configuration: voters(nodes) }

@@ -1,0 +1,62 @@
+//! KeepsQuorum: a leader removes or demotes no live voter if the other live voters would be no
+//! quorum (etcd's strict reconfiguration check).
+//!
+//! The cluster would stall until a missing member returns. In a run they all return, so clients
+//! would see only a pause.
+
+use crate::consensus::quorum::{Group, Members};
+use crate::invariants::reads::read_index_confirmed::ReadsConfirmed;
+use crate::invariants::shadow::Change;
+use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
+use crate::nodes::to_node;
+
+pub(crate) const NAME: &str = "KeepsQuorum";
+pub(crate) const STATEMENT: &str = "a leader removes no live voter without which it has no quorum";
+
+/// Also runs `ReadsConfirmed`, which tracks the followers that answer heartbeats.
+pub(crate) struct KeepsQuorum(ReadsConfirmed);
+
+impl KeepsQuorum {
+    pub(crate) fn new(members: usize) -> KeepsQuorum {
+        KeepsQuorum(ReadsConfirmed::new(members))
+    }
+}
+
+impl Invariant for KeepsQuorum {
+    #[inline]
+    fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
+        let (KeepsQuorum(reads), change) = (self, step.change);
+        let is_idle = change.leads_on() && change.activity.confirmations.is_empty();
+        if is_idle || !is_leader(change.after.role) {
+            return Ok(());
+        }
+        let groups = [change.group_before, change.group].map(|id| run.shadow.groups.get(id).group);
+        if change.group != change.group_before {
+            let heard = step.node.monitor.heard().map(|peer| to_node(peer).index()).collect();
+            check(change, groups, reads.live(change.member), heard)?;
+        }
+        reads.check(change, groups)
+    }
+}
+
+/// `live` have just answered the leader. The leader must consider all but `heard` unreachable.
+pub(crate) fn check(
+    change: &Change<'_>,
+    [before, after]: [Group; 2],
+    live: Members,
+    heard: Members,
+) -> Checked {
+    // The rule does not apply to joint changes: the operator is trusted with them.
+    if !is_leader(change.before.role)
+        || !is_leader(change.after.role)
+        || before.is_joint()
+        || after.is_joint()
+    {
+        return Ok(());
+    }
+    let leader = change.member;
+    let gone = before.voters.without(after.voters).and(live.with(leader));
+    ensure(gone.is_empty() || after.has_quorum(heard.with(leader)), NAME, || {
+        format!("n{leader} takes the vote from [{gone}], though it hears no quorum of {after}")
+    })
+}

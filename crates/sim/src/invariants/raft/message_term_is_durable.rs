@@ -1,0 +1,20 @@
+//! Invariant 12: A message's term is on its sender's disk, since a member that forgot its term
+//! could lead or vote in it twice. So is the term in a response, which must never decrease.
+
+use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::{Checked, ensure};
+
+pub(crate) const NAME: &str = "MessageTerm";
+pub(crate) const STATEMENT: &str = "the term of a message or an answer is on its sender's disk";
+
+pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+    let durable = shadow.members[change.member].durable_hard.term;
+    let sent = change.activity.sent_term;
+    ensure(sent <= durable, NAME, || {
+        format!("n{} sent a message of term {sent}, but {durable} is on its disk", change.member)
+    })?;
+    let told = change.activity.answers.iter().map(|answer| answer.term).max().unwrap_or_default();
+    ensure(told <= durable, NAME, || {
+        format!("n{} told a client of term {told}, but {durable} is on its disk", change.member)
+    })
+}

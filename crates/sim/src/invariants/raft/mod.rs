@@ -1,0 +1,12 @@
+//! Invariants of elections and log replication.
+
+pub(super) mod candidate_term_not_in_log;
+pub(super) mod candidate_up_to_date;
+pub(super) mod committed_is_durable;
+pub(super) mod follows_specification;
+pub(super) mod generic_safety;
+pub(super) mod inflight_limits;
+pub(super) mod message_term_is_durable;
+pub(super) mod monotonic_match_index;
+pub(super) mod quorum_has_committed;
+pub(super) mod snapshot_consistent;

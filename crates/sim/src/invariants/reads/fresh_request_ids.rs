@@ -1,0 +1,49 @@
+//! FreshIds: a restarted member does not reuse the id of an earlier request to a peer.
+//!
+//! A delayed response to the old request would pass for the response to the new one. Runs rarely
+//! produce that coincidence, but a reused id shows at every restart.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::{Checked, Invariant, ensure};
+use crate::schedule::MessageKind;
+
+pub(crate) const NAME: &str = "FreshIds";
+pub(crate) const STATEMENT: &str =
+    "a restarted member asks nothing under a number that it has used before";
+
+/// The ids that each member has used for each kind of request. They count up between restarts.
+#[derive(Debug, Default)]
+pub(crate) struct FreshIds(BTreeMap<(usize, MessageKind), Used>);
+
+#[derive(Debug, Default)]
+struct Used {
+    earlier: Vec<RangeInclusive<u64>>,
+    now: Option<RangeInclusive<u64>>,
+}
+
+impl Invariant for FreshIds {
+    #[inline]
+    fn check(&mut self, change: &Change<'_>, _: &ShadowCluster) -> Checked {
+        let member = change.member;
+        if change.booted {
+            for (_, used) in self.0.iter_mut().filter(|((of, _), _)| *of == member) {
+                used.earlier.extend(used.now.take());
+            }
+        }
+        for &(kind, id) in &change.activity.peer_requests {
+            let Used { earlier, now } = self.0.entry((member, kind)).or_default();
+            ensure(!earlier.iter().any(|ids| ids.contains(&id)), NAME, || {
+                format!(
+                    "n{member} sends a {} with the number {id}, as it did before a restart",
+                    kind.name()
+                )
+            })?;
+            let (first, last) = now.take().map_or((id, id), RangeInclusive::into_inner);
+            *now = Some(first.min(id)..=last.max(id));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,79 @@
+//! Part of Liveness: a member at rest has freed the space that it no longer needs.
+//!
+//! A store that leaks space still answers every request, so no other check notices. The sizes come
+//! from the files and from the readable history, not from the member's own accounting.
+
+use quorate_member::Member;
+use quorate_mvcc::{Change, HistoryReader};
+use quorate_vfs::{MemDisk, ReadDisk};
+use quorate_wal::inspect;
+use quorate_wal::snap::{self, SnapshotId};
+
+use crate::engine::FileKind;
+use crate::invariants::files;
+use crate::nodes::{directory, is_set_aside, store_segment_bytes};
+
+/// The bytes of a record beside its value and two copies of its key.
+const MAX_RECORD_OVERHEAD: usize = 64;
+/// A member keeps two snapshots, in case the newer one is damaged.
+const MAX_SNAPSHOTS: usize = 2;
+/// The allowed ratio of the store's files to its live data (`docs/limits.md`).
+const MAX_AMPLIFICATION: u64 = 3;
+/// The number of newly opened segments, which do not count.
+const NEW_FILES: u64 = 2;
+/// How much of the history is read in one step.
+const READ_BYTES: usize = 1 << 20;
+
+/// Describes space that the member has failed to free, if there is any.
+pub(crate) fn kept_in_vain(
+    member: &Member,
+    disk: &MemDisk,
+    wal_segment_bytes: u64,
+) -> Option<String> {
+    snapshots_and_log(disk).or_else(|| store(member, disk, store_segment_bytes(wal_segment_bytes)))
+}
+
+/// Looks for snapshots before the last two, and for segments of the log that only those need.
+fn snapshots_and_log(disk: &MemDisk) -> Option<String> {
+    let files = files(disk, &[FileKind::Snapshot]).filter(|file| !is_set_aside(file)).count();
+    if files > MAX_SNAPSHOTS {
+        return Some(format!("{files} files of snapshots, of which it needs two"));
+    }
+    let dir = directory(FileKind::Snapshot);
+    let snapshots = snap::later_than(disk, &dir, SnapshotId::BEGINNING).ok()?;
+    let [_, SnapshotId { index: older, .. }] = snapshots[..] else { return None };
+    let (segments, _) = inspect::segments(disk, &directory(FileKind::Log)).ok()?;
+    let needed = segments.iter().rposition(|segment| segment.first_index <= older)?;
+    (needed > 0).then(|| {
+        let file = segments[0].file.name();
+        format!("the file {file} of its log, though its older snapshot is of entry {older}")
+    })
+}
+
+/// Compares the size of the store's files with that of its readable history.
+fn store(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<String> {
+    let in_use = files(disk, &[FileKind::Store]).filter(|file| !is_set_aside(file));
+    let held: u64 = in_use.filter_map(|file| disk.data_end(&file).ok()).sum();
+    // Skip reading the history where the files are small anyway.
+    if held <= NEW_FILES * segment_bytes {
+        return None;
+    }
+    let live = live_bytes(member, disk)?;
+    (held > MAX_AMPLIFICATION * live + NEW_FILES * segment_bytes)
+        .then(|| format!("{held} bytes of its store, of which {live} are alive"))
+}
+
+/// An upper bound on the size of the readable history; `None` if a read fails.
+fn live_bytes(member: &Member, disk: &MemDisk) -> Option<u64> {
+    let size =
+        |change: &Change| 2 * change.kv.key.len() + change.kv.value.len() + MAX_RECORD_OVERHEAD;
+    let mut history = HistoryReader::begin(member.store());
+    let mut live = 0;
+    loop {
+        let part = history.next(member.store(), disk, READ_BYTES).ok()?;
+        live += part.changes.iter().map(size).sum::<usize>() as u64;
+        if part.is_last {
+            return Some(live);
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Invariant 24: The revision and the term in one member's responses never decrease, even across
+//! restarts. Between restarts, neither do its store's revision and compacted revision. Applied
+//! entries are on the member's own disk, or a restart could undo them.
+//!
+//! A read that takes several steps answers as of the first, so that is where its revision is
+//! checked.
+
+use quorate_mvcc::Revision;
+use quorate_raft::Term;
+
+use crate::consensus::slot_at;
+use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::{Checked, Context, Event, Invariant, ensure};
+
+pub(crate) const NAME: &str = "RevisionMonotonic";
+pub(crate) const STATEMENT: &str =
+    "at one member neither revision nor term ever goes back; what it applied is on its disk";
+
+#[derive(Clone, Copy, Debug)]
+struct Answered {
+    term: Term,
+    revision: i64,
+    /// The store's revision and compacted revision; reset at a restart.
+    store: (Revision, Revision),
+}
+
+/// The highest revision and term in each member's responses.
+#[derive(Debug)]
+pub(crate) struct RevisionMonotonic {
+    told: Vec<Answered>,
+}
+
+const NEW_STORE: (Revision, Revision) = (Revision::INITIAL, Revision::NEVER_COMPACTED);
+const NOTHING: Answered = Answered { term: Term(0), revision: 0, store: NEW_STORE };
+
+impl Invariant for RevisionMonotonic {
+    #[inline]
+    fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+        let (replica, applied) = (&shadow.members[change.member], change.after.applied);
+        ensure(replica.holds_durably(applied, slot_at(&replica.log, applied)), NAME, || {
+            format!("n{} has applied entry {applied}, which is not on its disk", change.member)
+        })?;
+        let told = &mut self.told[change.member];
+        if change.booted {
+            told.store = NEW_STORE;
+        }
+        for revision in &change.activity.scans_begun {
+            ensure(revision.0 >= told.revision, NAME, || {
+                format!(
+                    "n{} began to read at revision {revision}, after it answered with revision {}",
+                    change.member, told.revision
+                )
+            })?;
+        }
+        for answer in &change.activity.answers {
+            let goes_on =
+                answer.term >= told.term && (answer.ends_scan || answer.revision >= told.revision);
+            ensure(goes_on, NAME, || {
+                format!(
+                    "n{} answered with revision {} and term {}, after revision {} and term {}",
+                    change.member, answer.revision, answer.term, told.revision, told.term
+                )
+            })?;
+            (told.term, told.revision) = (answer.term, answer.revision.max(told.revision));
+        }
+        let now = (change.store.revision, change.store.compacted);
+        ensure(now.0 >= told.store.0 && now.1 >= told.store.1, NAME, || {
+            format!("n{}'s store went from revision {} to {}", change.member, told.store.0, now.0)
+        })?;
+        told.store = now;
+        Ok(())
+    }
+
+    fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
+        if let Event::Replaced = event {
+            self.told[run.member()] = NOTHING;
+        }
+        Ok(())
+    }
+}
+
+impl RevisionMonotonic {
+    pub(crate) fn new(members: usize) -> RevisionMonotonic {
+        RevisionMonotonic { told: vec![NOTHING; members] }
+    }
+}
